@@ -14,6 +14,8 @@ use std::process::ExitCode;
 
 /// Every profile gets at least this share, in per mille: a sample misses the bugs that only it can find.
 const SHARE_MIN: u64 = 20;
+/// `focus` divides its time between about thirty mechanisms, and each needs a minimum for the same reason.
+const FOCUS_SHARE_MIN: u64 = 300;
 /// A mutant that dies sooner than this, in milliseconds, dies soon under any weights and earns no credit.
 const EASY_MS: f64 = 40.0;
 /// The CPU time after which a mutant is skipped.
@@ -116,8 +118,15 @@ fn shuffled_mutants(page: &str, seed: u64) -> Vec<&str> {
 
 fn share(profile: Profile, killers: &[Profile]) -> u64 {
     let kills = killers.iter().filter(|killer| **killer == profile).count();
-    let rest = 1_000 - SHARE_MIN * Profile::ALL.len() as u64;
-    SHARE_MIN + rest * kills as u64 / killers.len().max(1) as u64
+    let minimum = |profile| {
+        if profile == Profile::Focus {
+            FOCUS_SHARE_MIN
+        } else {
+            SHARE_MIN
+        }
+    };
+    let rest = 1_000 - Profile::ALL.map(minimum).iter().sum::<u64>();
+    minimum(profile) + rest * kills as u64 / killers.len().max(1) as u64
 }
 
 #[cfg(test)]
@@ -129,7 +138,7 @@ mod tests {
         let killers = [Profile::Lite, Profile::Lite, Profile::Swarm];
         let extra = |profile| share(profile, &killers) - SHARE_MIN;
         assert_eq!(extra(Profile::Quiet), 0);
-        assert!(extra(Profile::Swarm) > 200);
+        assert!(extra(Profile::Swarm) > 150);
         assert_eq!(extra(Profile::Lite) / 2, extra(Profile::Swarm));
     }
 }
