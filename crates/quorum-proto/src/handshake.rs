@@ -7,7 +7,7 @@ use zab_core::DiskMark;
 use zk_types::ServerId;
 
 /// The version of everything in this crate. See `docs/formats/peer-wire.md` for when it rises.
-pub const PROTOCOL_VERSION: u16 = 5;
+pub const PROTOCOL_VERSION: u16 = 6;
 
 /// The oldest supported version.
 const PROTOCOL_VERSION_OLDEST: u16 = 1;
@@ -100,6 +100,9 @@ pub struct Handshake {
     pub former_address: Option<String>,
     /// Whether the sender understands [`zab_core::io::Message::Heartbeat`]. Version 5 says this, and adds no bytes.
     pub reads_heartbeats: bool,
+    /// Further addresses that the sender has left. Since version 6. Those that do not fit into
+    /// [`Handshake::ADDRESS_BYTES_MAX`], together with [`Handshake::former_address`], are left out.
+    pub other_former_addresses: Vec<String>,
 }
 
 impl Handshake {
@@ -115,11 +118,14 @@ impl Handshake {
             members_version: None,
             former_address: None,
             reads_heartbeats: false,
+            other_former_addresses: Vec::new(),
         }
     }
 
     fn version(&self) -> u16 {
-        if self.reads_heartbeats {
+        if !self.other_former_addresses.is_empty() {
+            6
+        } else if self.reads_heartbeats {
             5
         } else if self.members_version.is_some() || self.former_address.is_some() {
             4
@@ -155,9 +161,16 @@ impl Handshake {
             let address = self.former_address.as_deref();
             let address = address.filter(|address| address.len() <= Self::ADDRESS_BYTES_MAX);
             let address = address.unwrap_or_default();
-            let length = u16::try_from(address.len()).expect("it is bounded");
-            out.extend_from_slice(&length.to_be_bytes());
-            out.extend_from_slice(address.as_bytes());
+            put_text(out, address);
+            if version >= 6 {
+                let mut lines = String::new();
+                for other in &self.other_former_addresses {
+                    if address.len() + lines.len() + other.len() < Self::ADDRESS_BYTES_MAX {
+                        lines.extend([other, "\n"]);
+                    }
+                }
+                put_text(out, &lines);
+            }
         }
     }
 
@@ -189,17 +202,34 @@ impl Handshake {
         }
         if version >= 4 {
             handshake.members_version = take(&mut rest).map(u64::from_be_bytes);
-            let length = take(&mut rest).map_or(0, |length| u16::from_be_bytes(length).into());
-            let address = rest
-                .get(..length)
-                .filter(|_| length <= Self::ADDRESS_BYTES_MAX);
-            let address = address.and_then(|bytes| core::str::from_utf8(bytes).ok());
-            let address = address.ok_or(DecodeError::Payload("handshake"))?;
+            let address = take_text(&mut rest).ok_or(DecodeError::Payload("handshake"))?;
             handshake.former_address = (!address.is_empty()).then(|| address.into());
         }
         handshake.reads_heartbeats = version >= 5;
+        if version >= 6 {
+            let lines = take_text(&mut rest)
+                .unwrap_or_default()
+                .split_terminator('\n');
+            handshake.other_former_addresses = lines.map(String::from).collect();
+        }
         Ok(handshake)
     }
+}
+
+fn put_text(out: &mut Vec<u8>, text: &str) {
+    let length = u16::try_from(text.len()).expect("it is bounded");
+    out.extend_from_slice(&length.to_be_bytes());
+    out.extend_from_slice(text.as_bytes());
+}
+
+/// The next text field, which is empty if it is absent. `None` if it is malformed.
+fn take_text<'b>(bytes: &mut &'b [u8]) -> Option<&'b str> {
+    let length = take(bytes).map_or(0, |length| u16::from_be_bytes(length).into());
+    let (text, rest) = bytes.split_at_checked(length)?;
+    *bytes = rest;
+    core::str::from_utf8(text)
+        .ok()
+        .filter(|_| length <= Handshake::ADDRESS_BYTES_MAX)
 }
 
 /// The next field. If the handshake ends before or inside it, all later fields are absent too.

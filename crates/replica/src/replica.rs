@@ -310,6 +310,9 @@ impl Replica {
         self.state.remove_closed_watches();
         self.report_memory();
         self.propose_edited_addresses();
+        if matches!(self.role, Role::Leading { .. }) {
+            self.links.announce_members(self.now);
+        }
         self.update_status();
         self.report.on_batch_end(self.now);
         self.state.flush();

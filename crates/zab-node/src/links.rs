@@ -59,6 +59,7 @@ pub struct Links {
     /// The proposed members, or else those in force.
     newest: Membership,
     hint: Option<Hint>,
+    announced_at: Instant,
     addresses: AddressBook,
     /// Whether other members are proposed.
     is_changing: bool,
@@ -97,6 +98,10 @@ enum Purpose {
     ElectionOut {
         to: ServerId,
     },
+    /// A link to an observer's election port, which only offers the members.
+    Announcement {
+        to: ServerId,
+    },
     ElectionIn {
         from: Option<ServerId>,
     },
@@ -121,7 +126,9 @@ impl Link {
     fn awaits_handshake(&self) -> bool {
         match self.purpose {
             Purpose::ElectionIn { from } | Purpose::QuorumIn { from, .. } => from.is_none(),
-            Purpose::ElectionOut { .. } | Purpose::QuorumOut { .. } => false,
+            Purpose::ElectionOut { .. }
+            | Purpose::QuorumOut { .. }
+            | Purpose::Announcement { .. } => false,
         }
     }
 }
@@ -142,6 +149,7 @@ impl Links {
             members: Membership::default(),
             newest: Membership::default(),
             hint: None,
+            announced_at: now,
             addresses: AddressBook::default(),
             is_changing: false,
             admits_non_members: settings.reconfigurable,
@@ -170,6 +178,7 @@ impl Links {
         let voters: BTreeSet<ServerId> = voters.filter(|id| *id != self.me).collect();
         let is_unused = |link: &Link| match link.purpose {
             Purpose::ElectionOut { to } => !voters.contains(&to),
+            Purpose::Announcement { .. } => true,
             Purpose::ElectionIn { .. } | Purpose::QuorumOut { .. } | Purpose::QuorumIn { .. } => {
                 false
             }
@@ -295,7 +304,11 @@ impl Links {
     /// A link this server dialled is up.
     pub fn on_connected(&mut self, now: Instant, id: LinkId) {
         let to = match self.links.get(&id).map(|link| link.purpose) {
-            Some(Purpose::ElectionOut { to } | Purpose::QuorumOut { to, .. }) => to,
+            Some(
+                Purpose::ElectionOut { to }
+                | Purpose::QuorumOut { to, .. }
+                | Purpose::Announcement { to },
+            ) => to,
             Some(Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. }) | None => return,
         };
         let hinted = self.hint().and_then(|hint| hint.get(to)?.addresses.first());
@@ -326,7 +339,9 @@ impl Links {
                 self.effects
                     .push_back(Effect::Zab(ZabInput::Disconnected { link: protocol }));
             }
-            Purpose::ElectionIn { .. } | Purpose::QuorumIn { from: None, .. } => {}
+            Purpose::ElectionIn { .. }
+            | Purpose::QuorumIn { from: None, .. }
+            | Purpose::Announcement { .. } => {}
         }
     }
 
@@ -535,7 +550,9 @@ impl Links {
                 self.effects
                     .push_back(Effect::Zab(ZabInput::Disconnected { link: protocol }));
             }
-            Purpose::ElectionIn { .. } | Purpose::QuorumIn { from: None, .. } => {}
+            Purpose::ElectionIn { .. }
+            | Purpose::QuorumIn { from: None, .. }
+            | Purpose::Announcement { .. } => {}
         }
     }
 
@@ -579,7 +596,9 @@ impl Links {
             Purpose::QuorumOut { protocol, .. } | Purpose::QuorumIn { protocol, .. } => {
                 self.by_protocol.remove(&protocol);
             }
-            Purpose::ElectionOut { .. } | Purpose::ElectionIn { .. } => {}
+            Purpose::ElectionOut { .. }
+            | Purpose::ElectionIn { .. }
+            | Purpose::Announcement { .. } => {}
         }
         Some(link)
     }

@@ -38,6 +38,13 @@ pub(super) struct Edits {
     /// The version of the last list that took over an edit. A log that loses records can return to older lists.
     #[serde(skip)]
     logged_at: u64,
+    /// The list that the server last wrote to the config file.
+    #[serde(skip)]
+    written: Option<Membership>,
+    /// The servers whose peer address was edited since this server last served. These lines override every list, because
+    /// the lists that a server receives while it catches up can be older than the edit.
+    #[serde(skip)]
+    recent: BTreeSet<ServerId>,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,10 +103,17 @@ impl Edits {
                 .map(|before| before.moves.clone())
                 .unwrap_or_default(),
             logged_at: before.as_ref().map_or(0, |before| before.logged_at),
+            written: before.as_ref().and_then(|before| before.written.clone()),
+            recent: before
+                .iter()
+                .flat_map(|before| before.recent_in(file))
+                .collect(),
         };
         let logged = lists.pending.unwrap_or(lists.in_force);
         let has_logged = !lists.is_bootstrapping && logged.version() != 0 && logged != file;
-        if has_logged && mutant!("edited-addresses-ignored", true, false) {
+        if mutant!("edited-addresses-ignored", false, true) {
+            found.recent.clear();
+        } else if has_logged {
             found.edits = found.edits_of(me, before.as_ref(), lists);
         }
         let former = if has_logged {
@@ -116,16 +130,82 @@ impl Edits {
             before.bound != found.bound
                 || found.bound.is_none_or(|bound| bound.ip().is_unspecified())
         };
-        let former = former
-            .filter(|former| found.has_left(me, former) && before.as_ref().is_none_or(is_rebound));
-        if let Some(former) = former.filter(|former| !found.moves.contains(former)) {
-            found.moves.push(former);
+        // Peers may have been given an address that never reached this server's log.
+        let unlogged = before
+            .as_ref()
+            .filter(|_| found.recent.contains(&me) && !found.agrees_with(logged, me))
+            .and_then(|before| before.unedited(file))
+            .map(layout);
+        for former in unlogged.into_iter().chain(former) {
+            let has_moved = found.has_left(me, &former) && before.as_ref().is_none_or(is_rebound);
+            if has_moved && !found.moves.contains(&former) {
+                found.moves.push(former);
+            }
         }
         found.forget_moves_to(me, file);
         found
             .moves
             .drain(..found.moves.len().saturating_sub(MOVES_MAX));
         found
+    }
+
+    /// This version of the config file, as the server last read or wrote it.
+    fn unedited(&self, file: &Membership) -> Option<&Membership> {
+        let mut known = [&self.file].into_iter().chain(&self.written);
+        known.find(|known| known.version() == file.version())
+    }
+
+    /// The servers whose address in `file` was edited since this server last served.
+    fn recent_in(&self, file: &Membership) -> Vec<ServerId> {
+        let unedited = self.unedited(file).map(layout).unwrap_or_default();
+        let is_recent = |(id, address): &(ServerId, String)| {
+            unedited
+                .get(id)
+                .is_some_and(|known| known != address || self.recent.contains(id))
+        };
+        layout(file)
+            .into_iter()
+            .filter(is_recent)
+            .map(|(id, _)| id)
+            .collect()
+    }
+
+    fn agrees_with(&self, list: &Membership, server: ServerId) -> bool {
+        Part::Peer.of(list, server) == Part::Peer.of(&self.file, server)
+    }
+
+    /// Records which addresses in the log the recent edits replace, so that the edits outlast the catch-up.
+    pub(super) fn on_lists(&mut self, lists: Lists<'_>, settled: Option<&Membership>) {
+        for server in self.recent.clone() {
+            if settled.is_some_and(|list| self.agrees_with(list, server)) {
+                self.recent.remove(&server);
+                continue;
+            }
+            let part = Part::Peer;
+            let mut logged = lists.pending.into_iter().chain([lists.in_force]);
+            if let Some(list) = logged.find(|list| !self.agrees_with(list, server))
+                && let Some(replaced) = part.of(list, server)
+            {
+                let version = list.version();
+                self.edits
+                    .retain(|edit| (edit.server, edit.part) != (server, part));
+                self.edits.push(Edit {
+                    server,
+                    part,
+                    replaced,
+                    version,
+                });
+            }
+        }
+    }
+
+    /// Later lists are newer than every edit. Returns whether the history has changed.
+    pub(super) fn on_caught_up(&mut self) -> bool {
+        !core::mem::take(&mut self.recent).is_empty()
+    }
+
+    pub(super) fn on_written(&mut self, members: &Membership) {
+        self.written = Some(members.clone());
     }
 
     fn edits_of(&self, me: ServerId, before: Option<&Edits>, lists: Lists<'_>) -> Vec<Edit> {
@@ -261,6 +341,7 @@ impl Edits {
         let outdated = self.file.iter().filter(|_| is_outdated);
         let parts = newer
             .map(|edit| (edit.server, edit.part))
+            .chain(self.recent.iter().map(|server| (*server, Part::Peer)))
             .chain(outdated.map(|(server, _)| (server, Part::Peer)));
         for (server, part) in parts {
             let (Some(listed), Some(member)) = (self.file.get(server), edited.get(server)) else {
@@ -296,14 +377,14 @@ impl Edits {
         servers_of(retired.iter().filter(is_overruled))
     }
 
-    /// Where this server was when it last knew `peer` at this address, if it has moved since. If the peer has moved as
-    /// well, the last move counts that left some other server in place: only a copy of the whole ensemble leaves none.
-    pub(super) fn former_address(
+    /// The addresses that this server has left and that `peer` may still have for it, the most likely first. A move counts
+    /// if it left `peer` or some other server in place: only a copy of the whole ensemble leaves none.
+    pub(super) fn former_addresses(
         &self,
         me: ServerId,
         peer: ServerId,
         address: &str,
-    ) -> Option<String> {
+    ) -> Vec<String> {
         let had_peer = |former: &&BTreeMap<ServerId, String>| {
             former.get(&peer).is_some_and(|known| known == address)
         };
@@ -312,22 +393,29 @@ impl Edits {
             others.any(|(id, known)| Part::Peer.of(&self.file, *id).as_ref() == Some(known))
         };
         let moves = || self.moves.iter().rev();
-        let former = moves()
-            .find(had_peer)
-            .or_else(|| moves().find(is_partial))?;
-        former.get(&me).filter(|_| peer != me).cloned()
+        let moves = moves().filter(had_peer).chain(moves().filter(is_partial));
+        let mut seen = BTreeSet::new();
+        moves
+            .filter_map(|former| former.get(&me))
+            .filter(|former| peer != me && seen.insert(*former))
+            .cloned()
+            .collect()
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
-        let history = (self, self.logged_at);
+        let history = (self, self.logged_at, &self.written, &self.recent);
         postcard::to_extend(&history, HEADER.to_vec()).expect("encoding into a Vec cannot fail")
     }
 
     /// A history that cannot be read counts as missing.
     fn decode(bytes: &[u8]) -> Option<Edits> {
         let (history, rest) = postcard::take_from_bytes(bytes.strip_prefix(HEADER)?).ok()?;
+        let (logged_at, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (written, recent) = postcard::from_bytes(rest).unwrap_or_default();
         Some(Edits {
-            logged_at: postcard::from_bytes(rest).unwrap_or(0),
+            logged_at,
+            written,
+            recent,
             ..history
         })
     }

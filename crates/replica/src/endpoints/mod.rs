@@ -180,6 +180,7 @@ impl Endpoints {
         }
         let applied = lists.applied.filter(|_| !lists.is_bootstrapping);
         let settled = applied.filter(|applied| applied.version() == lists.in_force.version());
+        self.edits.on_lists(lists, settled);
         if let Some(settled) = settled {
             let servers = self.edits.retire(settled);
             if !servers.is_empty() {
@@ -190,10 +191,6 @@ impl Endpoints {
                     .forget_moves_to(self.me, &self.edits.apply(settled));
             }
         }
-        let history = self.edits.encode();
-        if history != before {
-            self.update_file(FileUpdate::AddressHistory(history));
-        }
         self.settled = settled.map(|list| self.edits.apply(list));
         // While bootstrapping, the file comes first, and the log only helps with servers that the file lacks.
         let in_force =
@@ -203,33 +200,45 @@ impl Endpoints {
             .flatten();
         self.logged = logged.map(|list| self.edits.apply(list)).collect();
 
+        self.listen();
+        let members = self.members_to_write();
+        let history = self.edits.encode();
+        if history != before {
+            self.update_file(FileUpdate::AddressHistory(history));
+        }
+        if let Some(members) = members {
+            self.update_file(members);
+        }
+        self.announce_hosts();
+    }
+
+    /// Opens the ports that peers may dial. A server that missed a change of its ports learns of them from a hint, and
+    /// receives no votes until it listens there.
+    fn listen(&mut self) {
         let own = |list: &'_ Membership| list.get(self.me).cloned();
-        let dialled = self
-            .logged
-            .iter()
-            .filter(|_| !lists.is_bootstrapping)
-            .filter_map(own);
-        let dialled: Vec<Member> = dialled.collect();
+        let is_bootstrapping = self
+            .versions
+            .is_none_or(|(.., is_bootstrapping)| is_bootstrapping);
+        let logged = self.logged.iter().filter(|_| !is_bootstrapping);
+        let dialled: Vec<Member> = logged.chain(&self.hint).filter_map(own).collect();
         let settled = self.settled.as_ref().and_then(own);
         if let Some(listeners) = self.listeners.follow(settled.as_ref(), &dialled) {
             self.outputs.push_back(Output::Listen(listeners));
         }
-        self.write_members();
-        self.announce_hosts();
     }
 
-    fn write_members(&mut self) {
-        let Some(settled) = &self.settled else {
-            return;
-        };
+    fn members_to_write(&mut self) -> Option<FileUpdate> {
+        let settled = self.settled.as_ref()?;
         let members = settled.for_file_of(self.me, &self.file);
         let is_member = settled.get(self.me).is_some();
         // Earlier releases left the line of a removed server in its dynamic file.
-        if members != self.file || !(is_member || self.has_written_members) {
-            self.has_written_members = true;
-            self.file = members.clone();
-            self.update_file(FileUpdate::Members { members, is_member });
+        if members == self.file && (is_member || self.has_written_members) {
+            return None;
         }
+        self.has_written_members = true;
+        self.edits.on_written(&members);
+        self.file = members.clone();
+        Some(FileUpdate::Members { members, is_member })
     }
 
     fn announce_hosts(&mut self) {
@@ -247,12 +256,19 @@ impl Endpoints {
     /// A peer sent its member list. It only helps to find servers: the log still decides who is a member.
     pub(crate) fn on_hint(&mut self, members: Option<&Membership>) {
         self.hint = members.map(|members| self.edits.apply(members));
+        // When a hint ends, its ports stay open until the next list, which usually has them too.
+        if self.hint.is_some() {
+            self.listen();
+        }
         self.announce_hosts();
     }
 
     /// The server serves clients, so its disk is no longer new.
     pub(crate) fn on_serving(&mut self) {
         self.is_joining = false;
+        if self.edits.on_caught_up() {
+            self.update_file(FileUpdate::AddressHistory(self.edits.encode()));
+        }
         if core::mem::take(&mut self.has_initialize_file) {
             self.update_file(FileUpdate::RemoveInitialize);
         }
@@ -306,11 +322,14 @@ impl Endpoints {
         let current: BTreeMap<ServerId, String> = ids
             .map(|id| (id, edits::text(self.addresses(id))))
             .collect();
-        let former = |(peer, address): (&ServerId, &String)| {
-            Some((*peer, self.edits.former_address(self.me, *peer, address)?))
-        };
         let mut book = AddressBook::default();
-        book.former = current.iter().filter_map(former).collect();
+        for (&peer, address) in &current {
+            let former = self.edits.former_addresses(self.me, peer, address);
+            if let Some((first, others)) = former.split_first() {
+                book.former.insert(peer, first.clone());
+                book.other_former.insert(peer, others.to_vec());
+            }
+        }
         book.current = current;
         book.newest = self.logged.first().cloned();
         book

@@ -18,6 +18,8 @@ pub struct AddressBook {
     pub current: BTreeMap<ServerId, String>,
     /// For each peer that may still know this server at an address that it has left, that address.
     pub former: BTreeMap<ServerId, String>,
+    /// Further such addresses, if this server has moved more than once.
+    pub other_former: BTreeMap<ServerId, Vec<String>>,
     /// The newest member list in the log.
     pub newest: Option<Membership>,
 }
@@ -38,7 +40,7 @@ impl Links {
             return;
         };
         let (port, recipient) = match link.purpose {
-            Purpose::ElectionOut { to } => (PortKind::Election, to),
+            Purpose::ElectionOut { to } | Purpose::Announcement { to } => (PortKind::Election, to),
             Purpose::QuorumOut { to, .. } => (PortKind::Quorum, to),
             // Only the dialling side sends a handshake.
             Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => return,
@@ -55,6 +57,8 @@ impl Links {
         handshake.members_version = Some(self.newest.version());
         handshake.reads_heartbeats = true;
         handshake.former_address = self.addresses.former.get(&recipient).cloned();
+        let others = self.addresses.other_former.get(&recipient);
+        handshake.other_former_addresses = others.cloned().unwrap_or_default();
         PeerFrame::Handshake(handshake).encode(&mut link.out);
         self.unflushed.insert(id);
         match link.purpose {
@@ -66,7 +70,9 @@ impl Links {
                     peer: to,
                 }));
             }
-            Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => {}
+            Purpose::ElectionIn { .. }
+            | Purpose::QuorumIn { .. }
+            | Purpose::Announcement { .. } => {}
         }
     }
 
@@ -121,7 +127,10 @@ impl Links {
     fn check_move(&self, handshake: &Handshake) -> Result<(), String> {
         let sender = handshake.hello.sender;
         let known = self.addresses.current.get(&sender);
-        let left = known.filter(|known| handshake.former_address.as_ref() == Some(known));
+        let left = known.filter(|known| {
+            handshake.former_address.as_ref() == Some(known)
+                || handshake.other_former_addresses.contains(known)
+        });
         match mutant!("copy-of-a-member-admitted", left, None::<&String>) {
             None => Ok(()),
             Some(known) => Err(format!(

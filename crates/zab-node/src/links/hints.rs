@@ -4,13 +4,15 @@
 //! Such a list is only a hint. It supplies servers to probe for the leader, and their addresses. It changes no quorum and no
 //! file: the leader's log does that. See ADR 0015.
 
-use super::{Effect, Links, Purpose, Rejection};
+use super::{Effect, Links, PeerPort, Purpose, Rejection};
+use alloc::collections::BTreeSet;
 use alloc::format;
+use alloc::vec::Vec;
 use core::time::Duration;
 use quorum_proto::{Handshake, PeerFrame, PortKind};
 use zab_core::LinkId;
 use zab_core::io::Input as ZabInput;
-use zk_types::{Instant, Membership, mutant};
+use zk_types::{Instant, Membership, ServerId, mutant};
 
 /// A hint may be wrong or uncommitted, and must not block a better one for long. A server that looks for a leader
 /// dials every few seconds, which renews a hint that is still true.
@@ -41,6 +43,36 @@ impl Links {
     /// The voters that another server reported, while they are newer than the members in the log.
     pub(super) fn hint(&self) -> Option<&Membership> {
         self.hint.as_ref().map(|hint| &hint.voters)
+    }
+
+    /// Offers the members to the observers that are not connected here, at most once in ten seconds. A leader calls this
+    /// regularly: nothing else dials an observer, so one that has no current address of any voter would never learn one.
+    pub fn announce_members(&mut self, now: Instant) {
+        if self.members.version() == 0 || now.since(self.announced_at) < HINT_LIFETIME {
+            return;
+        }
+        self.announced_at = now;
+        let members = self.members.iter().map(|(id, _)| id);
+        let mut absent: BTreeSet<ServerId> = members
+            .filter(|id| *id != self.me && !self.mesh.contains_key(id))
+            .collect();
+        let mut previous = Vec::new();
+        for (&id, link) in &self.links {
+            if let Purpose::QuorumIn {
+                from: Some(from), ..
+            } = link.purpose
+            {
+                absent.remove(&from);
+            } else if let Purpose::Announcement { .. } = link.purpose {
+                previous.push(id);
+            }
+        }
+        for link in previous {
+            self.close(link);
+        }
+        for to in absent {
+            self.dial(Purpose::Announcement { to }, to, PeerPort::Election);
+        }
     }
 
     /// Whether an unknown server may keep its link until it has sent its members: it may have joined while this server

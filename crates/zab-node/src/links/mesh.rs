@@ -153,6 +153,7 @@ impl Links {
                 Purpose::ElectionIn { from } if from == Some(sender) => Some(id),
                 Purpose::ElectionIn { .. }
                 | Purpose::ElectionOut { .. }
+                | Purpose::Announcement { .. }
                 | Purpose::QuorumIn { .. }
                 | Purpose::QuorumOut { .. } => None,
             })

@@ -125,6 +125,9 @@ impl Ensemble {
                 self.deployment.is_copy = false;
                 Rule::CopyRejected
                     .excused("because the moved server is not a member, or is a quorum by itself");
+            } else if serves && let Some(reason) = host.why_move_is_undetectable() {
+                self.deployment.is_copy = false;
+                Rule::CopyRejected.excused(reason);
             } else if serves {
                 return violation(
                     Rule::CopyRejected,

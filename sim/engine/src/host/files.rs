@@ -25,6 +25,10 @@ pub(super) struct Files {
     /// By server: the site that the operator has put into this server's config file.
     sites: Vec<u8>,
     address_history: Vec<u8>,
+    /// The value of `sites` when the address history was last written.
+    recorded_sites: Vec<u8>,
+    /// The value of `recorded_sites` when this server last moved.
+    sites_before_move: Vec<u8>,
     is_stalled: bool,
     /// Updates that wait for the stall to end. A crash loses them.
     pub(super) pending: Vec<Waiting>,
@@ -35,6 +39,8 @@ impl Files {
         Files {
             deployment,
             sites: vec![0; servers],
+            recorded_sites: vec![0; servers],
+            sites_before_move: vec![0; servers],
             is_stalled: false,
             pending: Vec::new(),
             address_history: Vec::new(),
@@ -90,6 +96,11 @@ impl Host {
     pub(crate) fn correct_lines(&mut self, moved: &[Location]) {
         for location in moved {
             self.files.sites[location.server] = location.site;
+            if location.server == self.index {
+                self.files
+                    .sites_before_move
+                    .clone_from(&self.files.recorded_sites);
+            }
         }
         let corrected = self.files.as_configured_at(self.index, &self.members);
         for (id, member) in corrected.iter() {
@@ -107,6 +118,19 @@ impl Host {
     /// Whether the server can tell at its next start that it has moved.
     pub(crate) fn has_address_history(&self) -> bool {
         !self.files.address_history.is_empty()
+    }
+
+    /// Why the server's files cannot show that its last move left its peers behind.
+    pub(crate) fn why_move_is_undetectable(&self) -> Option<&'static str> {
+        let (before, now) = (&self.files.sites_before_move, &self.files.sites);
+        let mut listed = self.members.iter().map(|(id, _)| index_of(id));
+        if before[self.index] + 1 < now[self.index] {
+            Some("because the moved server never recorded the address that its peers have")
+        } else if listed.all(|server| before[server] != now[server]) {
+            Some("because every line changed at once, as in a rolling change of all addresses")
+        } else {
+            None
+        }
     }
 
     /// Reads the files, and opens the ports that the config file names.
@@ -173,7 +197,10 @@ impl Host {
                 cx.oracles.on_file_written(self.index, members.version());
                 self.members = members;
             }
-            FileUpdate::AddressHistory(bytes) => self.files.address_history = bytes,
+            FileUpdate::AddressHistory(bytes) => {
+                self.files.address_history = bytes;
+                self.files.recorded_sites.clone_from(&self.files.sites);
+            }
             FileUpdate::RemoveInitialize => self.has_initialize_file = false,
             other => unreachable!("a host has every file: {other:?}"),
         }
