@@ -22,8 +22,10 @@ const OBSERVER_PORT: u16 = 2889;
 #[derive(Clone)]
 pub(super) struct Files {
     deployment: Deployment,
-    /// By server: the site that the operator has put into this server's config file.
+    /// By server: the site that this server's operator knows.
     sites: Vec<u8>,
+    /// By server: the last site that the operator wrote into the config file, which may not list every server.
+    edited_sites: Vec<u8>,
     address_history: Vec<u8>,
     /// The value of `sites` when the address history was last written.
     recorded_sites: Vec<u8>,
@@ -39,6 +41,7 @@ impl Files {
         Files {
             deployment,
             sites: vec![0; servers],
+            edited_sites: vec![0; servers],
             recorded_sites: vec![0; servers],
             sites_before_move: vec![0; servers],
             is_stalled: false,
@@ -105,6 +108,7 @@ impl Host {
         let corrected = self.files.as_configured_at(self.index, &self.members);
         for (id, member) in corrected.iter() {
             if moved.iter().any(|location| location.server == index_of(id)) {
+                self.files.edited_sites[index_of(id)] = self.files.sites[index_of(id)];
                 self.members = std::mem::take(&mut self.members).with_member(id, member.clone());
             }
         }
@@ -230,7 +234,7 @@ impl Host {
             Err(rule.violated(seen).server(self.index))
         };
         Rule::DialledAddress.checked();
-        if self.files.sites[to] > 0 {
+        if self.files.edited_sites[to] > 0 {
             Rule::ReplacedAddress.checked();
         }
         let now_at = cx.net.location(to);
@@ -243,7 +247,7 @@ impl Host {
             (None, _) if host.ends_with(".invalid") => Target::Unresolved,
             (None, _) => return violation(Rule::DialledAddress),
             (Some(dialled), _) if dialled.server != to => return violation(Rule::DialledAddress),
-            (Some(dialled), _) if dialled.site < self.files.sites[to] => {
+            (Some(dialled), _) if dialled.site < self.files.edited_sites[to] => {
                 return violation(Rule::ReplacedAddress);
             }
             (Some(dialled), _) if dialled.site != now_at.site => Target::Dropped,
