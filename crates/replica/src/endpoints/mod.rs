@@ -316,6 +316,20 @@ impl Endpoints {
         known.or_else(listed).unwrap_or_default()
     }
 
+    /// A server's newest addresses, then the other ports that the log has for the same hosts: a proposed change of ports
+    /// may never commit. Other hosts are left out, because the original of a copy may run there.
+    fn addresses_to_try(&self, server: ServerId) -> Vec<MemberAddress> {
+        let mut addresses = self.addresses(server).to_vec();
+        let logged = self.logged.iter().filter_map(|list| list.get(server));
+        for other in logged.flat_map(|member| &member.addresses) {
+            if !addresses.contains(other) && addresses.iter().any(|known| known.host == other.host)
+            {
+                addresses.push(other.clone());
+            }
+        }
+        addresses
+    }
+
     /// The addresses that peer handshakes are checked against.
     pub(crate) fn address_book(&self) -> AddressBook {
         let ids = self.lists().flat_map(Membership::iter).map(|(id, _)| id);
@@ -346,7 +360,9 @@ impl Endpoints {
     ) -> Output {
         let own = self.lists().find_map(|list| list.get(self.me));
         let is_observer = own.is_some_and(|own| own.role == PeerRole::Observer);
-        let routes = self.dials.routes(self.addresses(to), port, is_observer);
+        let routes = self
+            .dials
+            .routes(&self.addresses_to_try(to), port, is_observer);
         let mut address = self.dials.choose(now, link, (to, port), routes);
         // Only votes go to the sender's IP address. Any host that can connect could claim to be the leader, so a quorum link never uses the
         // fallback.
