@@ -1,4 +1,4 @@
-//! The checks of continuous integration, and the long searches of `--long`.
+//! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation testing.
 
 use crate::test::{self, Compiler};
 use crate::{read_options, tidy, workbench};
@@ -14,8 +14,7 @@ Usage: cargo xtask ci [--long]
   --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, and
            check that the simulator finds twenty deliberate bugs.";
 
-/// The long searches, as commands of `cargo xtask`.
-const LONG: [&[&str]; 2] = [
+const LONG_COMMANDS: [&[&str]; 2] = [
     &["interop", "--only", "differential"],
     &["mutants", "--quick"],
 ];
@@ -36,10 +35,10 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     } else {
         tidy::Depth::Quick
     };
-    for search in LONG.iter().filter(|_| is_long) {
-        let command = format!("cargo xtask {}", search.join(" "));
+    for subcommand in LONG_COMMANDS.iter().filter(|_| is_long) {
+        let command = format!("cargo xtask {}", subcommand.join(" "));
         println!("ci: {command}");
-        let args: Vec<_> = search.iter().map(Into::into).collect();
+        let args: Vec<_> = subcommand.iter().map(Into::into).collect();
         if workbench(&args)? != ExitCode::SUCCESS {
             failed.push(command);
         }

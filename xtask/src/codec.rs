@@ -40,6 +40,10 @@ pub mod opcode {
     pub const CLOSE_SESSION: i32 = -11;
 }
 
+/// The offset of the error code in a reply, after the xid and the zxid.
+pub const ERROR_OFFSET: usize = 12;
+/// The offset of the session timeout in a connect response.
+pub const TIMEOUT_OFFSET: usize = 4;
 /// The xid of a watch event.
 pub const EVENT_XID: i32 = -1;
 

@@ -127,7 +127,7 @@ pub enum Search {
     Long,
 }
 
-/// Builds the simulator, with or without mutants, and returns its path.
+/// Builds the simulator and returns its path. Mutants are deliberate bugs that can be enabled to test the simulator.
 pub fn build_simulator(search: Search, has_mutants: bool) -> Result<PathBuf> {
     let mut command = cargo();
     command.args(["build", "--quiet", "--bin", "simulate"]);

@@ -33,6 +33,7 @@ fn is_for_workbench(args: &[OsString]) -> bool {
         .is_some_and(|arg| WORKBENCH_COMMANDS.iter().any(|name| arg == name))
 }
 
+/// Decides whether the run is long enough to justify a fully optimised build.
 fn search(args: &[OsString]) -> Search {
     let args: Vec<&str> = args.iter().filter_map(|arg| arg.to_str()).collect();
     let seed_count = |arg: &&str| {

@@ -16,8 +16,8 @@ pub(crate) struct ApacheFiles {
     pub(crate) logs: Vec<(Zxid, PathBuf)>,
     /// The highest epoch that the server accepted.
     pub(crate) accepted: Epoch,
-    /// Whether the user explicitly passed the snapshot directory as the log directory too.
-    is_log_dir: bool,
+    /// Whether `--log-dir` named the snapshot directory itself, which confirms that there are no logs elsewhere.
+    has_all_logs: bool,
 }
 
 const VERSION_2: &str = "version-2";
@@ -31,12 +31,12 @@ impl ApacheFiles {
             snapshots: Vec::new(),
             logs: Vec::new(),
             accepted: Epoch(0),
-            is_log_dir: false,
+            has_all_logs: false,
         };
-        files.add(&directory)?;
+        files.scan(&directory)?;
         match log_dir.map(version_dir) {
-            Some(log_dir) if log_dir == directory => files.is_log_dir = true,
-            Some(log_dir) => files.add(&log_dir)?,
+            Some(log_dir) if log_dir == directory => files.has_all_logs = true,
+            Some(log_dir) => files.scan(&log_dir)?,
             None => {}
         }
         files.snapshots.sort();
@@ -48,7 +48,7 @@ impl ApacheFiles {
     /// purges a log that is newer than the oldest snapshot.
     pub(crate) fn lacks_logs(&self) -> bool {
         let zxids = || self.snapshots.iter().map(|(zxid, _)| zxid);
-        self.logs.is_empty() && !self.is_log_dir && zxids().min() != zxids().max()
+        self.logs.is_empty() && !self.has_all_logs && zxids().min() != zxids().max()
     }
 
     /// Whether the logs after zxid `logged` must be in another directory. A server that is given a `dataLogDir` leaves
@@ -60,10 +60,10 @@ impl ApacheFiles {
             return false;
         };
         // A snapshot at the start of an epoch does not imply a missing transaction.
-        !self.is_log_dir && later.any(|zxid| zxid > first && !zxid.is_marker())
+        !self.has_all_logs && later.any(|zxid| zxid > first && !zxid.is_marker())
     }
 
-    fn add(&mut self, directory: &Path) -> Result<(), MoveError> {
+    fn scan(&mut self, directory: &Path) -> Result<(), MoveError> {
         let failed = || MoveError::file("read", directory);
         for entry in fs::read_dir(directory).map_err(failed())? {
             let path = entry.map_err(failed())?.path();

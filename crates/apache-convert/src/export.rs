@@ -36,18 +36,18 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     let tree = &mut state.tree;
     tree.set_config(b"", Zxid::ZERO, WallTime(0), &mut |_| {});
 
-    let data = NewDirectory::take(&arguments.to)?;
-    let inner = data.path().join("version-2");
-    create_directory(&inner)?;
+    let data = NewDirectory::create(&arguments.to)?;
+    let version_dir = data.path().join("version-2");
+    create_directory(&version_dir)?;
     let epoch = last.epoch().0.to_string();
     data.write("version-2/currentEpoch", &epoch)?;
     data.write("version-2/acceptedEpoch", &epoch)?;
     if let Ok(myid) = fs::read_to_string(arguments.from.join("myid")) {
         data.write("myid", &myid)?;
     }
-    let path = inner.join(FileName::Snapshot(last, Compression::None).text());
+    let path = version_dir.join(FileName::Snapshot(last, Compression::None).text());
     write_snapshot(&state, last, &path).map_err(MoveError::file("write", &path))?;
-    sync_directory(&inner)?;
+    sync_directory(&version_dir)?;
     data.keep()?;
     log.info(format_args!(
         "{} nodes and {} sessions up to zxid {last} are in {}",
@@ -97,11 +97,12 @@ const DATA_BYTES_MAX: usize = 0xf_ffff;
 
 fn write_snapshot(state: &StoredState, last: Zxid, path: &Path) -> io::Result<()> {
     let tree = &state.tree;
-    let lists = acl_numbers(tree);
-    let mut listed: Vec<(i64, &[Acl])> = lists.iter().map(|(list, at)| (*at, &**list)).collect();
-    listed.retain(|(number, _)| *number != OPEN_ACCESS);
+    let acl_ids = acl_numbers(tree);
+    let mut acl_table: Vec<(i64, &[Acl])> =
+        acl_ids.iter().map(|(list, at)| (*at, &**list)).collect();
+    acl_table.retain(|(number, _)| *number != OPEN_ACCESS);
     let sessions: Vec<_> = state.sessions.iter().collect();
-    let mut writer = SnapshotWriter::new(sessions.into_iter(), listed.into_iter());
+    let mut writer = SnapshotWriter::new(sessions.into_iter(), acl_table.into_iter());
     let mut file = create_file(path)?;
     let mut outcome = Ok(());
     let mut buffered = 0;
@@ -109,9 +110,9 @@ fn write_snapshot(state: &StoredState, last: Zxid, path: &Path) -> io::Result<()
         if is_quota_of_root(node.path) {
             return;
         }
-        writer.node(node.path, node.data, lists[node.acl], &node.stat);
-        buffered += node.path.len() + node.data.map_or(0, <[u8]>::len) + NODE_BYTES;
-        if buffered >= PIECE_BYTES && outcome.is_ok() {
+        writer.node(node.path, node.data, acl_ids[node.acl], &node.stat);
+        buffered += node.path.len() + node.data.map_or(0, <[u8]>::len) + NODE_OVERHEAD_BYTES;
+        if buffered >= WRITE_BUFFER_BYTES && outcome.is_ok() {
             outcome = file.write_all(&writer.take());
             buffered = 0;
         }
@@ -123,21 +124,20 @@ fn write_snapshot(state: &StoredState, last: Zxid, path: &Path) -> io::Result<()
 
 /// The ACLs of the tree, with their numbers in the snapshot.
 fn acl_numbers(tree: &Tree) -> BTreeMap<AccessList, i64> {
-    let mut lists = BTreeMap::new();
+    let mut acl_ids = BTreeMap::new();
     tree.each_stored(&mut |node| {
-        if !lists.contains_key(node.acl) {
-            let number = i64::try_from(lists.len()).expect("the count fits i64") + 1;
+        if !acl_ids.contains_key(node.acl) {
+            let number = i64::try_from(acl_ids.len()).expect("the count fits i64") + 1;
             let is_open = **node.acl == Acl::open();
-            lists.insert(node.acl.clone(), if is_open { OPEN_ACCESS } else { number });
+            acl_ids.insert(node.acl.clone(), if is_open { OPEN_ACCESS } else { number });
         }
     });
-    lists
+    acl_ids
 }
 
-/// How much is written at once.
-const PIECE_BYTES: usize = 1 << 20;
+const WRITE_BUFFER_BYTES: usize = 1 << 20;
 /// Length of a node without path and data.
-const NODE_BYTES: usize = 76;
+const NODE_OVERHEAD_BYTES: usize = 76;
 
 /// A disk that ignores writes: recovery rewrites the end of the log, and an export changes no data of the server.
 struct ReadOnly(FileDisk);

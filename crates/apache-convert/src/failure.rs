@@ -67,7 +67,7 @@ pub enum MoveError {
     /// The Vivarium directories cannot be used.
     #[error(transparent)]
     Directory(#[from] DirectoryError),
-    /// The new data cannot be written.
+    /// The new data directory cannot be bootstrapped from the imported state.
     #[error(transparent)]
     Found(#[from] FoundError<DiskError>),
     /// The Vivarium data cannot be read.
@@ -96,7 +96,7 @@ pub enum Unusable {
     /// The newest snapshot is damaged, and the log does not reach it.
     #[error("this snapshot is damaged, and the log ends before it, at zxid {0}")]
     NotReached(Zxid),
-    /// A node or a transaction contradicts those before.
+    /// A znode or transaction is inconsistent with the records before it.
     #[error("{misfit}, near byte {offset}")]
     Misfit {
         /// Where the record begins.
@@ -107,7 +107,7 @@ pub enum Unusable {
 }
 
 impl Unusable {
-    /// The error for a file.
+    /// Returns a function that adds the file's path to the error, for `map_err`.
     pub(crate) fn of(path: &Path) -> impl Fn(Unusable) -> MoveError {
         |why| MoveError::Unusable {
             path: path.to_path_buf(),

@@ -1,4 +1,6 @@
-//! Rebuilds the tree and its sessions from Apache's snapshots and logs.
+//! Rebuilds the tree and its sessions from Apache's snapshots and logs. [`Adoption`] builds the tree, and reports an
+//! inconsistent record as a [`Misfit`]. [`Order`] skips the transactions up to the snapshot's zxid, and detects gaps in
+//! those after ("behind") it.
 
 use super::compressed::decompress;
 use super::directory::ApacheFiles;
@@ -19,9 +21,9 @@ struct Loader {
     /// The last digest in Apache's files, with its zxid.
     digest: Option<(Zxid, u64)>,
     /// The last transaction in the logs that were read, whether or not the snapshot has it.
-    logged: Zxid,
+    last_logged: Zxid,
     /// The last file that was read, and where its last record begins.
-    position: (PathBuf, u64),
+    last_record: (PathBuf, u64),
 }
 
 pub(crate) fn read_snapshot_only(
@@ -50,7 +52,7 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
     for (_, path) in &files.logs[unneeded..] {
         loader.replay_file(path, &mut order, log)?;
     }
-    if files.lacks_logs_after(loader.logged) {
+    if files.lacks_logs_after(loader.last_logged) {
         return Err(MoveError::NoLog(files.directory.clone()));
     }
     if !order.reaches(*newest) {
@@ -74,8 +76,8 @@ fn read_logs_only(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErro
         tree: Adoption::without_snapshot(TreeConfig::new(rand::random())),
         sessions: Sessions::new(),
         digest: None,
-        logged: Zxid::ZERO,
-        position: (files.directory.clone(), 0),
+        last_logged: Zxid::ZERO,
+        last_record: (files.directory.clone(), 0),
     };
     let mut order = Order::behind(Zxid::ZERO);
     for (_, path) in &files.logs {
@@ -105,7 +107,7 @@ fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Loader), MoveErr
 }
 
 impl Loader {
-    /// Reads a snapshot, and returns the last transaction in it, too.
+    /// Loads a snapshot. Also returns the zxid of its last transaction.
     fn from_snapshot(path: &Path, file: &[u8]) -> Result<(Loader, Zxid), Unusable> {
         let contents = decompress(file)?;
         let (head, mut nodes) = read_snapshot(&contents)?;
@@ -119,16 +121,16 @@ impl Loader {
                 .map_err(|misfit| Unusable::Misfit { offset, misfit })?;
             offset = nodes.offset();
         }
-        let seals = nodes.finish()?;
+        let trailer = nodes.finish()?;
         let loader = Loader {
             tree,
             sessions: Sessions::from_entries(head.sessions),
-            digest: seals.digest,
-            logged: Zxid::ZERO,
-            position: (path.to_path_buf(), offset),
+            digest: trailer.digest,
+            last_logged: Zxid::ZERO,
+            last_record: (path.to_path_buf(), offset),
         };
         // Older releases do not write the last transaction.
-        Ok((loader, seals.last_zxid.unwrap_or(latest)))
+        Ok((loader, trailer.last_zxid.unwrap_or(latest)))
     }
 
     /// Replays the transactions of a log file that come after the snapshot.
@@ -149,11 +151,11 @@ impl Loader {
         for entry in &mut entries {
             let entry = entry?;
             let (zxid, offset) = (entry.header.zxid, entry.offset);
-            self.logged = self.logged.max(zxid);
+            self.last_logged = self.last_logged.max(zxid);
             if order.admit(zxid)? {
                 self.apply(&entry.header, &entry.txn)
                     .map_err(|misfit| Unusable::Misfit { offset, misfit })?;
-                self.position = (path.to_path_buf(), offset);
+                self.last_record = (path.to_path_buf(), offset);
                 self.digest = entry.digest.map(|digest| (zxid, digest)).or(self.digest);
             }
         }
@@ -180,8 +182,8 @@ impl Loader {
     fn finish(self, last: Zxid, log: Log) -> Result<StoredState, MoveError> {
         let digest = self.tree.digest();
         match self.digest {
-            Some((zxid, noted)) if zxid == last && noted != digest => log.warn(format_args!(
-                "the tree's digest behind {last} is {digest:x} here and {noted:x} in Apache's files. Apache's leader \
+            Some((zxid, recorded)) if zxid == last && recorded != digest => log.warn(format_args!(
+                "the tree's digest behind {last} is {digest:x} here and {recorded:x} in Apache's files. Apache's leader \
                  notes wrong digests for a while behind a multi that failed. To be sure, start all old servers again, \
                  stop them, and import the data of the one that led: it began with a snapshot, whose digest is right"
             )),
@@ -190,7 +192,7 @@ impl Loader {
         let Loader {
             tree,
             sessions,
-            position: (path, offset),
+            last_record: (path, offset),
             ..
         } = self;
         let is_session = |session: SessionId| sessions.contains(session);

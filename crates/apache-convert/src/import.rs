@@ -31,9 +31,9 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     }
     let (nodes, sessions) = (state.tree.node_count(), state.sessions.len());
 
-    let data = NewDirectory::take(&arguments.to)?;
+    let data = NewDirectory::create(&arguments.to)?;
     let logs = arguments.to_log_dir.as_deref();
-    let logs = logs.map(NewDirectory::take).transpose()?;
+    let logs = logs.map(NewDirectory::create).transpose()?;
     data.write("myid", &format!("{server}\n"))?;
     let log_path = logs.as_ref().map_or(data.path(), NewDirectory::path);
     let directories = DataDirectories::open(data.path(), log_path, WhenMissing::Create)?;
@@ -41,6 +41,7 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
         server,
         storage_id: rand::random(),
     };
+    // `found` bootstraps the new data directory from the imported state.
     state.found(&mut FileDisk::new(directories), identity, files.accepted)?;
     data.keep()?;
     logs.map(NewDirectory::keep).transpose()?;

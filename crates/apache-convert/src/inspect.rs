@@ -50,18 +50,18 @@ pub fn run_inspect(
     let mut out = BufWriter::new(io::stdout().lock());
     let printer = &mut Printer {
         out: &mut out,
-        top: options.path.as_ref().map(ZnodePath::as_str),
+        subtree: options.path.as_ref().map(ZnodePath::as_str),
         json: options.json,
     };
-    let shown = if path.is_dir() {
+    let printed = if path.is_dir() {
         let past = read_past(path, options.log_dir.as_deref(), log);
         let past = past.map_err(InspectError::Directory)?;
-        our_records(past.records().cloned(), printer)
+        print_records(past.records().cloned(), printer)
     } else {
-        file(path, printer)
+        print_file(path, printer)
     };
-    match shown.and_then(|shown| out.flush().map(|()| shown)) {
-        Ok(shown) => shown.map_err(|why| InspectError::File {
+    match printed.and_then(|printed| out.flush().map(|()| printed)) {
+        Ok(printed) => printed.map_err(|why| InspectError::File {
             path: path.clone(),
             why,
         }),
@@ -72,9 +72,9 @@ pub fn run_inspect(
 }
 
 /// The outer error is a failure to print. The inner one describes a problem with the input file.
-type Shown = io::Result<Result<(), String>>;
+type PrintResult = io::Result<Result<(), String>>;
 
-fn file(path: &Path, out: &mut Printer<'_>) -> Shown {
+fn print_file(path: &Path, out: &mut Printer<'_>) -> PrintResult {
     let file = match fs::read(path) {
         Ok(file) => file,
         Err(error) => return Ok(Err(error.to_string())),
@@ -84,20 +84,20 @@ fn file(path: &Path, out: &mut Printer<'_>) -> Shown {
         Err(error) => return Ok(Err(error.to_string())),
     };
     match contents.get(..4) {
-        Some(b"ZKLG") => apache_log(&contents, out),
-        Some(b"ZKSN") => apache_snapshot(&contents, out),
+        Some(b"ZKLG") => print_apache_log(&contents, out),
+        Some(b"ZKSN") => print_apache_snapshot(&contents, out),
         Some(b"VIVL") => match SegmentReader::new(&contents) {
-            Ok(records) => our_records(records, out),
+            Ok(records) => print_records(records, out),
             Err(why) => Ok(Err(why.to_string())),
         },
-        Some(b"VIVS") => our_snapshot(&contents, out),
+        Some(b"VIVS") => print_vivarium_snapshot(&contents, out),
         Some(_) | None => Ok(Err(
             "this is neither a log nor a snapshot, of Apache ZooKeeper or of vivarium".to_owned(),
         )),
     }
 }
 
-fn apache_log(file: &[u8], out: &mut Printer<'_>) -> Shown {
+fn print_apache_log(file: &[u8], out: &mut Printer<'_>) -> PrintResult {
     let mut log = match LogReader::new(file) {
         Ok(log) => log,
         Err(damage) => return Ok(Err(damage.to_string())),
@@ -118,17 +118,17 @@ fn apache_log(file: &[u8], out: &mut Printer<'_>) -> Shown {
     Ok(Ok(()))
 }
 
-fn our_records(records: impl Iterator<Item = Record>, out: &mut Printer<'_>) -> Shown {
+fn print_records(records: impl Iterator<Item = Record>, out: &mut Printer<'_>) -> PrintResult {
     let mut count = 0;
     for record in records {
-        our_record(&record, out)?;
+        print_record(&record, out)?;
         count += 1;
     }
     out.note(format_args!("{count} records"))?;
     Ok(Ok(()))
 }
 
-fn our_record(record: &Record, out: &mut Printer<'_>) -> io::Result<()> {
+fn print_record(record: &Record, out: &mut Printer<'_>) -> io::Result<()> {
     match (transaction_of(record), &record.body) {
         (Some((header, txn)), _) => out.transaction(&header, &txn),
         (None, RecordBody::Marker) => out.note(format_args!("zxid {} epoch begins", record.zxid)),
@@ -139,12 +139,12 @@ fn our_record(record: &Record, out: &mut Printer<'_>) -> io::Result<()> {
     }
 }
 
-fn apache_snapshot(file: &[u8], out: &mut Printer<'_>) -> Shown {
+fn print_apache_snapshot(file: &[u8], out: &mut Printer<'_>) -> PrintResult {
     let (head, mut nodes) = match read_snapshot(file) {
         Ok(read) => read,
         Err(damage) => return Ok(Err(damage.to_string())),
     };
-    let mut owned = BTreeMap::new();
+    let mut ephemeral_counts = BTreeMap::new();
     let mut count = 0;
     for read in &mut nodes {
         let read = match read {
@@ -153,43 +153,40 @@ fn apache_snapshot(file: &[u8], out: &mut Printer<'_>) -> Shown {
         };
         let acl = head.access.get(read.access).unwrap_or_default();
         out.node(&read.path, read.data, &acl, &read.stat)?;
-        *owned.entry(read.stat.owner).or_default() += 1;
+        *ephemeral_counts.entry(read.stat.owner).or_default() += 1;
         count += 1;
     }
-    out.sessions(head.sessions.into_iter(), &owned)?;
+    out.sessions(head.sessions.into_iter(), &ephemeral_counts)?;
     out.note(format_args!("{count} nodes"))?;
-    let seals = match nodes.finish() {
-        Ok(seals) => seals,
+    let trailer = match nodes.finish() {
+        Ok(trailer) => trailer,
         Err(damage) => return Ok(Err(damage.to_string())),
     };
-    if let Some((zxid, digest)) = seals.digest {
+    if let Some((zxid, digest)) = trailer.digest {
         out.note(format_args!("digest {digest:x} behind zxid {zxid}"))?;
     }
-    if let Some(zxid) = seals.last_zxid {
+    if let Some(zxid) = trailer.last_zxid {
         out.note(format_args!("last zxid {zxid}"))?;
     }
     Ok(Ok(()))
 }
 
-fn our_snapshot(file: &[u8], out: &mut Printer<'_>) -> Shown {
-    let StoredState {
-        tree,
-        sessions: table,
-        ..
-    } = match StoredState::read_snapshot(file, TreeConfig::new(rand::random())) {
+fn print_vivarium_snapshot(file: &[u8], out: &mut Printer<'_>) -> PrintResult {
+    let state = StoredState::read_snapshot(file, TreeConfig::new(rand::random()));
+    let StoredState { tree, sessions, .. } = match state {
         Ok(state) => state,
         Err(why) => return Ok(Err(why.to_string())),
     };
-    let mut owned = BTreeMap::new();
+    let mut ephemeral_counts = BTreeMap::new();
     let mut outcome = Ok(());
     tree.each_stored(&mut |stored| {
-        *owned.entry(stored.stat.owner).or_default() += 1;
+        *ephemeral_counts.entry(stored.stat.owner).or_default() += 1;
         if outcome.is_ok() {
             outcome = out.node(stored.path, stored.data, stored.acl, &stored.stat);
         }
     });
     outcome?;
-    out.sessions(table.iter(), &owned)?;
+    out.sessions(sessions.iter(), &ephemeral_counts)?;
     out.note(format_args!("{} nodes", tree.node_count()))?;
     let zxid = tree.last_zxid();
     out.note(format_args!(

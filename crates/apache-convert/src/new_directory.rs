@@ -11,14 +11,14 @@ use std::path::{Path, PathBuf};
 pub(crate) struct NewDirectory {
     path: PathBuf,
     /// Whether the directory itself was made here.
-    is_made: bool,
+    was_created: bool,
     is_kept: bool,
 }
 
 impl NewDirectory {
     /// Creates a directory, or uses an existing empty one.
-    pub(crate) fn take(path: &Path) -> Result<NewDirectory, MoveError> {
-        let is_made = match fs::read_dir(path) {
+    pub(crate) fn create(path: &Path) -> Result<NewDirectory, MoveError> {
+        let was_created = match fs::read_dir(path) {
             Ok(entries) => {
                 let mut names = entries.filter_map(|entry| Some(entry.ok()?.file_name()));
                 // The root of an ext4 file system has `lost+found`.
@@ -35,7 +35,7 @@ impl NewDirectory {
         };
         Ok(NewDirectory {
             path: path.to_path_buf(),
-            is_made,
+            was_created,
             is_kept: false,
         })
     }
@@ -102,7 +102,7 @@ impl Drop for NewDirectory {
                 let _ = fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path));
             }
         }
-        if self.is_made {
+        if self.was_created {
             let _ = fs::remove_dir(&self.path);
         }
     }

@@ -1,4 +1,4 @@
-//! The history in the directories of a stopped Vivarium server.
+//! Loads a stopped server's history (a [`Past`]), from which the tree at an earlier zxid or time can be rebuilt.
 
 use replica::{Past, ReadStateError};
 use std::path::Path;

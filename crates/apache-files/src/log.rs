@@ -1,4 +1,4 @@
-//! Transaction logs.
+//! Reads and writes Apache ZooKeeper's transaction logs. A record is a checksum, a length, a payload and an end byte.
 //!
 //! Source: `operations.md` §5.2.
 
@@ -163,10 +163,12 @@ fn payload_at<'a>(bytes: &'a [u8], at: usize, budget: &mut usize) -> Option<&'a 
 
 /// The zxid of the record that may begin at an offset.
 fn stated_zxid(bytes: &[u8], at: usize) -> Option<Zxid> {
-    let high = bytes.get(at..at.checked_add(4)?)?;
-    let place = at.checked_add(PREFIX_BYTES + 12)?;
-    let zxid = bytes.get(place..)?.first_chunk()?;
-    (high == [0; 4]).then_some(Zxid(u64::from_be_bytes(*zxid)))
+    // The checksum is an Adler-32 in a long, so its high half is zero. The session and cxid (12 bytes) precede the
+    // zxid.
+    let checksum_high = bytes.get(at..at.checked_add(4)?)?;
+    let zxid_offset = at.checked_add(PREFIX_BYTES + 12)?;
+    let zxid = bytes.get(zxid_offset..)?.first_chunk()?;
+    (checksum_high == [0; 4]).then_some(Zxid(u64::from_be_bytes(*zxid)))
 }
 
 /// Decodes a transaction from a log or from a leader: its header, its record and an optional tree digest.
@@ -186,7 +188,7 @@ pub fn read_transaction(payload: &[u8]) -> Result<(TxnHeader, Txn, Option<u64>),
             (header, txn, None)
         }
     };
-    if is_foreign(&txn) {
+    if is_keeper_txn(&txn) {
         return Err(Fault::ForeignTxn);
     }
     Ok((header, txn, digest))
@@ -217,9 +219,9 @@ fn decode_record(bytes: &[u8]) -> Result<(TxnHeader, Txn), DecodeError> {
 }
 
 /// Whether a transaction is one of ClickHouse Keeper's, which `zk-proto` decodes as well.
-fn is_foreign(txn: &Txn) -> bool {
+fn is_keeper_txn(txn: &Txn) -> bool {
     match txn {
-        Txn::Multi(parts) => parts.iter().any(is_foreign),
+        Txn::Multi(parts) => parts.iter().any(is_keeper_txn),
         Txn::Keeper(_) => true,
         Txn::CreateSession { .. }
         | Txn::CloseSession { .. }
@@ -261,7 +263,7 @@ impl LogWriter {
         let mut writer = Writer::new(&mut out);
         writer.int(MAGIC);
         writer.int(VERSION);
-        writer.long(0);
+        writer.long(0); // dbid
         LogWriter { out }
     }
 

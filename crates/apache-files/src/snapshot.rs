@@ -1,4 +1,4 @@
-//! Snapshots.
+//! Reads Apache ZooKeeper's snapshot files: a header, sessions, ACLs (`access`), nodes and optional trailers (`Seals`).
 //!
 //! Source: `operations.md` §5.3.
 
@@ -117,7 +117,7 @@ pub fn read_snapshot(file: &[u8]) -> Result<(Head, Nodes<'_>), Damage> {
         let expected = "snapshot";
         return Err(Damage::at(0, Fault::Magic { expected }));
     }
-    let head = input.read(|reader| {
+    input.read(|reader| {
         reader.int("magic")?;
         let version = reader.int("version")?;
         if version != VERSION {
@@ -125,8 +125,7 @@ pub fn read_snapshot(file: &[u8]) -> Result<(Head, Nodes<'_>), Damage> {
         }
         reader.long("dbid")?;
         Ok(())
-    });
-    head?;
+    })?;
     let sessions = input.read(|reader| {
         let sessions = reader.vector("sessions", |reader| {
             Ok((SessionId(reader.long("id")?), reader.int("timeout")?))

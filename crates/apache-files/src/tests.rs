@@ -286,7 +286,7 @@ const SNAPSHOT: &str = "
         00000006 00000007 00000008 0100000000000007 0000000000000009
     00000001 2f";
 
-fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
+fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.extend([0; 4]);
     bytes.extend(adler2::adler32_slice(&bytes[..bytes.len() - 4]).to_be_bytes());
     bytes.extend(hex("00000001 2f"));
@@ -295,11 +295,11 @@ fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
 
 #[test]
 fn the_trailing_snapshot_sections_are_optional() {
-    let old = sealed(hex(SNAPSHOT));
-    let then = |before: &[u8], more: &str| sealed([before, &hex(more)].concat());
-    let digest = then(&old, "0000000000000009 00000002 0000000000abcdef");
-    let text = then(&old, "0000000000000009 00000001 00000002 6162");
-    let none = then(&old, "0000000000000000 00000002 0000000000000000");
+    let old = with_checksum(hex(SNAPSHOT));
+    let with_section = |before: &[u8], more: &str| with_checksum([before, &hex(more)].concat());
+    let digest = with_section(&old, "0000000000000009 00000002 0000000000abcdef");
+    let text = with_section(&old, "0000000000000009 00000001 00000002 6162");
+    let none = with_section(&old, "0000000000000000 00000002 0000000000000000");
     let last = "000000000000000a";
     let (some, zxid) = (Some((Zxid(9), 0xab_cdef)), Some(Zxid(10)));
     for (file, digest, last_zxid) in [
@@ -307,9 +307,13 @@ fn the_trailing_snapshot_sections_are_optional() {
         (digest.clone(), some, None),
         (text, None, None),
         (none, None, None),
-        (then(&old, last), None, zxid),
-        (then(&digest, last), some, zxid),
-        ([then(&digest, last), vec![1, 2, 3]].concat(), some, zxid),
+        (with_section(&old, last), None, zxid),
+        (with_section(&digest, last), some, zxid),
+        (
+            [with_section(&digest, last), vec![1, 2, 3]].concat(),
+            some,
+            zxid,
+        ),
     ] {
         let (head, mut nodes) = read_snapshot(&file).unwrap();
         assert_eq!(head.sessions, [(SESSION, 30_000)]);
@@ -348,22 +352,22 @@ fn the_trailing_snapshot_sections_are_optional() {
     }
 }
 
-fn outcome(file: &[u8]) -> Result<Seals, Damage> {
+fn verify_snapshot(file: &[u8]) -> Result<Seals, Damage> {
     read_snapshot(file)?.1.finish()
 }
 
 #[test]
 fn any_truncation_or_changed_byte_of_a_snapshot_is_detected() {
-    let old = sealed(hex(SNAPSHOT));
+    let old = with_checksum(hex(SNAPSHOT));
     let digest = hex("0000000000000009 00000002 0000000000abcdef");
-    let file = sealed([&old[..], &digest].concat());
+    let file = with_checksum([&old[..], &digest].concat());
     for length in (0..file.len()).filter(|&length| length != old.len()) {
-        assert!(outcome(&file[..length]).is_err(), "cut at {length}");
+        assert!(verify_snapshot(&file[..length]).is_err(), "cut at {length}");
     }
     for at in 0..file.len() {
         let mut damaged = file.clone();
         damaged[at] ^= 0x40;
-        assert!(outcome(&damaged).is_err(), "byte {at}");
+        assert!(verify_snapshot(&damaged).is_err(), "byte {at}");
     }
 }
 
@@ -515,7 +519,7 @@ proptest! {
             if let Ok(log) = LogReader::new(&file) {
                 prop_assert!(log.count() <= file.len());
             }
-            let _ = outcome(&file);
+            let _ = verify_snapshot(&file);
         }
         // Also try the bytes as a record with a valid checksum.
         let file = [hex(LOG_HEADER), record(&bytes)].concat();

@@ -1,7 +1,7 @@
-//! The observer's state machine. `stages.rs` handles the leader's packets.
+//! A sans-IO observer that replicates an Apache ZooKeeper ensemble. `stages.rs` handles the leader's packets.
 //!
 //! ```text
-//! Waiting --time--> Dialling --link-> Handshake --LEADERINFO--> Planned --DIFF--> Synchronising --+
+//! Waiting --time--> Dialling --link-> Handshake -LEADERINFO-> EpochAcked -DIFF--> Synchronising --+
 //!    ^                                                             |                    ^         |
 //!    +-- any error, silence, or the end of the link                +--SNAP--> Loading --+     NEWLEADER
 //!                                                                                                 |
@@ -137,19 +137,17 @@ pub enum Fault {
 pub struct Observer {
     settings: Settings,
     stage: Stage,
-    /// The server that is dialled next.
-    next: usize,
+    next_server: usize,
     /// The number of consecutive failed connections.
     failures: usize,
     /// The deadline of the current stage.
-    until: Instant,
+    deadline: Instant,
     /// Received bytes that are not parsed yet.
-    unread: Vec<u8>,
-    /// The epoch of the leader.
+    receive_buffer: Vec<u8>,
     epoch: Epoch,
     /// Whether the leader supports containers and TTL nodes. Release 3.4 does not.
     knows_containers: bool,
-    /// Tracks the last accepted transaction.
+    /// Tracks the last accepted zxid. Resetting it to zero makes the next leader send the full state.
     order: Order,
     /// Transactions that are not committed yet.
     proposed: VecDeque<Transaction>,
@@ -168,7 +166,7 @@ enum Stage {
     /// `OBSERVERINFO` was sent.
     Handshake,
     /// `ACKEPOCH` was sent. Waits for `DIFF`, `TRUNC` or `SNAP`.
-    Planned,
+    EpochAcked,
     /// Receives a snapshot.
     Loading(Box<Loading>),
     /// Receives the missing transactions, after the snapshot if there was one.
@@ -180,9 +178,10 @@ enum Stage {
 
 /// The initial and maximum backoff after a round of dials found no leader. Both are short, because clients wait for
 /// their writes meanwhile, and a non-leader refuses the connection at once.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(200));
+const BACKOFF_MIN: Duration = Duration::from_millis(50);
+const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
-const SYNC: i32 = 9;
+const SYNC_OPCODE: i32 = 9;
 
 impl Observer {
     /// An observer without a state. It dials at the first [`Input::Timeout`].
@@ -191,10 +190,10 @@ impl Observer {
         Observer {
             settings,
             stage: Stage::Waiting,
-            next: 0,
+            next_server: 0,
             failures: 0,
-            until: now,
-            unread: Vec::new(),
+            deadline: now,
+            receive_buffer: Vec::new(),
             epoch: Epoch(0),
             knows_containers: true,
             order: Order::behind(Zxid::ZERO),
@@ -218,12 +217,12 @@ impl Observer {
                 }
             }
             Input::Disconnected => self.on_disconnected(now, None),
-            Input::Timeout if now < self.until => {}
+            Input::Timeout if now < self.deadline => {}
             Input::Timeout => match self.stage {
                 Stage::Waiting => self.dial(now),
                 Stage::Dialling => self.disconnect(now, None),
                 Stage::Handshake
-                | Stage::Planned
+                | Stage::EpochAcked
                 | Stage::Loading(_)
                 | Stage::Synchronising(_)
                 | Stage::Acknowledged(_)
@@ -239,7 +238,7 @@ impl Observer {
 
     /// When [`Input::Timeout`] is due.
     pub fn next_deadline(&self) -> Instant {
-        self.until
+        self.deadline
     }
 
     /// Whether requests can be forwarded to the leader.
@@ -294,7 +293,7 @@ impl Observer {
     pub fn sync(&mut self) {
         let mut path = Vec::new();
         Writer::new(&mut path).ustring(Some("/"));
-        self.request((SessionId::NONE, 0), SYNC, &path, &[]);
+        self.request((SessionId::NONE, 0), SYNC_OPCODE, &path, &[]);
     }
 
     /// Records activity on a session, to be reported in the next ping reply.
@@ -319,8 +318,10 @@ impl Observer {
 
     fn dial(&mut self, now: Instant) {
         self.stage = Stage::Dialling;
-        self.until = now + self.settings.dial_within;
-        self.outputs.push_back(Output::Dial { server: self.next });
+        self.deadline = now + self.settings.dial_within;
+        self.outputs.push_back(Output::Dial {
+            server: self.next_server,
+        });
     }
 
     /// Ends the connection from this side.
@@ -342,20 +343,20 @@ impl Observer {
             self.order = Order::behind(Zxid::ZERO);
         }
         self.stage = Stage::Waiting;
-        self.unread = Vec::new();
+        self.receive_buffer = Vec::new();
         self.proposed.clear();
         mutant!("lost-old-proposals-applied", self.held.clear(), ());
         self.touched.clear();
-        self.next = (self.next + 1) % self.settings.servers;
+        self.next_server = (self.next_server + 1) % self.settings.servers;
         self.failures = if was_serving { 1 } else { self.failures + 1 };
         let rounds = self.failures / self.settings.servers;
         let pause = if self.failures.is_multiple_of(self.settings.servers) {
             let doubled = u32::try_from(rounds.saturating_sub(1)).map_or(5, |rounds| rounds.min(5));
-            (BACKOFF.0 * (1 << doubled)).min(BACKOFF.1)
+            (BACKOFF_MIN * (1 << doubled)).min(BACKOFF_MAX)
         } else {
             Duration::ZERO
         };
-        self.until = now + pause;
+        self.deadline = now + pause;
         if was_serving || fault.is_some() {
             self.outputs.push_back(Output::Lost(fault));
         }

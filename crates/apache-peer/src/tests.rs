@@ -20,7 +20,13 @@ struct Harness {
     now: Instant,
     /// The outputs for the last input, except packets, which are in `sent`.
     outputs: Vec<Output>,
-    sent: Vec<(Kind, Zxid, Vec<u8>)>,
+    sent: Vec<Sent>,
+}
+
+struct Sent {
+    kind: Kind,
+    zxid: Zxid,
+    data: Vec<u8>,
 }
 
 impl Harness {
@@ -59,7 +65,8 @@ impl Harness {
                 let mut rest = &bytes[..];
                 while let Some(packet) = Packet::read(&mut rest).unwrap() {
                     let data = packet.data.unwrap_or_default().to_vec();
-                    self.sent.push((packet.kind, packet.zxid, data));
+                    let Packet { kind, zxid, .. } = packet;
+                    self.sent.push(Sent { kind, zxid, data });
                 }
             } else {
                 self.outputs.push(output);
@@ -79,7 +86,7 @@ impl Harness {
     fn load(&mut self) {
         let version = 0x1_0000_i32.to_be_bytes();
         self.receive(&[(Kind::LeaderInfo, EPOCH, &version)]);
-        assert_eq!(self.sent[0].0, Kind::AckEpoch);
+        assert_eq!(self.sent[0].kind, Kind::AckEpoch);
         let mut writer = SnapshotWriter::new([(SessionId(7), 4_000)].into_iter(), [].into_iter());
         for path in ["/", "/a"] {
             writer.node(path, None, -1, &StoredStat::default());
@@ -120,8 +127,8 @@ fn transaction(txn: &Txn, counter: u32) -> Vec<u8> {
 #[test]
 fn a_snapshot_sync_outputs_a_state_and_then_transactions() {
     let mut harness = Harness::connected();
-    assert_eq!(harness.sent[0].0, Kind::ObserverInfo);
-    assert_eq!(harness.sent[0].2[..8], 77_i64.to_be_bytes());
+    assert_eq!(harness.sent[0].kind, Kind::ObserverInfo);
+    assert_eq!(harness.sent[0].data[..8], 77_i64.to_be_bytes());
     harness.serve();
     let [Output::State(state), Output::Serving { epoch: Epoch(5) }] = &harness.outputs[..] else {
         panic!("{:?}", harness.outputs);
@@ -168,9 +175,12 @@ fn touched_sessions_are_in_the_next_ping_reply() {
     harness.serve();
     harness.observer.touch(SessionId(7), 4_000);
     harness.receive(&[(Kind::Ping, at(2), b"")]);
-    assert_eq!(harness.sent[0].2, [0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 15, 160]);
+    assert_eq!(
+        harness.sent[0].data,
+        [0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 15, 160]
+    );
     harness.receive(&[(Kind::Ping, at(2), b"")]);
-    assert_eq!(harness.sent[0].2, []);
+    assert_eq!(harness.sent[0].data, []);
 }
 
 #[test]
@@ -202,10 +212,8 @@ fn a_trunc_makes_the_observer_request_the_full_state() {
     harness.handle(Input::Timeout);
     harness.handle(Input::Connected);
     harness.receive(&[(Kind::LeaderInfo, EPOCH, &0x1_0000_i32.to_be_bytes())]);
-    assert_eq!(
-        (harness.sent[0].0, harness.sent[0].1),
-        (Kind::AckEpoch, at(2))
-    );
+    assert_eq!(harness.sent[0].kind, Kind::AckEpoch);
+    assert_eq!(harness.sent[0].zxid, at(2));
     harness.receive(&[(Kind::Trunc, at(1), b"")]);
     assert_eq!(harness.observer.last(), Zxid::ZERO);
 }
@@ -221,10 +229,8 @@ fn transactions_from_a_new_leader_are_held_until_uptodate() {
         harness.handle(Input::Timeout);
         harness.handle(Input::Connected);
         harness.receive(&[(Kind::LeaderInfo, EPOCH, &0x1_0000_i32.to_be_bytes())]);
-        assert_eq!(
-            (harness.sent[0].0, harness.sent[0].1),
-            (Kind::AckEpoch, at(2))
-        );
+        assert_eq!(harness.sent[0].kind, Kind::AckEpoch);
+        assert_eq!(harness.sent[0].zxid, at(2));
         harness.receive(&[
             (Kind::Diff, at(3), b""),
             (Kind::Proposal, at(3), &delete("/a", 3)),

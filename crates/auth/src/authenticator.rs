@@ -21,7 +21,7 @@ pub enum Proof {
     Proven(Vec<Identity>),
     /// The client named an ensemble.
     Ensemble(EnsembleVerdict),
-    /// Authentication failed: the client receives −115, then the connection closes.
+    /// Authentication failed: the client receives `AuthFailed`, then the connection closes.
     Nothing,
 }
 

@@ -82,7 +82,11 @@ impl PeerAuthRules {
     }
 
     /// The reason to reject a principal, unless it has the right realm and a member's host.
-    fn rejection_reason(&self, name: &str, is_host: impl FnOnce(&str) -> bool) -> Option<String> {
+    fn rejection_reason(
+        &self,
+        name: &str,
+        is_member_host: impl FnOnce(&str) -> bool,
+    ) -> Option<String> {
         let realm = self.realm.as_deref().unwrap_or_default();
         let principal = Principal::parse(name);
         if principal.and_then(|principal| principal.realm) != Some(realm) {
@@ -91,7 +95,7 @@ impl PeerAuthRules {
             ));
         }
         let host = principal.and_then(|principal| principal.host);
-        if host.is_some_and(is_host) {
+        if host.is_some_and(is_member_host) {
             return None;
         }
         Some(format!(
@@ -104,34 +108,33 @@ impl PeerAuthRules {
 /// The authentication exchange on one connection.
 #[derive(Clone, Debug)]
 pub struct PeerProof {
-    side: Side,
+    state: Awaiting,
     /// The start of an incomplete packet.
-    unread: Vec<u8>,
+    buffer: Vec<u8>,
     /// Random for each connection.
     nonce: [u8; NONCE_BYTES],
 }
 
 #[derive(Clone, Debug)]
-enum Side {
+enum Awaiting {
     /// The dialling server waits for the challenge.
-    Asks,
-    /// The dialling server has answered the challenge.
-    Answered(ChallengeAnswer),
+    Challenge,
+    /// The dialling server has answered the challenge, and waits for the peer to authenticate in return.
+    Rspauth(ChallengeAnswer),
     /// The accepting server waits for the first packet.
-    Listens,
+    FirstPacket,
     /// The accepting server waits for the answer to its challenge.
-    Challenged,
+    Response,
     /// Waits for the Kerberos library to produce the next token.
-    Works(End),
+    Library(Role),
     /// Waits for the peer's next Kerberos token.
-    Waits(End),
+    Token(Role),
     /// The dialling server has sent its last token, and waits for the success.
-    Shown,
+    Success,
 }
 
-/// An end of the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+enum Role {
     Dialling,
     Accepting,
 }
@@ -139,7 +142,7 @@ enum End {
 /// The result of one step of the exchange.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerStep {
-    /// The exchange goes on, with these bytes for the other server; empty until a packet is complete.
+    /// Continue: send these bytes to the peer. They are empty while a received packet is incomplete.
     GoOn(Vec<u8>),
     /// Pass this token to the Kerberos library, and its answer to [`PeerProof::answered`].
     Ask(Vec<u8>),
@@ -177,42 +180,43 @@ impl PeerProof {
     /// Starts a DIGEST-MD5 exchange on a dialled connection, and returns the first bytes to send.
     pub fn dialled(nonce: [u8; NONCE_BYTES]) -> (PeerProof, Vec<u8>) {
         (
-            PeerProof::new(Side::Asks, nonce),
+            PeerProof::new(Awaiting::Challenge, nonce),
             packet(Status::InProgress, b""),
         )
     }
 
     /// Starts a Kerberos exchange on a dialled connection. The Kerberos library produces the first token.
     pub fn with_ticket() -> PeerProof {
-        PeerProof::new(Side::Works(End::Dialling), [0; NONCE_BYTES])
+        PeerProof::new(Awaiting::Library(Role::Dialling), [0; NONCE_BYTES])
     }
 
     /// Starts an exchange on an accepted connection.
     pub fn accepted(nonce: [u8; NONCE_BYTES]) -> PeerProof {
-        PeerProof::new(Side::Listens, nonce)
+        PeerProof::new(Awaiting::FirstPacket, nonce)
     }
 
-    fn new(side: Side, nonce: [u8; NONCE_BYTES]) -> PeerProof {
-        let unread = Vec::new();
+    fn new(state: Awaiting, nonce: [u8; NONCE_BYTES]) -> PeerProof {
+        let buffer = Vec::new();
         PeerProof {
-            side,
-            unread,
+            state,
+            buffer,
             nonce,
         }
     }
 
     /// Whether the exchange is waiting for the local Kerberos library.
     pub fn awaits_library(&self) -> bool {
-        matches!(self.side, Side::Works(_))
+        matches!(self.state, Awaiting::Library(_))
     }
 
     /// Processes bytes from the peer. They need not end at a packet boundary.
     pub fn step(&mut self, rules: &PeerAuthRules, bytes: &[u8]) -> PeerStep {
-        self.unread.extend_from_slice(bytes);
-        let known = self.unread.len().min(MAGIC.len());
-        if self.unread[..known] != MAGIC[..known] {
-            return match self.side {
-                Side::Listens
+        self.buffer.extend_from_slice(bytes);
+        let prefix_bytes = self.buffer.len().min(MAGIC.len());
+        // Bytes without the SASL magic number mean that the peer skipped authentication.
+        if self.buffer[..prefix_bytes] != MAGIC[..prefix_bytes] {
+            return match self.state {
+                Awaiting::FirstPacket
                     if zk_types::mutant!(
                         "unauthenticated-peer-admitted",
                         !rules.required,
@@ -221,44 +225,45 @@ impl PeerProof {
                 {
                     self.finish(Vec::new())
                 }
-                Side::Listens => refused(
+                Awaiting::FirstPacket => refused(
                     "it proves nothing, and quorum.auth.serverRequireSasl=true demands a proof",
                 ),
-                Side::Asks
-                | Side::Answered(_)
-                | Side::Challenged
-                | Side::Works(_)
-                | Side::Waits(_)
-                | Side::Shown => refused("it does not take part in quorum.auth"),
+                Awaiting::Challenge
+                | Awaiting::Rspauth(_)
+                | Awaiting::Response
+                | Awaiting::Library(_)
+                | Awaiting::Token(_)
+                | Awaiting::Success => refused("it does not take part in quorum.auth"),
             };
         }
         if self.awaits_library() {
             return refused("it does not wait for the answer to its last token");
         }
-        let (status, token) = match read(&self.unread) {
+        let (status, token) = match read(&self.buffer) {
             Ok(Some(packet)) => {
                 let (status, token) = (packet.status, packet.token.to_vec());
-                self.unread.drain(..HEAD_BYTES + token.len());
+                self.buffer.drain(..HEAD_BYTES + token.len());
                 (status, token)
             }
             Ok(None) => return PeerStep::GoOn(Vec::new()),
             Err(()) => return refused("its proof cannot be read"),
         };
         if status == Status::Failed {
-            return refused(match self.side {
-                Side::Asks | Side::Answered(_) => {
+            return refused(match self.state {
+                Awaiting::Challenge | Awaiting::Rspauth(_) => {
                     "it refuses the user or the password of quorum.auth.learner"
                 }
-                Side::Waits(End::Dialling) | Side::Shown => {
+                Awaiting::Token(Role::Dialling) | Awaiting::Success => {
                     "it refuses the Kerberos ticket of this server, and its log says why"
                 }
-                Side::Listens | Side::Challenged | Side::Works(_) | Side::Waits(End::Accepting) => {
-                    "it gave up its proof, and its log says why"
-                }
+                Awaiting::FirstPacket
+                | Awaiting::Response
+                | Awaiting::Library(_)
+                | Awaiting::Token(Role::Accepting) => "it gave up its proof, and its log says why",
             });
         }
-        match &self.side {
-            Side::Asks => {
+        match &self.state {
+            Awaiting::Challenge => {
                 let login = rules.login.as_ref();
                 let answer = login.and_then(|(user, Password(password))| {
                     ChallengeAnswer::for_service(FOR_PEERS, user, password, self.nonce, &token)
@@ -267,69 +272,69 @@ impl PeerProof {
                     return refused("its challenge is not DIGEST-MD5");
                 };
                 let send = packet(Status::InProgress, &answer.token);
-                self.side = Side::Answered(answer);
+                self.state = Awaiting::Rspauth(answer);
                 PeerStep::GoOn(send)
             }
-            Side::Answered(answer) if status == Status::Done && answer.is_mutual(&token) => {
+            Awaiting::Rspauth(answer) if status == Status::Done && answer.is_mutual(&token) => {
                 self.finish(Vec::new())
             }
-            Side::Answered(_) => refused("it does not know the password itself"),
-            Side::Listens if token.first() == Some(&APPLICATION_TAG) => {
+            Awaiting::Rspauth(_) => refused("it does not know the password itself"),
+            Awaiting::FirstPacket if token.first() == Some(&APPLICATION_TAG) => {
                 if rules.realm.is_none() {
                     return refused(
                         "it shows a Kerberos ticket, and quorum.auth.server has no Krb5LoginModule",
                     );
                 }
-                self.ask(End::Accepting, token)
+                self.pass_to_library(Role::Accepting, token)
             }
-            Side::Listens if rules.users.is_empty() && rules.realm.is_some() => {
+            Awaiting::FirstPacket if rules.users.is_empty() && rules.realm.is_some() => {
                 refused("it proves a password, and quorum.auth.server takes Kerberos tickets alone")
             }
-            Side::Listens => {
-                self.side = Side::Challenged;
+            Awaiting::FirstPacket => {
+                self.state = Awaiting::Response;
                 let nonce = digest_md5::printable(self.nonce);
                 let challenge = digest_md5::challenge(FOR_PEERS, &nonce);
                 PeerStep::GoOn(packet(Status::InProgress, &challenge))
             }
-            Side::Challenged => {
+            Awaiting::Response => {
                 let nonce = digest_md5::printable(self.nonce);
                 match digest_md5::verify(FOR_PEERS, &rules.users, &nonce, &token) {
-                    Some((_, proof)) => self.finish(packet(Status::Done, &proof)),
+                    Some((_, rspauth)) => self.finish(packet(Status::Done, &rspauth)),
                     None => refused("its user or its password is not one of quorum.auth.server"),
                 }
             }
-            Side::Waits(end) if status == Status::InProgress => {
-                let end = *end;
-                self.ask(end, token)
+            Awaiting::Token(role) if status == Status::InProgress => {
+                let role = *role;
+                self.pass_to_library(role, token)
             }
-            Side::Shown if status == Status::Done => self.finish(Vec::new()),
-            Side::Waits(_) | Side::Shown | Side::Works(_) => {
+            Awaiting::Success if status == Status::Done => self.finish(Vec::new()),
+            Awaiting::Token(_) | Awaiting::Success | Awaiting::Library(_) => {
                 refused("it ends the exchange of Kerberos at the wrong time")
             }
         }
     }
 
-    /// Processes the Kerberos library's answer. `is_host` checks whether a host belongs to a member.
+    /// Processes the Kerberos library's answer. `is_member_host` checks whether a host belongs to a member.
     pub fn answered(
         &mut self,
         rules: &PeerAuthRules,
         answer: PeerKerberosAnswer,
-        is_host: impl FnOnce(&str) -> bool,
+        is_member_host: impl FnOnce(&str) -> bool,
     ) -> PeerStep {
-        let Side::Works(end) = self.side else {
+        let Awaiting::Library(role) = self.state else {
             return PeerStep::GoOn(Vec::new());
         };
-        match (end, answer) {
+        match (role, answer) {
             (_, PeerKerberosAnswer::Token(token)) => {
-                self.side = Side::Waits(end);
+                self.state = Awaiting::Token(role);
                 PeerStep::GoOn(packet(Status::InProgress, &token))
             }
-            (End::Dialling, PeerKerberosAnswer::Last(token)) => {
-                self.side = Side::Shown;
+            (Role::Dialling, PeerKerberosAnswer::Last(token)) => {
+                self.state = Awaiting::Success;
                 PeerStep::GoOn(packet(Status::InProgress, &token))
             }
-            (End::Accepting, PeerKerberosAnswer::Proven(name)) => {
-                match rules.rejection_reason(&name, is_host) {
+            (Role::Accepting, PeerKerberosAnswer::Proven(name)) => {
+                match rules.rejection_reason(&name, is_member_host) {
                     Some(why) => refused(why),
                     None => self.finish(done_without_token()),
                 }
@@ -342,20 +347,21 @@ impl PeerProof {
     }
 
     /// Hands a token to the Kerberos library. Nothing may follow the token before the answer to it.
-    fn ask(&mut self, end: End, token: Vec<u8>) -> PeerStep {
-        if !self.unread.is_empty() {
+    fn pass_to_library(&mut self, role: Role, token: Vec<u8>) -> PeerStep {
+        if !self.buffer.is_empty() {
             return refused("it does not wait for the answer to its last token");
         }
-        self.side = Side::Works(end);
+        self.state = Awaiting::Library(role);
         PeerStep::Ask(token)
     }
 
     fn finish(&mut self, send: Vec<u8>) -> PeerStep {
-        let rest = core::mem::take(&mut self.unread);
+        let rest = core::mem::take(&mut self.buffer);
         PeerStep::Over { send, rest }
     }
 }
 
+/// Fails the exchange. In the reason, "it" is the peer, and a "proof" is its authentication.
 fn refused(why: impl Into<String>) -> PeerStep {
     PeerStep::Refused {
         send: packet(Status::Failed, b""),

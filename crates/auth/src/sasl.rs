@@ -31,19 +31,19 @@ const TOKEN_BYTES_MAX: usize = 4_096;
 /// One connection's exchange.
 #[derive(Clone, Debug, Default)]
 pub struct Conversation {
-    step: Step,
+    state: State,
     /// How many of the client's tokens got no token in reply.
     unanswered: u32,
 }
 
 #[derive(Clone, Debug, Default)]
-enum Step {
+enum State {
     #[default]
-    Fresh,
+    Initial,
     Challenged {
         nonce: String,
     },
-    Over,
+    Finished,
 }
 
 /// The reply to a token.
@@ -77,22 +77,22 @@ impl Authenticator {
         token: &[u8],
     ) -> SaslAnswer {
         let Some(rules) = &self.rules.sasl else {
-            return conversation.without_token(ErrorCode::AuthFailed);
+            return conversation.no_token_or_refuse(ErrorCode::AuthFailed);
         };
-        match core::mem::replace(&mut conversation.step, Step::Over) {
+        match core::mem::replace(&mut conversation.state, State::Finished) {
             // The contents of the first token are ignored, as in Java.
-            Step::Fresh if token.len() <= TOKEN_BYTES_MAX => {
+            State::Initial if token.len() <= TOKEN_BYTES_MAX => {
                 let nonce = digest_md5::printable(nonce);
                 let challenge = digest_md5::challenge(FOR_CLIENTS, &nonce);
-                conversation.step = Step::Challenged { nonce };
+                conversation.state = State::Challenged { nonce };
                 return SaslAnswer::Token(challenge);
             }
-            Step::Challenged { nonce } => {
+            State::Challenged { nonce } => {
                 if let Some(answer) = authenticate(rules, &nonce, token) {
                     return answer;
                 }
             }
-            Step::Fresh | Step::Over => {}
+            State::Initial | State::Finished => {}
         }
         self.unproven(conversation)
     }
@@ -100,16 +100,15 @@ impl Authenticator {
     /// The reply after a failed DIGEST-MD5 or Kerberos authentication.
     pub fn unproven(&self, conversation: &mut Conversation) -> SaslAnswer {
         let after_failure = self.rules.sasl.as_ref().map(|rules| rules.after_failure);
-        let is_enforced = self.rules.enforced_schemes.iter().any(|all| all == "sasl");
+        let enforced = &self.rules.enforced_schemes;
+        let is_enforced = enforced.iter().any(|scheme| scheme == "sasl");
         match (is_enforced, after_failure.unwrap_or_default()) {
             (true, _) => SaslAnswer::Refused(ErrorCode::SessionClosedRequireSaslAuth),
-            (false, AfterFailure::GoOn) => conversation.without_token(ErrorCode::AuthFailed),
+            (false, AfterFailure::GoOn) => conversation.no_token_or_refuse(ErrorCode::AuthFailed),
             (false, AfterFailure::Close) => SaslAnswer::Refused(ErrorCode::AuthFailed),
         }
     }
-}
 
-impl Authenticator {
     /// The identities of an authenticated Kerberos principal. `None` if the name is malformed or SASL is disabled.
     pub fn of_principal(&self, name: &str) -> Option<Vec<Identity>> {
         identities_of(self.rules.sasl.as_ref()?, name)
@@ -130,17 +129,17 @@ impl Authenticator {
 }
 
 impl Conversation {
-    fn without_token(&mut self, then: ErrorCode) -> SaslAnswer {
+    fn no_token_or_refuse(&mut self, error: ErrorCode) -> SaslAnswer {
         self.unanswered += 1;
         if self.unanswered == 1 {
             SaslAnswer::NoToken
         } else {
-            SaslAnswer::Refused(then)
+            SaslAnswer::Refused(error)
         }
     }
 }
 
-/// Ignores `authzid`. Apache lets a user whose name has a realm choose any name.
+/// Verifies the client's response. It ignores `authzid`, with which Apache lets a user with a realm assume any name.
 fn authenticate(rules: &SaslRules, nonce: &str, token: &[u8]) -> Option<SaslAnswer> {
     let (user, token) = digest_md5::verify(FOR_CLIENTS, &rules.users, nonce, token)?;
     let identities = identities_of(rules, &user)?;

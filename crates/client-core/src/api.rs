@@ -1,4 +1,4 @@
-//! The inputs and outputs of a client: the contract with the shell that drives the client.
+//! A client's inputs and outputs. The client does no I/O: its caller, the shell, provides the socket and the timer.
 
 use crate::{Auth, ClientError, ClientRequest, Response};
 use alloc::string::String;

@@ -1,4 +1,4 @@
-//! Which server to try next, and when.
+//! Chooses which server to try next, and how long to wait first. A round tries each server once.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -69,7 +69,7 @@ impl Servers {
     }
 
     /// Returns the server to try now, and advances to the next.
-    pub(crate) fn take(&mut self) -> usize {
+    pub(crate) fn next_server(&mut self) -> usize {
         let server = self.order[self.next];
         self.next = (self.next + 1) % self.order.len();
         server
@@ -105,11 +105,11 @@ impl Servers {
 
 fn shuffle(order: &mut [usize], rng: &mut ChaCha8Rng) {
     for last in (1..order.len()).rev() {
-        order.swap(last, below(rng, last + 1));
+        order.swap(last, random_below(rng, last + 1));
     }
 }
 
-fn below(rng: &mut ChaCha8Rng, bound: usize) -> usize {
+fn random_below(rng: &mut ChaCha8Rng, bound: usize) -> usize {
     let bound = u64::try_from(bound).expect("a number of servers");
     usize::try_from(rng.next_u64() % bound).expect("it is below a number of servers")
 }
@@ -123,8 +123,8 @@ mod tests {
     fn every_server_is_tried_once_in_each_round() {
         let mut rng = ChaCha8Rng::from_seed([1; 32]);
         let mut servers = Servers::new(5, Duration::ZERO, Duration::ZERO, &mut rng);
-        let mut round: Vec<usize> = (0..5).map(|_| servers.take()).collect();
-        let again: Vec<usize> = (0..5).map(|_| servers.take()).collect();
+        let mut round: Vec<usize> = (0..5).map(|_| servers.next_server()).collect();
+        let again: Vec<usize> = (0..5).map(|_| servers.next_server()).collect();
         assert_eq!(round, again);
         round.sort_unstable();
         assert_eq!(round, [0, 1, 2, 3, 4]);

@@ -1,4 +1,4 @@
-//! The client state machine.
+//! The client state machine, which does no I/O: its state, input dispatch and timeouts.
 
 mod connection;
 mod incoming;
@@ -11,7 +11,7 @@ use crate::backoff::Servers;
 use crate::chroot::Chroot;
 use crate::config::{ClientConfig, Unreachable};
 use crate::lease::SessionLease;
-use crate::link::{Origin, Phase, Session};
+use crate::link::{KnownTo, Phase, Session};
 use crate::pending::PendingRequests;
 use crate::replay::Replay;
 use crate::watches::{Fired, Watches};
@@ -30,7 +30,7 @@ use zk_types::{Instant, SessionId, Zxid};
 /// ```text
 /// Waiting -> Connecting -> Handshaking -> Up
 ///    ^           |              |         |
-///    +-----------+--------------+---------+      and from each of them to Over
+///    +-----------+--------------+---------+      and from each of them to Terminated
 /// ```
 ///
 /// Source: `client-protocol.md` §2 and §13; Apache `ClientCnxn.java`.
@@ -47,7 +47,7 @@ pub struct Client {
     decoder: FrameDecoder,
     state: ConnectionState,
     closing: Closing,
-    exchange: Option<SaslExchange>,
+    sasl_exchange: Option<SaslExchange>,
     following: Following,
     outputs: VecDeque<Output>,
 }
@@ -83,12 +83,12 @@ impl Client {
             config.backoff_max,
             &mut rng,
         );
-        let (id, password, origin) = match &config.session {
-            Some(saved) => (saved.id, saved.password.clone(), Origin::Quorum),
+        let (id, password, known_to) = match &config.session {
+            Some(saved) => (saved.id, saved.password.clone(), KnownTo::Quorum),
             None => (
                 SessionId::NONE,
                 alloc::vec![0; PASSWORD_BYTES],
-                Origin::ReadOnly,
+                KnownTo::ReadOnly,
             ),
         };
         let session = Session {
@@ -98,8 +98,8 @@ impl Client {
             last_zxid_seen: Zxid::ZERO,
             rearm_from: None,
             replay: Replay::default(),
-            origin,
-            last_heard: None,
+            known_to,
+            last_received: None,
             lease: SessionLease::default(),
         };
         let client = Client {
@@ -114,10 +114,11 @@ impl Client {
             watches: Watches::default(),
             state: ConnectionState::Connecting,
             closing: Closing::No,
-            exchange: None,
+            sasl_exchange: None,
             following: Following::No,
             outputs: VecDeque::new(),
         };
+        // Panic now, and not in the first handshake, if the timeout is out of range.
         client.timeout_ms();
         client
     }
@@ -151,23 +152,25 @@ impl Client {
 
     /// When [`Input::Timeout`] is due; `None` once the client is over.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let attempt = self.session.connect_timeout(self.servers.count());
+        let connect_timeout = self.session.connect_timeout(self.servers.count());
         let due = match self.phase {
             Phase::Waiting { due } => due,
-            Phase::Connecting { since, .. } | Phase::Handshaking { since, .. } => since + attempt,
+            Phase::Connecting { since, .. } | Phase::Handshaking { since, .. } => {
+                since + connect_timeout
+            }
             Phase::Up {
-                last_heard,
+                last_received,
                 last_sent,
                 ..
             } => {
-                let silent = last_heard + self.session.read_timeout();
+                let read_deadline = last_received + self.session.read_timeout();
                 let ping = last_sent + self.session.ping_interval();
-                return Some(match self.exchange {
-                    Some(_) => silent,
-                    None => silent.min(ping),
+                return Some(match self.sasl_exchange {
+                    Some(_) => read_deadline,
+                    None => read_deadline.min(ping),
                 });
             }
-            Phase::Over(_) => return None,
+            Phase::Terminated(_) => return None,
         };
         Some(self.give_up_at().map_or(due, |give_up| due.min(give_up)))
     }
@@ -206,7 +209,7 @@ impl Client {
     /// This holds for timeouts of at least two ticks, the default minimum, and not for local sessions. Apache's servers
     /// answer a sync without a quorum, so with them a deposed leader can mislead the client until it notices.
     pub fn certain_until(&self) -> Option<Instant> {
-        let is_over = matches!(self.phase, Phase::Over(_));
+        let is_over = matches!(self.phase, Phase::Terminated(_));
         self.session.lease.until().filter(|_| !is_over)
     }
 
@@ -216,7 +219,7 @@ impl Client {
             Phase::Connecting { server, .. }
             | Phase::Handshaking { server, .. }
             | Phase::Up { server, .. } => Some(server),
-            Phase::Waiting { .. } | Phase::Over(_) => None,
+            Phase::Waiting { .. } | Phase::Terminated(_) => None,
         }
     }
 
@@ -233,7 +236,7 @@ impl Client {
                 self.finish(End::Expired);
             }
             Phase::Waiting { due } if due <= now => {
-                let server = self.servers.take();
+                let server = self.servers.next_server();
                 self.phase = Phase::Connecting { server, since: now };
                 self.outputs.push_back(Output::Connect { server });
             }
@@ -242,17 +245,18 @@ impl Client {
             {
                 self.drop_connection(now, Loss::HandshakeTimeout);
             }
-            Phase::Up { last_heard, .. }
+            Phase::Up { last_received, .. }
                 if zk_types::mutant!(
                     "client-times-out-early",
-                    last_heard + self.session.read_timeout() <= now,
-                    last_heard + self.session.read_timeout() / 3 <= now
+                    last_received + self.session.read_timeout() <= now,
+                    last_received + self.session.read_timeout() / 3 <= now
                 ) =>
             {
                 self.drop_connection(now, Loss::ReadTimeout);
             }
             Phase::Up { last_sent, .. }
-                if self.exchange.is_none() && last_sent + self.session.ping_interval() <= now =>
+                if self.sasl_exchange.is_none()
+                    && last_sent + self.session.ping_interval() <= now =>
             {
                 let mut frame = Vec::new();
                 Request::Ping.encode(Xid::PING, &mut frame);
@@ -263,23 +267,24 @@ impl Client {
             | Phase::Connecting { .. }
             | Phase::Handshaking { .. }
             | Phase::Up { .. }
-            | Phase::Over(_) => {}
+            | Phase::Terminated(_) => {}
         }
     }
 
     fn on_bytes(&mut self, now: Instant, mut bytes: &[u8]) {
-        if let Phase::Up { last_heard, .. } = &mut self.phase {
-            *last_heard = now;
+        if let Phase::Up { last_received, .. } = &mut self.phase {
+            *last_received = now;
         }
-        let none = FrameDecoder::for_replies(0);
-        let mut decoder = core::mem::replace(&mut self.decoder, none);
+        let placeholder = FrameDecoder::for_replies(0);
+        let mut decoder = core::mem::replace(&mut self.decoder, placeholder);
         loop {
-            let taken = match decoder.next(&mut bytes) {
+            let handled = match decoder.next(&mut bytes) {
                 Ok(Some(Incoming::Frame(frame))) => self.on_frame(now, frame),
                 Ok(None) => break,
                 Ok(Some(Incoming::Word(_))) | Err(_) => Err(Loss::Protocol),
             };
-            match taken {
+            match handled {
+                // return, => The frame terminated the client, so the remaining bytes are dropped.
                 Ok(()) if self.server().is_some() => {}
                 Ok(()) => return,
                 Err(loss) => return self.drop_connection(now, loss),
@@ -292,14 +297,14 @@ impl Client {
         match self.phase {
             Phase::Handshaking { server, since: _ } => self.on_handshake(now, server, frame),
             Phase::Up { .. } => self.on_reply(now, frame),
-            Phase::Waiting { .. } | Phase::Connecting { .. } | Phase::Over(_) => {
+            Phase::Waiting { .. } | Phase::Connecting { .. } | Phase::Terminated(_) => {
                 panic!("bytes came without a connection: {:?}", self.phase)
             }
         }
     }
 
-    /// Reports a new state, once as a state and once as an event. Listeners of persistent watches get the event,
-    /// too, as with Apache. At the end of the session the watches end as well.
+    /// Emits a state change as both [`Output::State`] and a session event. As in Apache's client, persistent watches also
+    /// get that event, unless the session has ended.
     fn set_state(&mut self, state: ConnectionState) {
         if state == self.state {
             return;

@@ -1,4 +1,4 @@
-//! The session lease: a time before which the session cannot expire.
+//! The session lease: a time before which the session cannot expire. Lock holders rely on it.
 //!
 //! Only the leader expires sessions. A follower reports its active sessions once per half tick, on the link that also
 //! carries writes and syncs. So a successful write or sync does not prove that it renewed the session itself. It proves
@@ -14,7 +14,7 @@ pub(crate) struct SessionLease {
     until: Option<Instant>,
     /// The shortest timeout that any server has granted to this session. Servers may have different bounds, and a new
     /// leader uses the timeout that the session was created with.
-    shortest: Option<Duration>,
+    shortest_timeout: Option<Duration>,
     /// A sample of the messages that the current server has answered, oldest first.
     answered: VecDeque<Answered>,
     /// The send time of the oldest unanswered ping, and the number of unanswered pings.
@@ -42,15 +42,18 @@ impl SessionLease {
     /// A server has created the session that the client asked for at `sent`. That needs a quorum, unless the session is
     /// local; a local session owns no node.
     pub(crate) fn on_creation(&mut self, sent: Instant, timeout: Duration) {
-        self.shortest = Some(timeout);
+        self.shortest_timeout = Some(timeout);
         self.until = Some(sent + timeout * 2 / 3);
     }
 
     /// The handshake succeeded, so the leader has renewed the session. That does not extend the lease yet: the leader
     /// consults no quorum for it, and may already be deposed.
     pub(crate) fn on_handshake(&mut self, sent: Instant, timeout: Duration) {
-        if self.shortest.is_none_or(|shortest| timeout < shortest) {
-            self.shortest = Some(timeout);
+        if self
+            .shortest_timeout
+            .is_none_or(|shortest_timeout| timeout < shortest_timeout)
+        {
+            self.shortest_timeout = Some(timeout);
             self.until = self.until.min(Some(sent + timeout * 2 / 3));
         }
         self.answered.push_back(Answered {
@@ -60,7 +63,8 @@ impl SessionLease {
     }
 
     pub(crate) fn on_ping(&mut self, now: Instant) {
-        self.pings.get_or_insert((now, 0)).1 += 1;
+        let (_, count) = self.pings.get_or_insert((now, 0));
+        *count += 1;
     }
 
     pub(crate) fn on_pong(&mut self, now: Instant, timeout: Duration) {
@@ -70,15 +74,14 @@ impl SessionLease {
         }
     }
 
-    /// The server has answered a message.
     pub(crate) fn on_answer(&mut self, sent: Instant, now: Instant, timeout: Duration) {
-        // A few messages per timeout suffice, however busy the client is.
-        let is_due = |last: &Answered| sent >= last.sent + timeout / 24;
-        if self.answered.back().is_none_or(is_due) {
+        // Keep at most 24 samples per timeout, however busy the client is.
+        let should_sample = |last: &Answered| sent >= last.sent + timeout / 24;
+        if self.answered.back().is_none_or(should_sample) {
             if self.answered.len() == ANSWERED_MAX {
                 self.answered.pop_front();
             }
-            // A timeout is at least two ticks, so half a tick is at most a quarter of it.
+            // A timeout is at least two ticks, so half a tick is at most 6/24 of it. The rest is a margin.
             let reported = now + timeout * 7 / 24;
             self.answered.push_back(Answered { sent, reported });
         }
@@ -86,7 +89,7 @@ impl SessionLease {
 
     /// Extends the lease after a successful write or sync.
     pub(crate) fn on_leader_reply(&mut self, sent: Instant, timeout: Duration) {
-        let timeout = self.shortest.unwrap_or(timeout);
+        let timeout = self.shortest_timeout.unwrap_or(timeout);
         let is_reported = |answered: &&Answered| answered.reported <= sent;
         let reported = self
             .answered

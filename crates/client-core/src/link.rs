@@ -10,19 +10,25 @@ use zk_types::{Instant, SessionId, Zxid};
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Phase {
     /// Backing off until the next attempt.
-    Waiting { due: Instant },
-    /// Dialling.
-    Connecting { server: usize, since: Instant },
+    Waiting {
+        due: Instant,
+    },
+    Connecting {
+        server: usize,
+        since: Instant,
+    },
     /// The handshake was sent.
-    Handshaking { server: usize, since: Instant },
+    Handshaking {
+        server: usize,
+        since: Instant,
+    },
     /// The handshake has completed.
     Up {
         server: usize,
-        last_heard: Instant,
+        last_received: Instant,
         last_sent: Instant,
     },
-    /// Terminated.
-    Over(End),
+    Terminated(End),
 }
 
 /// Session state that survives reconnects.
@@ -36,15 +42,15 @@ pub(crate) struct Session {
     /// While watches are being re-registered: the zxid after which they may have missed events.
     pub(crate) rearm_from: Option<Zxid>,
     pub(crate) replay: Replay,
-    pub(crate) origin: Origin,
-    /// When the last lost connection last received anything.
-    pub(crate) last_heard: Option<Instant>,
+    pub(crate) known_to: KnownTo,
+    /// When the client last received anything on its previous connection.
+    pub(crate) last_received: Option<Instant>,
     pub(crate) lease: SessionLease,
 }
 
 /// Which kind of server knows the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub(crate) enum KnownTo {
     /// There is no session yet, or only one read-only server knows it.
     ReadOnly,
     /// The ensemble.
@@ -54,9 +60,9 @@ pub(crate) enum Origin {
 impl Session {
     /// The session ID for a handshake. A session created by a read-only server is not resumed.
     pub(crate) fn to_resume(&self) -> SessionId {
-        match self.origin {
-            Origin::ReadOnly => SessionId::NONE,
-            Origin::Quorum => self.id,
+        match self.known_to {
+            KnownTo::ReadOnly => SessionId::NONE,
+            KnownTo::Quorum => self.id,
         }
     }
 
@@ -81,7 +87,7 @@ impl Session {
 
     /// When the session is treated as expired, unless the client has reconnected.
     pub(crate) fn give_up_at(&self) -> Option<Instant> {
-        self.last_heard.map(|heard| heard + self.timeout * 4 / 3)
+        self.last_received.map(|heard| heard + self.timeout * 4 / 3)
     }
 
     /// Records a reply's zxid, unless it is negative.
@@ -95,7 +101,6 @@ impl Session {
     }
 }
 
-/// The shortest time for an attempt to connect.
 const CONNECT_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 
 /// Source: Apache `ClientCnxn.java`, `MAX_SEND_PING_INTERVAL`.

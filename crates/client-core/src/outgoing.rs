@@ -12,7 +12,6 @@ use alloc::vec::Vec;
 use zk_proto::{PageRequest, ReadOp, Reconfig, Request, Xid};
 use zk_types::{Acl, CreateCall, CreateOp, Op, RawAcl, RawPath, ZnodePath};
 
-/// Checks and encodes a request.
 pub(crate) fn prepare(
     chroot: &Chroot,
     frame_bytes_max: usize,

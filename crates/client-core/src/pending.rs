@@ -25,18 +25,17 @@ pub(crate) struct InFlight {
     pub(crate) sent: Instant,
 }
 
-/// The purpose of a request.
 #[derive(Clone, Debug)]
 pub(crate) enum Purpose {
-    /// A request of the caller.
+    /// A request that the application made.
     User { ticket: Ticket, effect: Effect },
     /// One `SetWatches` batch after a reconnect.
     Rearm(WatchBatch),
     /// The removal of a watch without listeners.
     Unwatch,
-    /// The list of the ensemble's members.
+    /// The read of `/zookeeper/config`.
     Members,
-    /// The end of the session.
+    /// The `closeSession` request.
     Close,
 }
 
@@ -54,7 +53,7 @@ pub(crate) enum WatchBatch {
     Last,
 }
 
-/// Both queues, each in order. Replies come in the order of requests, so the front is next.
+/// Replies arrive in request order, so the next reply belongs to the front of `in_flight`.
 #[derive(Clone, Debug)]
 pub(crate) struct PendingRequests {
     waiting: VecDeque<Queued>,
@@ -75,7 +74,7 @@ impl PendingRequests {
         self.waiting.len() + self.in_flight.len()
     }
 
-    pub(crate) fn wait(&mut self, queued: Queued) {
+    pub(crate) fn enqueue(&mut self, queued: Queued) {
         self.waiting.push_back(queued);
     }
 
@@ -92,7 +91,7 @@ impl PendingRequests {
         } = queued;
         let xid = self.next_xid;
         self.next_xid = Xid(xid.0.checked_add(1).unwrap_or(1));
-        frame[XID_AT..XID_AT + 4].copy_from_slice(&xid.0.to_be_bytes());
+        frame[XID_OFFSET..XID_OFFSET + 4].copy_from_slice(&xid.0.to_be_bytes());
         self.in_flight.push_back(InFlight {
             xid,
             opcode,
@@ -120,7 +119,7 @@ impl PendingRequests {
             } => {
                 registration.table == table
                     && *registration.path == *path
-                    && registration.listener != Listener::Gone
+                    && registration.listener != Listener::Dropped
             }
             Purpose::User { .. }
             | Purpose::Rearm(_)
@@ -144,7 +143,7 @@ impl PendingRequests {
             } = purpose
                 && registration.listener == Listener::Own(listener)
             {
-                registration.listener = Listener::Gone;
+                registration.listener = Listener::Dropped;
             }
         }
     }
@@ -156,4 +155,4 @@ impl PendingRequests {
 }
 
 /// The xid's offset in a frame, after the length prefix.
-const XID_AT: usize = 4;
+const XID_OFFSET: usize = 4;

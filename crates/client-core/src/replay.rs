@@ -16,19 +16,18 @@ pub(crate) struct Event {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Replay {
-    /// The transaction of the last event, if more of its events may follow.
-    unfinished: Option<Zxid>,
+    /// The zxid of the last delivered event, while more events of the same transaction may still arrive.
+    partial_txn: Option<Zxid>,
     /// How often each event of that transaction was delivered, by kind and path.
     delivered: BTreeMap<(i32, String), u32>,
     /// The events of a replay in progress. They are held back, because a replay that is cut off starts over.
-    held: Option<Vec<Event>>,
+    buffered: Option<Vec<Event>>,
 }
 
 impl Replay {
     /// The zxid up to which every event has been delivered.
     pub(crate) fn resume_after(&self, last_seen: Zxid) -> Zxid {
-        let unfinished = self.unfinished;
-        unfinished.map_or(last_seen, |zxid| {
+        self.partial_txn.map_or(last_seen, |zxid| {
             zk_types::mutant!(
                 "replay-skips-unfinished-transaction",
                 Zxid(zxid.0.saturating_sub(1)),
@@ -39,22 +38,22 @@ impl Replay {
 
     /// Holds events back until [`Self::finish`].
     pub(crate) fn start(&mut self) {
-        self.held = Some(Vec::new());
+        self.buffered = Some(Vec::new());
     }
 
     pub(crate) fn is_in_progress(&self) -> bool {
-        self.held.is_some()
+        self.buffered.is_some()
     }
 
     /// Returns the event if it is to be delivered now.
     pub(crate) fn on_event(&mut self, event: Event) -> Option<Event> {
-        if let Some(held) = &mut self.held {
-            held.push(event);
+        if let Some(buffered) = &mut self.buffered {
+            buffered.push(event);
             return None;
         }
         if event.zxid.is_some() {
-            if self.unfinished != event.zxid {
-                self.unfinished = event.zxid;
+            if self.partial_txn != event.zxid {
+                self.partial_txn = event.zxid;
                 self.delivered.clear();
             }
             let key = (event.kind.code(), event.path.clone());
@@ -63,9 +62,9 @@ impl Replay {
         Some(event)
     }
 
-    /// A reply follows all events up to its zxid.
+    /// A server sends all events up to a zxid before a reply with that zxid, so the transaction is now complete.
     pub(crate) fn on_reply(&mut self, zxid: Zxid) {
-        if !self.is_in_progress() && self.unfinished.is_some_and(|last| last <= zxid) {
+        if !self.is_in_progress() && self.partial_txn.is_some_and(|last| last <= zxid) {
             *self = Replay::default();
         }
     }
@@ -73,11 +72,11 @@ impl Replay {
     /// Ends a replay, and returns its events without those that were delivered on an earlier connection.
     pub(crate) fn finish(&mut self) -> Vec<Event> {
         let mut replay = core::mem::take(self);
-        let mut events = replay.held.unwrap_or_default();
+        let mut events = replay.buffered.unwrap_or_default();
         events.retain(|event| {
             let key = (event.kind.code(), event.path.clone());
             match replay.delivered.get_mut(&key) {
-                Some(count @ 1..) if event.zxid == replay.unfinished => {
+                Some(count @ 1..) if event.zxid == replay.partial_txn => {
                     *count -= 1;
                     false
                 }

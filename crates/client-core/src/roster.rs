@@ -11,8 +11,9 @@ use zk_types::{ClientAddress, Member, Membership, is_wildcard_host};
 /// ensemble advertises may be unreachable for the client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roster {
+    /// Every `host:port` ever listed. A server's number is its index here.
     names: Vec<String>,
-    given: Vec<usize>,
+    configured: Vec<usize>,
     members: Vec<usize>,
 }
 
@@ -34,7 +35,7 @@ impl Roster {
     pub fn new(servers: &[String]) -> Roster {
         let mut roster = Roster {
             names: Vec::new(),
-            given: Vec::new(),
+            configured: Vec::new(),
             members: Vec::new(),
         };
         roster.replace(servers);
@@ -47,7 +48,7 @@ impl Roster {
     /// If `servers` is empty.
     pub fn replace(&mut self, servers: &[String]) {
         assert!(!servers.is_empty(), "a client has a server to talk to");
-        self.given = self.numbers(servers.iter().cloned());
+        self.configured = self.assign_numbers(servers.iter().cloned());
         self.members.clear();
     }
 
@@ -56,7 +57,7 @@ impl Roster {
         let addresses = members
             .iter()
             .filter_map(|(_, member)| address(member, transport));
-        let members = self.numbers(addresses);
+        let members = self.assign_numbers(addresses);
         let differs = members != self.members;
         self.members = members;
         differs
@@ -64,7 +65,7 @@ impl Roster {
 
     /// The numbers of all servers that may be used, the members first.
     pub fn servers(&self) -> impl Iterator<Item = usize> {
-        self.members.iter().copied().chain(self.others())
+        self.members.iter().copied().chain(self.fallback_servers())
     }
 
     /// The name of a server that is or was in the roster.
@@ -79,21 +80,20 @@ impl Roster {
         !self.members.is_empty()
     }
 
-    /// The preferred servers and the fallback servers.
     pub(crate) fn preferred_and_fallback(&self) -> (Vec<usize>, Vec<usize>) {
         if self.members.is_empty() {
-            (self.given.clone(), Vec::new())
+            (self.configured.clone(), Vec::new())
         } else {
-            (self.members.clone(), self.others().collect())
+            (self.members.clone(), self.fallback_servers().collect())
         }
     }
 
-    fn others(&self) -> impl Iterator<Item = usize> {
-        let given = self.given.iter().copied();
-        given.filter(|server| !self.members.contains(server))
+    fn fallback_servers(&self) -> impl Iterator<Item = usize> {
+        let configured = self.configured.iter().copied();
+        configured.filter(|server| !self.members.contains(server))
     }
 
-    fn numbers(&mut self, names: impl Iterator<Item = String>) -> Vec<usize> {
+    fn assign_numbers(&mut self, names: impl Iterator<Item = String>) -> Vec<usize> {
         let mut numbers = Vec::new();
         for name in names {
             let known = self.names.iter().position(|known| *known == name);

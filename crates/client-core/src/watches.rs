@@ -1,4 +1,5 @@
-//! The watches of a client by their path on the server.
+//! A client's watches, by server path. A watch notifies the session's event stream, and may also have per-request ("own")
+//! listeners, each identified by the [`Ticket`] of the request that set it.
 //!
 //! Source: `client-protocol.md` §7; Apache `ZKWatchManager.java`.
 
@@ -35,10 +36,9 @@ pub(crate) struct Registration {
 pub(crate) enum Listener {
     /// The session's events only.
     Session,
-    /// A request's own listener.
     Own(Ticket),
     /// A request's own listener, which went away before the reply came.
-    Gone,
+    Dropped,
 }
 
 impl Listener {
@@ -50,7 +50,6 @@ impl Listener {
     }
 }
 
-/// Every watch that is set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Watches {
     tables: [BTreeMap<Box<str>, Listeners>; 5],
@@ -82,7 +81,7 @@ impl Watches {
             path,
             listener,
         } = registration;
-        if listener == Listener::Gone {
+        if listener == Listener::Dropped {
             return;
         }
         let listeners = self.tables[table.index()].entry(path.clone()).or_default();
@@ -92,7 +91,7 @@ impl Watches {
                 listeners.own.push(ticket);
                 self.own.insert(ticket, (table, path));
             }
-            Listener::Gone => unreachable!("returned above"),
+            Listener::Dropped => unreachable!("returned above"),
         }
     }
 
@@ -112,17 +111,21 @@ impl Watches {
         let mut fired = Fired::default();
         match kind {
             EventKind::NodeCreated | EventKind::NodeDataChanged => {
-                self.consume(&[Table::Data, Table::Exist], path, &mut fired);
+                self.remove_and_notify(&[Table::Data, Table::Exist], path, &mut fired);
                 self.add_listeners(Table::Persistent, path, &mut fired);
                 self.add_recursive_listeners(path, &mut fired);
             }
             EventKind::NodeDeleted => {
-                self.consume(&[Table::Data, Table::Exist, Table::Child], path, &mut fired);
+                self.remove_and_notify(
+                    &[Table::Data, Table::Exist, Table::Child],
+                    path,
+                    &mut fired,
+                );
                 self.add_listeners(Table::Persistent, path, &mut fired);
                 self.add_recursive_listeners(path, &mut fired);
             }
             EventKind::NodeChildrenChanged => {
-                self.consume(&[Table::Child], path, &mut fired);
+                self.remove_and_notify(&[Table::Child], path, &mut fired);
                 self.add_listeners(Table::Persistent, path, &mut fired);
             }
             EventKind::None
@@ -139,7 +142,7 @@ impl Watches {
         for (event, tables) in removals(kind) {
             let held = tables.iter().any(|table| self.contains(*table, path));
             let mut fired = Fired::default();
-            self.consume(tables, path, &mut fired);
+            self.remove_and_notify(tables, path, &mut fired);
             if held {
                 removed.push((*event, fired));
             }
@@ -199,6 +202,7 @@ impl Watches {
         if batch != empty(relative_zxid) {
             batches.push(batch);
         }
+        // A server that cannot replay the missed events fires this extra watch, which reveals the gap.
         for batch in &mut batches {
             if !batch.persistent.is_empty() || !batch.persistent_recursive.is_empty() {
                 batch.data.push(Cow::Borrowed(SetWatches::GAP_PATH));
@@ -207,7 +211,7 @@ impl Watches {
         batches
     }
 
-    fn consume(&mut self, tables: &[Table], path: &str, fired: &mut Fired) {
+    fn remove_and_notify(&mut self, tables: &[Table], path: &str, fired: &mut Fired) {
         for table in tables {
             let Some(listeners) = self.tables[table.index()].remove(path) else {
                 continue;
@@ -259,7 +263,7 @@ impl Table {
     }
 
     /// The type in a request that removes the watch, `None` for one-shot watches.
-    pub(crate) fn removal(self) -> Option<WatcherType> {
+    pub(crate) fn removal_type(self) -> Option<WatcherType> {
         match self {
             Table::Data | Table::Exist | Table::Child => None,
             Table::Persistent => Some(WatcherType::Persistent),
@@ -268,13 +272,7 @@ impl Table {
     }
 
     fn index(self) -> usize {
-        match self {
-            Table::Data => 0,
-            Table::Exist => 1,
-            Table::Child => 2,
-            Table::Persistent => 3,
-            Table::Recursive => 4,
-        }
+        self as usize
     }
 
     fn list_of<'s, 'p>(self, watches: &'s mut SetWatches<'p>) -> &'s mut Vec<Cow<'p, str>> {

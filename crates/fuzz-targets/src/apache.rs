@@ -1,4 +1,4 @@
-//! Fuzzes the import of Apache ZooKeeper's logs and snapshots.
+//! Fuzzes the import of Apache ZooKeeper's logs and snapshots. `Adoption` builds our tree from Apache's data.
 
 use apache_files::{AccessLists, LogReader, LogWriter, Order, SnapshotWriter, read_snapshot};
 use zk_types::{Acl, StoredStat, Zxid};
@@ -11,15 +11,15 @@ pub fn apache_log(bytes: &[u8]) {
         return;
     };
     let file = if mode % 2 == 1 {
-        log_of(rest)
+        log_with_one_txn(rest)
     } else {
         rest.to_vec()
     };
     let Ok(mut log) = LogReader::new(&file) else {
         return;
     };
-    let mut adoption = Adoption::new(TreeConfig::new([1, 2]));
-    let root = adoption.add("/", None, Some(&Acl::open()), &StoredStat::default());
+    let mut importer = Adoption::new(TreeConfig::new([1, 2]));
+    let root = importer.add("/", None, Some(&Acl::open()), &StoredStat::default());
     root.expect("the root comes first");
     let mut order = Order::behind(Zxid::ZERO);
     let mut written = LogWriter::new();
@@ -28,22 +28,22 @@ pub fn apache_log(bytes: &[u8]) {
         written.append(&entry.header, &entry.txn, entry.digest);
         // Apply out-of-order transactions too: the tree must tolerate them.
         let _ = order.admit(entry.header.zxid);
-        if adoption.replay(&entry.header, &entry.txn).is_err() {
+        if importer.replay(&entry.header, &entry.txn).is_err() {
             return;
         }
         entries.push((entry.header, entry.txn, entry.digest));
     }
-    let again = written.take();
-    let again = LogReader::new(&again).expect("it has a header");
-    let again = again.map(|entry| entry.expect("it was just written"));
+    let reread = written.take();
+    let reread = LogReader::new(&reread).expect("it has a header");
+    let reread = reread.map(|entry| entry.expect("it was just written"));
     assert!(
-        again
+        reread
             .map(|entry| (entry.header, entry.txn, entry.digest))
             .eq(entries),
         "a log reads back"
     );
-    if let Ok(tree) = adoption.finish(order.last(), |_| false) {
-        snapshot_reads_back(&tree);
+    if let Ok(tree) = importer.finish(order.last(), |_| false) {
+        assert_snapshot_round_trips(&tree);
     }
 }
 
@@ -59,30 +59,29 @@ pub fn apache_snapshot(bytes: &[u8]) {
         file.extend(sum.to_be_bytes());
         file.extend([0, 0, 0, 1, b'/']);
     }
-    if let Some(tree) = adopt(&file) {
-        snapshot_reads_back(&tree);
+    if let Some(tree) = import_snapshot(&file) {
+        assert_snapshot_round_trips(&tree);
     }
 }
 
-fn adopt(file: &[u8]) -> Option<Tree> {
+fn import_snapshot(file: &[u8]) -> Option<Tree> {
     let (head, mut nodes) = read_snapshot(file).ok()?;
-    let mut adoption = Adoption::new(TreeConfig::new([1, 2]));
+    let mut importer = Adoption::new(TreeConfig::new([1, 2]));
     for node in nodes.by_ref() {
         let node = node.ok()?;
-        let acl = list_of(&head.access, node.access);
-        let added = adoption.add(&node.path, node.data, acl.as_deref(), &node.stat);
+        let acl = acl_by_id(&head.access, node.access);
+        let added = importer.add(&node.path, node.data, acl.as_deref(), &node.stat);
         added.ok()?;
     }
     nodes.finish().ok()?;
-    adoption.finish(Zxid(1), |_| true).ok()
+    importer.finish(Zxid(1), |_| true).ok()
 }
 
-fn list_of(lists: &AccessLists, number: i64) -> Option<Vec<Acl>> {
+fn acl_by_id(lists: &AccessLists, number: i64) -> Option<Vec<Acl>> {
     lists.get(number).map(std::borrow::Cow::into_owned)
 }
 
-/// Checks that a tree round-trips through Apache's snapshot format.
-fn snapshot_reads_back(tree: &Tree) {
+fn assert_snapshot_round_trips(tree: &Tree) {
     let mut lists = Vec::new();
     tree.each_stored(&mut |node| lists.push(node.acl.to_vec()));
     let access = (1..).zip(lists.iter().map(Vec::as_slice));
@@ -94,13 +93,12 @@ fn snapshot_reads_back(tree: &Tree) {
         writer.node(node.path, node.data, number, &node.stat);
     });
     let file = writer.finish(Zxid(1), tree.digest());
-    let again = adopt(&file).expect("a snapshot reads back");
-    assert_eq!(again.digest(), tree.digest());
-    assert_eq!(again.node_count(), tree.node_count());
+    let reread = import_snapshot(&file).expect("a snapshot reads back");
+    assert_eq!(reread.digest(), tree.digest());
+    assert_eq!(reread.node_count(), tree.node_count());
 }
 
-/// A log with one transaction.
-fn log_of(payload: &[u8]) -> Vec<u8> {
+fn log_with_one_txn(payload: &[u8]) -> Vec<u8> {
     let mut file = LogWriter::new().take();
     file.extend([0; 4]);
     file.extend(adler2::adler32_slice(payload).to_be_bytes());

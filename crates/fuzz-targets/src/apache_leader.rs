@@ -7,15 +7,15 @@ use znode_tree::TreeConfig;
 
 /// The first byte chooses where to split the stream. The observer's behaviour must not depend on it.
 pub fn apache_leader(bytes: &[u8]) {
-    let Some((cut, stream)) = bytes.split_first() else {
+    let Some((split_at, stream)) = bytes.split_first() else {
         return;
     };
-    let (head, tail) = stream.split_at(usize::from(*cut).min(stream.len()));
+    let (head, tail) = stream.split_at(usize::from(*split_at).min(stream.len()));
     assert_eq!(feed(&[stream]), feed(&[head, tail]));
 }
 
 /// Feeds the pieces to a new observer, and returns its last zxid and the kinds of its outputs.
-fn feed(pieces: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
+fn feed(chunks: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
     let settings = Settings {
         id: 1,
         servers: 1,
@@ -26,11 +26,11 @@ fn feed(pieces: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
     };
     let now = Instant::from_millis(1);
     let mut observer = Observer::new(settings, now);
-    let mut done = Vec::new();
+    let mut outputs = Vec::new();
     let mut step = |observer: &mut Observer, input: Input<'_>| {
         observer.handle(now, input);
         while let Some(output) = observer.poll_output() {
-            done.push(match output {
+            outputs.push(match output {
                 Output::Dial { .. } => "dials",
                 // Replies are batched, so their number depends on the split.
                 Output::Send(_) => continue,
@@ -46,8 +46,8 @@ fn feed(pieces: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
     };
     step(&mut observer, Input::Timeout);
     step(&mut observer, Input::Connected);
-    for piece in pieces {
-        step(&mut observer, Input::Bytes(piece));
+    for chunk in chunks {
+        step(&mut observer, Input::Bytes(chunk));
     }
-    (observer.last(), done)
+    (observer.last(), outputs)
 }

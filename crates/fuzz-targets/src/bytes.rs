@@ -1,14 +1,13 @@
-//! Reads an input as a script of numbers.
+//! Helpers that read a fuzzer's input as a sequence of choices, or split it into chunks as a socket might.
 
 /// The unread rest of an input.
-pub(crate) struct Script<'a>(&'a [u8]);
+pub(crate) struct InputReader<'a>(&'a [u8]);
 
-impl<'a> Script<'a> {
+impl<'a> InputReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Script(bytes)
+        InputReader(bytes)
     }
 
-    /// The next byte.
     pub(crate) fn byte(&mut self) -> Option<u8> {
         let (&first, rest) = self.0.split_first()?;
         self.0 = rest;
@@ -27,14 +26,13 @@ impl<'a> Script<'a> {
         taken
     }
 
-    /// The unread bytes.
     pub(crate) fn rest(&self) -> &'a [u8] {
         self.0
     }
 }
 
 /// Splits `bytes` into pieces, some empty, with lengths derived from `seed`.
-pub(crate) fn pieces(bytes: &[u8], seed: u8) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn chunks(bytes: &[u8], seed: u8) -> impl Iterator<Item = &[u8]> {
     let mut left = bytes;
     let mut state = u32::from(seed) + 1;
     std::iter::from_fn(move || {
@@ -45,8 +43,8 @@ pub(crate) fn pieces(bytes: &[u8], seed: u8) -> impl Iterator<Item = &[u8]> {
         let length = usize::try_from(state >> 28)
             .expect("four bits fit")
             .min(left.len());
-        let (piece, rest) = left.split_at(length);
+        let (chunk, rest) = left.split_at(length);
         left = rest;
-        Some(piece)
+        Some(chunk)
     })
 }

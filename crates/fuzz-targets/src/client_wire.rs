@@ -1,6 +1,6 @@
-//! The client protocol, both directions, and the records of transactions.
+//! Fuzzes the decoders of the client protocol and of transactions. Decoded values must round-trip.
 
-use crate::bytes::{Script, pieces};
+use crate::bytes::{InputReader, chunks};
 use zk_proto::{
     ConnectRequest, ConnectResponse, FrameDecoder, FrameError, Incoming, OpCode, ReplyHeader,
     Request, RequestHeader, Response, WatcherEvent, Xid, decode_op, decode_txn, encode_txn, reply,
@@ -12,24 +12,24 @@ const FLAGS_CONTAINER: i32 = 4;
 
 /// A stream of frames, split as the first byte says. The pieces must decode like the whole stream.
 pub fn client_frames(bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let seed = script.byte().unwrap_or(0);
     let stream = script.rest();
     for make in [FrameDecoder::for_requests, FrameDecoder::for_replies] {
         let whole = decode_all(make(FRAME_BYTES_MAX), [stream]);
-        let pieced = decode_all(make(FRAME_BYTES_MAX), pieces(stream, seed));
-        assert_eq!(whole, pieced, "the result is the same for any split");
+        let chunked = decode_all(make(FRAME_BYTES_MAX), chunks(stream, seed));
+        assert_eq!(whole, chunked, "the result is the same for any split");
     }
 }
 
 fn decode_all<'a>(
     mut decoder: FrameDecoder,
-    pieces: impl IntoIterator<Item = &'a [u8]>,
+    chunks: impl IntoIterator<Item = &'a [u8]>,
 ) -> (Vec<String>, Option<FrameError>) {
     let mut units = Vec::new();
-    for mut piece in pieces {
+    for mut chunk in chunks {
         loop {
-            match decoder.next(&mut piece) {
+            match decoder.next(&mut chunk) {
                 Ok(Some(Incoming::Frame(frame))) => {
                     assert!(frame.len() <= FRAME_BYTES_MAX, "the limit holds");
                     units.push(format!("{frame:?}"));
@@ -39,7 +39,7 @@ fn decode_all<'a>(
                 Err(error) => return (units, Some(error)),
             }
         }
-        assert!(piece.is_empty(), "the decoder consumes all input");
+        assert!(chunk.is_empty(), "the decoder consumes all input");
         assert!(
             decoder.held() <= FRAME_BYTES_MAX + 4,
             "the buffer is bounded"
@@ -70,7 +70,7 @@ pub fn connect_response(bytes: &[u8]) {
 
 /// The first byte chooses the opcode or leaves it to the header; a frame or body follows.
 pub fn requests(bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let chosen = script.below(OpCode::ALL.len() + 1);
     let (opcode, body) = match OpCode::ALL.get(chosen) {
         Some(opcode) => (opcode.code(), script.rest()),
@@ -129,7 +129,7 @@ fn has_no_encoding(request: &Request<'_>) -> bool {
 
 /// The first byte chooses the opcode of the request; the reply with its header follows.
 pub fn replies(bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let opcode = OpCode::ALL[script.below(OpCode::ALL.len())];
     let Ok((header, body)) = ReplyHeader::decode(script.rest()) else {
         return;

@@ -1,4 +1,4 @@
-//! `zoo.cfg` and the files that it names.
+//! Fuzzes the parsers of `zoo.cfg` and of the files that it refers to.
 
 use std::path::Path;
 use zoo_cfg::{
@@ -21,8 +21,15 @@ pub fn jaas(bytes: &[u8]) {
 }
 
 /// The steps of a start that need no file system. Errors are formatted, because that code handles the input too.
-fn configure(config: &[u8], named: &[u8]) -> Result<ServerConfig, String> {
-    let read = |path: &Path| Ok(if path.ends_with("myid") { b"1" } else { named }.to_vec());
+fn configure(config: &[u8], referenced_file: &[u8]) -> Result<ServerConfig, String> {
+    let read = |path: &Path| {
+        Ok(if path.ends_with("myid") {
+            b"1"
+        } else {
+            referenced_file
+        }
+        .to_vec())
+    };
     let properties = parse_properties(config).map_err(|error| error.to_string())?;
     let built = Settings::resolve(&properties, &[]).and_then(|(settings, mut warnings)| {
         let (server, _) = ServerConfig::build(&settings, &read)?;

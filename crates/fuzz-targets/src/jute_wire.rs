@@ -1,23 +1,22 @@
-//! Jute primitives in any order.
+//! Fuzzes the reader of Jute, ZooKeeper's serialisation format.
 
-use crate::bytes::Script;
+use crate::bytes::InputReader;
 use jute::{DecodeError, Reader, Writer};
 
 const LENGTH_MAX: usize = 1 << 16;
 
-/// The first byte counts the primitives, one byte names each, and their encoding follows. Decoded
-/// values must survive encoding and decoding.
+/// The input is a count, one byte per value for its type, and the encoded values. These must round-trip.
 pub fn jute_reader(bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let count = script.below(32);
-    let plan: Vec<usize> = (0..count).map(|_| script.below(7)).collect();
+    let types: Vec<usize> = (0..count).map(|_| script.below(7)).collect();
     let input = script.rest();
     let reader = &mut Reader::new(input, LENGTH_MAX);
     let mut written = Vec::new();
     let mut read = Vec::new();
-    for &primitive in &plan {
+    for &primitive in &types {
         let before = reader.remaining();
-        let Ok(value) = take(reader, primitive) else {
+        let Ok(value) = read_value(reader, primitive) else {
             break;
         };
         assert!(reader.remaining() <= before, "reading takes bytes");
@@ -25,12 +24,12 @@ pub fn jute_reader(bytes: &[u8]) {
             reader.rest().len() == reader.remaining(),
             "the rest is what remains"
         );
-        put(&mut Writer::new(&mut written), &value);
+        write_value(&mut Writer::new(&mut written), &value);
         read.push((primitive, value));
     }
     let again = &mut Reader::new(&written, usize::MAX);
     for (primitive, value) in read {
-        assert_eq!(take(again, primitive), Ok(value), "values round-trip");
+        assert_eq!(read_value(again, primitive), Ok(value), "values round-trip");
     }
     assert_eq!(again.remaining(), 0, "nothing more was written");
 }
@@ -46,7 +45,7 @@ enum Value {
     Texts(Option<Vec<Option<String>>>),
 }
 
-fn take(reader: &mut Reader<'_>, primitive: usize) -> Result<Value, DecodeError> {
+fn read_value(reader: &mut Reader<'_>, primitive: usize) -> Result<Value, DecodeError> {
     Ok(match primitive {
         0 => Value::Int(reader.int("int")?),
         1 => Value::Long(reader.long("long")?),
@@ -60,7 +59,7 @@ fn take(reader: &mut Reader<'_>, primitive: usize) -> Result<Value, DecodeError>
     })
 }
 
-fn put(writer: &mut Writer<'_>, value: &Value) {
+fn write_value(writer: &mut Writer<'_>, value: &Value) {
     match value {
         Value::Int(value) => writer.int(*value),
         Value::Long(value) => writer.long(*value),

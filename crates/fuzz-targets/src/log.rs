@@ -1,6 +1,7 @@
-//! Recovery from a damaged directory.
+//! Fuzzes write-ahead log recovery from a corrupt data directory. A `Chain` is the running hash of the log, a marker is
+//! the first record of an epoch, and a `Promise` is the persisted accepted epoch.
 
-use crate::bytes::Script;
+use crate::bytes::InputReader;
 use crate::disk::{Files, MemoryDisk};
 use std::sync::OnceLock;
 use wal::{Finding, Recovered, RecoveryError, Repair, Ticket, Unread, Wal, WalConfig};
@@ -13,16 +14,16 @@ use zk_types::{
 /// must find the same records, except within reported damage, and the log must accept new records.
 pub fn log_recovery(bytes: &[u8]) {
     let mut disk = MemoryDisk::strict(image().clone());
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     while let Some(command) = script.byte() {
-        edit(&mut disk.files, command, &mut script);
+        corrupt(&mut disk.files, command, &mut script);
     }
     let Ok((_, first)) = recover(&mut disk) else {
         return;
     };
-    check(&first);
+    assert_contiguous(&first);
     let (mut wal, second) = recover(&mut disk).expect("a second recovery succeeds");
-    if outline(&first) != outline(&second) {
+    if recovered_state(&first) != recovered_state(&second) {
         let reports_loss = |recovered: &Recovered| recovered.findings.iter().any(is_loss);
         assert!(
             reports_loss(&first) && reports_loss(&second),
@@ -30,7 +31,7 @@ pub fn log_recovery(bytes: &[u8]) {
         );
     }
 
-    let (zxid, chain) = tail(&second);
+    let (zxid, chain) = last_position(&second);
     let next = zxid
         .successor()
         .filter(|_| zxid != Zxid::ZERO)
@@ -44,13 +45,13 @@ pub fn log_recovery(bytes: &[u8]) {
     wal.try_append(Ticket(1), record.clone())
         .expect("the call is valid");
     wal.flush();
-    settle(&mut wal, &mut disk);
+    run_disk_tasks(&mut wal, &mut disk);
     let (_, third) = recover(&mut disk).expect("recovery succeeds after an append");
     assert_eq!(third.records.last(), Some(&record), "the append survives");
 }
 
-fn edit(files: &mut Files, command: u8, script: &mut Script<'_>) {
-    let Some((file, other)) = choose(files, script.below(256)) else {
+fn corrupt(files: &mut Files, command: u8, script: &mut InputReader<'_>) {
+    let Some((file, other)) = pick_two_files(files, script.below(256)) else {
         return;
     };
     let at = script.below(256) << 8 | script.below(256);
@@ -61,16 +62,9 @@ fn edit(files: &mut Files, command: u8, script: &mut Script<'_>) {
     let at = at % (bytes.len() + 1);
     let end = (at + usize::from(argument) * 4).min(bytes.len());
     match command % 8 {
-        0 => bytes
-            .iter_mut()
-            .skip(at)
-            .take(1)
-            .for_each(|byte| *byte = argument),
-        1 => bytes
-            .iter_mut()
-            .skip(at)
-            .take(1)
-            .for_each(|byte| *byte ^= 1 << (argument % 8)),
+        0 | 1 if at == bytes.len() => {}
+        0 => bytes[at] = argument,
+        1 => bytes[at] ^= 1 << (argument % 8),
         2 => bytes.truncate(at),
         3 => bytes[at..end].fill(0),
         4 => _ = files.remove(&file),
@@ -83,13 +77,12 @@ fn edit(files: &mut Files, command: u8, script: &mut Script<'_>) {
     }
 }
 
-/// Two different files.
-fn choose(files: &Files, number: usize) -> Option<(wal::File, wal::File)> {
+fn pick_two_files(files: &Files, number: usize) -> Option<(wal::File, wal::File)> {
     let chosen = |number: usize| files.keys().nth(number % files.len().max(1)).cloned();
     Some((chosen(number)?, chosen(number / 16)?))
 }
 
-fn check(recovered: &Recovered) {
+fn assert_contiguous(recovered: &Recovered) {
     let base = recovered
         .base
         .as_ref()
@@ -117,7 +110,7 @@ fn is_loss(finding: &Finding) -> bool {
     )
 }
 
-fn tail(recovered: &Recovered) -> (Zxid, Chain) {
+fn last_position(recovered: &Recovered) -> (Zxid, Chain) {
     let base = recovered
         .base
         .as_ref()
@@ -129,7 +122,7 @@ fn tail(recovered: &Recovered) -> (Zxid, Chain) {
     last.or(base).unwrap_or((Zxid::ZERO, Chain::default()))
 }
 
-fn outline(recovered: &Recovered) -> (&[Record], Option<&SnapshotMeta>, Promise) {
+fn recovered_state(recovered: &Recovered) -> (&[Record], Option<&SnapshotMeta>, Promise) {
     let base = recovered.base.as_ref().map(|(_, meta)| meta);
     (&recovered.records, base, recovered.promise)
 }
@@ -169,28 +162,16 @@ pub(crate) fn image() -> &'static Files {
         };
         for ticket in 2..60 {
             let body = [7; 300];
-            let record = match ticket {
-                2 => Record::new(
-                    meta.chain,
-                    Zxid::marker(Epoch(1)),
-                    meta.zxid,
-                    RecordBody::Marker,
-                ),
-                30 => Record::new(
-                    meta.chain,
-                    Zxid::marker(Epoch(2)),
-                    meta.zxid,
-                    RecordBody::Marker,
-                ),
-                _ => {
-                    let next = meta.zxid.successor().expect("few records");
-                    Record::new(meta.chain, next, meta.zxid, txn(&body))
-                }
+            let (zxid, content) = match ticket {
+                2 => (Zxid::marker(Epoch(1)), RecordBody::Marker),
+                30 => (Zxid::marker(Epoch(2)), RecordBody::Marker),
+                _ => (meta.zxid.successor().expect("few records"), txn(&body)),
             };
+            let record = Record::new(meta.chain, zxid, meta.zxid, content);
             wal.try_append(Ticket(ticket), record.clone())
                 .expect("the call is valid");
             wal.flush();
-            settle(&mut wal, &mut disk);
+            run_disk_tasks(&mut wal, &mut disk);
             meta.segments.push(record.zxid);
             (meta.zxid, meta.chain) = (record.zxid, record.chain);
             if ticket == 20 || ticket == 40 {
@@ -200,7 +181,7 @@ pub(crate) fn image() -> &'static Files {
                     .expect("the call is valid");
                 wal.try_snapshot_chunk(&body).expect("the call is valid");
                 wal.try_finish_snapshot().expect("the call is valid");
-                settle(&mut wal, &mut disk);
+                run_disk_tasks(&mut wal, &mut disk);
             }
         }
         disk.files
@@ -211,7 +192,7 @@ fn txn(bytes: &[u8]) -> RecordBody {
     RecordBody::Txn(Bytes::from(bytes))
 }
 
-fn settle(wal: &mut Wal, disk: &mut MemoryDisk) {
+fn run_disk_tasks(wal: &mut Wal, disk: &mut MemoryDisk) {
     while let Some(task) = wal.poll_task() {
         let bytes = wal::Disk::run(disk, &task.op).expect("memory does not fail");
         if let Some(id) = task.id {

@@ -1,13 +1,12 @@
-//! The two ports between servers.
+//! Fuzzes the frame decoders of the quorum and election ports.
 
-use crate::bytes::{Script, pieces};
+use crate::bytes::{InputReader, chunks};
 use quorum_proto::{DecodeError, Decoder, PeerFrame, PortKind};
 
 const FRAME_BYTES_MAX: usize = 1 << 16;
 
-/// A link of the quorum port. After an odd first byte, the input is one payload and receives a
-/// correct length and checksum, so that damage passes the checksum. The byte also determines the
-/// split of the stream.
+/// The first byte decides how the stream is split. If it is odd, the rest is wrapped in a frame with a valid checksum,
+/// so that mutations reach the message parser.
 pub fn quorum_port(bytes: &[u8]) {
     port(PortKind::Quorum, bytes);
 }
@@ -18,7 +17,7 @@ pub fn election_port(bytes: &[u8]) {
 }
 
 fn port(port: PortKind, bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let seed = script.byte().unwrap_or(0);
     let framed;
     let stream = if seed % 2 == 1 {
@@ -28,8 +27,8 @@ fn port(port: PortKind, bytes: &[u8]) {
         script.rest()
     };
     let whole = decode_all(port, [stream]);
-    let pieced = decode_all(port, pieces(stream, seed));
-    assert_eq!(whole, pieced, "the result is the same for any split");
+    let chunked = decode_all(port, chunks(stream, seed));
+    assert_eq!(whole, chunked, "the result is the same for any split");
     for frame in &whole.0 {
         let mut wire = Vec::new();
         frame.encode(&mut wire);
@@ -56,12 +55,12 @@ pub(crate) fn frame(payload: &[u8]) -> Vec<u8> {
 
 fn decode_all<'a>(
     port: PortKind,
-    pieces: impl IntoIterator<Item = &'a [u8]>,
+    chunks: impl IntoIterator<Item = &'a [u8]>,
 ) -> (Vec<PeerFrame>, Option<DecodeError>) {
     let mut decoder = Decoder::new(port, FRAME_BYTES_MAX);
     let mut frames = Vec::new();
-    for piece in pieces {
-        decoder.push(piece);
+    for chunk in chunks {
+        decoder.push(chunk);
         loop {
             match decoder.next_frame() {
                 Ok(Some(frame)) => frames.push(frame),

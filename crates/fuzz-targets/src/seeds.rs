@@ -1,4 +1,4 @@
-//! Valid inputs for each target.
+//! Valid inputs (seeds) for the fuzzer to mutate. Each function is named after its target, which defines the format.
 
 mod apache;
 mod client;
@@ -14,7 +14,7 @@ pub(crate) use client::{
 pub(crate) use files::{CHAIN, certificates, jaas, key_store, zoo_cfg};
 pub(crate) use peer::{election_port, peer_stream, quorum_port};
 
-/// Ten primitives with their encoding.
+/// A count, nine type codes, and the nine encoded values.
 pub(crate) fn jute_reader() -> Vec<Vec<u8>> {
     let mut bytes = vec![9, 0, 1, 2, 3, 4, 4, 5, 5, 6];
     let mut values = Vec::new();
@@ -74,16 +74,18 @@ pub(crate) fn tree_loader() -> Vec<Vec<u8>> {
 /// Two clients that send every kind of request, one of them damaged, with pauses.
 pub(crate) fn client_port() -> Vec<Vec<u8>> {
     let count = u8::try_from(client_stream().len()).expect("few requests");
+    // Pairs of command and argument. The command's high four bits select the client. Its low four bits mean: 0 sends
+    // raw bytes, 4 sends a request from `client_stream`, 11 advances time, and 15 runs disk tasks.
     let mut all = vec![4, 0, 15, 255];
     let mut seeds = vec![Vec::new()];
     for request in 0..count {
         all.extend([4, request, 15, 255]);
         let bytes = &client_stream()[usize::from(request)];
         let length = u8::try_from(bytes.len().min(255)).expect("it was bounded");
-        let mut own = vec![20, 0, 15, 255, 16, length];
-        own.extend(&bytes[..usize::from(length)]);
-        own.extend([15, 255]);
-        seeds.push(own);
+        let mut seed = vec![20, 0, 15, 255, 16, length];
+        seed.extend(&bytes[..usize::from(length)]);
+        seed.extend([15, 255]);
+        seeds.push(seed);
     }
     all.extend([27, 200]);
     seeds.push(all);
@@ -93,6 +95,8 @@ pub(crate) fn client_port() -> Vec<Vec<u8>> {
 /// Links of both ports with every kind of frame, whole and in pieces.
 pub(crate) fn peer_ports() -> Vec<Vec<u8>> {
     let count = u8::try_from(peer_stream().len()).expect("few frames");
+    // Pairs of command and argument. The command's high four bits select the link. Its low four bits mean: 0 accepts a
+    // link, 5 sends a payload, 8 sends a frame from `peer_stream`, 13 advances time, and 15 runs disk tasks.
     let mut all = vec![0, 0, 16, 0, 8, 0, 24, 1];
     let mut seeds = vec![Vec::new()];
     for frame in 0..count {
@@ -101,10 +105,10 @@ pub(crate) fn peer_ports() -> Vec<Vec<u8>> {
         let payload = &wire[4..wire.len() - 4];
         for (accept, handshake) in [(0, 0), (16, 1)] {
             let length = u8::try_from(payload.len()).expect("short frames");
-            let mut own = vec![accept, 0, 8, handshake, 15, 255, 5, length];
-            own.extend(payload);
-            own.extend([15, 255, 13, 100]);
-            seeds.push(own);
+            let mut seed = vec![accept, 0, 8, handshake, 15, 255, 5, length];
+            seed.extend(payload);
+            seed.extend([15, 255, 13, 100]);
+            seeds.push(seed);
         }
     }
     seeds.push(all);

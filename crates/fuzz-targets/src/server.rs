@@ -1,6 +1,6 @@
-//! A whole server with arbitrary bytes on its ports.
+//! Fuzzes a whole in-memory server by sending arbitrary bytes to its client, quorum and election ports.
 
-use crate::bytes::Script;
+use crate::bytes::InputReader;
 use crate::disk::{Files, MemoryDisk};
 use crate::{peer_wire, seeds};
 use replica::auth::{AfterFailure, AuthRules, EnsembleNames, Password, SaslRules};
@@ -18,7 +18,7 @@ use zk_types::{Instant, ServerId, WallTime};
 
 /// Fuzzes a standalone server's client port. Each command is one byte for the connection and the action, one argument byte, and possibly a payload.
 pub fn client_port(bytes: &[u8]) {
-    clients(Server::start(config(Vec::new())), bytes);
+    run_client_commands(Server::start(config(Vec::new())), bytes);
 }
 
 /// Like [`client_port`], with SASL users and request throttling.
@@ -47,11 +47,11 @@ pub fn guarded_client_port(bytes: &[u8]) {
         },
         ..config(Vec::new())
     };
-    clients(Server::start(config), bytes);
+    run_client_commands(Server::start(config), bytes);
 }
 
-fn clients(mut server: Server, bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+fn run_client_commands(mut server: Server, bytes: &[u8]) {
+    let mut script = InputReader::new(bytes);
     while let Some(command) = script.byte() {
         let conn = ConnId(u64::from(command / 16) % 4);
         let argument = script.byte().unwrap_or(0);
@@ -59,13 +59,13 @@ fn clients(mut server: Server, bytes: &[u8]) {
             0..=3 => {
                 server.connect(conn);
                 let payload = script.take(usize::from(argument)).to_vec();
-                server.client_bytes(conn, &payload);
+                server.send_from_client(conn, &payload);
             }
             4..=9 => {
                 server.connect(conn);
                 let requests = seeds::client_stream();
                 let request = &requests[usize::from(argument) % requests.len()];
-                server.client_bytes(conn, request);
+                server.send_from_client(conn, request);
             }
             10 => server.close(conn),
             11 => server.advance(Duration::from_millis(u64::from(argument) * 40)),
@@ -85,7 +85,7 @@ fn clients(mut server: Server, bytes: &[u8]) {
 pub fn peer_ports(bytes: &[u8]) {
     let member = |id| (ServerId(id), format!("host{id}:2888:3888:participant"));
     let mut server = Server::start(config(vec![member(1), member(2), member(3)]));
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     while let Some(command) = script.byte() {
         let argument = script.byte().unwrap_or(0);
         let choice = usize::from(command / 16);
@@ -99,15 +99,15 @@ pub fn peer_ports(bytes: &[u8]) {
             2 => server.close_link(choice),
             3 | 4 => {
                 let payload = script.take(usize::from(argument)).to_vec();
-                server.peer_bytes(choice, &payload);
+                server.send_from_peer(choice, &payload);
             }
             5..=7 => {
                 let payload = peer_wire::frame(script.take(usize::from(argument)));
-                server.peer_bytes(choice, &payload);
+                server.send_from_peer(choice, &payload);
             }
             8..=12 => {
                 let frames = seeds::peer_stream();
-                server.peer_bytes(choice, &frames[usize::from(argument) % frames.len()]);
+                server.send_from_peer(choice, &frames[usize::from(argument) % frames.len()]);
             }
             13 => server.advance(Duration::from_millis(u64::from(argument) * 4)),
             _ => server.run_disk(usize::from(argument)),
@@ -126,9 +126,9 @@ struct Server {
     /// Counts connections, to give each a new number.
     generation: u64,
     links: Vec<LinkId>,
-    dialled: Vec<LinkId>,
-    accepted: u64,
-    sent: usize,
+    pending_dials: Vec<LinkId>,
+    accepted_count: u64,
+    bytes_sent: usize,
 }
 
 /// The number of client slots. A connection's id is `generation * SLOTS + slot`.
@@ -150,34 +150,34 @@ impl Server {
             open: BTreeSet::new(),
             generation: 0,
             links: Vec::new(),
-            dialled: Vec::new(),
-            accepted: 0,
-            sent: 0,
+            pending_dials: Vec::new(),
+            accepted_count: 0,
+            bytes_sent: 0,
         };
-        server.drain();
+        server.process_outputs();
         server.run_disk(usize::MAX);
         server
     }
 
     fn input(&mut self, input: Input<'_>) {
         self.replica.step(self.now, wall(self.now), input);
-        self.drain();
+        self.process_outputs();
     }
 
-    fn drain(&mut self) {
+    fn process_outputs(&mut self) {
         while let Some(output) = self.replica.poll() {
             match output {
                 Output::ClientSend { conn, bytes } => {
                     assert!(self.open.contains(&conn), "{conn:?} is not open");
-                    self.sent += bytes.len();
+                    self.bytes_sent += bytes.len();
                 }
                 Output::ClientClose { conn } | Output::ClientCut { conn } => {
                     assert!(self.open.remove(&conn), "{conn:?} is not open");
                 }
-                Output::PeerDial { link, .. } => self.dialled.push(link),
+                Output::PeerDial { link, .. } => self.pending_dials.push(link),
                 Output::PeerClose { link } => {
                     self.links.retain(|other| *other != link);
-                    self.dialled.retain(|other| *other != link);
+                    self.pending_dials.retain(|other| *other != link);
                 }
                 Output::Disk(task) => self.tasks.push_back(task),
                 Output::PeerSend { .. } | Output::ClientReading { .. } | Output::Notice(_) | _ => {}
@@ -215,7 +215,7 @@ impl Server {
 
     /// Opens a connection in a slot, unless it has one.
     fn connect(&mut self, slot: ConnId) {
-        if self.at(slot).is_none() {
+        if self.conn_in_slot(slot).is_none() {
             self.generation += 1;
             let conn = ConnId(self.generation * SLOTS + slot.0);
             self.open.insert(conn);
@@ -227,21 +227,21 @@ impl Server {
         }
     }
 
-    fn at(&self, slot: ConnId) -> Option<ConnId> {
+    fn conn_in_slot(&self, slot: ConnId) -> Option<ConnId> {
         self.open
             .iter()
             .copied()
             .find(|conn| conn.0 % SLOTS == slot.0)
     }
 
-    fn client_bytes(&mut self, slot: ConnId, bytes: &[u8]) {
-        if let Some(conn) = self.at(slot) {
+    fn send_from_client(&mut self, slot: ConnId, bytes: &[u8]) {
+        if let Some(conn) = self.conn_in_slot(slot) {
             self.input(Input::ClientBytes { conn, bytes });
         }
     }
 
     fn close(&mut self, slot: ConnId) {
-        if let Some(conn) = self.at(slot) {
+        if let Some(conn) = self.conn_in_slot(slot) {
             self.open.remove(&conn);
             self.input(Input::ClientClosed { conn });
         }
@@ -255,18 +255,18 @@ impl Server {
         }
         let slot = ConnId(0);
         self.connect(slot);
-        self.sent = 0;
-        self.client_bytes(slot, &seeds::client_stream()[0]);
+        self.bytes_sent = 0;
+        self.send_from_client(slot, &seeds::client_stream()[0]);
         self.run_disk(usize::MAX);
         assert!(
-            self.at(slot).is_some() && self.sent > 0,
+            self.conn_in_slot(slot).is_some() && self.bytes_sent > 0,
             "a newcomer is served"
         );
     }
 
     fn accept(&mut self, port: PeerPort) {
-        self.accepted += 1;
-        let link = accepted_link(self.accepted);
+        self.accepted_count += 1;
+        let link = accepted_link(self.accepted_count);
         self.links.push(link);
         self.input(Input::PeerAccepted {
             link,
@@ -276,8 +276,8 @@ impl Server {
     }
 
     fn connect_dialled(&mut self, choice: usize) {
-        if !self.dialled.is_empty() {
-            let link = self.dialled.remove(choice % self.dialled.len());
+        if !self.pending_dials.is_empty() {
+            let link = self.pending_dials.remove(choice % self.pending_dials.len());
             self.links.push(link);
             self.input(Input::PeerConnected { link });
         }
@@ -290,7 +290,7 @@ impl Server {
         }
     }
 
-    fn peer_bytes(&mut self, choice: usize, bytes: &[u8]) {
+    fn send_from_peer(&mut self, choice: usize, bytes: &[u8]) {
         if !self.links.is_empty() {
             let link = self.links[choice % self.links.len()];
             self.input(Input::PeerBytes { link, bytes });

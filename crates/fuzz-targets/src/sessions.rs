@@ -3,12 +3,12 @@
 #[path = "../../session/tests/support/model.rs"]
 mod model;
 
-use crate::bytes::Script;
+use crate::bytes::InputReader;
 use model::Step;
 
 /// Three bytes are a command to the leader's session tracker.
 pub fn session_commands(bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let mut steps = Vec::new();
     while let Some(command) = script.byte() {
         let id = script.byte().unwrap_or(0);

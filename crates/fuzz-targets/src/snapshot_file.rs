@@ -1,21 +1,21 @@
-//! A snapshot file as a leader sends it.
+//! Fuzzes the reader of the snapshot file that a leader sends to a follower.
 
-use crate::bytes::{Script, pieces};
+use crate::bytes::{InputReader, chunks};
 use wal::{Refused, SnapshotError, SnapshotReader, SnapshotSink};
 use zk_types::{SnapshotId, SnapshotMeta};
 
-/// The first byte determines the split of the file. If odd, the header receives a correct checksum,
-/// so that damage passes the check. The pieces must read like the whole file.
+/// The first byte decides how the file is split, which must not affect the result. If it is odd, the header's checksum
+/// is corrected, so that mutations reach the parser.
 pub fn snapshot_file(bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let seed = script.byte().unwrap_or(0);
     let mut file = script.rest().to_vec();
     if seed % 2 == 1 {
         fix_header_checksum(&mut file);
     }
     let whole = read([&file[..]]);
-    let pieced = read(pieces(&file, seed));
-    assert_eq!(whole, pieced, "the result is the same for any split");
+    let chunked = read(chunks(&file, seed));
+    assert_eq!(whole, chunked, "the result is the same for any split");
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -27,13 +27,13 @@ struct Outcome {
     finished: Option<SnapshotId>,
 }
 
-fn read<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Outcome {
+fn read<'a>(chunks: impl IntoIterator<Item = &'a [u8]>) -> Outcome {
     let mut reader = SnapshotReader::new();
     let mut outcome = Outcome::default();
     let mut pushed = 0;
-    for piece in pieces {
-        pushed += piece.len();
-        if let Err(error) = reader.push(piece, &mut outcome) {
+    for chunk in chunks {
+        pushed += chunk.len();
+        if let Err(error) = reader.push(chunk, &mut outcome) {
             assert_eq!(
                 reader.push(b"more", &mut outcome),
                 Err(error.clone()),
@@ -60,6 +60,7 @@ impl SnapshotSink for Outcome {
 
     fn body(&mut self, bytes: &[u8]) -> Result<(), Refused> {
         self.body.extend(bytes);
+        // Rejecting an arbitrary byte lets the fuzzer reach the error path.
         if self.body.contains(&0xee) {
             return Err(Refused {
                 reason: "an unwelcome byte".into(),
@@ -76,8 +77,7 @@ impl SnapshotSink for Outcome {
     fn discard(&mut self) {}
 }
 
-/// The header: 16 bytes, the last four of which are the length of the next fields, and the
-/// checksum.
+/// The header is a 16-byte prefix that ends in a length, then that many bytes, then a CRC-32.
 fn fix_header_checksum(file: &mut [u8]) {
     let Some(word) = file.get(12..16) else { return };
     let length = word

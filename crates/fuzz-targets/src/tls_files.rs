@@ -1,4 +1,4 @@
-//! Key stores, certificates and revocation lists.
+//! Fuzzes the parsing and verification of key stores, certificates and certificate revocation lists (CRLs).
 
 use crate::seeds;
 use tls::StoreKind;
@@ -15,10 +15,10 @@ pub fn key_store(bytes: &[u8]) {
 /// The input is a trusted certificate, revocation lists and a chain, each with a two-byte length. When the seed CA is trusted, only the seed
 /// certificates may verify.
 pub fn certificates(bytes: &[u8]) {
-    let [trusted, lists, chain @ ..] = &parts(bytes)[..] else {
+    let [trusted, crls, chain @ ..] = &parts(bytes)[..] else {
         return;
     };
-    let _ = verify(trusted, lists, chain, NOW);
+    let _ = verify(trusted, crls, chain, NOW);
     let subject = chain.first().and_then(|leaf| tls::subject_of(leaf));
     if let Ok(hosts) = verify(parts(seeds::CHAIN)[0], &[], chain, NOW) {
         let known = [

@@ -1,6 +1,6 @@
 //! Fuzzes the tree's snapshot loader, and its request handling.
 
-use crate::bytes::{Script, pieces};
+use crate::bytes::{InputReader, chunks};
 use std::borrow::Cow;
 use zk_proto::{decode_txn, encode_txn};
 use zk_types::{
@@ -12,26 +12,30 @@ use znode_tree::{LoadError, Loader, Pending, Requester, Tree, TreeConfig};
 /// The first byte determines the split of the snapshot. The pieces must load like the whole, and a
 /// snapshot of the loaded tree must load as an equal tree.
 pub fn tree_loader(bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let seed = script.byte().unwrap_or(0);
     let whole = load([script.rest()]);
-    let pieced = load(pieces(script.rest(), seed));
-    match (whole, pieced) {
-        (Ok(mut whole), Ok(pieced)) => {
-            assert_eq!(whole.digest(), pieced.digest(), "the split does not matter");
+    let chunked = load(chunks(script.rest(), seed));
+    match (whole, chunked) {
+        (Ok(mut whole), Ok(chunked)) => {
+            assert_eq!(
+                whole.digest(),
+                chunked.digest(),
+                "the split does not matter"
+            );
             check_snapshot(&mut whole);
         }
-        (Err(whole), Err(pieced)) => {
-            assert_eq!(whole, pieced, "the split does not matter");
+        (Err(whole), Err(chunked)) => {
+            assert_eq!(whole, chunked, "the split does not matter");
         }
         (Ok(_), Err(error)) | (Err(error), Ok(_)) => panic!("only one split fails: {error}"),
     }
 }
 
-fn load<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Result<Tree, LoadError> {
+fn load<'a>(chunks: impl IntoIterator<Item = &'a [u8]>) -> Result<Tree, LoadError> {
     let mut loader = Loader::new(TreeConfig::new([8, 9]));
-    for piece in pieces {
-        loader.push(piece)?;
+    for chunk in chunks {
+        loader.push(chunk)?;
     }
     loader.finish()
 }
@@ -53,7 +57,7 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     scripts.map(snapshot).to_vec()
 }
 
-/// Every kind of node, ACLs, a quota.
+/// Creates every kind of znode, ACLs and a quota. Each row is: command, index into `PATHS`, detail, session, argument.
 pub(crate) const SAMPLE_SCRIPT: [[u8; 5]; 11] = [
     [0, 0, 0, 0, 1],
     [1, 1, 1, 0, 1],
@@ -96,7 +100,7 @@ impl Harness {
     }
 
     fn run(&mut self, bytes: &[u8]) {
-        let mut script = Script::new(bytes);
+        let mut script = InputReader::new(bytes);
         while let Some(command) = script.byte() {
             let path = script.below(PATHS.len());
             let detail = script.byte().unwrap_or(0);
@@ -278,6 +282,7 @@ const DATA: [&[u8]; 7] = [
     &[0xff; 40],
 ];
 
+/// Builds the operation numbered `kind`. `detail` and `argument` are fuzzer bytes that select its remaining fields.
 fn op(kind: u8, path: &'static str, detail: u8, argument: usize) -> Op<'static> {
     let number = i32::try_from(argument).expect("the argument is small");
     let raw = Some(Cow::Borrowed(path));

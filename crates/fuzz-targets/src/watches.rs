@@ -3,13 +3,13 @@
 #[path = "../../watch/tests/support/model.rs"]
 mod model;
 
-use crate::bytes::Script;
+use crate::bytes::InputReader;
 use model::{PATHS, REMOVALS, Registration, Step, WATCHERS};
 use watch::{EventKind, Table};
 
 /// Three bytes are a command to the watch table.
 pub fn watch_commands(bytes: &[u8]) {
-    let mut script = Script::new(bytes);
+    let mut script = InputReader::new(bytes);
     let mut steps = Vec::new();
     while let Some(command) = script.byte() {
         let path = script.below(PATHS.len());

@@ -22,13 +22,13 @@ fn kept_inputs_break_nothing() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("corpus")
             .join(target.name);
-        let mut kept: Vec<_> = fs::read_dir(&folder)
+        let mut corpus: Vec<_> = fs::read_dir(&folder)
             .unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
             .map(|entry| entry.unwrap().path())
             .collect();
-        kept.sort();
-        assert!(!kept.is_empty(), "{} has a corpus", target.name);
-        for path in kept {
+        corpus.sort();
+        assert!(!corpus.is_empty(), "{} has a corpus", target.name);
+        for path in corpus {
             run(
                 target,
                 &fs::read(&path).unwrap(),
@@ -67,12 +67,12 @@ fn random_bytes_break_nothing() {
 fn damaged_seeds_break_nothing() {
     for target in TARGETS {
         let seeds = (target.seeds)();
-        let input = (any::<Index>(), vec(damage(), 1..6), any::<Index>());
+        let input = (any::<Index>(), vec(mutation(), 1..6), any::<Index>());
         TestRunner::new(config(256))
-            .run(&input, |(seed, damages, other)| {
+            .run(&input, |(seed, mutations, other)| {
                 let mut bytes = seed.get(&seeds).clone();
-                for damage in &damages {
-                    damage.apply(&mut bytes, other.get::<Vec<u8>>(&seeds));
+                for mutation in &mutations {
+                    mutation.apply(&mut bytes, other.get::<Vec<u8>>(&seeds));
                 }
                 (target.run)(&bytes);
                 Ok(())
@@ -82,17 +82,17 @@ fn damaged_seeds_break_nothing() {
 }
 
 #[derive(Clone, Debug)]
-enum Damage {
+enum Mutation {
     Replace(Index, u8),
-    Word(Index, i32),
+    ReplaceInt(Index, i32),
     Insert(Index, u8),
     Remove(Index, usize),
-    Cut(Index),
+    Truncate(Index),
     Repeat(Index, usize),
     Splice(Index, Index),
 }
 
-fn damage() -> impl Strategy<Value = Damage> {
+fn mutation() -> impl Strategy<Value = Mutation> {
     let word = prop_oneof![
         -3..20i32,
         Just(i32::MAX),
@@ -102,40 +102,40 @@ fn damage() -> impl Strategy<Value = Damage> {
         any::<i32>(),
     ];
     prop_oneof![
-        (any::<Index>(), any::<u8>()).prop_map(|(at, with)| Damage::Replace(at, with)),
-        (any::<Index>(), word).prop_map(|(at, with)| Damage::Word(at, with)),
-        (any::<Index>(), any::<u8>()).prop_map(|(at, with)| Damage::Insert(at, with)),
-        (any::<Index>(), 1..9usize).prop_map(|(at, count)| Damage::Remove(at, count)),
-        any::<Index>().prop_map(Damage::Cut),
-        (any::<Index>(), 1..17usize).prop_map(|(at, count)| Damage::Repeat(at, count)),
-        (any::<Index>(), any::<Index>()).prop_map(|(at, from)| Damage::Splice(at, from)),
+        (any::<Index>(), any::<u8>()).prop_map(|(at, with)| Mutation::Replace(at, with)),
+        (any::<Index>(), word).prop_map(|(at, with)| Mutation::ReplaceInt(at, with)),
+        (any::<Index>(), any::<u8>()).prop_map(|(at, with)| Mutation::Insert(at, with)),
+        (any::<Index>(), 1..9usize).prop_map(|(at, count)| Mutation::Remove(at, count)),
+        any::<Index>().prop_map(Mutation::Truncate),
+        (any::<Index>(), 1..17usize).prop_map(|(at, count)| Mutation::Repeat(at, count)),
+        (any::<Index>(), any::<Index>()).prop_map(|(at, from)| Mutation::Splice(at, from)),
     ]
 }
 
-impl Damage {
+impl Mutation {
     fn apply(&self, bytes: &mut Vec<u8>, other: &[u8]) {
         let length = bytes.len();
-        let place = |at: &Index| at.index(length + 1);
+        let offset = |at: &Index| at.index(length + 1);
         match self {
-            Damage::Replace(at, with) => bytes
-                .splice(clamped(place(at), 1, length), [*with])
+            Mutation::Replace(at, with) => bytes
+                .splice(clamped(offset(at), 1, length), [*with])
                 .for_each(drop),
-            Damage::Word(at, with) => {
+            Mutation::ReplaceInt(at, with) => {
                 bytes
-                    .splice(clamped(place(at), 4, length), with.to_be_bytes())
+                    .splice(clamped(offset(at), 4, length), with.to_be_bytes())
                     .for_each(drop);
             }
-            Damage::Insert(at, with) => bytes.insert(place(at), *with),
-            Damage::Remove(at, count) => bytes
-                .drain(clamped(place(at), *count, length))
+            Mutation::Insert(at, with) => bytes.insert(offset(at), *with),
+            Mutation::Remove(at, count) => bytes
+                .drain(clamped(offset(at), *count, length))
                 .for_each(drop),
-            Damage::Cut(at) => bytes.truncate(place(at)),
-            Damage::Repeat(at, count) => {
-                let range = clamped(place(at), *count, length);
+            Mutation::Truncate(at) => bytes.truncate(offset(at)),
+            Mutation::Repeat(at, count) => {
+                let range = clamped(offset(at), *count, length);
                 bytes.extend_from_within(range);
             }
-            Damage::Splice(at, from) => {
-                bytes.truncate(place(at));
+            Mutation::Splice(at, from) => {
+                bytes.truncate(offset(at));
                 bytes.extend(&other[from.index(other.len() + 1)..]);
             }
         }

@@ -1,13 +1,10 @@
 //! A GSSAPI security context between a client and a service.
 //!
 //! Source: RFC 2744 §5.1 and §5.19.
-#![allow(
-    unsafe_code,
-    reason = "a C library that is found at run time can be called in no other way"
-)]
+#![allow(unsafe_code, reason = "calls a dynamically loaded C library")]
 
 use crate::KerberosError;
-use crate::library::{Buffer, Credentials, Functions, Handle, KERBEROS, Name, Oid};
+use crate::library::{Buffer, Credentials, GssApi, Handle, KERBEROS, Name, Oid};
 use std::ptr::{null, null_mut};
 use std::sync::Arc;
 
@@ -28,8 +25,8 @@ impl Context {
         }
     }
 
-    fn functions(&self) -> &Functions {
-        self.credentials.functions()
+    fn gssapi(&self) -> &GssApi {
+        self.credentials.gssapi()
     }
 
     /// Processes the service's token (empty on the first call). Returns the reply token and whether the context is
@@ -39,13 +36,13 @@ impl Context {
         service: &str,
         token: &[u8],
     ) -> Result<(Vec<u8>, bool), KerberosError> {
-        let functions = Arc::clone(self.credentials.functions());
-        let service_name = Name::parse(&functions, service)?;
+        let gssapi = Arc::clone(self.credentials.gssapi());
+        let service_name = Name::parse(&gssapi, service)?;
         let (mut minor, mut answer) = (0, Buffer::empty());
         let (token, kerberos) = (Buffer::of(token), Oid::of(KERBEROS));
         // SAFETY: all pointers are to live values of the declared types, or null where that is allowed.
         let status = unsafe {
-            (functions.gss_init_sec_context)(
+            (gssapi.gss_init_sec_context)(
                 &mut minor,
                 self.credentials.handle(),
                 &mut self.handle,
@@ -61,10 +58,9 @@ impl Context {
                 null_mut(),
             )
         };
-        let answer = functions.take_buffer(answer);
-        let status =
-            functions.check(&format!("cannot get a ticket for {service}"), status, minor)?;
-        Ok((answer, status & CONTINUES == 0))
+        let answer = gssapi.take_buffer(answer);
+        let status = gssapi.check(&format!("cannot get a ticket for {service}"), status, minor)?;
+        Ok((answer, status & GSS_S_CONTINUE_NEEDED == 0))
     }
 
     /// Processes the client's token. Returns the reply token, and the client's principal once it is authenticated.
@@ -72,13 +68,13 @@ impl Context {
         &mut self,
         token: &[u8],
     ) -> Result<(Vec<u8>, Option<String>), KerberosError> {
-        let functions = Arc::clone(self.credentials.functions());
+        let gssapi = Arc::clone(self.credentials.gssapi());
         let (mut minor, mut answer) = (0, Buffer::empty());
         let token = Buffer::of(token);
-        let mut client = Name::empty(&functions);
+        let mut client = Name::empty(&gssapi);
         // SAFETY: all pointers are to live values of the declared types, or null where that is allowed.
         let status = unsafe {
-            (functions.gss_accept_sec_context)(
+            (gssapi.gss_accept_sec_context)(
                 &mut minor,
                 &mut self.handle,
                 self.credentials.handle(),
@@ -92,9 +88,9 @@ impl Context {
                 null_mut(),
             )
         };
-        let answer = functions.take_buffer(answer);
-        let status = functions.check("the ticket was rejected", status, minor)?;
-        if status & CONTINUES != 0 {
+        let answer = gssapi.take_buffer(answer);
+        let status = gssapi.check("the ticket was rejected", status, minor)?;
+        if status & GSS_S_CONTINUE_NEEDED != 0 {
             return Ok((answer, None));
         }
         Ok((answer, Some(client.text()?)))
@@ -105,7 +101,7 @@ impl Context {
         let (mut minor, mut wrapped, bytes) = (0, Buffer::empty(), Buffer::of(bytes));
         // SAFETY: all pointers are to live values of the declared types, or null where that is allowed.
         let status = unsafe {
-            (self.functions().gss_wrap)(
+            (self.gssapi().gss_wrap)(
                 &mut minor,
                 self.handle,
                 0,
@@ -115,45 +111,44 @@ impl Context {
                 &mut wrapped,
             )
         };
-        let wrapped = self.functions().take_buffer(wrapped);
-        self.functions()
+        let wrapped = self.gssapi().take_buffer(wrapped);
+        self.gssapi()
             .check("cannot sign the SASL message", status, minor)?;
         Ok(wrapped)
     }
 
     /// Verifies a signed message and returns its content.
     pub(crate) fn unwrap(&mut self, bytes: &[u8]) -> Result<Vec<u8>, KerberosError> {
-        let (mut minor, mut clear, bytes) = (0, Buffer::empty(), Buffer::of(bytes));
+        let (mut minor, mut plaintext, bytes) = (0, Buffer::empty(), Buffer::of(bytes));
         // SAFETY: all pointers are to live values of the declared types, or null where that is allowed.
         let status = unsafe {
-            (self.functions().gss_unwrap)(
+            (self.gssapi().gss_unwrap)(
                 &mut minor,
                 self.handle,
                 &bytes,
-                &mut clear,
+                &mut plaintext,
                 null_mut(),
                 null_mut(),
             )
         };
-        let clear = self.functions().take_buffer(clear);
-        self.functions()
+        let plaintext = self.gssapi().take_buffer(plaintext);
+        self.gssapi()
             .check("cannot verify the SASL message", status, minor)?;
-        Ok(clear)
+        Ok(plaintext)
     }
 }
 
 impl Drop for Context {
     fn drop(&mut self) {
-        let (mut minor, functions) = (0, self.credentials.functions());
+        let (mut minor, gssapi) = (0, self.credentials.gssapi());
         // SAFETY: the handle is null or from the library, and is not used again.
         unsafe {
-            (functions.gss_delete_sec_context)(&mut minor, &mut self.handle, null_mut());
+            (gssapi.gss_delete_sec_context)(&mut minor, &mut self.handle, null_mut());
         }
     }
 }
 
-/// `GSS_S_CONTINUE_NEEDED`.
-const CONTINUES: u32 = 1;
+const GSS_S_CONTINUE_NEEDED: u32 = 1;
 /// `GSS_C_INTEG_FLAG`. Like Java's learner, a client does not request mutual authentication: the service signs its
 /// offer of security layers, which already requires the key in the ticket.
 const INTEGRITY: u32 = 32;

@@ -11,7 +11,7 @@
 
 use crate::KerberosError;
 use crate::context::Context;
-use crate::library::{Credentials, Functions, Usage};
+use crate::library::{Credentials, GssApi, Usage};
 use std::ffi::CString;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
@@ -27,23 +27,23 @@ impl Keytab {
     /// # Errors
     /// When the library or the key is missing.
     pub fn open(path: impl AsRef<Path>, principal: Option<&str>) -> Result<Keytab, KerberosError> {
-        Keytab::open_with(&Arc::new(Functions::load()?), path.as_ref(), principal)
+        Keytab::open_with(&Arc::new(GssApi::load()?), path.as_ref(), principal)
     }
 
     pub(crate) fn open_with(
-        functions: &Arc<Functions>,
+        gssapi: &Arc<GssApi>,
         path: &Path,
         principal: Option<&str>,
     ) -> Result<Keytab, KerberosError> {
         let keytab = file_name(path)?;
         let store = [(c"keytab", &*keytab)];
-        let missing = format!(
+        let error_context = format!(
             "cannot load the key of {} from {}",
             principal.unwrap_or("any principal"),
             path.display()
         );
         let credentials =
-            Credentials::acquire(functions, Usage::Accept, principal, &store, &missing)?;
+            Credentials::acquire(gssapi, Usage::Accept, principal, &store, &error_context)?;
         Ok(Keytab(Arc::new(credentials)))
     }
 
@@ -70,10 +70,9 @@ enum Stage {
     /// The client sends its ticket.
     Ticket,
     /// The client has the last token of the mechanism, and answers with an empty one.
-    Pause,
-    /// The client chooses a security layer.
-    Choice,
-    Over,
+    AwaitingEmptyToken,
+    AwaitingLayerChoice,
+    Finished,
 }
 
 /// The result of processing a client's token.
@@ -91,7 +90,7 @@ impl Exchange {
     /// # Errors
     /// When authentication fails, which ends the exchange.
     pub fn step(&mut self, token: &[u8]) -> Result<Step, KerberosError> {
-        match std::mem::replace(&mut self.stage, Stage::Over) {
+        match std::mem::replace(&mut self.stage, Stage::Finished) {
             Stage::Ticket => {
                 let (answer, client) = self.context.accept(token)?;
                 let Some(client) = client else {
@@ -102,25 +101,27 @@ impl Exchange {
                 if answer.is_empty() {
                     return self.offer();
                 }
-                self.stage = Stage::Pause;
+                self.stage = Stage::AwaitingEmptyToken;
                 Ok(Step::Token(answer))
             }
-            Stage::Pause => self.offer(),
-            Stage::Choice => match self.context.unwrap(token)?[..] {
+            Stage::AwaitingEmptyToken => self.offer(),
+            Stage::AwaitingLayerChoice => match self.context.unwrap(token)?[..] {
                 // The authorization ID that follows is ignored: a client may not act as another user.
-                [NO_LAYER, _, _, _, ..] => Ok(Step::Proven(std::mem::take(&mut self.client))),
+                [NO_SECURITY_LAYER, _, _, _, ..] => {
+                    Ok(Step::Proven(std::mem::take(&mut self.client)))
+                }
                 _ => Err(KerberosError(
                     "the client asks for Kerberos encryption, which is not supported; use TLS"
                         .to_owned(),
                 )),
             },
-            Stage::Over => Err(KerberosError("the exchange is over".to_owned())),
+            Stage::Finished => Err(KerberosError("the exchange is over".to_owned())),
         }
     }
 
     fn offer(&mut self) -> Result<Step, KerberosError> {
-        let offer = self.context.wrap(&[NO_LAYER, 0, 0, 0])?;
-        self.stage = Stage::Choice;
+        let offer = self.context.wrap(&[NO_SECURITY_LAYER, 0, 0, 0])?;
+        self.stage = Stage::AwaitingLayerChoice;
         Ok(Step::Token(offer))
     }
 }
@@ -132,4 +133,4 @@ pub(crate) fn file_name(path: &Path) -> Result<CString, KerberosError> {
 }
 
 /// The "no security layer" bit: later requests are neither signed nor encrypted.
-pub(crate) const NO_LAYER: u8 = 1;
+pub(crate) const NO_SECURITY_LAYER: u8 = 1;

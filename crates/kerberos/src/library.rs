@@ -1,10 +1,7 @@
 //! Safe wrappers around the system's GSSAPI library, which is loaded at run time.
 //!
 //! Source: RFC 2744; `gssapi.h` and `gssapi_ext.h` of MIT Kerberos.
-#![allow(
-    unsafe_code,
-    reason = "a C library that is found at run time can be called in no other way"
-)]
+#![allow(unsafe_code, reason = "calls a dynamically loaded C library")]
 
 use crate::KerberosError;
 use libloading::Library;
@@ -47,27 +44,27 @@ pub(crate) struct KeyValueSet {
 }
 
 /// Declares a struct of function pointers, and a constructor that looks the functions up.
-macro_rules! functions {
+macro_rules! gssapi {
     ($($name:ident: fn($($argument:ty),*),)*) => {
-        pub(crate) struct Functions {
+        pub(crate) struct GssApi {
             $(pub(crate) $name: unsafe extern "C" fn($($argument),*) -> u32,)*
             /// Keeps the function pointers valid.
             _library: Library,
         }
 
-        impl Functions {
-            fn of(library: Library) -> Result<Functions, libloading::Error> {
+        impl GssApi {
+            fn of(library: Library) -> Result<GssApi, libloading::Error> {
                 $(
                     // SAFETY: the library's header declares the function with this type.
                     let $name = unsafe { *library.get(concat!(stringify!($name), "\0").as_bytes())? };
                 )*
-                Ok(Functions { $($name,)* _library: library })
+                Ok(GssApi { $($name,)* _library: library })
             }
         }
     };
 }
 
-functions! {
+gssapi! {
     gss_import_name: fn(*mut u32, *const Buffer, *const Oid, *mut Handle),
     gss_display_name: fn(*mut u32, Handle, *mut Buffer, *mut *const Oid),
     gss_release_name: fn(*mut u32, *mut Handle),
@@ -90,13 +87,13 @@ functions! {
     gss_release_buffer: fn(*mut u32, *mut Buffer),
 }
 
-impl Functions {
-    pub(crate) fn load() -> Result<Functions, KerberosError> {
+impl GssApi {
+    pub(crate) fn load() -> Result<GssApi, KerberosError> {
         let mut first = None;
         for name in LIBRARIES {
             // SAFETY: loading a library runs its initialisers; those of Kerberos have no conditions.
-            match unsafe { Library::new(name) }.and_then(Functions::of) {
-                Ok(functions) => return Ok(functions),
+            match unsafe { Library::new(name) }.and_then(GssApi::of) {
+                Ok(gssapi) => return Ok(gssapi),
                 Err(error) => first = first.or(Some(error)),
             }
         }
@@ -108,12 +105,17 @@ impl Functions {
     }
 
     /// Converts a failed status to an error with the library's message.
-    pub(crate) fn check(&self, doing: &str, status: u32, minor: u32) -> Result<u32, KerberosError> {
-        if status & ERRORS == 0 {
+    pub(crate) fn check(
+        &self,
+        error_context: &str,
+        status: u32,
+        minor: u32,
+    ) -> Result<u32, KerberosError> {
+        if status & ERROR_MASK == 0 {
             return Ok(status);
         }
         let (major, minor) = (self.text(status, 1), self.text(minor, 2));
-        Err(KerberosError(format!("{doing}: {major}: {minor}")))
+        Err(KerberosError(format!("{error_context}: {major}: {minor}")))
     }
 
     fn text(&self, status: u32, kind: c_int) -> String {
@@ -173,7 +175,7 @@ impl Oid {
 /// A handle to a server's keys or tickets.
 #[derive(Debug)]
 pub(crate) struct Credentials {
-    functions: Arc<Functions>,
+    gssapi: Arc<GssApi>,
     handle: Handle,
 }
 
@@ -192,24 +194,24 @@ pub(crate) enum Usage {
 
 impl Credentials {
     /// Acquires the credentials of `principal`, or of any principal. `store` has the key-value pairs for
-    /// `gss_acquire_cred_from`; if it is empty, the system's defaults apply. Errors begin with `missing`.
+    /// `gss_acquire_cred_from`; if it is empty, the system's defaults apply. Errors begin with `error_context`.
     pub(crate) fn acquire(
-        functions: &Arc<Functions>,
+        gssapi: &Arc<GssApi>,
         usage: Usage,
         principal: Option<&str>,
         store: &[(&CStr, &CStr)],
-        missing: &str,
+        error_context: &str,
     ) -> Result<Credentials, KerberosError> {
         let name = match principal {
-            Some(principal) => Name::parse(functions, principal)?,
-            None => Name::empty(functions),
+            Some(principal) => Name::parse(gssapi, principal)?,
+            None => Name::empty(gssapi),
         };
         let elements = store.iter().map(|(key, value)| KeyValue {
             key: key.as_ptr(),
             value: value.as_ptr(),
         });
         let elements: Vec<KeyValue> = elements.collect();
-        let places = KeyValueSet {
+        let store_set = KeyValueSet {
             count: u32::try_from(elements.len()).expect("it is short"),
             elements: elements.as_ptr(),
         };
@@ -221,27 +223,27 @@ impl Credentials {
         let (mut minor, mut handle) = (0, null_mut());
         // SAFETY: all pointers are to live values of the declared types, or null where that is allowed.
         let status = unsafe {
-            (functions.gss_acquire_cred_from)(
+            (gssapi.gss_acquire_cred_from)(
                 &mut minor,
                 name.handle,
                 0,
                 &mechanisms,
                 usage as c_int,
-                if store.is_empty() { null() } else { &places },
+                if store.is_empty() { null() } else { &store_set },
                 &mut handle,
                 null_mut(),
                 null_mut(),
             )
         };
-        functions.check(missing, status, minor)?;
+        gssapi.check(error_context, status, minor)?;
         Ok(Credentials {
-            functions: Arc::clone(functions),
+            gssapi: Arc::clone(gssapi),
             handle,
         })
     }
 
-    pub(crate) fn functions(&self) -> &Arc<Functions> {
-        &self.functions
+    pub(crate) fn gssapi(&self) -> &Arc<GssApi> {
+        &self.gssapi
     }
 
     pub(crate) fn handle(&self) -> Handle {
@@ -254,32 +256,32 @@ impl Drop for Credentials {
         let mut minor = 0;
         // SAFETY: the handle is from the library, and is not used again.
         unsafe {
-            (self.functions.gss_release_cred)(&mut minor, &mut self.handle);
+            (self.gssapi.gss_release_cred)(&mut minor, &mut self.handle);
         }
     }
 }
 
 /// A handle to a principal's name; null means any principal.
 pub(crate) struct Name<'f> {
-    functions: &'f Functions,
+    gssapi: &'f GssApi,
     pub(crate) handle: Handle,
 }
 
 impl<'f> Name<'f> {
     /// `GSS_C_NO_NAME`, which also serves as an output parameter.
-    pub(crate) fn empty(functions: &'f Functions) -> Name<'f> {
+    pub(crate) fn empty(gssapi: &'f GssApi) -> Name<'f> {
         let handle = null_mut();
-        Name { functions, handle }
+        Name { gssapi, handle }
     }
 
-    pub(crate) fn parse(functions: &'f Functions, text: &str) -> Result<Name<'f>, KerberosError> {
-        let mut name = Name::empty(functions);
+    pub(crate) fn parse(gssapi: &'f GssApi, text: &str) -> Result<Name<'f>, KerberosError> {
+        let mut name = Name::empty(gssapi);
         let (mut minor, buffer) = (0, Buffer::of(text.as_bytes()));
         let form = Oid::of(PRINCIPAL_NAME);
         // SAFETY: all pointers are to live values of the declared types.
         let status =
-            unsafe { (functions.gss_import_name)(&mut minor, &buffer, &form, &mut name.handle) };
-        functions.check(&format!("{text} is not a valid principal"), status, minor)?;
+            unsafe { (gssapi.gss_import_name)(&mut minor, &buffer, &form, &mut name.handle) };
+        gssapi.check(&format!("{text} is not a valid principal"), status, minor)?;
         Ok(name)
     }
 
@@ -287,10 +289,10 @@ impl<'f> Name<'f> {
         let (mut minor, mut text, mut form) = (0, Buffer::empty(), null());
         // SAFETY: all pointers are to live values of the declared types, and the name is the library's.
         let status = unsafe {
-            (self.functions.gss_display_name)(&mut minor, self.handle, &mut text, &mut form)
+            (self.gssapi.gss_display_name)(&mut minor, self.handle, &mut text, &mut form)
         };
-        let text = self.functions.take_buffer(text);
-        self.functions
+        let text = self.gssapi.take_buffer(text);
+        self.gssapi
             .check("cannot read the client's principal", status, minor)?;
         Ok(String::from_utf8_lossy(&text).into_owned())
     }
@@ -301,21 +303,20 @@ impl Drop for Name<'_> {
         let mut minor = 0;
         // SAFETY: the handle is null or from the library, and is not used again.
         unsafe {
-            (self.functions.gss_release_name)(&mut minor, &mut self.handle);
+            (self.gssapi.gss_release_name)(&mut minor, &mut self.handle);
         }
     }
 }
 
-impl fmt::Debug for Functions {
+impl fmt::Debug for GssApi {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Functions")
+        f.write_str("GssApi")
     }
 }
 
 /// MIT's library, and the name of other implementations. Heimdal 7.8 has that name but lacks `gss_acquire_cred_from`.
 const LIBRARIES: [&str; 2] = ["libgssapi_krb5.so.2", "libgssapi.so.3"];
-/// The bits of a status that are errors.
-const ERRORS: u32 = 0xffff_0000;
+const ERROR_MASK: u32 = 0xffff_0000;
 /// The OID of the Kerberos mechanism. Source: RFC 1964 §1.
 pub(crate) const KERBEROS: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 0x01, 0x02, 0x02];
 /// `GSS_KRB5_NT_PRINCIPAL_NAME`.

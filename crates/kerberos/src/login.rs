@@ -3,8 +3,8 @@
 //! Source: RFC 4752 §3.1; `operations.md` §10.3.
 
 use crate::context::Context;
-use crate::exchange::{NO_LAYER, file_name};
-use crate::library::{Credentials, Functions, Usage};
+use crate::exchange::{NO_SECURITY_LAYER, file_name};
+use crate::library::{Credentials, GssApi, Usage};
 use crate::{KerberosError, Keytab};
 use std::ffi::{CStr, CString};
 use std::path::Path;
@@ -13,12 +13,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// A principal that authenticates to services.
 #[derive(Debug)]
 pub struct Login {
-    functions: Arc<Functions>,
+    gssapi: Arc<GssApi>,
     principal: Option<String>,
     /// Where the library finds tickets, and the key for new ones.
     store: Vec<(&'static CStr, CString)>,
     /// Held while the library looks for credentials: it empties a ticket cache before it writes a new ticket.
-    looking: Mutex<()>,
+    acquire_lock: Mutex<()>,
 }
 
 impl Login {
@@ -33,7 +33,7 @@ impl Login {
             cache.map_err(|_| KerberosError(format!("{principal} is not a valid principal")))?;
         let store = vec![(c"client_keytab", file_name(path)?), (c"ccache", cache)];
         let login = Login::new(Some(principal), store)?;
-        Keytab::open_with(&login.functions, path, Some(principal))?;
+        Keytab::open_with(&login.gssapi, path, Some(principal))?;
         Ok(login)
     }
 
@@ -54,10 +54,10 @@ impl Login {
         store: Vec<(&'static CStr, CString)>,
     ) -> Result<Login, KerberosError> {
         Ok(Login {
-            functions: Arc::new(Functions::load()?),
+            gssapi: Arc::new(GssApi::load()?),
             principal: principal.map(str::to_owned),
             store,
-            looking: Mutex::new(()),
+            acquire_lock: Mutex::new(()),
         })
     }
 
@@ -69,20 +69,23 @@ impl Login {
     pub fn exchange(&self, service: &str) -> Result<ServiceExchange, KerberosError> {
         let store = self.store.iter().map(|(key, value)| (*key, &**value));
         let store: Vec<(&CStr, &CStr)> = store.collect();
-        let looking = self.looking.lock().unwrap_or_else(PoisonError::into_inner);
+        let acquire_lock = self
+            .acquire_lock
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let principal = self.principal.as_deref();
-        let missing = format!(
+        let error_context = format!(
             "cannot get a ticket as {}",
             principal.unwrap_or("the default principal")
         );
         let credentials = Credentials::acquire(
-            &self.functions,
+            &self.gssapi,
             Usage::Initiate,
             principal,
             &store,
-            &missing,
+            &error_context,
         )?;
-        drop(looking);
+        drop(acquire_lock);
         Ok(ServiceExchange {
             context: Context::new(Arc::new(credentials)),
             service: service.to_owned(),
@@ -103,9 +106,8 @@ pub struct ServiceExchange {
 enum Stage {
     /// The context is being established. The first token carries the ticket.
     Ticket,
-    /// The service offers security layers.
-    Offer,
-    Over,
+    AwaitingLayerOffer,
+    Finished,
 }
 
 /// The result of processing a service's token.
@@ -123,15 +125,19 @@ impl ServiceExchange {
     /// # Errors
     /// When there is no ticket, or the service fails to authenticate. This ends the exchange.
     pub fn step(&mut self, token: &[u8]) -> Result<ServiceStep, KerberosError> {
-        match std::mem::replace(&mut self.stage, Stage::Over) {
+        match std::mem::replace(&mut self.stage, Stage::Finished) {
             Stage::Ticket => {
-                let (answer, is_last) = self.context.initiate(&self.service, token)?;
-                self.stage = if is_last { Stage::Offer } else { Stage::Ticket };
+                let (answer, is_established) = self.context.initiate(&self.service, token)?;
+                self.stage = if is_established {
+                    Stage::AwaitingLayerOffer
+                } else {
+                    Stage::Ticket
+                };
                 Ok(ServiceStep::Token(answer))
             }
-            Stage::Offer => match self.context.unwrap(token)?[..] {
-                [layers, _, _, _] if layers & NO_LAYER != 0 => {
-                    let choice = self.context.wrap(&[NO_LAYER, 0, 0, 0])?;
+            Stage::AwaitingLayerOffer => match self.context.unwrap(token)?[..] {
+                [layers, _, _, _] if layers & NO_SECURITY_LAYER != 0 => {
+                    let choice = self.context.wrap(&[NO_SECURITY_LAYER, 0, 0, 0])?;
                     Ok(ServiceStep::Last(choice))
                 }
                 _ => Err(KerberosError(format!(
@@ -139,7 +145,7 @@ impl ServiceExchange {
                     self.service
                 ))),
             },
-            Stage::Over => Err(KerberosError("the exchange is over".to_owned())),
+            Stage::Finished => Err(KerberosError("the exchange is over".to_owned())),
         }
     }
 }

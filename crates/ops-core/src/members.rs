@@ -154,12 +154,12 @@ impl Members {
             Input::Failed(reason) => (Err(reason), None),
             Input::Timeout => {
                 if self.next_deadline().is_some_and(|deadline| deadline <= now) {
-                    self.read();
+                    self.read_config();
                 }
                 return;
             }
         };
-        if let Err(message) = self.answered(now, answer, code) {
+        if let Err(message) = self.on_response(now, answer, code) {
             self.finish(Err(message));
         }
     }
@@ -178,8 +178,8 @@ impl Members {
         }
     }
 
-    /// An error ends the command.
-    fn answered(
+    /// Handles the response to the outstanding request. An error ends the command.
+    fn on_response(
         &mut self,
         now: Instant,
         answer: Result<String, String>,
@@ -188,7 +188,7 @@ impl Members {
         match (mem::replace(&mut self.state, State::Finished), answer) {
             (State::Starting | State::Reconnecting | State::ConnectingToMembers(_), Ok(_)) => {
                 self.has_session = true;
-                self.read();
+                self.read_config();
             }
             // A server without a leader rejects sessions, but still reports its view of the ensemble.
             (State::Starting, Err(reason)) if self.request == Request::List => {
@@ -202,12 +202,13 @@ impl Members {
                 if code == Some(ErrorCode::BadVersion) {
                     self.stale_version = Some(self.members.version());
                 }
-                let known = code.map(|code| refusal::explain(code, &change, &self.members));
-                self.retry(now, known.transpose()?.unwrap_or(reason))?;
+                // A permanent rejection ends the command here; any other failure is retried.
+                let explanation = code.map(|code| refusal::explain(code, &change, &self.members));
+                self.retry(now, explanation.transpose()?.unwrap_or(reason))?;
             }
             // The answer to a reconfiguration has the new members, so a removed server is asked nothing more.
             (State::Reading | State::Reconfiguring(_), answer) => {
-                match answer.and_then(|text| self.adopt(&text)) {
+                match answer.and_then(|text| self.update_members(&text)) {
                     Ok(()) => self.advance(now)?,
                     Err(reason) if self.request == Request::List => return Err(reason),
                     Err(reason) => {
@@ -230,7 +231,7 @@ impl Members {
         Ok(())
     }
 
-    fn read(&mut self) {
+    fn read_config(&mut self) {
         if self.has_session {
             self.ask(State::Reading, Output::ReadConfig);
         } else {
@@ -252,7 +253,7 @@ impl Members {
         Ok(())
     }
 
-    fn adopt(&mut self, text: &str) -> Result<(), String> {
+    fn update_members(&mut self, text: &str) -> Result<(), String> {
         let members = Membership::parse(text).map_err(|error| error.to_string())?;
         if !is_same_ensemble(&self.members, &members) {
             return Err("a server of another ensemble answers at a member's address".to_owned());
@@ -314,7 +315,7 @@ impl Members {
         };
         // The version keeps a concurrent command from invalidating the plan. If a rejected version is still shown after a
         // sync, it comes from the server's own config file, and the leader will never accept it.
-        let version = Some(self.members.version()).filter(|read| self.stale_version != Some(*read));
+        let version = Some(self.members.version()).filter(|seen| self.stale_version != Some(*seen));
         let request = Output::Reconfig {
             joining,
             leaving,

@@ -1,4 +1,4 @@
-//! `restore`: brings the tree of a serving ensemble back to a backup.
+//! `vivarium restore`: reverts the tree of a serving ensemble to a backup.
 //!
 //! The machine runs next to one server. It compares that server's tree with the backup, a few znodes at a time, and
 //! submits the differences in batches. Each batch becomes one transaction. If there are several, all but the last
@@ -123,10 +123,10 @@ pub struct Restore {
     /// The batch in flight, and how often it was submitted.
     batch: Vec<RestoreStep>,
     attempts: u32,
-    /// The steps of the batch that are not for markers.
+    /// The number of steps in the batch, excluding those that create or delete markers.
     changes: usize,
     /// The steps that delete the incomplete-restore markers, appended to the last batch.
-    unmarking: Vec<RestoreStep>,
+    marker_deletions: Vec<RestoreStep>,
     is_dry_run: bool,
     progress: Progress,
     is_uncertain: bool,
@@ -172,7 +172,7 @@ impl Restore {
             batch: Vec::new(),
             attempts: 0,
             changes: 0,
-            unmarking: Vec::new(),
+            marker_deletions: Vec::new(),
             is_dry_run: false,
             progress: Progress::default(),
             is_uncertain: false,
@@ -185,9 +185,10 @@ impl Restore {
             (State::Comparing, Input::Tree(tree)) => {
                 self.restoration.look(tree, self.limits.znodes_per_read);
                 if self.is_dry_run {
+                    // Discard the steps: a dry run only needs their counts.
                     self.restoration.take();
                 } else if self.restoration.is_over() {
-                    self.unmarking = self.restoration.unmarking(tree);
+                    self.marker_deletions = self.restoration.unmarking(tree);
                 }
                 self.advance(now);
             }
@@ -229,7 +230,7 @@ impl Restore {
         (self.batch, self.attempts) = (self.restoration.take(), 0);
         self.changes = self.batch.len();
         if self.restoration.is_over() {
-            self.batch.append(&mut self.unmarking);
+            self.batch.append(&mut self.marker_deletions);
         } else if mutant!("restore-leaves-no-marker", true, false) {
             // Every batch repeats the marker, because another restore may have completed and deleted it.
             self.batch.extend(self.restoration.marking());

@@ -1,4 +1,4 @@
-//! Frames: length, kind, body, checksum.
+//! The frames that servers exchange: a length, a kind byte, a body and a CRC-32.
 
 use crate::decoder::DecodeError;
 use crate::handshake::{Handshake, PortKind};
@@ -9,11 +9,11 @@ use zab_core::Notification;
 use zab_core::io::Message;
 use zk_types::Membership;
 
-const KIND_HANDSHAKE: u8 = 1;
-const KIND_MESSAGE: u8 = 2;
+pub(crate) const KIND_HANDSHAKE: u8 = 1;
+pub(crate) const KIND_MESSAGE: u8 = 2;
 const KIND_NOTIFICATION: u8 = 3;
-const KIND_MEMBERS: u8 = 4;
-const KIND_MEMBERS_WANTED: u8 = 5;
+pub(crate) const KIND_MEMBERS: u8 = 4;
+pub(crate) const KIND_MEMBERS_WANTED: u8 = 5;
 
 /// Bytes of the length before a payload.
 pub(crate) const LENGTH_BYTES: usize = 4;
@@ -24,7 +24,7 @@ pub(crate) const CHECKSUM_BYTES: usize = 4;
 /// Capacity reserved for a frame's fields, in addition to [`PeerFrame::payload_bytes`].
 const FIELDS_BYTES: usize = 64;
 
-/// The receiver of a member list dials every server in it.
+/// Member lists are limited, because the receiver dials every server in one.
 const MEMBERS_MAX: usize = 255;
 
 /// One frame of a quorum or election port.

@@ -18,15 +18,15 @@ const MAGIC: [u8; 4] = *b"VIVP";
 const HELLO_BYTES: usize = 32;
 
 /// The byte for a disk that is marked as new.
-const MARKED: u8 = 1;
+const DISK_IS_NEW: u8 = 1;
 
 /// A checksum of the `server.N` lines in a server's configuration, sent in handshakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MembersSum(pub u32);
 
 impl MembersSum {
-    /// The checksum of `lines`, in ascending order, for a handshake between `two` servers. The lines of these two count by their
-    /// ids only, because servers often have `0.0.0.0` in their own line. Client addresses are left out.
+    /// The checksum of `lines`, which must be sorted by ID. For the `two` servers on the link, only the ID is hashed,
+    /// because servers often have `0.0.0.0` in their own line. Client addresses are left out.
     pub fn new<'l>(
         lines: impl IntoIterator<Item = (ServerId, &'l str)>,
         two: [ServerId; 2],
@@ -61,7 +61,7 @@ impl PortKind {
         }
     }
 
-    fn of_code(code: u8) -> Option<PortKind> {
+    fn from_code(code: u8) -> Option<PortKind> {
         match code {
             1 => Some(PortKind::Election),
             2 => Some(PortKind::Quorum),
@@ -75,7 +75,7 @@ impl PortKind {
 pub struct Hello {
     /// The dialling server.
     pub sender: ServerId,
-    /// The storage id of the sender's data directory.
+    /// The random ID that the sender's data directory was given when it was created.
     pub storage: u64,
     /// The intended receiver: a host name may resolve to another server.
     pub recipient: ServerId,
@@ -91,7 +91,7 @@ pub struct Handshake {
     pub hello: Hello,
     /// The checksum of the sender's `server.N` lines. Since version 2.
     pub members_sum: Option<MembersSum>,
-    /// How the sender's disk is marked. Since version 3.
+    /// Whether the sender's disk has an `initialize` file, which declares it part of a new ensemble. Since version 3.
     pub mark: DiskMark,
     /// The version of the newest members that the sender knows. Since version 4, so it also says that the sender
     /// understands [`crate::PeerFrame::Members`] and [`crate::PeerFrame::MembersWanted`].
@@ -151,7 +151,7 @@ impl Handshake {
         }
         if version >= 3 {
             out.push(if self.mark == DiskMark::New {
-                MARKED
+                DISK_IS_NEW
             } else {
                 0
             });
@@ -186,7 +186,7 @@ impl Handshake {
         if version < PROTOCOL_VERSION_OLDEST {
             return Err(DecodeError::Version(version));
         }
-        if PortKind::of_code(fixed[6]) != Some(port) {
+        if PortKind::from_code(fixed[6]) != Some(port) {
             return Err(DecodeError::Port(fixed[6]));
         }
         let word = |at: usize| u64::from_be_bytes(core::array::from_fn(|index| fixed[at + index]));
@@ -197,7 +197,7 @@ impl Handshake {
             port,
         });
         handshake.members_sum = take(&mut rest).map(|sum| MembersSum(u32::from_be_bytes(sum)));
-        if take(&mut rest) == Some([MARKED]) {
+        if take(&mut rest) == Some([DISK_IS_NEW]) {
             handshake.mark = DiskMark::New;
         }
         if version >= 4 {

@@ -1,6 +1,7 @@
-//! Adding to a counter, exactly once.
+//! The counter recipe: reads the counter, writes the sum if the version is unchanged, and retries on a conflict. The write
+//! is a [`Transaction`], so it is applied exactly once even if its reply is lost.
 
-use crate::directory::{Making, Progress};
+use crate::directory::{EnsurePath, Progress};
 use crate::machine::{Ask, Input, NO_NODE, Outbox, Output, Recipe, is_transient};
 use crate::{Transaction, Verdict};
 use alloc::boxed::Box;
@@ -79,7 +80,7 @@ pub struct Addition {
     acl: Vec<Acl>,
     outbox: Outbox,
     step: Step,
-    awaited: Option<Ask>,
+    pending_id: Option<Ask>,
     tries: u32,
     sum: Option<Sum>,
 }
@@ -87,10 +88,10 @@ pub struct Addition {
 #[derive(Clone, Debug)]
 enum Step {
     Reading,
-    Making(Making),
+    MakingPath(EnsurePath),
     /// Writes this sum, if the counter's version is unchanged.
     Writing(Box<Transaction>, i64),
-    Over,
+    Finished,
 }
 
 impl Addition {
@@ -104,7 +105,7 @@ impl Addition {
             acl,
             outbox: Outbox::outer(),
             step: Step::Reading,
-            awaited: None,
+            pending_id: None,
             tries: 0,
             sum: None,
         };
@@ -117,15 +118,15 @@ impl Addition {
         self.sum
     }
 
-    fn ask(&mut self, step: Step, request: ClientRequest) {
+    fn send(&mut self, step: Step, request: ClientRequest) {
         self.step = step;
-        self.awaited = Some(self.outbox.ask(request));
+        self.pending_id = Some(self.outbox.send(request));
     }
 
     fn read(&mut self) {
         let path = self.path.clone();
         let watch = None;
-        self.ask(Step::Reading, ClientRequest::GetData { path, watch });
+        self.send(Step::Reading, ClientRequest::GetData { path, watch });
     }
 
     fn write(&mut self, data: &[u8], version: i32) -> Result<Step, Sum> {
@@ -144,7 +145,7 @@ impl Addition {
     }
 
     fn on_reply(&mut self, result: Result<Response, ClientError>) {
-        match (mem::replace(&mut self.step, Step::Over), result) {
+        match (mem::replace(&mut self.step, Step::Finished), result) {
             (Step::Reading, Ok(Response::Data { data, stat })) => {
                 match self.write(&data.unwrap_or_default(), stat.version) {
                     Ok(step) => self.step = step,
@@ -152,12 +153,12 @@ impl Addition {
                 }
             }
             (Step::Reading, Err(NO_NODE)) => {
-                let making = Making::with_data(&self.path, self.form.zero());
-                let request = making.request(&self.acl);
-                self.ask(Step::Making(making), request);
+                let ensure = EnsurePath::with_data(&self.path, self.form.zero());
+                let request = ensure.request(&self.acl);
+                self.send(Step::MakingPath(ensure), request);
             }
-            (Step::Making(mut making), result) => match making.on_reply(&result, &self.acl) {
-                Progress::Ask(request) => self.ask(Step::Making(making), request),
+            (Step::MakingPath(mut ensure), result) => match ensure.on_reply(&result, &self.acl) {
+                Progress::Send(request) => self.send(Step::MakingPath(ensure), request),
                 Progress::Done => self.read(),
                 Progress::Failed(error) => self.sum = Some(Sum::Failed(error)),
             },
@@ -186,15 +187,16 @@ impl Addition {
 
 impl Recipe for Addition {
     fn handle(&mut self, input: Input<'_>) {
+        // Replies to the nested transaction's requests are forwarded to it.
         if let Step::Writing(transaction, sum) = &mut self.step
-            && !input.ask().is_outer()
+            && !input.request_id().is_outer()
         {
             transaction.handle(input);
             let (verdict, sum) = (transaction.verdict().cloned(), *sum);
             return self.on_outcome(verdict.as_ref(), sum);
         }
         match input {
-            Input::Answer { ask, result } if self.awaited == Some(ask) => self.on_reply(result),
+            Input::Answer { ask, result } if self.pending_id == Some(ask) => self.on_reply(result),
             Input::Answer { .. } | Input::Event { .. } | Input::WatchEnded { .. } => {}
         }
     }
@@ -202,7 +204,7 @@ impl Recipe for Addition {
     fn poll_output(&mut self) -> Option<Output> {
         let inner = match &mut self.step {
             Step::Writing(transaction, _) => transaction.poll_output(),
-            Step::Reading | Step::Making(_) | Step::Over => None,
+            Step::Reading | Step::MakingPath(_) | Step::Finished => None,
         };
         inner.or_else(|| self.outbox.poll())
     }
@@ -210,8 +212,8 @@ impl Recipe for Addition {
     fn is_over(&self) -> bool {
         match &self.step {
             Step::Writing(transaction, _) => self.sum.is_some() && transaction.is_over(),
-            Step::Reading | Step::Making(_) => false,
-            Step::Over => true,
+            Step::Reading | Step::MakingPath(_) => false,
+            Step::Finished => true,
         }
     }
 }

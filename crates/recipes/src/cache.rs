@@ -33,13 +33,12 @@ pub struct Cache {
     outbox: Outbox,
     watch: Ask,
     is_watching: bool,
-    unread: BTreeSet<Read>,
-    reading: BTreeMap<Ask, Read>,
+    queued_reads: BTreeSet<Read>,
+    in_flight: BTreeMap<Ask, Read>,
     changes: u64,
     failure: Option<ClientError>,
 }
 
-/// A read that the cache needs to make.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Read {
     Data(String),
@@ -60,8 +59,8 @@ impl Cache {
             outbox,
             watch,
             is_watching: false,
-            unread: BTreeSet::new(),
-            reading: BTreeMap::new(),
+            queued_reads: BTreeSet::new(),
+            in_flight: BTreeMap::new(),
             changes: 0,
             failure: None,
         }
@@ -79,7 +78,7 @@ impl Cache {
 
     /// Whether the watch is set, and all known changes have been read.
     pub fn is_complete(&self) -> bool {
-        self.is_watching && self.unread.is_empty() && self.reading.is_empty()
+        self.is_watching && self.queued_reads.is_empty() && self.in_flight.is_empty()
     }
 
     /// How often a node of the cache has changed.
@@ -98,30 +97,30 @@ impl Cache {
     }
 
     fn read_all(&mut self) {
-        self.unread.clear();
-        self.unread.insert(Read::Data(self.root.clone()));
+        self.queued_reads.clear();
+        self.queued_reads.insert(Read::Data(self.root.clone()));
         if self.depth > 0 {
-            self.unread.insert(Read::Children(self.root.clone()));
+            self.queued_reads.insert(Read::Children(self.root.clone()));
         }
         self.send_reads();
     }
 
-    fn read(&mut self, read: Read) {
-        // The reply to an earlier read may show the state before this change.
-        self.unread.insert(read);
+    fn queue_read(&mut self, read: Read) {
+        // Read again even if the same read is in flight, because that reply may predate this change.
+        self.queued_reads.insert(read);
         self.send_reads();
     }
 
     fn send_reads(&mut self) {
-        while self.reading.len() < READS_MAX
-            && let Some(read) = self.unread.pop_first()
+        while self.in_flight.len() < READS_MAX
+            && let Some(read) = self.queued_reads.pop_first()
         {
             let watch = None;
             let request = match read.clone() {
                 Read::Data(path) => ClientRequest::GetData { path, watch },
                 Read::Children(path) => ClientRequest::GetChildren { path, watch },
             };
-            self.reading.insert(self.outbox.ask(request), read);
+            self.in_flight.insert(self.outbox.send(request), read);
         }
     }
 
@@ -137,29 +136,29 @@ impl Cache {
         mutant!("cache-ignores-its-depth", depth <= self.depth, true).then_some(depth)
     }
 
-    /// Removes a node and its descendants, apart from children in `kept`.
+    /// Removes a subtree. If `kept` is given, the node itself and the subtrees of those children stay.
     fn remove(&mut self, path: &str, kept: Option<&BTreeSet<&str>>) {
         let below = [path.trim_end_matches('/'), "/"].concat();
         let from = (Bound::Included(&*below), Bound::Unbounded);
         let descendants = self.nodes.range::<str, _>(from).map(|(path, _)| path);
         let descendants = descendants.take_while(|path| path.starts_with(&below));
-        let is_gone = |path: &&String| {
+        let should_remove = |path: &&String| {
             let rest = &path[below.len()..];
             let child = rest.split('/').next().unwrap_or_default();
             !rest.is_empty() && kept.is_none_or(|kept| !kept.contains(child))
         };
-        let mut gone: Vec<String> = descendants.filter(is_gone).cloned().collect();
+        let mut removed: Vec<String> = descendants.filter(should_remove).cloned().collect();
         if kept.is_none() {
-            gone.push(path.into());
+            removed.push(path.into());
         }
-        for path in gone {
+        for path in removed {
             if self.nodes.remove(&path).is_some() {
                 self.changes += 1;
             }
         }
     }
 
-    fn event(&mut self, event: &WatchedEvent) {
+    fn on_event(&mut self, event: &WatchedEvent) {
         let path = &event.path;
         match event.kind {
             EventKind::None if event.state == KeeperState::SyncConnected && !event.is_gap() => {
@@ -169,7 +168,7 @@ impl Cache {
             }
             EventKind::NodeCreated | EventKind::NodeDataChanged => {
                 if self.depth_of(path).is_some() {
-                    self.read(Read::Data(path.clone()));
+                    self.queue_read(Read::Data(path.clone()));
                 }
             }
             EventKind::NodeDeleted => {
@@ -203,9 +202,9 @@ impl Cache {
                 let is_deeper = mutant!("cache-reads-one-level", is_deeper, false);
                 for name in &names {
                     let child = [parent, "/", name].concat();
-                    self.unread.insert(Read::Data(child.clone()));
+                    self.queued_reads.insert(Read::Data(child.clone()));
                     if is_deeper {
-                        self.unread.insert(Read::Children(child));
+                        self.queued_reads.insert(Read::Children(child));
                     }
                 }
             }
@@ -213,7 +212,7 @@ impl Cache {
             (Read::Data(path) | Read::Children(path), Err(NO_NODE | NO_AUTH)) => {
                 self.remove(&path, None);
             }
-            (read, Err(error)) if is_transient(error) => drop(self.unread.insert(read)),
+            (read, Err(error)) if is_transient(error) => drop(self.queued_reads.insert(read)),
             (_, Err(error)) => self.failure = Some(error),
             (read, Ok(response)) => unreachable!("unexpected {response:?} for {read:?}"),
         }
@@ -245,11 +244,11 @@ impl Recipe for Cache {
             _ if self.is_over() => {}
             Input::Answer { ask, result } if ask == self.watch => self.on_watch_added(&result),
             Input::Answer { ask, result } => {
-                if let Some(read) = self.reading.remove(&ask) {
+                if let Some(read) = self.in_flight.remove(&ask) {
                     self.on_reply(read, result);
                 }
             }
-            Input::Event { ask, event } if ask == self.watch => self.event(event),
+            Input::Event { ask, event } if ask == self.watch => self.on_event(event),
             // The session has ended, or the event buffer overflowed.
             Input::WatchEnded { ask } if ask == self.watch => self.watch_again(),
             Input::Event { .. } | Input::WatchEnded { .. } => {}
@@ -270,7 +269,7 @@ fn add_watch(outbox: &mut Outbox, path: &str, depth: usize) -> Ask {
         0 => AddWatchMode::Persistent,
         _ => AddWatchMode::PersistentRecursive,
     };
-    outbox.ask(ClientRequest::AddWatch {
+    outbox.send(ClientRequest::AddWatch {
         path: path.into(),
         mode,
         watcher: Watcher::Own,

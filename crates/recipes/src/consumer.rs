@@ -1,12 +1,12 @@
-//! Taking items from a queue, with acknowledgement.
+//! The consumer's side of the queue recipe, as a state machine. An [`Ask`] is the ID of a request and of its watch.
 //!
 //! A consumer claims an item in `entries` by creating an ephemeral node of the same name in `taken`. Acknowledging
 //! deletes both. If the session ends first, another consumer gets the item.
 
-use crate::directory::{Making, Progress};
+use crate::directory::{EnsurePath, Progress};
 use crate::machine::{
-    Ask, Doubts, Input, NO_AUTH, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session,
-    failure, is_transient,
+    Ask, Input, NO_AUTH, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe, ends_session,
+    is_transient, multi_error,
 };
 use crate::producer::{ENTRIES, TAKEN};
 use alloc::collections::VecDeque;
@@ -52,16 +52,16 @@ pub struct Consumer {
     acl: Vec<Acl>,
     outbox: Outbox,
     step: Step,
-    awaited: Option<Ask>,
+    pending_id: Option<Ask>,
     /// The child watches on `entries` and `taken`, while there is nothing to take.
     watches: Vec<Ask>,
     /// The items that were unclaimed in the last listing.
     free: VecDeque<String>,
     item: Option<Item>,
     /// The final state, once it is decided. It is reported when `is_done` is set.
-    verdict: Option<Delivery>,
+    final_state: Option<Delivery>,
     is_done: bool,
-    doubts: Doubts,
+    rechecks: RecheckBudget,
 }
 
 #[derive(Clone, Debug)]
@@ -69,20 +69,20 @@ enum Step {
     /// Lists `entries`. The next step lists `taken`.
     ListingItems(Watching),
     ListingTaken(Watching, Vec<String>),
-    Making(Making),
+    MakingPath(EnsurePath),
     /// Waits for a watch, because there was nothing to take.
     Idle,
-    Taking(String),
-    /// A claim or return has an unknown outcome. Syncs, and then reads the claim's owner (`Asking`).
+    Claiming(String),
+    /// A claim or return has an unknown outcome. Syncs, and then reads the claim's owner (`ReadingClaim`).
     Syncing(String),
-    Asking(String),
+    ReadingClaim(String),
     Reading(String),
     Holding,
     Acknowledging,
-    /// An acknowledgement has an unknown outcome. Syncs, and then checks if the item exists (`AskingItem`).
+    /// An acknowledgement has an unknown outcome. Syncs, and then checks if the item exists (`CheckingItem`).
     SyncingItem,
-    AskingItem,
-    Returning(String),
+    CheckingItem,
+    Releasing(String),
 }
 
 /// The first listing sets no watch, or each change of a busy queue would wake all consumers.
@@ -107,15 +107,15 @@ impl Consumer {
             acl,
             outbox: Outbox::default(),
             step: Step::Idle,
-            awaited: None,
+            pending_id: None,
             watches: Vec::new(),
             free,
             item: None,
-            verdict: None,
+            final_state: None,
             is_done: false,
-            doubts: Doubts::default(),
+            rechecks: RecheckBudget::default(),
         };
-        consumer.take_next();
+        consumer.claim_next();
         consumer
     }
 
@@ -126,8 +126,8 @@ impl Consumer {
 
     /// The current state.
     pub fn delivery(&self) -> Delivery {
-        match (&self.verdict, &self.item) {
-            (Some(verdict), _) if self.is_done => verdict.clone(),
+        match (&self.final_state, &self.item) {
+            (Some(final_state), _) if self.is_done => final_state.clone(),
             (_, Some(item)) => Delivery::Taken(item.clone()),
             (_, None) => Delivery::Waiting,
         }
@@ -138,35 +138,35 @@ impl Consumer {
         if self.item.is_none() {
             return self.give_back();
         }
-        if self.verdict.is_none() {
-            self.verdict = Some(Delivery::Acknowledged);
+        if self.final_state.is_none() {
+            self.final_state = Some(Delivery::Acknowledged);
             self.remove_item();
         }
     }
 
     /// Returns the item to the queue, or stops waiting for one.
     pub fn give_back(&mut self) {
-        if self.verdict.is_some() {
+        if self.final_state.is_some() {
             return;
         }
-        self.verdict = Some(Delivery::Returned);
+        self.final_state = Some(Delivery::Returned);
         match self.step {
             Step::Holding => {
                 let item = self.item.take().expect("it holds an item");
                 self.release_claim(item.name);
             }
-            Step::Idle | Step::ListingItems(_) | Step::ListingTaken(..) | Step::Making(_) => {
+            Step::Idle | Step::ListingItems(_) | Step::ListingTaken(..) | Step::MakingPath(_) => {
                 self.finish();
             }
             // The answer decides whether there is an item to give back.
-            Step::Taking(_) | Step::Syncing(_) | Step::Asking(_) | Step::Reading(_) => {}
-            Step::Returning(_) | Step::Acknowledging | Step::SyncingItem | Step::AskingItem => {}
+            Step::Claiming(_) | Step::Syncing(_) | Step::ReadingClaim(_) | Step::Reading(_) => {}
+            Step::Releasing(_) | Step::Acknowledging | Step::SyncingItem | Step::CheckingItem => {}
         }
     }
 
-    fn ask(&mut self, step: Step, request: ClientRequest) {
+    fn send(&mut self, step: Step, request: ClientRequest) {
         self.step = step;
-        self.awaited = Some(self.outbox.ask(request));
+        self.pending_id = Some(self.outbox.send(request));
     }
 
     fn list(&mut self, watching: Watching) {
@@ -177,13 +177,13 @@ impl Consumer {
         let watch = (watching == Watching::Yes).then_some(Watcher::Own);
         let watch = mutant!("queue-misses-a-new-item", watch, None);
         let request = ClientRequest::GetChildren { path, watch };
-        self.ask(Step::ListingItems(watching), request);
+        self.send(Step::ListingItems(watching), request);
         self.note_watch(watching);
     }
 
     fn note_watch(&mut self, watching: Watching) {
         if watching == Watching::Yes {
-            self.watches.extend(self.awaited);
+            self.watches.extend(self.pending_id);
         }
     }
 
@@ -192,29 +192,29 @@ impl Consumer {
         let watch = (watching == Watching::Yes).then_some(Watcher::Own);
         let watch = mutant!("queue-misses-a-returned-item", watch, None);
         let request = ClientRequest::GetChildren { path, watch };
-        self.ask(Step::ListingTaken(watching, items), request);
+        self.send(Step::ListingTaken(watching, items), request);
         self.note_watch(watching);
     }
 
-    fn choose(&mut self, watching: Watching, mut items: Vec<String>, taken: &[String]) {
+    fn on_listings(&mut self, watching: Watching, mut items: Vec<String>, taken: &[String]) {
         items.retain(|name| !taken.contains(name));
         items.sort_unstable();
         self.free = items.into();
         match (self.free.is_empty(), watching) {
-            (false, _) => self.take_next(),
+            (false, _) => self.claim_next(),
             // A watch has already fired, so the listings are stale.
             (true, Watching::Yes) if self.watches.len() < 2 => self.list(Watching::Yes),
             (true, Watching::No) => self.list(Watching::Yes),
             (true, Watching::Yes) => {
                 self.step = Step::Idle;
-                self.awaited = None;
+                self.pending_id = None;
             }
         }
     }
 
-    /// Takes the next free item. The check fails when the item was acknowledged in the meantime.
-    fn take_next(&mut self) {
-        if self.verdict.is_some() {
+    /// Claims the next free item. The multi's check fails if the item was acknowledged in the meantime.
+    fn claim_next(&mut self) {
+        if self.final_state.is_some() {
             return self.finish();
         }
         let Some(name) = self.free.pop_front() else {
@@ -234,72 +234,68 @@ impl Consumer {
             mode: CreateMode::Ephemeral,
             reply: CreateReply::Path,
         });
-        self.ask(
-            Step::Taking(name),
+        self.send(
+            Step::Claiming(name),
             ClientRequest::Multi([check, create].into()),
         );
     }
 
     fn start_again(&mut self) {
         self.free.clear();
-        self.take_next();
+        self.claim_next();
     }
 
     fn read(&mut self, name: String) {
         let path = self.item_path(&name);
         let watch = None;
-        self.ask(Step::Reading(name), ClientRequest::GetData { path, watch });
+        self.send(Step::Reading(name), ClientRequest::GetData { path, watch });
     }
 
     fn remove_item(&mut self) {
-        let name = &self
-            .item
-            .as_ref()
-            .expect("an item is being acknowledged")
-            .name;
+        let Item { name, .. } = self.item.as_ref().expect("an item is being acknowledged");
         let delete = |path| MultiOp::Delete {
             path,
             version: None,
         };
         let both = [self.item_path(name), self.taken_path(name)].map(delete);
-        self.ask(Step::Acknowledging, ClientRequest::Multi(both.into()));
+        self.send(Step::Acknowledging, ClientRequest::Multi(both.into()));
     }
 
     fn release_claim(&mut self, name: String) {
         let path = self.taken_path(&name);
         let version = None;
-        self.ask(
-            Step::Returning(name),
+        self.send(
+            Step::Releasing(name),
             ClientRequest::Delete { path, version },
         );
     }
 
     fn sync(&mut self, step: Step) {
         let path = self.path.clone();
-        self.ask(step, ClientRequest::Sync { path });
+        self.send(step, ClientRequest::Sync { path });
     }
 
-    fn make(&mut self, making: Making, progress: Progress) {
+    fn on_path_progress(&mut self, ensure: EnsurePath, progress: Progress) {
         match progress {
-            Progress::Ask(request) => self.ask(Step::Making(making), request),
+            Progress::Send(request) => self.send(Step::MakingPath(ensure), request),
             Progress::Done => self.list(Watching::No),
             Progress::Failed(error) => self.fail(error),
         }
     }
 
-    fn make_directory(&mut self, part: &str) {
-        let making = Making::new(&[&*self.path, part].concat());
-        let request = making.request(&self.acl);
-        self.make(making, Progress::Ask(request));
+    fn create_directory(&mut self, part: &str) {
+        let ensure = EnsurePath::new(&[&*self.path, part].concat());
+        let request = ensure.request(&self.acl);
+        self.on_path_progress(ensure, Progress::Send(request));
     }
 
     fn fail(&mut self, error: ClientError) {
-        self.verdict = Some(Delivery::Failed(error));
+        self.final_state = Some(Delivery::Failed(error));
         self.finish();
     }
 
     /// Fails, and releases the claim, so that other consumers need not wait for the session to end.
-    fn fail_with(&mut self, name: String, error: ClientError) {
+    fn fail_and_release(&mut self, name: String, error: ClientError) {
         if ends_session(error) {
             return self.fail(error);
         }
@@ -313,21 +309,21 @@ impl Consumer {
     }
 
     fn note_failure(&mut self, error: ClientError) {
-        if self.verdict != Some(Delivery::Returned) {
-            self.verdict = Some(Delivery::Failed(error));
+        if self.final_state != Some(Delivery::Returned) {
+            self.final_state = Some(Delivery::Failed(error));
         }
     }
 
     fn fail_to_acknowledge(&mut self, error: ClientError) {
         let item = self.item.take().expect("an item is being acknowledged");
-        self.fail_with(item.name, error);
+        self.fail_and_release(item.name, error);
     }
 
     fn finish(&mut self) {
         for watch in mem::take(&mut self.watches) {
             self.outbox.unwatch(watch);
         }
-        self.awaited = None;
+        self.pending_id = None;
         self.is_done = true;
     }
 
@@ -341,7 +337,7 @@ impl Consumer {
 
     /// Reads a newly claimed item, or returns it if the caller no longer wants one.
     fn on_claimed(&mut self, name: String) {
-        if self.verdict.is_some() {
+        if self.final_state.is_some() {
             self.release_claim(name);
         } else {
             self.read(name);
@@ -353,95 +349,94 @@ impl Consumer {
             (Step::ListingItems(watching), Ok(Response::Children { names, .. })) => {
                 self.list_taken(watching, names);
             }
-            (Step::ListingItems(_), Err(NO_NODE)) => self.make_directory(ENTRIES),
+            (Step::ListingItems(_), Err(NO_NODE)) => self.create_directory(ENTRIES),
             (Step::ListingTaken(watching, items), Ok(Response::Children { names, .. })) => {
-                self.choose(watching, items, &names);
+                self.on_listings(watching, items, &names);
             }
-            (Step::ListingTaken(..), Err(NO_NODE)) => self.make_directory(TAKEN),
+            (Step::ListingTaken(..), Err(NO_NODE)) => self.create_directory(TAKEN),
             (Step::ListingItems(_) | Step::ListingTaken(..), Err(error)) if is_transient(error) => {
                 self.list(Watching::No);
             }
-            (Step::Making(mut making), result) => {
-                let progress = making.on_reply(&result, &self.acl);
-                self.make(making, progress);
+            (Step::MakingPath(mut ensure), result) => {
+                let progress = ensure.on_reply(&result, &self.acl);
+                self.on_path_progress(ensure, progress);
             }
-            (Step::Taking(name), Ok(Response::Multi(parts))) => match failure(&parts) {
+            (Step::Claiming(name), Ok(Response::Multi(parts))) => match multi_error(&parts) {
                 None => self.on_claimed(name),
                 // Another consumer was quicker.
-                Some(NODE_EXISTS) => self.take_next(),
+                Some(NODE_EXISTS) => self.claim_next(),
                 // The item was acknowledged long ago, so the other listed items may be gone too.
                 Some(NO_NODE) => self.start_again(),
                 Some(error) => self.fail(error),
             },
-            (Step::Taking(name) | Step::Syncing(name), Err(error)) if is_transient(error) => {
+            (Step::Claiming(name) | Step::Syncing(name), Err(error)) if is_transient(error) => {
                 self.sync(Step::Syncing(name));
             }
             (Step::Syncing(name), Ok(_)) => {
                 let path = self.taken_path(&name);
                 let watch = None;
-                self.ask(Step::Asking(name), ClientRequest::GetData { path, watch });
+                self.send(
+                    Step::ReadingClaim(name),
+                    ClientRequest::GetData { path, watch },
+                );
             }
-            (Step::Asking(name), Ok(Response::Data { data, .. })) => {
+            (Step::ReadingClaim(name), Ok(Response::Data { data, .. })) => {
                 if data.as_deref() == Some(&self.token[..]) {
                     self.on_claimed(name);
                 } else {
-                    self.take_next();
+                    self.claim_next();
                 }
             }
             // An unreadable claim belongs to another consumer.
-            (Step::Asking(_), Err(NO_NODE | NO_AUTH)) => self.take_next(),
-            (Step::Asking(name), Err(error)) if is_transient(error) => {
+            (Step::ReadingClaim(_), Err(NO_NODE | NO_AUTH)) => self.claim_next(),
+            (Step::ReadingClaim(name), Err(error)) if is_transient(error) => {
                 self.sync(Step::Syncing(name));
             }
             (Step::Reading(name), Ok(Response::Data { data, .. })) => {
-                if self.verdict.is_some() {
+                if self.final_state.is_some() {
                     return self.release_claim(name);
                 }
                 let data = data.unwrap_or_default();
                 self.item = Some(Item { name, data });
                 self.step = Step::Holding;
-                self.awaited = None;
+                self.pending_id = None;
             }
             // Another client deleted the item without claiming it.
             (Step::Reading(name), Err(NO_NODE)) => self.release_claim(name),
             (Step::Reading(name), Err(error)) if is_transient(error) => self.read(name),
-            (Step::Reading(name), Err(error)) => self.fail_with(name, error),
-            (Step::Acknowledging, Ok(Response::Multi(parts))) => match failure(&parts) {
+            (Step::Reading(name), Err(error)) => self.fail_and_release(name, error),
+            (Step::Acknowledging, Ok(Response::Multi(parts))) => match multi_error(&parts) {
                 None => self.finish(),
                 Some(error) => self.fail_to_acknowledge(error),
             },
-            (Step::Acknowledging | Step::SyncingItem | Step::AskingItem, Err(error))
-                if is_transient(error) || self.doubts.should_recheck(error) =>
+            (Step::Acknowledging | Step::SyncingItem | Step::CheckingItem, Err(error))
+                if is_transient(error) || self.rechecks.should_recheck(error) =>
             {
                 self.sync(Step::SyncingItem);
             }
-            (Step::Acknowledging | Step::SyncingItem | Step::AskingItem, Err(error)) => {
+            (Step::Acknowledging | Step::SyncingItem | Step::CheckingItem, Err(error)) => {
                 self.fail_to_acknowledge(error);
             }
             (Step::SyncingItem, Ok(_)) => {
-                let name = &self
-                    .item
-                    .as_ref()
-                    .expect("an item is being acknowledged")
-                    .name;
+                let Item { name, .. } = self.item.as_ref().expect("an item is being acknowledged");
                 let path = self.item_path(name);
                 let watch = None;
-                self.ask(Step::AskingItem, ClientRequest::Exists { path, watch });
+                self.send(Step::CheckingItem, ClientRequest::Exists { path, watch });
             }
-            (Step::AskingItem, Ok(Response::Exists(None))) => self.finish(),
-            (Step::AskingItem, Ok(_)) => self.remove_item(),
-            (Step::Returning(_), Ok(_) | Err(NO_NODE)) => self.take_next(),
+            (Step::CheckingItem, Ok(Response::Exists(None))) => self.finish(),
+            (Step::CheckingItem, Ok(_)) => self.remove_item(),
+            (Step::Releasing(_), Ok(_) | Err(NO_NODE)) => self.claim_next(),
             // Do not retry blindly: another consumer may have claimed the item since.
-            (Step::Returning(name), Err(error)) if is_transient(error) => {
+            (Step::Releasing(name), Err(error)) if is_transient(error) => {
                 self.sync(Step::Syncing(name));
             }
             (
-                Step::Taking(name)
+                Step::Claiming(name)
                 | Step::Syncing(name)
-                | Step::Asking(name)
-                | Step::Returning(name),
+                | Step::ReadingClaim(name)
+                | Step::Releasing(name),
                 Err(error),
-            ) if self.doubts.should_recheck(error) => {
+            ) if self.rechecks.should_recheck(error) => {
                 self.note_failure(error);
                 self.sync(Step::Syncing(name));
             }
@@ -454,7 +449,7 @@ impl Consumer {
 impl Recipe for Consumer {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            Input::Answer { ask, result } if self.awaited == Some(ask) => self.on_reply(result),
+            Input::Answer { ask, result } if self.pending_id == Some(ask) => self.on_reply(result),
             Input::Event { ask, .. } | Input::WatchEnded { ask } if self.watches.contains(&ask) => {
                 self.watches.retain(|watch| *watch != ask);
                 if let Step::Idle = self.step

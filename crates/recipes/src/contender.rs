@@ -1,15 +1,16 @@
 //! The lock and leader election recipe: one contender, from queueing to release.
 //!
 //! ```text
-//! Creating -> Listing -> Waiting -> Listing -> … -> Holding -> Deleting -> Over
+//! Creating -> Listing -> Waiting -> Listing -> … -> Holding -> Deleting -> Finished
 //! ```
 //!
-//! A contender watches only its predecessor in the queue, so a release wakes a single contender.
+//! A contender watches only its predecessor, so a release wakes a single contender. It may have two nodes, one named for
+//! kazoo and one for Curator; see `names.rs`.
 
-use crate::directory::{Making, Progress};
+use crate::directory::{EnsurePath, Progress};
 use crate::machine::{
-    Ask, Doubts, Input, NO_AUTH, NO_NODE, Outbox, Output, Recipe, ends_session, failure,
-    is_transient,
+    Ask, Input, NO_AUTH, NO_NODE, Outbox, Output, RecheckBudget, Recipe, ends_session,
+    is_transient, multi_error,
 };
 use crate::names::{Claim, REVOKE, own_nodes, predecessor, prefix};
 use alloc::format;
@@ -66,21 +67,23 @@ pub struct Contender {
     outbox: Outbox,
     step: Step,
     /// The request or the watch that the contender waits for. Replies to earlier requests are stale.
-    awaited: Option<Ask>,
+    pending_id: Option<Ask>,
     /// The known paths of the contender's nodes.
     nodes: Vec<String>,
-    held: Option<(Zxid, bool)>,
+    /// The fencing token, once the lock is held.
+    fence: Option<Zxid>,
+    is_revoked: bool,
     /// The final state, once it is decided.
-    end: Option<Standing>,
+    final_state: Option<Standing>,
     /// A watch reported the deletion of our node. The read that confirms it may have to wait for a connection.
     is_deleted: bool,
-    doubts: Doubts,
+    rechecks: RecheckBudget,
 }
 
 #[derive(Clone, Debug)]
 enum Step {
     Creating,
-    Making(Making),
+    MakingPath(EnsurePath),
     /// A write has an unknown outcome. Syncs, and then lists the children to find out.
     Syncing,
     Listing,
@@ -91,7 +94,7 @@ enum Step {
     /// Reads and watches its own node.
     Holding,
     Deleting,
-    Over,
+    Finished,
 }
 
 impl Contender {
@@ -101,12 +104,13 @@ impl Contender {
             place,
             outbox: Outbox::default(),
             step: Step::Creating,
-            awaited: None,
+            pending_id: None,
             nodes: Vec::new(),
-            held: None,
-            end: None,
+            fence: None,
+            is_revoked: false,
+            final_state: None,
             is_deleted: false,
-            doubts: Doubts::default(),
+            rechecks: RecheckBudget::default(),
         };
         contender.create();
         contender
@@ -114,16 +118,17 @@ impl Contender {
 
     /// The current state.
     pub fn standing(&self) -> Standing {
-        match (self.end, self.held) {
-            (Some(end), _) => end,
-            (None, Some((fence, is_revoked))) => Standing::Held { fence, is_revoked },
+        let is_revoked = self.is_revoked;
+        match (self.final_state, self.fence) {
+            (Some(final_state), _) => final_state,
+            (None, Some(fence)) => Standing::Held { fence, is_revoked },
             (None, None) => Standing::Waiting,
         }
     }
 
     /// The node that the lock depends on, once the contender holds it.
     pub fn node(&self) -> Option<&str> {
-        let node = self.held.and_then(|_| self.nodes.first());
+        let node = self.fence.and_then(|_| self.nodes.first());
         node.map(|path| &**path)
     }
 
@@ -137,31 +142,31 @@ impl Contender {
 
     /// Releases the lock, or leaves the queue.
     pub fn release(&mut self) {
-        if self.end.is_some() {
+        if self.final_state.is_some() {
             return;
         }
-        self.end = Some(Standing::Released);
+        self.final_state = Some(Standing::Released);
         match self.step {
             Step::Waiting(_) | Step::WaitingForList(_) | Step::Holding => {
-                if let Some(watch) = self.awaited.take() {
+                if let Some(watch) = self.pending_id.take() {
                     self.outbox.unwatch(watch);
                 }
                 self.delete();
             }
             Step::Listing if !self.nodes.is_empty() => self.delete(),
             // The reply decides which nodes are to be deleted.
-            Step::Creating | Step::Making(_) | Step::Syncing | Step::Listing => {}
-            Step::Deleting | Step::Over => {}
+            Step::Creating | Step::MakingPath(_) | Step::Syncing | Step::Listing => {}
+            Step::Deleting | Step::Finished => {}
         }
     }
 
-    fn ask(&mut self, step: Step, request: ClientRequest) {
+    fn send(&mut self, step: Step, request: ClientRequest) {
         self.step = step;
-        self.awaited = Some(self.outbox.ask(request));
+        self.pending_id = Some(self.outbox.send(request));
     }
 
     fn create(&mut self) {
-        if self.end.is_some() {
+        if self.final_state.is_some() {
             return self.finish();
         }
         let Place {
@@ -182,19 +187,15 @@ impl Contender {
             })
         };
         let nodes = claim.markers().iter().map(create).collect();
-        self.ask(Step::Creating, ClientRequest::Multi(nodes));
+        self.send(Step::Creating, ClientRequest::Multi(nodes));
     }
 
-    fn created(&mut self, parts: Vec<Result<PartResponse, PartError>>) {
-        let failed = parts.iter().find_map(|part| match part {
-            Err(PartError::Failed(code)) => Some(ClientError::Server(*code)),
-            Ok(_) | Err(PartError::RolledBack) => None,
-        });
-        match failed {
+    fn on_created(&mut self, parts: Vec<Result<PartResponse, PartError>>) {
+        match multi_error(&parts) {
             Some(NO_NODE) => {
-                let making = Making::new(&self.place.directory);
-                let request = making.request(&self.place.acl);
-                self.ask(Step::Making(making), request);
+                let ensure = EnsurePath::new(&self.place.directory);
+                let request = ensure.request(&self.place.acl);
+                self.send(Step::MakingPath(ensure), request);
             }
             Some(error) => self.fail(error),
             None => {
@@ -206,7 +207,7 @@ impl Contender {
                     | PartResponse::Children(_) => None,
                 });
                 self.nodes = paths.collect();
-                if self.end.is_some() {
+                if self.final_state.is_some() {
                     self.delete();
                 } else {
                     self.list();
@@ -217,13 +218,13 @@ impl Contender {
 
     fn sync(&mut self) {
         let path = self.place.directory.clone();
-        self.ask(Step::Syncing, ClientRequest::Sync { path });
+        self.send(Step::Syncing, ClientRequest::Sync { path });
     }
 
     fn list(&mut self) {
         let path = self.place.directory.clone();
         let watch = None;
-        self.ask(Step::Listing, ClientRequest::GetChildren { path, watch });
+        self.send(Step::Listing, ClientRequest::GetChildren { path, watch });
     }
 
     fn on_children(&mut self, names: &[String]) {
@@ -235,7 +236,10 @@ impl Contender {
         let paths = own.iter().map(|(_, name)| format!("{directory}/{name}"));
         self.nodes = paths.collect();
         let has_all_nodes = own.len() >= claim.markers().len();
-        let Some((number, _)) = own.first().filter(|_| has_all_nodes && self.end.is_none()) else {
+        let Some((number, _)) = own
+            .first()
+            .filter(|_| has_all_nodes && self.final_state.is_none())
+        else {
             return self.delete();
         };
         match predecessor(claim, &prefix, *number, names) {
@@ -253,7 +257,7 @@ impl Contender {
                         watch
                     }
                 );
-                self.ask(Step::Waiting(path), request);
+                self.send(Step::Waiting(path), request);
             }
             None => self.read_own(),
         }
@@ -264,7 +268,7 @@ impl Contender {
     fn read_own(&mut self) {
         let path = self.nodes[0].clone();
         let watch = Some(Watcher::Own);
-        self.ask(Step::Holding, ClientRequest::GetData { path, watch });
+        self.send(Step::Holding, ClientRequest::GetData { path, watch });
     }
 
     /// Deletes the known nodes. The contender then finishes, or queues again.
@@ -277,15 +281,15 @@ impl Contender {
             version: None,
         };
         let nodes = mem::take(&mut self.nodes).into_iter().map(delete);
-        self.ask(Step::Deleting, ClientRequest::Multi(nodes.collect()));
+        self.send(Step::Deleting, ClientRequest::Multi(nodes.collect()));
     }
 
     /// Fails, and deletes the nodes, which would otherwise block the queue until the session ends.
     fn fail(&mut self, error: ClientError) {
-        self.end = self.end.or(Some(Standing::Failed(error)));
+        self.final_state = self.final_state.or(Some(Standing::Failed(error)));
         if ends_session(error) {
             self.finish();
-        } else if self.nodes.is_empty() && self.doubts.should_recheck(error) {
+        } else if self.nodes.is_empty() && self.rechecks.should_recheck(error) {
             self.sync();
         } else {
             self.delete();
@@ -293,13 +297,13 @@ impl Contender {
     }
 
     fn finish(&mut self) {
-        self.step = Step::Over;
-        self.awaited = None;
+        self.step = Step::Finished;
+        self.pending_id = None;
     }
 
     fn on_reply(&mut self, result: Result<Response, ClientError>) {
-        match (mem::replace(&mut self.step, Step::Over), result) {
-            (Step::Creating, Ok(Response::Multi(parts))) => self.created(parts),
+        match (mem::replace(&mut self.step, Step::Finished), result) {
+            (Step::Creating, Ok(Response::Multi(parts))) => self.on_created(parts),
             (Step::Creating, Err(error)) if is_transient(error) => {
                 if mutant!("lock-created-twice", true, false) {
                     self.sync();
@@ -307,11 +311,13 @@ impl Contender {
                     self.create();
                 }
             }
-            (Step::Making(mut making), result) => match making.on_reply(&result, &self.place.acl) {
-                Progress::Ask(request) => self.ask(Step::Making(making), request),
-                Progress::Done => self.create(),
-                Progress::Failed(error) => self.fail(error),
-            },
+            (Step::MakingPath(mut ensure), result) => {
+                match ensure.on_reply(&result, &self.place.acl) {
+                    Progress::Send(request) => self.send(Step::MakingPath(ensure), request),
+                    Progress::Done => self.create(),
+                    Progress::Failed(error) => self.fail(error),
+                }
+            }
             (Step::Syncing, Ok(_)) => self.list(),
             (Step::Listing, Ok(Response::Children { names, stat: _ })) => self.on_children(&names),
             // The directory was deleted with its last child.
@@ -328,7 +334,7 @@ impl Contender {
                 let path = self.place.directory.clone();
                 let watch = Some(Watcher::Own);
                 let request = ClientRequest::GetChildren { path, watch };
-                self.ask(Step::WaitingForList(before), request);
+                self.send(Step::WaitingForList(before), request);
             }
             (Step::WaitingForList(before), Ok(Response::Children { names, stat: _ })) => {
                 let name = &before[self.place.directory.len() + 1..];
@@ -340,18 +346,17 @@ impl Contender {
             }
             (Step::WaitingForList(_), Err(NO_NODE)) => self.list(),
             (Step::Holding, Ok(Response::Data { data, stat })) => {
-                let fence = self.held.map_or(stat.czxid, |(fence, _)| fence);
-                let is_revoked = data.as_deref() == Some(REVOKE);
-                self.held = Some((fence, is_revoked));
+                self.fence.get_or_insert(stat.czxid);
+                self.is_revoked = data.as_deref() == Some(REVOKE);
                 self.step = Step::Holding;
             }
             (Step::Holding, Err(NO_NODE)) => {
-                if mutant!("lock-loss-unnoticed", self.held.is_some(), false) {
-                    self.end = Some(Standing::Lost);
+                if mutant!("lock-loss-unnoticed", self.fence.is_some(), false) {
+                    self.final_state = Some(Standing::Lost);
                 }
                 self.list();
             }
-            (Step::Deleting, Ok(Response::Multi(parts))) => match failure(&parts) {
+            (Step::Deleting, Ok(Response::Multi(parts))) => match multi_error(&parts) {
                 None => self.create(),
                 // Some of the nodes may remain, so list them again.
                 Some(error) if error == NO_NODE || is_transient(error) => self.sync(),
@@ -379,11 +384,11 @@ impl Contender {
                 }
             }
             Step::Creating
-            | Step::Making(_)
+            | Step::MakingPath(_)
             | Step::Syncing
             | Step::Listing
             | Step::Deleting
-            | Step::Over => {}
+            | Step::Finished => {}
         }
     }
 }
@@ -391,9 +396,11 @@ impl Contender {
 impl Recipe for Contender {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            Input::Answer { ask, result } if self.awaited == Some(ask) => self.on_reply(result),
-            Input::Event { ask, .. } | Input::WatchEnded { ask } if self.awaited == Some(ask) => {
-                let is_holder = self.held.is_some() && matches!(self.step, Step::Holding);
+            Input::Answer { ask, result } if self.pending_id == Some(ask) => self.on_reply(result),
+            Input::Event { ask, .. } | Input::WatchEnded { ask }
+                if self.pending_id == Some(ask) =>
+            {
+                let is_holder = self.fence.is_some() && matches!(self.step, Step::Holding);
                 self.is_deleted |= is_holder && input.is_deletion();
                 self.on_watch();
             }
@@ -406,6 +413,6 @@ impl Recipe for Contender {
     }
 
     fn is_over(&self) -> bool {
-        matches!(self.step, Step::Over)
+        matches!(self.step, Step::Finished)
     }
 }

@@ -9,7 +9,7 @@ use zk_types::Acl;
 /// A directory creation in progress. It starts at the full path and walks up only as far as needed, because the client
 /// may lack permission to create nodes near the root.
 #[derive(Clone, Debug)]
-pub(crate) struct Making {
+pub(crate) struct EnsurePath {
     path: String,
     /// The data of the directory itself.
     data: Vec<u8>,
@@ -20,18 +20,18 @@ pub(crate) struct Making {
 /// The next step after a reply.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
-    Ask(ClientRequest),
+    Send(ClientRequest),
     Done,
     Failed(ClientError),
 }
 
-impl Making {
-    pub(crate) fn new(path: &str) -> Making {
-        Making::with_data(path, Vec::new())
+impl EnsurePath {
+    pub(crate) fn new(path: &str) -> EnsurePath {
+        EnsurePath::with_data(path, Vec::new())
     }
 
-    pub(crate) fn with_data(path: &str, data: Vec<u8>) -> Making {
-        Making {
+    pub(crate) fn with_data(path: &str, data: Vec<u8>) -> EnsurePath {
+        EnsurePath {
             path: path.into(),
             data,
             end: path.len(),
@@ -73,9 +73,8 @@ impl Making {
             Err(error) if is_transient(*error) => {}
             Err(error) => return Progress::Failed(*error),
         }
-        Progress::Ask(self.request(acl))
+        Progress::Send(self.request(acl))
     }
 }
 
-/// The length of `/`.
-const ROOT_END: usize = 1;
+const ROOT_END: usize = "/".len();

@@ -1,4 +1,4 @@
-//! Waiting at a barrier, which is up as long as its node exists.
+//! The barrier recipe: a client waits for as long as the barrier's znode exists.
 
 use crate::machine::{Ask, Input, Outbox, Output, Recipe, is_transient};
 use alloc::string::String;
@@ -11,7 +11,7 @@ pub struct Gate {
     path: String,
     outbox: Outbox,
     step: Step,
-    awaited: Ask,
+    pending_id: Ask,
     /// The `czxid` of the barrier node that the client is waiting at.
     barrier: Option<Zxid>,
     outcome: Option<Result<(), ClientError>>,
@@ -28,12 +28,12 @@ impl Gate {
     /// Waits for the removal of the node `path`.
     pub fn new(path: &str) -> Gate {
         let mut outbox = Outbox::default();
-        let awaited = outbox.ask(ClientRequest::Sync { path: path.into() });
+        let pending_id = outbox.send(ClientRequest::Sync { path: path.into() });
         Gate {
             path: path.into(),
             outbox,
             step: Step::Syncing,
-            awaited,
+            pending_id,
             barrier: None,
             outcome: None,
         }
@@ -48,21 +48,21 @@ impl Gate {
     pub fn give_up(&mut self) {
         if self.outcome.is_none() {
             self.outcome = Some(Err(ClientError::Closed));
-            self.outbox.unwatch(self.awaited);
+            self.outbox.unwatch(self.pending_id);
         }
     }
 
     fn sync(&mut self) {
         self.step = Step::Syncing;
         let path = self.path.clone();
-        self.awaited = self.outbox.ask(ClientRequest::Sync { path });
+        self.pending_id = self.outbox.send(ClientRequest::Sync { path });
     }
 
     fn watch(&mut self) {
         self.step = Step::Watching;
         let path = self.path.clone();
         let watch = mutant!("barrier-without-a-watch", Some(Watcher::Own), None);
-        self.awaited = self.outbox.ask(ClientRequest::Exists { path, watch });
+        self.pending_id = self.outbox.send(ClientRequest::Exists { path, watch });
     }
 
     /// Finishes unless the same barrier node still exists. A different `czxid` means that it was removed and recreated
@@ -72,7 +72,7 @@ impl Gate {
         self.barrier = barrier;
         if barrier.is_none() || barrier != before {
             self.outcome = Some(Ok(()));
-            self.outbox.unwatch(self.awaited);
+            self.outbox.unwatch(self.pending_id);
         }
     }
 
@@ -80,7 +80,7 @@ impl Gate {
         match (self.step, result) {
             (Step::Syncing, Ok(_)) => self.watch(),
             (Step::Watching, Ok(Response::Exists(stat))) => {
-                self.on_exists(stat.map(|stat| stat.czxid))
+                self.on_exists(stat.map(|stat| stat.czxid));
             }
             (Step::Watching, Ok(_)) => {}
             (Step::Syncing | Step::Watching, Err(error)) if is_transient(error) => self.sync(),
@@ -92,7 +92,7 @@ impl Gate {
 impl Recipe for Gate {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            _ if self.is_over() || input.ask() != self.awaited => {}
+            _ if self.is_over() || input.request_id() != self.pending_id => {}
             Input::Answer { result, .. } => self.on_reply(result),
             Input::Event { .. } | Input::WatchEnded { .. } => self.watch(),
         }

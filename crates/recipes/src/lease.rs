@@ -1,15 +1,16 @@
 //! The semaphore recipe: one lease, from queueing to release.
 //!
 //! ```text
-//! Queueing -> Counting -> Taking -> Holding -> Returning -> Over
+//! Queueing -> Counting -> Taking -> Holding -> Returning -> Finished
 //! ```
 //!
 //! Clients queue for a lock. Its holder waits for a free lease, takes it, and releases the lock. So a returned lease
 //! wakes only one client, and two clients never both take the last lease.
 
-use crate::directory::{Making, Progress};
+use crate::directory::{EnsurePath, Progress};
 use crate::machine::{
-    Ask, Doubts, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session, is_transient,
+    Ask, Input, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe, ends_session,
+    is_transient,
 };
 use crate::names::{Claim, prefix};
 use crate::{Contender, Place, Standing};
@@ -19,13 +20,13 @@ use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, R
 use core::mem;
 use zk_types::{Acl, Instant, mutant};
 
-/// The leases of a semaphore.
+/// A semaphore's znode layout and its number of leases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pool {
     /// The directory of the leases.
     leases: String,
-    /// The lock in which the clients of the pool queue.
-    queue: String,
+    /// The path of the lock for which clients queue.
+    lock: String,
     size: usize,
 }
 
@@ -34,7 +35,7 @@ impl Pool {
     pub fn new(path: &str, size: usize) -> Pool {
         Pool {
             leases: path.into(),
-            queue: [path, "-__lock__"].concat(),
+            lock: [path, "-__lock__"].concat(),
             size,
         }
     }
@@ -43,7 +44,7 @@ impl Pool {
     pub fn of_curator(path: &str, size: usize) -> Pool {
         Pool {
             leases: [path, "/leases"].concat(),
-            queue: [path, "/locks"].concat(),
+            lock: [path, "/locks"].concat(),
             size,
         }
     }
@@ -76,15 +77,15 @@ pub struct Lease {
     directory: String,
     size: usize,
     node: Create,
-    queue: Contender,
+    lock: Contender,
     outbox: Outbox,
     step: Step,
-    awaited: Option<Ask>,
+    pending_id: Option<Ask>,
     /// The final state, once it is decided.
-    end: Option<Tenure>,
+    final_state: Option<Tenure>,
     /// A watch reported the deletion of our node. The read that confirms it may have to wait for a connection.
     is_deleted: bool,
-    doubts: Doubts,
+    rechecks: RecheckBudget,
 }
 
 #[derive(Clone, Debug)]
@@ -92,19 +93,19 @@ enum Step {
     Queueing,
     /// Lists and watches the leases, until one is free.
     Counting,
-    Making(Making),
+    MakingPath(EnsurePath),
     Taking,
     /// Watches its own node.
     Holding,
     Returning,
-    Over,
+    Finished,
 }
 
 impl Lease {
     /// Queues for a lease of `pool`. `token` must be unique; `data` identifies the client to operators.
     pub fn new(pool: &Pool, token: &str, data: Vec<u8>, acl: Vec<Acl>) -> Lease {
-        let queue = Contender::new(Place {
-            directory: pool.queue.clone(),
+        let lock = Contender::new(Place {
+            directory: pool.lock.clone(),
             claim: Claim::Lock,
             token: token.into(),
             data: data.clone(),
@@ -121,20 +122,20 @@ impl Lease {
             directory: pool.leases.clone(),
             size: pool.size,
             node,
-            queue,
+            lock,
             outbox: Outbox::outer(),
             step: Step::Queueing,
-            awaited: None,
-            end: None,
+            pending_id: None,
+            final_state: None,
             is_deleted: false,
-            doubts: Doubts::default(),
+            rechecks: RecheckBudget::default(),
         }
     }
 
     /// The current state.
     pub fn tenure(&self) -> Tenure {
-        match (self.end, &self.step) {
-            (Some(end), _) => end,
+        match (self.final_state, &self.step) {
+            (Some(final_state), _) => final_state,
             (None, Step::Holding) => Tenure::Held,
             (None, _) => Tenure::Waiting,
         }
@@ -153,14 +154,14 @@ impl Lease {
 
     /// Returns the lease, or leaves the queue.
     pub fn give_back(&mut self) {
-        if self.end.is_none() {
+        if self.final_state.is_none() {
             self.stop(Tenure::Returned);
         }
     }
 
-    fn stop(&mut self, end: Tenure) {
-        self.end = self.end.or(Some(end));
-        self.queue.release();
+    fn stop(&mut self, final_state: Tenure) {
+        self.final_state = self.final_state.or(Some(final_state));
+        self.lock.release();
         match self.step {
             // Until the answer comes, the node may or may not exist.
             Step::Taking | Step::Returning => {}
@@ -168,34 +169,34 @@ impl Lease {
                 self.unwatch();
                 self.delete();
             }
-            Step::Queueing | Step::Counting | Step::Making(_) | Step::Over => {
+            Step::Queueing | Step::Counting | Step::MakingPath(_) | Step::Finished => {
                 self.unwatch();
-                self.step = Step::Over;
+                self.step = Step::Finished;
             }
         }
     }
 
     fn unwatch(&mut self) {
-        if let Some(watch) = self.awaited.take() {
+        if let Some(watch) = self.pending_id.take() {
             self.outbox.unwatch(watch);
         }
     }
 
-    fn ask(&mut self, step: Step, request: ClientRequest) {
+    fn send(&mut self, step: Step, request: ClientRequest) {
         self.step = step;
-        self.awaited = Some(self.outbox.ask(request));
+        self.pending_id = Some(self.outbox.send(request));
     }
 
-    fn count(&mut self) {
+    fn count_leases(&mut self) {
         let path = self.directory.clone();
         let watch = Some(Watcher::Own);
-        self.ask(Step::Counting, ClientRequest::GetChildren { path, watch });
+        self.send(Step::Counting, ClientRequest::GetChildren { path, watch });
     }
 
     fn on_count(&mut self, leases: usize) {
-        let is_first = matches!(self.queue.standing(), Standing::Held { .. });
-        let is_first = mutant!("semaphore-without-its-queue", is_first, true);
-        if !is_first {
+        let holds_lock = matches!(self.lock.standing(), Standing::Held { .. });
+        let holds_lock = mutant!("semaphore-without-its-queue", holds_lock, true);
+        if !holds_lock {
             self.stop(Tenure::Lost);
         } else if leases < self.size {
             self.unwatch();
@@ -205,58 +206,62 @@ impl Lease {
 
     fn take(&mut self) {
         let node = self.node.clone();
-        self.ask(Step::Taking, ClientRequest::Create(node));
+        self.send(Step::Taking, ClientRequest::Create(node));
     }
 
     fn watch(&mut self) {
         let path = self.node.path.clone();
         let watch = Some(Watcher::Own);
-        self.ask(Step::Holding, ClientRequest::Exists { path, watch });
+        self.send(Step::Holding, ClientRequest::Exists { path, watch });
     }
 
     fn delete(&mut self) {
         let path = self.node.path.clone();
         let version = None;
-        self.ask(Step::Returning, ClientRequest::Delete { path, version });
+        self.send(Step::Returning, ClientRequest::Delete { path, version });
     }
 
     fn fail(&mut self, error: ClientError) {
-        self.step = Step::Over;
+        self.step = Step::Finished;
         self.stop(Tenure::Failed(error));
     }
 
     fn on_reply(&mut self, result: Result<Response, ClientError>) {
-        match (mem::replace(&mut self.step, Step::Over), result) {
+        match (mem::replace(&mut self.step, Step::Finished), result) {
             (Step::Counting, Ok(Response::Children { names, stat: _ })) => {
                 self.step = Step::Counting;
                 self.on_count(names.len());
             }
             (Step::Counting, Err(NO_NODE)) => {
-                let making = Making::new(&self.directory);
-                let request = making.request(&self.node.acl);
-                self.ask(Step::Making(making), request);
+                let ensure = EnsurePath::new(&self.directory);
+                let request = ensure.request(&self.node.acl);
+                self.send(Step::MakingPath(ensure), request);
             }
-            (Step::Making(mut making), result) => match making.on_reply(&result, &self.node.acl) {
-                Progress::Ask(request) => self.ask(Step::Making(making), request),
-                Progress::Done => self.count(),
-                Progress::Failed(error) => self.fail(error),
-            },
-            (Step::Taking, Err(error)) if self.end.is_none() && is_transient(error) => self.take(),
-            (Step::Taking, Ok(_) | Err(NODE_EXISTS)) if self.end.is_none() => {
+            (Step::MakingPath(mut ensure), result) => {
+                match ensure.on_reply(&result, &self.node.acl) {
+                    Progress::Send(request) => self.send(Step::MakingPath(ensure), request),
+                    Progress::Done => self.count_leases(),
+                    Progress::Failed(error) => self.fail(error),
+                }
+            }
+            (Step::Taking, Err(error)) if self.final_state.is_none() && is_transient(error) => {
+                self.take();
+            }
+            (Step::Taking, Ok(_) | Err(NODE_EXISTS)) if self.final_state.is_none() => {
                 self.watch();
-                self.queue.release();
+                self.lock.release();
             }
             // Curator makes the directory a container, which is deleted when empty.
-            (Step::Taking, Err(NO_NODE)) if self.end.is_none() => self.count(),
+            (Step::Taking, Err(NO_NODE)) if self.final_state.is_none() => self.count_leases(),
             (Step::Taking, Ok(_) | Err(NODE_EXISTS)) => self.delete(),
             (Step::Taking, Err(error)) if is_transient(error) => self.delete(),
             (Step::Holding, Ok(Response::Exists(None))) => {
                 self.unwatch();
-                self.end = Some(Tenure::Lost);
+                self.final_state = Some(Tenure::Lost);
             }
             (Step::Holding, Ok(_)) => self.step = Step::Holding,
             (Step::Returning, Ok(_) | Err(NO_NODE)) => {}
-            (Step::Counting, Err(error)) if is_transient(error) => self.count(),
+            (Step::Counting, Err(error)) if is_transient(error) => self.count_leases(),
             (Step::Holding, Err(error)) if is_transient(error) => self.watch(),
             // Delete the node, or the lease would stay taken until the session ends.
             (Step::Holding, Err(error)) if !ends_session(error) => {
@@ -264,7 +269,7 @@ impl Lease {
                 self.stop(Tenure::Failed(error));
             }
             (Step::Returning, Err(error)) if is_transient(error) => self.delete(),
-            (Step::Taking | Step::Returning, Err(error)) if self.doubts.should_recheck(error) => {
+            (Step::Taking | Step::Returning, Err(error)) if self.rechecks.should_recheck(error) => {
                 self.delete();
                 self.stop(Tenure::Failed(error));
             }
@@ -278,12 +283,12 @@ impl Lease {
         if !matches!(self.step, Step::Queueing) {
             return;
         }
-        match self.queue.standing() {
-            Standing::Held { .. } => self.count(),
+        match self.lock.standing() {
+            Standing::Held { .. } => self.count_leases(),
             Standing::Failed(error) => self.fail(error),
             Standing::Waiting | Standing::Released | Standing::Lost => {
                 if mutant!("semaphore-without-its-queue", false, true) {
-                    self.count();
+                    self.count_leases();
                 }
             }
         }
@@ -292,29 +297,34 @@ impl Lease {
 
 impl Recipe for Lease {
     fn handle(&mut self, input: Input<'_>) {
-        if !input.ask().is_outer() {
-            self.queue.handle(input);
+        // The input belongs to a request of the nested lock.
+        if !input.request_id().is_outer() {
+            self.lock.handle(input);
             return self.on_lock_progress();
         }
         match input {
-            _ if Some(input.ask()) != self.awaited => {}
+            _ if Some(input.request_id()) != self.pending_id => {}
             Input::Answer { result, .. } => self.on_reply(result),
             Input::Event { .. } | Input::WatchEnded { .. } => match self.step {
-                Step::Counting => self.count(),
+                Step::Counting => self.count_leases(),
                 Step::Holding => {
                     self.is_deleted |= input.is_deletion();
                     self.watch();
                 }
-                Step::Queueing | Step::Making(_) | Step::Taking | Step::Returning | Step::Over => {}
+                Step::Queueing
+                | Step::MakingPath(_)
+                | Step::Taking
+                | Step::Returning
+                | Step::Finished => {}
             },
         }
     }
 
     fn poll_output(&mut self) -> Option<Output> {
-        self.outbox.poll().or_else(|| self.queue.poll_output())
+        self.outbox.poll().or_else(|| self.lock.poll_output())
     }
 
     fn is_over(&self) -> bool {
-        matches!(self.step, Step::Over) && self.queue.is_over()
+        matches!(self.step, Step::Finished) && self.lock.is_over()
     }
 }

@@ -1,10 +1,11 @@
-//! Inputs and outputs of recipes: the contract with their driver.
+//! The interface of all recipes. A recipe is a state machine without I/O: its caller, the driver, sends its requests and
+//! passes back the replies and watch events.
 
 use alloc::collections::VecDeque;
 use client_core::{ClientError, ClientRequest, EventKind, PartError, Response, WatchedEvent};
 use zk_types::ErrorCode;
 
-/// Identifies a request, and the watch that it sets.
+/// A request ID. It also identifies the watch that the request sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ask(pub u64);
 
@@ -12,7 +13,7 @@ impl Ask {
     /// Whether the request belongs to an outer recipe, such as a semaphore, and not to the recipe nested in it, such as
     /// the semaphore's lock.
     pub(crate) fn is_outer(self) -> bool {
-        self.0 >= OUTER
+        self.0 >= FIRST_OUTER_ID
     }
 }
 
@@ -41,8 +42,7 @@ pub enum Input<'a> {
 }
 
 impl Input<'_> {
-    /// The request to which the input belongs.
-    pub(crate) fn ask(&self) -> Ask {
+    pub(crate) fn request_id(&self) -> Ask {
         match self {
             Input::Answer { ask, .. } | Input::Event { ask, .. } | Input::WatchEnded { ask } => {
                 *ask
@@ -50,7 +50,6 @@ impl Input<'_> {
         }
     }
 
-    /// Whether the watched node was deleted.
     pub(crate) fn is_deletion(&self) -> bool {
         matches!(self, Input::Event { event, .. } if event.kind == EventKind::NodeDeleted)
     }
@@ -100,12 +99,12 @@ impl Outbox {
     /// An outbox whose request numbers do not collide with those of a nested recipe.
     pub(crate) fn outer() -> Outbox {
         Outbox {
-            next: OUTER,
+            next: FIRST_OUTER_ID,
             outputs: VecDeque::new(),
         }
     }
 
-    pub(crate) fn ask(&mut self, request: ClientRequest) -> Ask {
+    pub(crate) fn send(&mut self, request: ClientRequest) -> Ask {
         let ask = Ask(self.next);
         self.next += 1;
         self.outputs.push_back(Output::Request { ask, request });
@@ -148,14 +147,14 @@ const OPERATION_TIMEOUT: i32 = -7;
 /// Such a request may have been applied, so a recipe checks for its nodes before it finishes. The error may also be
 /// permanent, so the number of checks is limited.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Doubts(u8);
+pub(crate) struct RecheckBudget(u8);
 
-impl Doubts {
+impl RecheckBudget {
     /// Returns true, and uses up one check, if the code is unknown and the budget allows it.
     pub(crate) fn should_recheck(&mut self, error: ClientError) -> bool {
-        let is_due = matches!(error, ClientError::UnknownCode(_)) && self.0 < RECHECKS_MAX;
-        self.0 += u8::from(is_due);
-        is_due
+        let may_recheck = matches!(error, ClientError::UnknownCode(_)) && self.0 < RECHECKS_MAX;
+        self.0 += u8::from(may_recheck);
+        may_recheck
     }
 }
 
@@ -173,11 +172,10 @@ pub(crate) fn ends_session(error: ClientError) -> bool {
     )
 }
 
-/// An outer recipe's first request number.
-const OUTER: u64 = 1 << 32;
+const FIRST_OUTER_ID: u64 = 1 << 32;
 
 /// The error that aborted a multi, if any.
-pub(crate) fn failure<T>(parts: &[Result<T, PartError>]) -> Option<ClientError> {
+pub(crate) fn multi_error<T>(parts: &[Result<T, PartError>]) -> Option<ClientError> {
     parts.iter().find_map(|part| match part {
         Err(PartError::Failed(code)) => Some(ClientError::Server(*code)),
         Ok(_) | Err(PartError::RolledBack) => None,

@@ -6,10 +6,10 @@
 //! The next round starts once `ready` is deleted. Creating `ready` also bumps the directory's version. Joining and
 //! deleting `ready` are conditional on that version, so a stale request fails.
 
-use crate::directory::{Making, Progress};
+use crate::directory::{EnsurePath, Progress};
 use crate::machine::{
-    Ask, BAD_VERSION, Doubts, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session,
-    failure, is_transient,
+    Ask, BAD_VERSION, Input, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe,
+    ends_session, is_transient, multi_error,
 };
 use crate::names::prefix;
 use alloc::collections::BTreeSet;
@@ -44,24 +44,23 @@ pub struct Participant {
     directory: String,
     /// How many enter together.
     size: usize,
-    own: Create,
+    own_node: Create,
     outbox: Outbox,
     step: Step,
-    awaited: Option<Ask>,
+    pending_id: Option<Ask>,
     attendance: Attendance,
     /// The directory's version and data, once they have been read.
-    contents: Option<(i32, Option<Vec<u8>>)>,
+    directory_data: Option<(i32, Option<Vec<u8>>)>,
     /// The nodes to wait for: present when this participant began to leave, and present still.
     others: Option<BTreeSet<String>>,
-    doubts: Doubts,
+    rechecks: RecheckBudget,
 }
 
 #[derive(Clone, Debug)]
 enum Step {
     /// Lists the directory, with a watch when waiting for the previous round to end.
     Listing(Watching),
-    Making(Making),
-    /// Reads the data of the directory.
+    MakingPath(EnsurePath),
     ReadingContents,
     /// Creates or deletes a node. The next list shows the outcome.
     Writing,
@@ -75,7 +74,7 @@ enum Step {
     Inside,
     /// Deletes its own node after a failure.
     Withdrawing,
-    Over,
+    Finished,
 }
 
 /// The first listing sets no watch, or each arrival and departure would wake all participants.
@@ -96,7 +95,7 @@ impl Participant {
         data: Vec<u8>,
         acl: Vec<Acl>,
     ) -> Participant {
-        let own = Create {
+        let own_node = Create {
             path: [directory, "/", &prefix(token)].concat(),
             data: Some(data),
             acl,
@@ -106,14 +105,14 @@ impl Participant {
         let mut participant = Participant {
             directory: directory.into(),
             size,
-            own,
+            own_node,
             outbox: Outbox::default(),
-            step: Step::Over,
-            awaited: None,
+            step: Step::Finished,
+            pending_id: None,
             attendance: Attendance::Waiting,
-            contents: None,
+            directory_data: None,
             others: None,
-            doubts: Doubts::default(),
+            rechecks: RecheckBudget::default(),
         };
         participant.list(Watching::No);
         participant
@@ -137,13 +136,13 @@ impl Participant {
         self.list(Watching::No);
     }
 
-    fn ask(&mut self, step: Step, request: ClientRequest) {
+    fn send(&mut self, step: Step, request: ClientRequest) {
         self.step = step;
-        self.awaited = Some(self.outbox.ask(request));
+        self.pending_id = Some(self.outbox.send(request));
     }
 
     fn unwatch(&mut self) {
-        if let Some(watch) = self.awaited.take() {
+        if let Some(watch) = self.pending_id.take() {
             self.outbox.unwatch(watch);
         }
     }
@@ -152,21 +151,21 @@ impl Participant {
         let path = self.directory.clone();
         let watch = (watching == Watching::Yes).then_some(Watcher::Own);
         let request = ClientRequest::GetChildren { path, watch };
-        self.ask(Step::Listing(watching), request);
+        self.send(Step::Listing(watching), request);
     }
 
     fn sync(&mut self) {
         let path = self.directory.clone();
-        self.ask(Step::Syncing, ClientRequest::Sync { path });
+        self.send(Step::Syncing, ClientRequest::Sync { path });
     }
 
     fn await_node(&mut self, step: Step, name: &str) {
         let path = [&*self.directory, "/", name].concat();
         let watch = Some(Watcher::Own);
-        self.ask(step, ClientRequest::Exists { path, watch });
+        self.send(step, ClientRequest::Exists { path, watch });
     }
 
-    fn ready(&self) -> String {
+    fn ready_path(&self) -> String {
         [&*self.directory, "/", READY].concat()
     }
 
@@ -177,16 +176,19 @@ impl Participant {
             version: Some(version),
         };
         let both = [check, write].into();
-        self.ask(Step::Writing, ClientRequest::Multi(both));
+        self.send(Step::Writing, ClientRequest::Multi(both));
     }
 
     fn on_children(&mut self, names: &[String], version: i32, watching: Watching) {
-        let own = &self.own.path[self.directory.len() + 1..];
-        let has_joined = names.iter().any(|name| name == own);
-        let others = names.iter().filter(|name| *name != own && *name != READY);
+        let own_node = &self.own_node.path[self.directory.len() + 1..];
+        let has_joined = names.iter().any(|name| name == own_node);
+        let others = names
+            .iter()
+            .filter(|name| *name != own_node && *name != READY);
         let others: BTreeSet<String> = others.cloned().collect();
         let is_ready = names.iter().any(|name| name == READY);
-        if watching == Watching::Yes && !(is_ready && !has_joined && !others.is_empty()) {
+        let previous_round_is_active = is_ready && !has_joined && !others.is_empty();
+        if watching == Watching::Yes && !previous_round_is_active {
             self.unwatch();
         }
         if self.attendance == Attendance::Leaving {
@@ -194,12 +196,11 @@ impl Participant {
         } else if has_joined {
             self.try_enter(is_ready, others.len() + 1, version);
         } else if !is_ready {
-            let create = MultiOp::Create(self.own.clone());
+            let create = MultiOp::Create(self.own_node.clone());
             self.write_if(version, create);
         } else if others.is_empty() {
             self.remove_ready(version);
         } else if watching == Watching::No {
-            // The previous round has not ended.
             self.list(Watching::Yes);
         } else {
             self.step = Step::Listing(watching);
@@ -212,8 +213,10 @@ impl Participant {
             self.enter();
         } else if participants >= self.size {
             // Bump the version but keep the data, which may belong to the application.
-            let contents = self.contents.as_ref();
-            let Some((_, data)) = contents.filter(|(of, _)| *of == version) else {
+            let directory_data = self.directory_data.as_ref();
+            let Some((_, data)) =
+                directory_data.filter(|(read_version, _)| *read_version == version)
+            else {
                 return self.read_contents();
             };
             let change = MultiOp::SetData {
@@ -222,14 +225,14 @@ impl Participant {
                 version: Some(version),
             };
             let create = MultiOp::Create(Create {
-                path: self.ready(),
+                path: self.ready_path(),
                 data: Some(Vec::new()),
-                acl: self.own.acl.clone(),
+                acl: self.own_node.acl.clone(),
                 mode: CreateMode::Persistent,
                 reply: CreateReply::Path,
             });
             let both = [change, create].into();
-            self.ask(Step::Writing, ClientRequest::Multi(both));
+            self.send(Step::Writing, ClientRequest::Multi(both));
         } else {
             self.await_node(Step::AwaitingReady, READY);
         }
@@ -239,7 +242,7 @@ impl Participant {
         let path = self.directory.clone();
         let watch = None;
         let request = ClientRequest::GetData { path, watch };
-        self.ask(Step::ReadingContents, request);
+        self.send(Step::ReadingContents, request);
     }
 
     fn enter(&mut self) {
@@ -248,12 +251,12 @@ impl Participant {
         self.step = Step::Inside;
     }
 
-    /// The next step of leaving: delete our node, wait for the others, then delete `ready`. The parameter `ready` is
-    /// the directory's version, if that node exists.
+    /// Does the next step of leaving: deletes our node, waits for the others, then deletes `ready`. `version_if_ready` is
+    /// the directory's version, or `None` if `ready` does not exist.
     fn continue_leaving(
         &mut self,
         has_joined: bool,
-        ready: Option<i32>,
+        version_if_ready: Option<i32>,
         present: &BTreeSet<String>,
     ) {
         // Later arrivals belong to the next round.
@@ -263,12 +266,12 @@ impl Participant {
         self.others = Some(others);
         let is_last = !has_joined && present.is_empty();
         let is_last = mutant!("barrier-closed-too-early", is_last, true);
-        if let Some(version) = ready.filter(|_| is_last) {
+        if let Some(version) = version_if_ready.filter(|_| is_last) {
             self.remove_ready(version);
         } else if has_joined {
-            let path = self.own.path.clone();
+            let path = self.own_node.path.clone();
             let version = None;
-            self.ask(Step::Writing, ClientRequest::Delete { path, version });
+            self.send(Step::Writing, ClientRequest::Delete { path, version });
         } else if let Some(other) = first {
             self.await_node(Step::AwaitingOther, &other);
         } else {
@@ -278,7 +281,7 @@ impl Participant {
 
     fn remove_ready(&mut self, version: i32) {
         let delete = MultiOp::Delete {
-            path: self.ready(),
+            path: self.ready_path(),
             version: None,
         };
         self.write_if(version, delete);
@@ -286,8 +289,8 @@ impl Participant {
 
     /// Fails, and deletes our node. The others would otherwise count it, and enter without us.
     fn fail(&mut self, error: ClientError) {
-        let was_refused = matches!(self.attendance, Attendance::Failed(_));
-        if was_refused || ends_session(error) {
+        let has_failed = matches!(self.attendance, Attendance::Failed(_));
+        if has_failed || ends_session(error) {
             self.finish(Attendance::Failed(error));
         } else {
             self.attendance = Attendance::Failed(error);
@@ -296,19 +299,19 @@ impl Participant {
     }
 
     fn withdraw(&mut self) {
-        let path = self.own.path.clone();
+        let path = self.own_node.path.clone();
         let version = None;
-        self.ask(Step::Withdrawing, ClientRequest::Delete { path, version });
+        self.send(Step::Withdrawing, ClientRequest::Delete { path, version });
     }
 
     fn finish(&mut self, attendance: Attendance) {
         self.attendance = attendance;
-        self.step = Step::Over;
-        self.awaited = None;
+        self.step = Step::Finished;
+        self.pending_id = None;
     }
 
     fn on_reply(&mut self, result: Result<Response, ClientError>) {
-        match (mem::replace(&mut self.step, Step::Over), result) {
+        match (mem::replace(&mut self.step, Step::Finished), result) {
             (Step::Listing(watching), Ok(Response::Children { names, stat })) => {
                 self.on_children(&names, stat.version, watching);
             }
@@ -316,29 +319,31 @@ impl Participant {
                 self.finish(Attendance::Left);
             }
             (Step::Listing(_), Err(NO_NODE)) => {
-                let making = Making::new(&self.directory);
-                let request = making.request(&self.own.acl);
-                self.ask(Step::Making(making), request);
+                let ensure = EnsurePath::new(&self.directory);
+                let request = ensure.request(&self.own_node.acl);
+                self.send(Step::MakingPath(ensure), request);
             }
-            (Step::Making(mut making), result) => match making.on_reply(&result, &self.own.acl) {
-                Progress::Ask(request) => self.ask(Step::Making(making), request),
-                Progress::Done => self.list(Watching::No),
-                Progress::Failed(error) => self.fail(error),
-            },
+            (Step::MakingPath(mut ensure), result) => {
+                match ensure.on_reply(&result, &self.own_node.acl) {
+                    Progress::Send(request) => self.send(Step::MakingPath(ensure), request),
+                    Progress::Done => self.list(Watching::No),
+                    Progress::Failed(error) => self.fail(error),
+                }
+            }
             (Step::ReadingContents, Ok(Response::Data { data, stat })) => {
-                self.contents = Some((stat.version, data));
+                self.directory_data = Some((stat.version, data));
                 // Participants may have gone meanwhile.
                 self.list(Watching::No);
             }
             (Step::ReadingContents, Err(NO_NODE)) => self.list(Watching::No),
-            (Step::Writing, Ok(Response::Multi(parts))) => match failure(&parts) {
+            (Step::Writing, Ok(Response::Multi(parts))) => match multi_error(&parts) {
                 // Another participant was quicker.
                 None | Some(NO_NODE | NODE_EXISTS | BAD_VERSION) => self.list(Watching::No),
                 Some(error) => self.fail(error),
             },
             (Step::Withdrawing, Ok(_) | Err(NO_NODE)) => self.finish(self.attendance),
             (Step::Withdrawing, Err(error))
-                if is_transient(error) || self.doubts.should_recheck(error) =>
+                if is_transient(error) || self.rechecks.should_recheck(error) =>
             {
                 self.withdraw();
             }
@@ -365,13 +370,13 @@ impl Participant {
             // kazoo deletes `ready` as soon as one participant leaves, so a listing could miss it.
             Step::AwaitingReady if kind == Some(EventKind::NodeCreated) => self.enter(),
             Step::Listing(_) | Step::AwaitingReady | Step::AwaitingOther => self.list(Watching::No),
-            Step::Making(_)
+            Step::MakingPath(_)
             | Step::ReadingContents
             | Step::Writing
             | Step::Syncing
             | Step::Inside
             | Step::Withdrawing
-            | Step::Over => {}
+            | Step::Finished => {}
         }
     }
 }
@@ -379,7 +384,7 @@ impl Participant {
 impl Recipe for Participant {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            _ if Some(input.ask()) != self.awaited => {}
+            _ if Some(input.request_id()) != self.pending_id => {}
             Input::Answer { result, .. } => self.on_reply(result),
             Input::Event { event, .. } => self.on_watch(Some(event.kind)),
             Input::WatchEnded { .. } => self.on_watch(None),
@@ -391,7 +396,7 @@ impl Recipe for Participant {
     }
 
     fn is_over(&self) -> bool {
-        matches!(self.step, Step::Over)
+        matches!(self.step, Step::Finished)
     }
 }
 

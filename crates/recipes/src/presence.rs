@@ -1,8 +1,9 @@
-//! An ephemeral node for the lifetime of a session: a member of a group, or an instance of a service.
+//! Maintains an ephemeral node, such as a group member, for the lifetime of a session. [`Seat`] is the node's state.
 
-use crate::directory::{Making, Progress};
+use crate::directory::{EnsurePath, Progress};
 use crate::machine::{
-    Ask, Doubts, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session, is_transient,
+    Ask, Input, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe, ends_session,
+    is_transient,
 };
 use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response, Watcher};
@@ -19,20 +20,20 @@ pub struct Presence {
     session: SessionId,
     outbox: Outbox,
     step: Step,
-    awaited: Option<Ask>,
-    seat: Seat,
+    pending_id: Option<Ask>,
+    state: Seat,
     /// Whether this session created the node, and has not seen it deleted.
     is_own: bool,
     /// Whether the caller's latest data has yet to be written.
-    is_outdated: bool,
+    needs_write: bool,
     /// The last accepted data, kept as a fallback until the new data is accepted.
-    older: Option<Vec<u8>>,
+    fallback_data: Option<Vec<u8>>,
     /// Whether the server rejected the caller's latest data.
     was_refused: bool,
     is_leaving: bool,
     /// The error that ended the recipe.
     failure: Option<ClientError>,
-    doubts: Doubts,
+    rechecks: RecheckBudget,
 }
 
 /// The node's state.
@@ -55,14 +56,14 @@ pub enum Seat {
 enum Step {
     /// Creates the node with this data.
     Creating(Option<Vec<u8>>),
-    Making(Making),
+    MakingPath(EnsurePath),
     Syncing,
     /// Reads who owns the node, and watches the node.
     Watching,
     /// Writes this data.
     Updating(Option<Vec<u8>>),
     Deleting,
-    Over,
+    Finished,
 }
 
 impl Presence {
@@ -79,16 +80,16 @@ impl Presence {
             node,
             session,
             outbox: Outbox::default(),
-            step: Step::Over,
-            awaited: None,
-            seat: Seat::Missing,
+            step: Step::Finished,
+            pending_id: None,
+            state: Seat::Missing,
             is_own: false,
-            is_outdated: false,
-            older: None,
+            needs_write: false,
+            fallback_data: None,
             was_refused: false,
             is_leaving: false,
             failure: None,
-            doubts: Doubts::default(),
+            rechecks: RecheckBudget::default(),
         };
         presence.create();
         presence
@@ -97,22 +98,22 @@ impl Presence {
     /// Sets fallback data from an earlier session, for use if the server rejects the new data.
     #[must_use]
     pub fn or_older(mut self, data: Option<Vec<u8>>) -> Presence {
-        self.older = data;
+        self.fallback_data = data;
         self
     }
 
     /// Whether the node is there, as far as this session knows.
     pub fn seat(&self) -> Seat {
-        self.failure.map_or(self.seat, Seat::Failed)
+        self.failure.map_or(self.state, Seat::Failed)
     }
 
     /// Replaces the node's data, now and whenever it is recreated. If the server rejects the new data, the old data
     /// stays.
     pub fn set_data(&mut self, data: Vec<u8>) {
         let before = self.node.data.replace(data);
-        self.older = self.older.take().or(before);
+        self.fallback_data = self.fallback_data.take().or(before);
         self.was_refused = false;
-        self.is_outdated = true;
+        self.needs_write = true;
         if let Step::Watching = self.step {
             self.unwatch();
             self.watch();
@@ -121,12 +122,12 @@ impl Presence {
 
     /// Whether the node has the data of the last [`Presence::set_data`].
     pub fn is_up_to_date(&self) -> bool {
-        !self.is_outdated && !self.was_refused
+        !self.needs_write && !self.was_refused
     }
 
     /// The latest data that a server accepted.
     pub fn accepted(&self) -> Option<&[u8]> {
-        self.older.as_deref().or(self.node.data.as_deref())
+        self.fallback_data.as_deref().or(self.node.data.as_deref())
     }
 
     /// Deletes the node.
@@ -136,7 +137,7 @@ impl Presence {
         }
         if let Step::Watching = self.step {
             self.unwatch();
-            if self.seat == Seat::Present {
+            if self.state == Seat::Present {
                 self.delete();
             } else {
                 self.watch();
@@ -145,14 +146,14 @@ impl Presence {
     }
 
     fn unwatch(&mut self) {
-        if let Some(watch) = self.awaited.take() {
+        if let Some(watch) = self.pending_id.take() {
             self.outbox.unwatch(watch);
         }
     }
 
-    fn ask(&mut self, step: Step, request: ClientRequest) {
+    fn send(&mut self, step: Step, request: ClientRequest) {
         self.step = step;
-        self.awaited = Some(self.outbox.ask(request));
+        self.pending_id = Some(self.outbox.send(request));
     }
 
     fn create(&mut self) {
@@ -161,37 +162,37 @@ impl Presence {
         }
         let node = self.node.clone();
         let data = node.data.clone();
-        self.ask(Step::Creating(data), ClientRequest::Create(node));
+        self.send(Step::Creating(data), ClientRequest::Create(node));
     }
 
     fn sync(&mut self) {
         let path = self.node.path.clone();
-        self.ask(Step::Syncing, ClientRequest::Sync { path });
+        self.send(Step::Syncing, ClientRequest::Sync { path });
     }
 
     fn watch(&mut self) {
         let path = self.node.path.clone();
         let watch = mutant!("member-without-a-watch", Some(Watcher::Own), None);
-        self.ask(Step::Watching, ClientRequest::Exists { path, watch });
+        self.send(Step::Watching, ClientRequest::Exists { path, watch });
     }
 
     fn update(&mut self) {
         self.unwatch();
-        self.is_outdated = false;
+        self.needs_write = false;
         let data = self.node.data.clone();
         let request = ClientRequest::SetData {
             path: self.node.path.clone(),
             data: data.clone(),
             version: None,
         };
-        self.ask(Step::Updating(data), request);
+        self.send(Step::Updating(data), request);
     }
 
     /// Reverts to the old data after a rejection, unless the caller has set newer data since.
-    fn keep_older(&mut self, refused: Option<&[u8]>) {
+    fn revert_data(&mut self, refused: Option<&[u8]>) {
         if self.node.data.as_deref() == refused {
-            self.node.data = self.older.take();
-            self.is_outdated = false;
+            self.node.data = self.fallback_data.take();
+            self.needs_write = false;
             self.was_refused = true;
         }
         self.watch();
@@ -200,7 +201,7 @@ impl Presence {
     fn delete(&mut self) {
         let path = self.node.path.clone();
         let version = None;
-        self.ask(Step::Deleting, ClientRequest::Delete { path, version });
+        self.send(Step::Deleting, ClientRequest::Delete { path, version });
     }
 
     /// Fails, and deletes the node. Other clients would otherwise rely on it until the session ends.
@@ -209,7 +210,7 @@ impl Presence {
         let must_delete = self.is_own && !ends_session(error);
         if must_delete && !mem::replace(&mut self.is_leaving, true) {
             self.delete();
-        } else if self.doubts.should_recheck(error) {
+        } else if self.rechecks.should_recheck(error) {
             self.is_leaving = true;
             self.sync();
         } else {
@@ -218,24 +219,24 @@ impl Presence {
     }
 
     fn finish(&mut self, seat: Seat) {
-        self.seat = seat;
-        self.step = Step::Over;
-        self.awaited = None;
+        self.state = seat;
+        self.step = Step::Finished;
+        self.pending_id = None;
     }
 
-    fn owned_by(&mut self, owner: SessionId) {
+    fn on_owner(&mut self, owner: SessionId) {
         self.is_own = owner == self.session;
-        self.seat = if self.is_own {
+        self.state = if self.is_own {
             Seat::Present
         } else {
             Seat::Occupied
         };
-        match (self.is_leaving, self.seat) {
-            (false, Seat::Present) if self.is_outdated => self.update(),
+        match (self.is_leaving, self.state) {
+            (false, Seat::Present) if self.needs_write => self.update(),
             (false, seat) => {
                 if seat == Seat::Present {
                     // The node's data is current.
-                    self.older = None;
+                    self.fallback_data = None;
                 }
                 self.step = Step::Watching;
             }
@@ -245,31 +246,33 @@ impl Presence {
     }
 
     fn on_reply(&mut self, result: Result<Response, ClientError>) {
-        match (mem::replace(&mut self.step, Step::Over), result) {
+        match (mem::replace(&mut self.step, Step::Finished), result) {
             (Step::Creating(data), Ok(_)) => {
                 self.is_own = true;
-                self.older = data.filter(|_| self.is_outdated);
+                self.fallback_data = data.filter(|_| self.needs_write);
                 self.watch();
             }
             (Step::Creating(_), Err(NODE_EXISTS)) | (Step::Syncing, Ok(_)) => self.watch(),
             (Step::Creating(_), Err(NO_NODE)) => match self.node.path.rfind('/') {
                 Some(end) => {
-                    let making = Making::new(&self.node.path[..end.max(1)]);
-                    let request = making.request(&self.node.acl);
-                    self.ask(Step::Making(making), request);
+                    let ensure = EnsurePath::new(&self.node.path[..end.max(1)]);
+                    let request = ensure.request(&self.node.acl);
+                    self.send(Step::MakingPath(ensure), request);
                 }
                 None => self.fail(NO_NODE),
             },
-            (Step::Making(mut making), result) => match making.on_reply(&result, &self.node.acl) {
-                Progress::Ask(request) => self.ask(Step::Making(making), request),
-                Progress::Done => self.create(),
-                Progress::Failed(error) => self.fail(error),
-            },
+            (Step::MakingPath(mut ensure), result) => {
+                match ensure.on_reply(&result, &self.node.acl) {
+                    Progress::Send(request) => self.send(Step::MakingPath(ensure), request),
+                    Progress::Done => self.create(),
+                    Progress::Failed(error) => self.fail(error),
+                }
+            }
             (Step::Watching, Ok(Response::Exists(Some(stat)))) => {
-                self.owned_by(stat.ephemeral_owner);
+                self.on_owner(stat.ephemeral_owner);
             }
             (Step::Watching, Ok(_)) => {
-                self.seat = Seat::Missing;
+                self.state = Seat::Missing;
                 let is_deleted = mem::take(&mut self.is_own) && !self.is_leaving;
                 if is_deleted && mutant!("member-not-created-again", false, true) {
                     self.step = Step::Watching;
@@ -279,13 +282,13 @@ impl Presence {
             }
             (Step::Watching, Err(error)) if is_transient(error) => self.watch(),
             (Step::Updating(data), Ok(_)) => {
-                self.older = data.filter(|_| self.is_outdated);
+                self.fallback_data = data.filter(|_| self.needs_write);
                 self.watch();
             }
             // Another client may have deleted the node.
             (Step::Updating(_), Err(NO_NODE)) => self.watch(),
             (Step::Updating(_), Err(error)) if is_transient(error) => {
-                self.is_outdated = true;
+                self.needs_write = true;
                 self.watch();
             }
             (Step::Deleting, Ok(_) | Err(NO_NODE)) => self.finish(Seat::Left),
@@ -295,9 +298,9 @@ impl Presence {
                 self.sync();
             }
             (Step::Creating(data) | Step::Updating(data), Err(error))
-                if self.older.is_some() && !ends_session(error) =>
+                if self.fallback_data.is_some() && !ends_session(error) =>
             {
-                self.keep_older(data.as_deref());
+                self.revert_data(data.as_deref());
             }
             (_, Err(error)) => self.fail(error),
             (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),
@@ -308,9 +311,9 @@ impl Presence {
 impl Recipe for Presence {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            Input::Answer { ask, result } if self.awaited == Some(ask) => self.on_reply(result),
+            Input::Answer { ask, result } if self.pending_id == Some(ask) => self.on_reply(result),
             Input::Event { ask, .. } | Input::WatchEnded { ask }
-                if self.awaited == Some(ask) && matches!(self.step, Step::Watching) =>
+                if self.pending_id == Some(ask) && matches!(self.step, Step::Watching) =>
             {
                 self.watch();
             }
@@ -323,6 +326,6 @@ impl Recipe for Presence {
     }
 
     fn is_over(&self) -> bool {
-        matches!(self.step, Step::Over)
+        matches!(self.step, Step::Finished)
     }
 }

@@ -1,6 +1,6 @@
-//! Putting an item into a queue.
+//! The producer's side of the queue recipe: creates the item's node, and the queue's directory if that is missing.
 
-use crate::directory::{Making, Progress};
+use crate::directory::{EnsurePath, Progress};
 use crate::machine::{Ask, Input, NO_NODE, Outbox, Output, Recipe, is_transient};
 use alloc::format;
 use alloc::string::String;
@@ -16,8 +16,8 @@ pub struct Producer {
     item: Create,
     directory: String,
     outbox: Outbox,
-    awaited: Ask,
-    making: Option<Making>,
+    pending_id: Ask,
+    ensure: Option<EnsurePath>,
     outcome: Option<Result<String, ClientError>>,
 }
 
@@ -34,13 +34,13 @@ impl Producer {
             reply: CreateReply::Path,
         };
         let mut outbox = Outbox::default();
-        let awaited = outbox.ask(ClientRequest::Create(item.clone()));
+        let pending_id = outbox.send(ClientRequest::Create(item.clone()));
         Producer {
             item,
             directory,
             outbox,
-            awaited,
-            making: None,
+            pending_id,
+            ensure: None,
             outcome: None,
         }
     }
@@ -52,14 +52,14 @@ impl Producer {
 
     fn create(&mut self) {
         let item = self.item.clone();
-        self.awaited = self.outbox.ask(ClientRequest::Create(item));
+        self.pending_id = self.outbox.send(ClientRequest::Create(item));
     }
 
-    fn make(&mut self, progress: Progress) {
+    fn on_path_progress(&mut self, progress: Progress) {
         match progress {
-            Progress::Ask(request) => self.awaited = self.outbox.ask(request),
+            Progress::Send(request) => self.pending_id = self.outbox.send(request),
             Progress::Done => {
-                self.making = None;
+                self.ensure = None;
                 self.create();
             }
             Progress::Failed(error) => self.outcome = Some(Err(error)),
@@ -72,20 +72,20 @@ impl Recipe for Producer {
         let Input::Answer { ask, result } = input else {
             return;
         };
-        if ask != self.awaited {
+        if ask != self.pending_id {
             return;
         }
-        if let Some(making) = &mut self.making {
-            let progress = making.on_reply(&result, &self.item.acl);
-            return self.make(progress);
+        if let Some(ensure) = &mut self.ensure {
+            let progress = ensure.on_reply(&result, &self.item.acl);
+            return self.on_path_progress(progress);
         }
         match result {
             Ok(Response::Created { path, stat: _ }) => self.outcome = Some(Ok(path)),
             Err(NO_NODE) => {
-                let making = Making::new(&self.directory);
-                let request = making.request(&self.item.acl);
-                self.making = Some(making);
-                self.make(Progress::Ask(request));
+                let ensure = EnsurePath::new(&self.directory);
+                let request = ensure.request(&self.item.acl);
+                self.ensure = Some(ensure);
+                self.on_path_progress(Progress::Send(request));
             }
             Err(error) if is_transient(error) => {
                 if mutant!("queue-trusts-a-lost-put", true, false) {

@@ -1,4 +1,4 @@
-//! Tests with scripted replies, for cases that are clearer here than in a simulation.
+//! Runs each recipe's state machine against scripted replies, for cases that are clearer here than in a simulation.
 
 mod deleted_nodes;
 mod unknown_codes;
@@ -60,6 +60,11 @@ fn created(numbers: [&str; 2]) -> Result<Response, ClientError> {
     Ok(Response::Multi(created.into()))
 }
 
+fn node_created() -> Result<Response, ClientError> {
+    let path = String::new();
+    Ok(Response::Created { path, stat: None })
+}
+
 fn children(names: &[&str]) -> Result<Response, ClientError> {
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     Ok(Response::Children { names, stat: STAT })
@@ -70,7 +75,7 @@ fn data(data: &[u8]) -> Result<Response, ClientError> {
     Ok(Response::Data { data, stat: STAT })
 }
 
-const OWN: [&str; 2] = ["-lock-0000000001", "__lock__0000000002"];
+const SUFFIXES: [&str; 2] = ["-lock-0000000001", "__lock__0000000002"];
 
 #[test]
 fn after_a_lost_answer_a_contender_looks_for_its_nodes() {
@@ -102,11 +107,8 @@ fn a_missing_directory_is_made_from_the_first_parent_that_exists() {
     let failed = Err(client_core::PartError::Failed(no_node));
     answer(&mut contender, Ok(Response::Multi(vec![failed])));
     let missing = || Err(ClientError::Server(no_node));
-    let created = || {
-        let path = String::new();
-        Ok(Response::Created { path, stat: None })
-    };
-    let answers = [missing(), missing(), created(), created(), created()];
+    let ok = node_created;
+    let answers = [missing(), missing(), ok(), ok(), ok()];
     let paths = answers.map(|result| {
         let request = answer(&mut contender, result);
         let ClientRequest::Create(create) = request else {
@@ -115,10 +117,8 @@ fn a_missing_directory_is_made_from_the_first_parent_that_exists() {
         create.path
     });
     assert_eq!(paths, ["/a/b/c", "/a/b", "/a", "/a/b", "/a/b/c"]);
-    assert!(matches!(
-        next_request(&mut contender).1,
-        ClientRequest::Multi(_)
-    ));
+    let (_, request) = next_request(&mut contender);
+    assert!(matches!(request, ClientRequest::Multi(_)));
 }
 
 #[test]
@@ -127,11 +127,7 @@ fn a_missing_chroot_node_is_created_too() {
     let failed = Err(PartError::Failed(ErrorCode::NoNode));
     answer(&mut contender, Ok(Response::Multi(vec![failed])));
     let missing = || Err(ClientError::Server(ErrorCode::NoNode));
-    let created = || {
-        let path = String::new();
-        Ok(Response::Created { path, stat: None })
-    };
-    let paths = [missing(), created(), created()].map(|result| {
+    let paths = [missing(), node_created(), node_created()].map(|result| {
         let request = answer(&mut contender, result);
         let ClientRequest::Create(create) = request else {
             panic!("{request:?}")
@@ -139,17 +135,15 @@ fn a_missing_chroot_node_is_created_too() {
         create.path
     });
     assert_eq!(paths, ["/lock", "/", "/lock"]);
-    assert!(matches!(
-        next_request(&mut contender).1,
-        ClientRequest::Multi(_)
-    ));
+    let (_, request) = next_request(&mut contender);
+    assert!(matches!(request, ClientRequest::Multi(_)));
 }
 
 #[test]
 fn releasing_during_the_create_deletes_the_new_nodes() {
     let mut contender = contender();
     contender.release();
-    answer(&mut contender, created(OWN));
+    answer(&mut contender, created(SUFFIXES));
     let (ask, request) = next_request(&mut contender);
     let ClientRequest::Multi(deletions) = request else {
         panic!("{request:?}")
@@ -164,7 +158,7 @@ fn releasing_during_the_create_deletes_the_new_nodes() {
 #[test]
 fn a_contender_that_fails_leaves_no_node_in_the_queue() {
     let mut contender = contender();
-    answer(&mut contender, created(OWN));
+    answer(&mut contender, created(SUFFIXES));
     let refusal = ClientError::Server(ErrorCode::NoAuth);
     let list = answer(&mut contender, Err(refusal));
     assert!(
@@ -181,7 +175,7 @@ fn a_contender_that_fails_leaves_no_node_in_the_queue() {
 #[test]
 fn a_contender_that_may_not_read_its_predecessor_watches_the_directory() {
     let mut contender = contender();
-    answer(&mut contender, created(OWN));
+    answer(&mut contender, created(SUFFIXES));
     let own = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
     let names = ["other__lock__0000000000", own[0], own[1]];
     answer(&mut contender, children(&names));
@@ -202,7 +196,7 @@ fn a_contender_that_may_not_read_its_predecessor_watches_the_directory() {
 #[test]
 fn a_contender_that_may_not_delete_its_nodes_stops_retrying() {
     let mut contender = contender();
-    answer(&mut contender, created(OWN));
+    answer(&mut contender, created(SUFFIXES));
     contender.release();
     let (_, list) = next_request(&mut contender);
     assert!(
@@ -219,7 +213,7 @@ fn a_contender_that_may_not_delete_its_nodes_stops_retrying() {
 fn a_release_is_retried_after_too_many_requests() {
     let mut contender = contender();
     contender.release();
-    answer(&mut contender, created(OWN));
+    answer(&mut contender, created(SUFFIXES));
     answer(
         &mut contender,
         Err(ClientError::TooManyRequests { limit: 1 }),
@@ -227,10 +221,8 @@ fn a_release_is_retried_after_too_many_requests() {
     let sync = answer(&mut contender, Ok(Response::Done));
     assert!(matches!(sync, ClientRequest::Sync { .. }), "{sync:?}");
     answer(&mut contender, children(&["_c_me-lock-0000000001"]));
-    assert!(matches!(
-        next_request(&mut contender).1,
-        ClientRequest::Multi(_)
-    ));
+    let (_, request) = next_request(&mut contender);
+    assert!(matches!(request, ClientRequest::Multi(_)));
 }
 
 fn member() -> Presence {
@@ -437,13 +429,7 @@ fn acknowledging_after_a_lost_claim_keeps_the_next_consumers_claim() {
 
 #[test]
 fn a_lease_that_its_holder_may_not_watch_is_returned() {
-    let pool = Pool::new("/pool", 1);
-    let mut lease = Lease::new(&pool, "me", Vec::new(), Acl::open().to_vec());
-    answer(&mut lease, created(OWN));
-    let queue = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
-    answer(&mut lease, children(&queue));
-    answer(&mut lease, data(b""));
-    answer(&mut lease, children(&[]));
+    let mut lease = unknown_codes::first_in_the_queue();
     let path = "/pool/_c_me".to_owned();
     answer(&mut lease, Ok(Response::Created { path, stat: None }));
     let refusal = ClientError::Server(ErrorCode::NoAuth);
@@ -494,7 +480,7 @@ fn a_double_barrier_leaves_the_data_of_its_node_alone() {
 #[test]
 fn a_holder_sees_a_revocation_request() {
     let mut contender = contender();
-    answer(&mut contender, created(OWN));
+    answer(&mut contender, created(SUFFIXES));
     answer(
         &mut contender,
         children(&["_c_me-lock-0000000001", "_c_me__lock__0000000002"]),

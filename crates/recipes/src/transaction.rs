@@ -3,7 +3,7 @@
 //! The multi also creates a marker: an ephemeral node with a unique name. After a lost reply, the marker shows whether
 //! the multi was committed. If it was not, it is retried.
 
-use crate::directory::{Making, Progress};
+use crate::directory::{EnsurePath, Progress};
 use crate::machine::{Ask, Input, Outbox, Output, Recipe, is_transient};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -43,30 +43,30 @@ pub struct Transaction {
     ops: Vec<MultiOp>,
     /// The marker's parent.
     directory: String,
-    mark: Create,
+    marker: Create,
     outbox: Outbox,
     step: Step,
-    awaited: Ask,
-    is_uncertain: bool,
+    pending_id: Ask,
+    outcome_unknown: bool,
     verdict: Option<Verdict>,
 }
 
 #[derive(Clone, Debug)]
 enum Step {
     Committing,
-    Making(Making),
+    MakingPath(EnsurePath),
     /// The outcome is unknown. Syncs, and then checks for the marker.
     Syncing,
-    ReadingMark,
+    ReadingMarker,
     /// The outcome is known.
-    DeletingMark,
-    Over,
+    DeletingMarker,
+    Finished,
 }
 
 impl Transaction {
     /// Applies `ops` atomically. The marker goes in `directory`, which is created if missing. `token` must be unique.
     pub fn new(directory: &str, token: &str, ops: Vec<MultiOp>, acl: Vec<Acl>) -> Transaction {
-        let mark = Create {
+        let marker = Create {
             path: [directory, "/_t_", token].concat(),
             data: Some(Vec::new()),
             acl,
@@ -74,15 +74,15 @@ impl Transaction {
             reply: CreateReply::PathAndStat,
         };
         let mut outbox = Outbox::default();
-        let awaited = outbox.ask(commit(&ops, &mark));
+        let pending_id = outbox.send(commit(&ops, &marker));
         Transaction {
             ops,
             directory: directory.into(),
-            mark,
+            marker,
             outbox,
             step: Step::Committing,
-            awaited,
-            is_uncertain: false,
+            pending_id,
+            outcome_unknown: false,
             verdict: None,
         }
     }
@@ -92,31 +92,34 @@ impl Transaction {
         self.verdict.as_ref()
     }
 
-    fn ask(&mut self, step: Step, request: ClientRequest) {
+    fn send(&mut self, step: Step, request: ClientRequest) {
         self.step = step;
-        self.awaited = self.outbox.ask(request);
+        self.pending_id = self.outbox.send(request);
     }
 
     fn commit(&mut self) {
-        self.ask(Step::Committing, commit(&self.ops, &self.mark));
+        self.send(Step::Committing, commit(&self.ops, &self.marker));
     }
 
     fn sync(&mut self) {
-        self.is_uncertain = true;
-        let path = self.mark.path.clone();
-        self.ask(Step::Syncing, ClientRequest::Sync { path });
+        self.outcome_unknown = true;
+        let path = self.marker.path.clone();
+        self.send(Step::Syncing, ClientRequest::Sync { path });
     }
 
-    fn delete_mark(&mut self) {
-        let path = self.mark.path.clone();
+    fn delete_marker(&mut self) {
+        let path = self.marker.path.clone();
         let version = None;
-        self.ask(Step::DeletingMark, ClientRequest::Delete { path, version });
+        self.send(
+            Step::DeletingMarker,
+            ClientRequest::Delete { path, version },
+        );
     }
 
-    fn committed(&mut self, stat: Option<Stat>, parts: Vec<PartResponse>) {
+    fn on_committed(&mut self, stat: Option<Stat>, parts: Vec<PartResponse>) {
         let zxid = stat.map_or(Zxid(0), |stat| stat.czxid);
         self.verdict = Some(Verdict::Committed { zxid, parts });
-        self.delete_mark();
+        self.delete_marker();
     }
 
     fn on_outcome(&mut self, parts: Vec<Result<PartResponse, PartError>>) {
@@ -127,11 +130,12 @@ impl Transaction {
                 Err(PartError::Failed(code)) => Some((part, *code)),
                 Ok(_) | Err(PartError::RolledBack) => None,
             });
+        // The operation at index `ops.len()` is the creation of the marker.
         match refused {
             Some((part, ErrorCode::NoNode)) if part == self.ops.len() => {
-                let making = Making::new(&self.directory);
-                let request = making.request(&self.mark.acl);
-                self.ask(Step::Making(making), request);
+                let ensure = EnsurePath::new(&self.directory);
+                let request = ensure.request(&self.marker.acl);
+                self.send(Step::MakingPath(ensure), request);
             }
             Some((part, code)) if part == self.ops.len() => self.fail(ClientError::Server(code)),
             Some((part, code)) => self.verdict = Some(Verdict::Refused { part, code }),
@@ -141,13 +145,13 @@ impl Transaction {
                     Some(PartResponse::Created { stat, .. }) => stat,
                     _ => None,
                 };
-                self.committed(stat, parts);
+                self.on_committed(stat, parts);
             }
         }
     }
 
     fn fail(&mut self, error: ClientError) {
-        let error = if self.is_uncertain {
+        let error = if self.outcome_unknown {
             ClientError::ConnectionLoss
         } else {
             error
@@ -156,9 +160,9 @@ impl Transaction {
     }
 
     fn on_reply(&mut self, result: Result<Response, ClientError>) {
-        match (mem::replace(&mut self.step, Step::Over), result) {
+        match (mem::replace(&mut self.step, Step::Finished), result) {
             (Step::Committing, Ok(Response::Multi(parts))) => {
-                self.is_uncertain = false;
+                self.outcome_unknown = false;
                 self.on_outcome(parts);
             }
             (Step::Committing, Err(error)) if may_be_applied(error) => {
@@ -168,27 +172,31 @@ impl Transaction {
                     self.commit();
                 }
             }
-            (Step::Making(mut making), result) => match making.on_reply(&result, &self.mark.acl) {
-                Progress::Ask(request) => self.ask(Step::Making(making), request),
-                Progress::Done => self.commit(),
-                Progress::Failed(error) => self.fail(error),
-            },
+            (Step::MakingPath(mut ensure), result) => {
+                match ensure.on_reply(&result, &self.marker.acl) {
+                    Progress::Send(request) => self.send(Step::MakingPath(ensure), request),
+                    Progress::Done => self.commit(),
+                    Progress::Failed(error) => self.fail(error),
+                }
+            }
             (Step::Syncing, Ok(_)) => {
-                let path = self.mark.path.clone();
+                let path = self.marker.path.clone();
                 let watch = None;
-                self.ask(Step::ReadingMark, ClientRequest::Exists { path, watch });
+                self.send(Step::ReadingMarker, ClientRequest::Exists { path, watch });
             }
-            (Step::ReadingMark, Ok(Response::Exists(Some(stat)))) => {
-                self.committed(Some(stat), Vec::new());
+            (Step::ReadingMarker, Ok(Response::Exists(Some(stat)))) => {
+                self.on_committed(Some(stat), Vec::new());
             }
-            (Step::ReadingMark, Ok(_)) => {
-                self.is_uncertain = false;
+            (Step::ReadingMarker, Ok(_)) => {
+                self.outcome_unknown = false;
                 self.commit();
             }
-            (Step::Syncing | Step::ReadingMark, Err(error)) if may_be_applied(error) => self.sync(),
-            (Step::DeletingMark, Err(error)) if is_transient(error) => self.delete_mark(),
+            (Step::Syncing | Step::ReadingMarker, Err(error)) if may_be_applied(error) => {
+                self.sync();
+            }
+            (Step::DeletingMarker, Err(error)) if is_transient(error) => self.delete_marker(),
             // The marker is ephemeral, so a failed deletion is harmless.
-            (Step::DeletingMark, _) => {}
+            (Step::DeletingMarker, _) => {}
             (_, Err(error)) => self.fail(error),
             (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),
         }
@@ -198,7 +206,7 @@ impl Transaction {
 impl Recipe for Transaction {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            Input::Answer { ask, result } if ask == self.awaited => self.on_reply(result),
+            Input::Answer { ask, result } if ask == self.pending_id => self.on_reply(result),
             Input::Answer { .. } | Input::Event { .. } | Input::WatchEnded { .. } => {}
         }
     }
@@ -208,13 +216,13 @@ impl Recipe for Transaction {
     }
 
     fn is_over(&self) -> bool {
-        matches!(self.step, Step::Over)
+        matches!(self.step, Step::Finished)
     }
 }
 
-fn commit(ops: &[MultiOp], mark: &Create) -> ClientRequest {
+fn commit(ops: &[MultiOp], marker: &Create) -> ClientRequest {
     let mut ops = ops.to_vec();
-    ops.push(MultiOp::Create(mark.clone()));
+    ops.push(MultiOp::Create(marker.clone()));
     ClientRequest::Multi(ops)
 }
 

@@ -1,4 +1,5 @@
-//! Hashes of outputs and disk operations, equal in every build of the same source.
+//! Hashes a replica's outputs and disk operations, so that a replay can be compared with its recording. The hashes are the
+//! same in every build of the same source.
 
 use crate::entry::{Kind, Seen};
 use replica::io::Output;
@@ -6,9 +7,9 @@ use replica::{Notice, PeerPort, Reading};
 use wal::{Directory, DiskOp, DiskTask, File, Lane};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The summary of an output, and its full hash. `None` for the outputs that are recorded as [`text`].
+/// Returns an output's recorded summary and its full hash, or `None` if the output is recorded as [`text`].
 #[expect(clippy::wildcard_enum_match_arm, reason = "`Kind` never grows")]
-pub(crate) fn seen(output: &Output) -> Option<(Seen, u64)> {
+pub(crate) fn summarise(output: &Output) -> Option<(Seen, u64)> {
     let (kind, about, bytes, hash) = match output {
         Output::ClientSend { conn, bytes } => (
             Kind::ClientSend,
@@ -25,8 +26,8 @@ pub(crate) fn seen(output: &Output) -> Option<(Seen, u64)> {
             (Kind::ClientReading, conn.0, 0, hash)
         }
         Output::PeerDial { link, to, port, .. } => {
-            let on = hash_number(hash_bytes(link.0, &[port_number(*port)]), to.0);
-            (Kind::PeerDial, link.0, 0, on)
+            let hash = hash_number(hash_bytes(link.0, &[port_number(*port)]), to.0);
+            (Kind::PeerDial, link.0, 0, hash)
         }
         Output::PeerSend { link, bytes } => (
             Kind::PeerSend,
@@ -51,7 +52,7 @@ pub(crate) fn seen(output: &Output) -> Option<(Seen, u64)> {
                 Kind::Disk,
                 task.id.map_or(0, |id| id.0),
                 length,
-                disk_task(task),
+                hash_disk_task(task),
             )
         }
         Output::Notice(
@@ -90,22 +91,22 @@ pub(crate) fn text(output: &Output) -> String {
 }
 
 /// Adds the hash of an output to the hash of all earlier outputs.
-pub(crate) fn chained(chain: u64, hash: u64) -> u64 {
+pub(crate) fn extend_hash(chain: u64, hash: u64) -> u64 {
     hash_number(chain, hash)
 }
 
-fn disk_task(task: &DiskTask) -> u64 {
+fn hash_disk_task(task: &DiskTask) -> u64 {
     let lane = match task.lane {
         Lane::Log => 0,
         Lane::Background(Directory::Data) => 1,
         Lane::Background(Directory::Log) => 2,
     };
     let id = task.id.map_or(0, |id| id.0.wrapping_add(1));
-    hash_number(hash_number(op(&task.op), lane), id)
+    hash_number(hash_number(hash_disk_op(&task.op), lane), id)
 }
 
-/// The hash of a disk operation.
-pub(crate) fn op(op: &DiskOp) -> u64 {
+/// The small numbers are arbitrary tags for the kinds of operation. They are part of the recording format.
+pub(crate) fn hash_disk_op(op: &DiskOp) -> u64 {
     match op {
         DiskOp::Allocate { file, bytes } => hash_number(file_hash(0, file), *bytes),
         DiskOp::Write {

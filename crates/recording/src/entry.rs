@@ -1,4 +1,5 @@
-//! The entries of a recording.
+//! The recording format: a server's settings, its disk reads during recovery, and then each input with a summary of its
+//! outputs. `form` is the format version, and `local` is monotonic time.
 
 use core::fmt;
 use core::net::IpAddr;
@@ -89,7 +90,7 @@ impl Moment {
         }
     }
 
-    /// The difference to an earlier moment.
+    /// The monotonic microseconds and wall-clock milliseconds since `before`.
     pub(crate) fn since(self, before: Moment) -> (i64, i64) {
         (
             self.local.wrapping_sub(before.local).cast_signed(),
@@ -128,7 +129,8 @@ pub(crate) fn file((is_data, name): &FileKey) -> File {
     }
 }
 
-/// The serialised form of an [`Input`].
+/// The serialised form of an [`Input`], with the same fields in order. A leading `u64` is the ID of the client connection,
+/// peer link or disk task. `Gauges` holds the number of open file descriptors and their limit.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum RecordedInput<'a> {
     ClientConnected(u64, IpAddr, u16),

@@ -16,7 +16,7 @@ use zk_types::{Instant, WallTime};
 pub enum Event<'a> {
     /// An input, and when it came.
     Input(Instant, WallTime, Input<'a>),
-    /// An output of the start or of the input before.
+    /// An output that the server's startup or the previous input caused.
     Output(Seen),
 }
 
@@ -29,35 +29,21 @@ pub fn for_each_event(run: &Path, mut visit: impl FnMut(Event<'_>)) -> Result<()
     let (mut moment, _) = read_start(&mut entries)?;
     let mut inputs = 0;
     while let Some(entry) = entries.next()? {
-        match entry {
-            Entry::Input {
-                local,
-                wall,
-                recorded,
-            } => {
-                moment = moment.after(local, wall);
-                let (now, wall) = moment.clocks();
-                inputs += 1;
-                let input = recorded
-                    .into_input()
-                    .ok_or(ReplayError::OutOfPlace(inputs))?;
-                visit(Event::Input(now, wall, input));
-            }
-            Entry::Output(seen) => visit(Event::Output(seen)),
-            Entry::Begin { .. }
-            | Entry::Listed { .. }
-            | Entry::Ran { .. }
-            | Entry::DiskFailed { .. }
-            | Entry::Chain(_)
-            | Entry::End(_)
-            | Entry::Start { .. }
-            | Entry::Certified(..)
-            | Entry::Kerberos(..)
-            | Entry::Commanded(_)
-            | Entry::Restored(_)
-            | Entry::Digest(..)
-            | Entry::PeerKerberos(..)
-            | Entry::Notice(_) => {}
+        if let Entry::Input {
+            local,
+            wall,
+            recorded,
+        } = entry
+        {
+            moment = moment.after(local, wall);
+            let (now, wall) = moment.clocks();
+            inputs += 1;
+            let input = recorded
+                .into_input()
+                .ok_or(ReplayError::OutOfPlace(inputs))?;
+            visit(Event::Input(now, wall, input));
+        } else if let Entry::Output(seen) = entry {
+            visit(Event::Output(seen));
         }
     }
     Ok(())

@@ -23,9 +23,9 @@ pub struct RecordTo {
 /// # Errors
 /// When the directory cannot be used.
 pub fn record(to: &RecordTo) -> io::Result<Recorder> {
-    let mut make = DirBuilder::new();
-    make.recursive(true).mode(0o700).create(&to.directory)?;
-    let run = to.directory.join(next_name(&to.directory)?);
+    let mut builder = DirBuilder::new();
+    builder.recursive(true).mode(0o700).create(&to.directory)?;
+    let run = to.directory.join(next_run_name(&to.directory)?);
     DirBuilder::new().mode(0o700).create(&run)?;
     let mut writer = Writer {
         part: open_part(&run, 1)?,
@@ -69,7 +69,7 @@ pub(crate) fn part_name(number: u32) -> String {
     format!("part-{number:06}")
 }
 
-fn next_name(directory: &Path) -> io::Result<String> {
+fn next_run_name(directory: &Path) -> io::Result<String> {
     let mut last = 0;
     for entry in fs::read_dir(directory)? {
         let name = entry?.file_name();
@@ -109,11 +109,11 @@ impl Writer {
                         self.bytes, self.bytes_max
                     );
                     return Some(
-                        self.frame(&end)
+                        self.write_frame(&end)
                             .map_or_else(|error| self.error_message(&error), |()| full),
                     );
                 }
-                if let Err(error) = self.frame(&bytes) {
+                if let Err(error) = self.write_frame(&bytes) {
                     return Some(self.error_message(&error));
                 }
             }
@@ -127,7 +127,7 @@ impl Writer {
         format!("{} cannot be written ({error})", self.run.display())
     }
 
-    fn frame(&mut self, bytes: &[u8]) -> io::Result<()> {
+    fn write_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.part_bytes >= PART_BYTES {
             self.part = open_part(&self.run, self.parts + 1)?;
             self.parts += 1;
@@ -163,19 +163,20 @@ impl Head {
         head[4..12].copy_from_slice(&self.number.to_be_bytes());
         head[12..20].copy_from_slice(&self.bytes.to_be_bytes());
         head[20..24].copy_from_slice(&self.checksum.to_be_bytes());
-        let own = crc32fast::hash(&head[..24]);
-        head[24..].copy_from_slice(&own.to_be_bytes());
+        let header_crc = crc32fast::hash(&head[..24]);
+        head[24..].copy_from_slice(&header_crc.to_be_bytes());
         head
     }
 
     /// `None` when it is damaged.
     pub(crate) fn decode(head: &[u8; HEAD_BYTES]) -> Option<Head> {
-        let (rest, own) = head.split_last_chunk::<4>()?;
-        let (mark, rest) = rest.split_first_chunk::<4>()?;
+        let (rest, header_crc) = head.split_last_chunk::<4>()?;
+        let (magic, rest) = rest.split_first_chunk::<4>()?;
         let (number, rest) = rest.split_first_chunk::<8>()?;
         let (bytes, checksum) = rest.split_first_chunk::<8>()?;
-        let whole = *mark == MAGIC && crc32fast::hash(&head[..24]) == u32::from_be_bytes(*own);
-        whole.then_some(Head {
+        let is_valid =
+            *magic == MAGIC && crc32fast::hash(&head[..24]) == u32::from_be_bytes(*header_crc);
+        is_valid.then_some(Head {
             number: u64::from_be_bytes(*number),
             bytes: u64::from_be_bytes(*bytes),
             checksum: u32::from_be_bytes(*checksum.first_chunk::<4>()?),

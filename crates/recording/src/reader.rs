@@ -1,4 +1,4 @@
-//! Reads a recording from its files.
+//! Reads a recording. One run of a server is a directory of part files, whose checksummed frames contain the entries.
 
 use crate::entry::Entry;
 use crate::files::{HEAD_BYTES, Head, part_name};
@@ -54,12 +54,12 @@ pub(crate) struct Entries {
     run: PathBuf,
     part: u32,
     file: Option<File>,
-    length: u64,
+    part_length: u64,
     offset: u64,
     frame_offset: u64,
-    frames: u64,
-    bytes: Vec<u8>,
-    at: usize,
+    frames_read: u64,
+    payload: Vec<u8>,
+    payload_offset: usize,
 }
 
 impl Entries {
@@ -68,12 +68,12 @@ impl Entries {
             run: run.to_path_buf(),
             part: 0,
             file: None,
-            length: 0,
+            part_length: 0,
             offset: 0,
             frame_offset: 0,
-            frames: 0,
-            bytes: Vec::new(),
-            at: 0,
+            frames_read: 0,
+            payload: Vec::new(),
+            payload_offset: 0,
         };
         entries
             .open_part(1)
@@ -81,9 +81,8 @@ impl Entries {
         Ok(entries)
     }
 
-    /// The next entry; `None` when nothing follows.
     pub(crate) fn next(&mut self) -> Result<Option<Entry<'_>>, ReadError> {
-        if self.at == self.bytes.len() && !self.read_frame()? {
+        if self.payload_offset == self.payload.len() && !self.read_frame()? {
             return Ok(None);
         }
         let damaged = ReadError::Damaged {
@@ -91,15 +90,15 @@ impl Entries {
             offset: self.frame_offset,
             what: Damage::Entry,
         };
-        let rest = &self.bytes[self.at..];
+        let rest = &self.payload[self.payload_offset..];
         let (entry, after) = postcard::take_from_bytes(rest).map_err(|_| damaged)?;
-        self.at = self.bytes.len() - after.len();
+        self.payload_offset = self.payload.len() - after.len();
         Ok(Some(entry))
     }
 
     /// Reads the next frame. Returns `false` at the end, or at a torn final frame.
     fn read_frame(&mut self) -> Result<bool, ReadError> {
-        while self.offset == self.length {
+        while self.offset == self.part_length {
             let next = self.part + 1;
             if let Err(source) = self.open_part(next) {
                 let is_last = source.kind() == io::ErrorKind::NotFound
@@ -112,46 +111,46 @@ impl Entries {
             }
         }
         self.frame_offset = self.offset;
-        let Some(head) = self.take::<HEAD_BYTES>()? else {
-            return self.ends_torn();
+        let Some(head) = self.read_array::<HEAD_BYTES>()? else {
+            return self.on_truncated_frame();
         };
         let head = Head::decode(&head).ok_or_else(|| self.damaged(Damage::Head))?;
-        if head.number != self.frames {
+        if head.number != self.frames_read {
             return Err(self.damaged(Damage::Order));
         }
-        if head.bytes > self.length - self.offset {
-            return self.ends_torn();
+        if head.bytes > self.part_length - self.offset {
+            return self.on_truncated_frame();
         }
         let length = usize::try_from(head.bytes).map_err(|_| self.damaged(Damage::Head))?;
-        self.bytes.clear();
-        self.bytes.resize(length, 0);
-        self.at = 0;
+        self.payload.clear();
+        self.payload.resize(length, 0);
+        self.payload_offset = 0;
         let Some(file) = &mut self.file else {
             return Ok(false);
         };
-        let read = file.read_exact(&mut self.bytes);
+        let read = file.read_exact(&mut self.payload);
         read.map_err(|error| self.unreadable(error))?;
         self.offset += head.bytes;
-        if crc32fast::hash(&self.bytes) != head.checksum {
+        if crc32fast::hash(&self.payload) != head.checksum {
             return Err(self.damaged(Damage::Checksum));
         }
-        self.frames += 1;
+        self.frames_read += 1;
         Ok(true)
     }
 
     /// A truncated frame in the last part means that the process was killed. Anywhere else it is corruption.
-    fn ends_torn(&mut self) -> Result<bool, ReadError> {
+    fn on_truncated_frame(&mut self) -> Result<bool, ReadError> {
         if self.run.join(part_name(self.part + 1)).exists() {
             return Err(self.damaged(Damage::Cut));
         }
-        self.offset = self.length;
-        self.at = self.bytes.len();
+        self.offset = self.part_length;
+        self.payload_offset = self.payload.len();
         Ok(false)
     }
 
-    fn take<const N: usize>(&mut self) -> Result<Option<[u8; N]>, ReadError> {
+    fn read_array<const N: usize>(&mut self) -> Result<Option<[u8; N]>, ReadError> {
         let mut bytes = [0; N];
-        if self.length - self.offset < N as u64 {
+        if self.part_length - self.offset < N as u64 {
             return Ok(None);
         }
         let Some(file) = &mut self.file else {
@@ -166,7 +165,7 @@ impl Entries {
     fn open_part(&mut self, number: u32) -> io::Result<()> {
         let path = self.run.join(part_name(number));
         let file = File::open(path)?;
-        self.length = file.metadata()?.len();
+        self.part_length = file.metadata()?.len();
         self.offset = 0;
         self.file = Some(file);
         self.part = number;

@@ -1,8 +1,9 @@
-//! Writes entries into memory, from which another thread writes them to files.
+//! Records a replica's inputs and outputs for later replay. Entries are encoded into a buffer, which is handed over to a
+//! shared queue after each batch of inputs. A writer thread drains that queue to disk.
 
 use crate::digest;
 use crate::entry::{Ending, Entry, FORMAT_VERSION, Moment, RecordedInput, file_key};
-use crate::secrets::Secrets;
+use crate::secrets::Redactor;
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -17,12 +18,12 @@ use zk_types::{Instant, WallTime};
 pub struct Recorder {
     buffer: Vec<u8>,
     moment: Moment,
-    chain: u64,
-    unchained: u32,
-    secrets: Secrets,
+    output_hash: u64,
+    outputs_since_hash: u32,
+    secrets: Redactor,
     pending: Arc<Pending>,
-    is_over: bool,
-    said: bool,
+    has_stopped: bool,
+    reason_taken: bool,
 }
 
 /// Recorded entries that are not written to a file yet.
@@ -35,12 +36,9 @@ pub struct Pending {
 #[derive(Debug, Default)]
 struct State {
     bytes: Vec<u8>,
-    /// The recorder has finished.
-    complete: bool,
-    /// The writer thread has stopped.
-    closed: bool,
-    /// Why the recording ended early.
-    stopped: Option<String>,
+    recorder_done: bool,
+    writer_done: bool,
+    stop_reason: Option<String>,
 }
 
 impl Recorder {
@@ -50,23 +48,23 @@ impl Recorder {
         let recorder = Recorder {
             buffer: Vec::new(),
             moment: Moment::default(),
-            chain: 0,
-            unchained: 0,
-            secrets: Secrets::default(),
+            output_hash: 0,
+            outputs_since_hash: 0,
+            secrets: Redactor::default(),
             pending: Arc::clone(&pending),
-            is_over: false,
-            said: false,
+            has_stopped: false,
+            reason_taken: false,
         };
         (recorder, pending)
     }
 
     /// Returns why recording has stopped, once.
     pub fn take_reason(&mut self) -> Option<String> {
-        if !self.is_over || self.said {
+        if !self.has_stopped || self.reason_taken {
             return None;
         }
-        self.said = true;
-        self.pending.lock().stopped.clone()
+        self.reason_taken = true;
+        self.pending.lock().stop_reason.clone()
     }
 
     /// Recovers and starts a replica, as [`Replica::start`] does.
@@ -91,7 +89,7 @@ impl Recorder {
 
     fn begin(&mut self, settings: &Settings, now: Instant, wall: WallTime) {
         self.moment = Moment::new(now, wall);
-        self.secrets = Secrets::new(settings.config.auth.digest);
+        self.secrets = Redactor::new(settings.config.auth.digest);
         let mut settings = settings.clone();
         settings.config.auth = settings.config.auth.without_passwords();
         settings.peer_auth = settings.peer_auth.without_passwords();
@@ -109,19 +107,19 @@ impl Recorder {
         let (local, wall) = moment.since(self.moment);
         self.moment = moment;
         let mut recorded = RecordedInput::of(input);
-        let hidden;
+        let redacted;
         if let Input::ClientClosed { conn } = *input {
             self.secrets.forget(conn);
         }
         if let Input::ClientBytes { conn, bytes } = *input
-            && !self.is_over
+            && !self.has_stopped
         {
-            let (digests, without) = self.secrets.hide(conn, bytes);
+            let (digests, redacted_copy) = self.secrets.redact(conn, bytes);
             for id in &digests {
                 self.push(&Entry::Digest(conn.0, id));
             }
-            hidden = without;
-            if let Some(bytes) = &hidden {
+            redacted = redacted_copy;
+            if let Some(bytes) = &redacted {
                 recorded = RecordedInput::ClientBytes(conn.0, bytes);
             }
         }
@@ -134,18 +132,18 @@ impl Recorder {
 
     /// Records an output.
     pub fn record_output(&mut self, output: &Output) {
-        if self.is_over {
+        if self.has_stopped {
             return;
         }
-        let Some((seen, hash)) = digest::seen(output) else {
+        let Some((seen, hash)) = digest::summarise(output) else {
             return self.push(&Entry::Notice(&digest::text(output)));
         };
-        self.chain = digest::chained(self.chain, hash);
+        self.output_hash = digest::extend_hash(self.output_hash, hash);
         self.push(&Entry::Output(seen));
-        self.unchained += 1;
-        if self.unchained == CHAIN_EVERY {
-            self.unchained = 0;
-            self.push(&Entry::Chain(self.chain));
+        self.outputs_since_hash += 1;
+        if self.outputs_since_hash == CHAIN_EVERY {
+            self.outputs_since_hash = 0;
+            self.push(&Entry::Chain(self.output_hash));
         }
     }
 
@@ -155,10 +153,11 @@ impl Recorder {
         self.enqueue(&pending, pending.lock());
     }
 
-    /// The same during recovery, when it is acceptable to wait briefly for a full queue.
+    /// As [`Recorder::hand_over`], but waits briefly if the queue is half full. Only recovery may wait like this.
     fn hand_over_blocking(&mut self) {
         let pending = Arc::clone(&self.pending);
-        let full = |state: &mut State| state.bytes.len() > PENDING_MAX / 2 && !state.closed;
+        let full =
+            |state: &mut State| state.bytes.len() > QUEUE_BYTES_MAX / 2 && !state.writer_done;
         let waited = pending
             .changed
             .wait_timeout_while(pending.lock(), START_TIMEOUT, full);
@@ -167,12 +166,12 @@ impl Recorder {
     }
 
     fn enqueue(&mut self, pending: &Pending, mut state: MutexGuard<'_, State>) {
-        if state.closed {
-            self.is_over = true;
-        } else if state.bytes.len() + self.buffer.len() > PENDING_MAX {
-            state.stopped = Some("it is written more slowly than the server works".to_owned());
-            state.complete = true;
-            self.is_over = true;
+        if state.writer_done {
+            self.has_stopped = true;
+        } else if state.bytes.len() + self.buffer.len() > QUEUE_BYTES_MAX {
+            state.stop_reason = Some("it is written more slowly than the server works".to_owned());
+            state.recorder_done = true;
+            self.has_stopped = true;
             pending.changed.notify_all();
         } else {
             let wake = state.bytes.len() < WAKE_BYTES;
@@ -186,7 +185,7 @@ impl Recorder {
     }
 
     pub(crate) fn push(&mut self, entry: &Entry<'_>) {
-        if self.is_over {
+        if self.has_stopped {
             return;
         }
         let taken = std::mem::take(&mut self.buffer);
@@ -196,10 +195,10 @@ impl Recorder {
 
 impl Drop for Recorder {
     fn drop(&mut self) {
-        if self.is_over {
+        if self.has_stopped {
             return;
         }
-        self.push(&Entry::Chain(self.chain));
+        self.push(&Entry::Chain(self.output_hash));
         self.push(&Entry::End(if thread::panicking() {
             Ending::ServerPanicked
         } else {
@@ -208,10 +207,10 @@ impl Drop for Recorder {
         self.hand_over();
         let pending = Arc::clone(&self.pending);
         let mut state = pending.lock();
-        state.complete = true;
+        state.recorder_done = true;
         pending.changed.notify_all();
         // Waits for the writing thread: the process may exit at once.
-        let unwritten = |state: &mut State| !state.closed;
+        let unwritten = |state: &mut State| !state.writer_done;
         let _ = pending
             .changed
             .wait_timeout_while(state, SHUTDOWN_TIMEOUT, unwritten);
@@ -220,21 +219,21 @@ impl Drop for Recorder {
 
 impl Pending {
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Each change of the state is a single statement, so a poisoned lock guards a consistent
-        // state.
+        // Each change is a single statement, so the state is consistent even if the lock is poisoned.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits for [`WAKE_BYTES`] or for [`WRITE_EVERY`]. Returns the pending bytes, and whether more may follow.
     pub(crate) fn take(&self) -> (Vec<u8>, bool) {
-        let little = |state: &mut State| state.bytes.len() < WAKE_BYTES && !state.complete;
+        let keep_waiting =
+            |state: &mut State| state.bytes.len() < WAKE_BYTES && !state.recorder_done;
         let waited = self
             .changed
-            .wait_timeout_while(self.lock(), WRITE_EVERY, little);
+            .wait_timeout_while(self.lock(), WRITE_EVERY, keep_waiting);
         let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
         let bytes = std::mem::take(&mut state.bytes);
         self.changed.notify_all();
-        (bytes, !state.complete)
+        (bytes, !state.recorder_done)
     }
 
     /// Collects all bytes until the recorder has finished.
@@ -254,8 +253,8 @@ impl Pending {
     /// Called when the writer thread stops.
     pub(crate) fn close(&self, why: Option<String>) {
         let mut state = self.lock();
-        state.closed = true;
-        state.stopped = state.stopped.take().or(why);
+        state.writer_done = true;
+        state.stop_reason = state.stop_reason.take().or(why);
         state.bytes = Vec::new();
         self.changed.notify_all();
     }
@@ -271,7 +270,7 @@ impl<D: Disk> RecordingDisk<'_, D>
 where
     D::Error: core::fmt::Display,
 {
-    fn note<T>(&mut self, answer: Result<T, D::Error>) -> Result<T, D::Error> {
+    fn finish_operation<T>(&mut self, answer: Result<T, D::Error>) -> Result<T, D::Error> {
         if let Err(error) = &answer {
             let why = error.to_string();
             self.recorder.push(&Entry::DiskFailed { why: &why });
@@ -295,7 +294,7 @@ where
                 files: files.collect(),
             });
         }
-        self.note(answer)
+        self.finish_operation(answer)
     }
 
     fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, D::Error> {
@@ -304,12 +303,12 @@ where
             let length = bytes.iter().rposition(|byte| *byte != 0);
             let length = length.map_or(0, |last| last + 1);
             self.recorder.push(&Entry::Ran {
-                op: digest::op(op),
+                op: digest::hash_disk_op(op),
                 zeros: bytes.len() - length,
                 bytes: &bytes[..length],
             });
         }
-        self.note(answer)
+        self.finish_operation(answer)
     }
 
     fn take_back(&mut self, bytes: Vec<u8>) {
@@ -321,8 +320,7 @@ where
 const WRITE_EVERY: Duration = Duration::from_millis(20);
 /// The queue size that wakes the writer thread early.
 const WAKE_BYTES: usize = 1 << 20;
-/// Bytes that may wait to be written.
-const PENDING_MAX: usize = 64 << 20;
+const QUEUE_BYTES_MAX: usize = 64 << 20;
 const START_TIMEOUT: Duration = Duration::from_secs(2);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 /// The number of outputs between two [`Entry::Chain`] entries.

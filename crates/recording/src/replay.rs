@@ -1,4 +1,4 @@
-//! Runs a recorded replica again.
+//! Replays a recording: feeds the recorded inputs to a new replica, and compares its outputs with the recorded ones.
 
 use crate::entry::{Ending, Entry, FORMAT_VERSION, Moment, RecordedInput, Seen, file};
 use crate::reader::{Entries, ReadError};
@@ -103,16 +103,16 @@ pub fn replay(run: &Path) -> Result<Replayed, ReplayError> {
         let mut replayer = Replayer {
             replica,
             moment,
-            begun: moment,
+            started_at: moment,
             last_input: "the start".to_owned(),
             compared: 0,
             outputs: VecDeque::new(),
             texts: VecDeque::new(),
             report: &mut report,
         };
-        replayer.collect();
+        replayer.drain_outputs();
         while let Some(entry) = entries.next()? {
-            if !replayer.take(entry)? {
+            if !replayer.replay_entry(entry)? {
                 break;
             }
         }
@@ -191,23 +191,22 @@ fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
         .to_owned()
 }
 
-/// A replay in progress.
 struct Replayer<'r> {
     replica: Replica,
     moment: Moment,
-    begun: Moment,
+    started_at: Moment,
     last_input: String,
-    /// Compared outputs of the current input.
+    /// How many outputs of the current input have been compared.
     compared: u64,
     outputs: VecDeque<Seen>,
-    /// Outputs as text that are not compared yet. Older shells record them late, and in another order.
+    /// Notices that have yet to be compared. They match in any order, because older servers recorded them late.
     texts: VecDeque<String>,
     report: &'r mut Replayed,
 }
 
 impl Replayer<'_> {
     /// Replays one entry. Returns `false` when the replay is over.
-    fn take(&mut self, entry: Entry<'_>) -> Result<bool, ReplayError> {
+    fn replay_entry(&mut self, entry: Entry<'_>) -> Result<bool, ReplayError> {
         match entry {
             Entry::Input {
                 local,
@@ -215,12 +214,12 @@ impl Replayer<'_> {
                 recorded,
             } => {
                 if let Some(more) = self.outputs.pop_front() {
-                    return Ok(self.differs("nothing", &more.to_string()));
+                    return Ok(self.diverge("nothing", &more.to_string()));
                 }
                 if let Some(panic) = self.report.panicked.clone() {
-                    return Ok(self.differs("a server that goes on", &panic));
+                    return Ok(self.diverge("a server that goes on", &panic));
                 }
-                self.input(self.moment.after(local, wall), recorded)?;
+                self.replay_input(self.moment.after(local, wall), recorded)?;
                 Ok(true)
             }
             Entry::Output(recorded) => {
@@ -229,20 +228,20 @@ impl Replayer<'_> {
                 match self.outputs.pop_front() {
                     Some(replayed) if replayed == recorded => Ok(true),
                     Some(replayed) => {
-                        Ok(self.differs(&recorded.to_string(), &replayed.to_string()))
+                        Ok(self.diverge(&recorded.to_string(), &replayed.to_string()))
                     }
                     None => {
                         let instead = self.report.panicked.clone();
                         let instead = instead.unwrap_or_else(|| "nothing".to_owned());
-                        Ok(self.differs(&recorded.to_string(), &instead))
+                        Ok(self.diverge(&recorded.to_string(), &instead))
                     }
                 }
             }
             Entry::Chain(recorded) => {
-                // Outputs that are not compared yet are only in the replay's hash.
+                // The hashes are comparable only when all replayed outputs have been matched with recorded ones.
                 if self.outputs.is_empty() && recorded != self.report.chain {
                     let replayed = self.report.chain;
-                    return Ok(self.differs(
+                    return Ok(self.diverge(
                         &format!("a hash of all outputs of {recorded:016x}"),
                         &format!("one of {replayed:016x}"),
                     ));
@@ -260,7 +259,7 @@ impl Replayer<'_> {
             | Entry::Restored(_) => {
                 let malformed = ReplayError::OutOfPlace(self.report.inputs);
                 compat::repeat_call(&mut self.replica, entry).ok_or(malformed)?;
-                self.collect();
+                self.drain_outputs();
                 Ok(true)
             }
             Entry::Digest(conn, id) => {
@@ -274,7 +273,7 @@ impl Replayer<'_> {
                 }
                 None => {
                     let replayed = self.texts.pop_back();
-                    Ok(self.differs(recorded, replayed.as_deref().unwrap_or("no notice")))
+                    Ok(self.diverge(recorded, replayed.as_deref().unwrap_or("no notice")))
                 }
             },
             Entry::Begin { .. }
@@ -285,10 +284,14 @@ impl Replayer<'_> {
         }
     }
 
-    fn input(&mut self, moment: Moment, input: RecordedInput<'_>) -> Result<(), ReplayError> {
+    fn replay_input(
+        &mut self,
+        moment: Moment,
+        input: RecordedInput<'_>,
+    ) -> Result<(), ReplayError> {
         self.moment = moment;
         self.report.inputs += 1;
-        let lasted = moment.local.saturating_sub(self.begun.local);
+        let lasted = moment.local.saturating_sub(self.started_at.local);
         self.report.lasted = Duration::from_micros(lasted);
         self.last_input = format!(
             "{input}, {:.6} s after the start",
@@ -304,15 +307,15 @@ impl Replayer<'_> {
         if let Err(panic) = handled {
             self.report.panicked = Some(panic_message(panic.as_ref()));
         }
-        self.collect();
+        self.drain_outputs();
         Ok(())
     }
 
-    fn collect(&mut self) {
+    fn drain_outputs(&mut self) {
         while let Some(output) = self.replica.poll() {
-            match digest::seen(&output) {
+            match digest::summarise(&output) {
                 Some((seen, hash)) => {
-                    self.report.chain = digest::chained(self.report.chain, hash);
+                    self.report.chain = digest::extend_hash(self.report.chain, hash);
                     self.outputs.push_back(seen);
                 }
                 None => self.texts.push_back(digest::text(&output)),
@@ -320,7 +323,8 @@ impl Replayer<'_> {
         }
     }
 
-    fn differs(&mut self, recorded: &str, replayed: &str) -> bool {
+    /// Always returns `false`, which ends the replay.
+    fn diverge(&mut self, recorded: &str, replayed: &str) -> bool {
         self.report.difference = Some(Difference {
             input: self.report.inputs,
             told: self.last_input.clone(),
@@ -354,7 +358,7 @@ impl<'e> ReplayDisk<'e> {
         }
     }
 
-    fn differs(&mut self, asked: &str) -> DiskError {
+    fn diverge(&mut self, asked: &str) -> DiskError {
         let recorded = format!("another operation of the disk, the {}th", self.operations);
         self.difference = Some(at_start(&recorded, asked));
         DiskError("recovery asks for something else".to_owned())
@@ -378,7 +382,7 @@ impl Disk for ReplayDisk<'_> {
                 .collect()),
             Ok(Some(Entry::DiskFailed { why })) => Err(DiskError(why.to_owned())),
             Ok(None) => Err(DiskError("nothing more is recorded".to_owned())),
-            Ok(Some(_)) => Err(self.differs("a list of files")),
+            Ok(Some(_)) => Err(self.diverge("a list of files")),
             Err(error) => Err(self.unreadable(error)),
         }
     }
@@ -390,14 +394,14 @@ impl Disk for ReplayDisk<'_> {
                 op: asked,
                 zeros,
                 bytes,
-            })) if asked == digest::op(op) && zeros <= READ_BYTES_MAX => {
+            })) if asked == digest::hash_disk_op(op) && zeros <= READ_BYTES_MAX => {
                 let mut bytes = bytes.to_vec();
                 bytes.resize(bytes.len() + zeros, 0);
                 Ok(bytes)
             }
             Ok(Some(Entry::DiskFailed { why })) => Err(DiskError(why.to_owned())),
             Ok(None) => Err(DiskError("nothing more is recorded".to_owned())),
-            Ok(Some(_)) => Err(self.differs(&format!("{op:?}"))),
+            Ok(Some(_)) => Err(self.diverge(&format!("{op:?}"))),
             Err(error) => Err(self.unreadable(error)),
         }
     }

@@ -1,4 +1,5 @@
-//! Redacts passwords from client input. A recording has asterisks instead, and the resulting digest ids.
+//! Redacts passwords from recorded client input. The recording gets asterisks instead, and the digest id (`user:hash`) that
+//! a replay needs to authenticate the client.
 
 use core::ops::Range;
 use replica::ConnId;
@@ -7,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// Tracks the frame boundaries of all connections.
 #[derive(Debug, Default)]
-pub(crate) struct Secrets {
+pub(crate) struct Redactor {
     algorithm: Option<DigestAlgorithm>,
     streams: BTreeMap<ConnId, Stream>,
 }
@@ -20,12 +21,12 @@ struct Stream {
     /// The current frame so far, while it may be an auth packet.
     frame: Vec<u8>,
     /// The remaining bytes of a frame that is being skipped.
-    passing: usize,
+    to_skip: usize,
 }
 
-impl Secrets {
-    pub(crate) fn new(algorithm: Option<DigestAlgorithm>) -> Secrets {
-        Secrets {
+impl Redactor {
+    pub(crate) fn new(algorithm: Option<DigestAlgorithm>) -> Redactor {
+        Redactor {
             algorithm,
             streams: BTreeMap::new(),
         }
@@ -36,14 +37,14 @@ impl Secrets {
     }
 
     /// Returns the digest ids of the auth packets that end in `bytes`, and a redacted copy if `bytes` contains a secret.
-    pub(crate) fn hide(&mut self, conn: ConnId, bytes: &[u8]) -> (Vec<String>, Option<Vec<u8>>) {
+    pub(crate) fn redact(&mut self, conn: ConnId, bytes: &[u8]) -> (Vec<String>, Option<Vec<u8>>) {
         let stream = self.streams.entry(conn).or_default();
-        let (mut digests, mut hidden) = (Vec::new(), None);
+        let (mut digests, mut redacted) = (Vec::new(), None);
         let mut at = 0;
         while at < bytes.len() {
-            if stream.passing > 0 {
-                let taken = stream.passing.min(bytes.len() - at);
-                stream.passing -= taken;
+            if stream.to_skip > 0 {
+                let taken = stream.to_skip.min(bytes.len() - at);
+                stream.to_skip -= taken;
                 at += taken;
             } else if !stream.is_auth_packet() {
                 stream.frame.push(bytes[at]);
@@ -54,11 +55,12 @@ impl Secrets {
                 let missing = stream.length().saturating_sub(before);
                 let end = bytes.len().min(at + missing);
                 stream.frame.extend_from_slice(&bytes[at..end]);
-                let secret = secret(&stream.frame);
+                let secret = password_range(&stream.frame);
                 if secret.end > before {
-                    let hidden = hidden.get_or_insert_with(|| bytes.to_vec());
+                    let redacted = redacted.get_or_insert_with(|| bytes.to_vec());
+                    // `secret` is relative to the frame, whose offset `before` is offset `at` in this chunk.
                     let start = secret.start.max(before) - before + at;
-                    hidden[start..secret.end - before + at].fill(b'*');
+                    redacted[start..secret.end - before + at].fill(b'*');
                 }
                 at = end;
                 if stream.frame.len() >= stream.length() {
@@ -68,7 +70,7 @@ impl Secrets {
                 }
             }
         }
-        (digests, hidden)
+        (digests, redacted)
     }
 }
 
@@ -79,9 +81,11 @@ impl Stream {
 
     /// Starts skipping the frame once its header shows that it is not an auth packet. A four-letter word is skipped as a very long frame.
     fn skip_unless_auth(&mut self) {
-        let known = if self.has_handshake { HEADER_BYTES } else { 4 };
-        if self.frame.len() == known && number(&self.frame, OPCODE_OFFSET) != Some(AUTH_OPCODE) {
-            self.passing = self.length().saturating_sub(known);
+        let header_bytes = if self.has_handshake { HEADER_BYTES } else { 4 };
+        if self.frame.len() == header_bytes
+            && read_i32(&self.frame, OPCODE_OFFSET) != Some(AUTH_OPCODE)
+        {
+            self.to_skip = self.length().saturating_sub(header_bytes);
             self.frame.clear();
             self.has_handshake = true;
         }
@@ -89,7 +93,7 @@ impl Stream {
 
     /// The frame's length, including its length prefix.
     fn length(&self) -> usize {
-        number(&self.frame, 0).map_or(0, |length| length.cast_unsigned() as usize + 4)
+        read_i32(&self.frame, 0).map_or(0, |length| length.cast_unsigned() as usize + 4)
     }
 }
 
@@ -102,7 +106,7 @@ fn credentials(frame: &[u8]) -> Option<(&[u8], Range<usize>)> {
 }
 
 /// The range of the password received so far.
-fn secret(frame: &[u8]) -> Range<usize> {
+fn password_range(frame: &[u8]) -> Range<usize> {
     match credentials(frame) {
         None => 0..0,
         Some((b"ip" | b"ensemble", _)) => 0..0,
@@ -121,10 +125,10 @@ fn digest(algorithm: DigestAlgorithm, frame: &[u8]) -> Option<String> {
 }
 
 fn length(frame: &[u8], at: usize) -> Option<usize> {
-    usize::try_from(number(frame, at)?).ok()
+    usize::try_from(read_i32(frame, at)?).ok()
 }
 
-fn number(frame: &[u8], at: usize) -> Option<i32> {
+fn read_i32(frame: &[u8], at: usize) -> Option<i32> {
     let bytes = frame.get(at..)?.first_chunk()?;
     Some(i32::from_be_bytes(*bytes))
 }
@@ -157,12 +161,12 @@ mod tests {
 
     /// The digest ids and redacted bytes for input that arrives in chunks of `size` bytes.
     fn recorded(sent: &[u8], size: usize) -> (Vec<String>, Vec<u8>) {
-        let mut secrets = Secrets::new(Some(DigestAlgorithm::Sha1));
+        let mut secrets = Redactor::new(Some(DigestAlgorithm::Sha1));
         let (mut digests, mut recorded) = (Vec::new(), Vec::new());
         for piece in sent.chunks(size) {
-            let (more, hidden) = secrets.hide(CONN, piece);
+            let (more, redacted) = secrets.redact(CONN, piece);
             digests.extend(more);
-            recorded.extend(hidden.unwrap_or_else(|| piece.to_vec()));
+            recorded.extend(redacted.unwrap_or_else(|| piece.to_vec()));
         }
         (digests, recorded)
     }

@@ -66,32 +66,17 @@ fn the_first_output_that_differs_is_named_with_its_input() {
     let mut changed = None;
     let mut input = 0;
     let mut output = 0;
-    edit(&mut entries, |entry| match entry {
-        Entry::Input { .. } => {
+    edit(&mut entries, |entry| {
+        if let Entry::Input { .. } = entry {
             input += 1;
             output = 0;
-        }
-        Entry::Output(seen) => {
+        } else if let Entry::Output(seen) = entry {
             output += 1;
             if input > 10 && changed.is_none() {
                 seen.hash ^= 1;
                 changed = Some((input, output));
             }
         }
-        Entry::Begin { .. }
-        | Entry::Listed { .. }
-        | Entry::Ran { .. }
-        | Entry::DiskFailed { .. }
-        | Entry::Chain(_)
-        | Entry::End(_)
-        | Entry::Start { .. }
-        | Entry::Certified(..)
-        | Entry::Kerberos(..)
-        | Entry::Commanded(_)
-        | Entry::Restored(_)
-        | Entry::Digest(..)
-        | Entry::PeerKerberos(..)
-        | Entry::Notice(_) => {}
     });
     let difference = replay_of(&entries).unwrap().difference.unwrap();
     assert_eq!((difference.input, difference.output), changed.unwrap());
@@ -237,7 +222,7 @@ fn recorded_run() -> Vec<u8> {
             run_disk_tasks(&mut replica, &mut disk, &mut done);
         }
     }
-    // The recorder waits for a reader of its last entries.
+    // Dropping the recorder blocks until its last entries are read, so read them on another thread.
     let taken = std::thread::spawn(move || pending.take_all());
     drop(replica);
     taken.join().unwrap()

@@ -38,7 +38,7 @@ fn main() {
         .map(|packet| {
             clients
                 .iter_mut()
-                .map(|client| sets(client, packet))
+                .map(|client| set_data_packet(client, packet))
                 .collect()
         })
         .collect();
@@ -71,7 +71,7 @@ fn path(node: usize) -> String {
 }
 
 /// One packet of pipelined `setData` requests.
-fn sets(client: &mut Client, packet: usize) -> (ConnId, Vec<u8>) {
+fn set_data_packet(client: &mut Client, packet: usize) -> (ConnId, Vec<u8>) {
     let first = usize::try_from(client.conn.0).expect("a few") * PACKETS + packet;
     let nodes = (0..DEPTH).map(|at| (first * DEPTH + at) * 7_919 % NODES);
     let requests = nodes.flat_map(|node| client.encode(&set(&path(node), &VALUE, -1)));
@@ -81,32 +81,37 @@ fn sets(client: &mut Client, packet: usize) -> (ConnId, Vec<u8>) {
 
 /// Gives a server the bytes of all clients, and carries out its outputs.
 fn write(replica: &mut Replica, now: zk_types::Instant, packets: &[(ConnId, Vec<u8>)]) {
-    let mut due = VecDeque::new();
+    let mut completions = VecDeque::new();
     for (conn, bytes) in packets {
         let conn = *conn;
-        step(replica, now, Input::ClientBytes { conn, bytes }, &mut due);
+        step(
+            replica,
+            now,
+            Input::ClientBytes { conn, bytes },
+            &mut completions,
+        );
     }
-    step(replica, now, Input::BatchEnd, &mut due);
-    while !due.is_empty() {
-        while let Some(input) = due.pop_front() {
-            step(replica, now, input, &mut due);
+    step(replica, now, Input::BatchEnd, &mut completions);
+    while !completions.is_empty() {
+        while let Some(input) = completions.pop_front() {
+            step(replica, now, input, &mut completions);
         }
-        step(replica, now, Input::BatchEnd, &mut due);
+        step(replica, now, Input::BatchEnd, &mut completions);
     }
 }
 
-/// Passes an input to the server, and queues the completions of its outputs in `due`.
+/// Passes an input to the server, and queues the completions of its outputs in `completions`.
 fn step(
     replica: &mut Replica,
     now: zk_types::Instant,
     input: Input<'_>,
-    due: &mut VecDeque<Input<'static>>,
+    completions: &mut VecDeque<Input<'static>>,
 ) {
     replica.step(now, wall(now), input);
     while let Some(output) = replica.poll() {
         if let Output::ClientSend { conn, bytes } = output {
             let bytes = bytes.len();
-            due.push_back(Input::ClientSent { conn, bytes });
+            completions.push_back(Input::ClientSent { conn, bytes });
         } else if let Output::Disk(DiskTask {
             id: Some(id), op, ..
         }) = output
@@ -117,7 +122,7 @@ fn step(
                 bytes = written;
                 bytes.clear();
             }
-            due.push_back(Input::DiskDone { id, bytes });
+            completions.push_back(Input::DiskDone { id, bytes });
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Addresses, ports and member files, as `endpoints` describes them to the shell and to the other machines.
+//! The addresses, ports and file updates that a server passes to its shell, the layer that does its I/O.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -89,6 +89,6 @@ pub enum FileUpdate {
     },
     /// Store these bytes with the server's data, for [`crate::Settings::address_history`].
     AddressHistory(Vec<u8>),
-    /// Remove what sets [`crate::Settings::is_new`].
+    /// Remove the `initialize` file, so that [`crate::Settings::is_new`] is false at the next start.
     RemoveInitialize,
 }

@@ -1,4 +1,4 @@
-//! A server's basic settings, and the types that its inputs and outputs use.
+//! A server's basic settings, and types that it shares with its shell, the layer that does its I/O.
 
 use crate::limits::Limits;
 use crate::rules::{ReaperRules, ReconfigRules, SessionRules};

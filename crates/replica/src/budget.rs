@@ -17,7 +17,7 @@ const BUFFERED_LIMIT_MIN: u64 = 64 << 20;
 #[derive(Clone, Copy)]
 pub(crate) struct MemoryBudget {
     limit: Option<u64>,
-    /// The shares that every request is checked against.
+    /// These two shares are precomputed, because every request is checked against them.
     requests: usize,
     output: usize,
 }
@@ -57,7 +57,8 @@ impl MemoryBudget {
         share(self.limit, 48)
     }
 
-    /// Requests in progress, above which large requests wait. A leader holds several copies of those of all servers.
+    /// The total size of the requests in progress above which large requests wait. It is small because a leader keeps several
+    /// copies of every server's requests.
     pub(crate) fn requests(self) -> usize {
         self.requests
     }
@@ -74,9 +75,9 @@ impl MemoryBudget {
         self.output
     }
 
-    /// The same for a client that is the only one with much to read. The children of a znode must be listed before
-    /// they can be deleted.
-    pub(crate) fn lone_output(self) -> usize {
+    /// The higher output limit that applies if only one client has a backlog. It lets a client list the children of a huge znode,
+    /// which it must do before it can delete them.
+    pub(crate) fn single_client_output(self) -> usize {
         share(self.limit, 3)
     }
 
@@ -103,8 +104,8 @@ impl MemoryBudget {
     }
 }
 
-fn share(limit: Option<u64>, parts: u64) -> usize {
-    let share = |limit: u64| usize::try_from(limit.max(BUFFERED_LIMIT_MIN) / parts).ok();
+fn share(limit: Option<u64>, divisor: u64) -> usize {
+    let share = |limit: u64| usize::try_from(limit.max(BUFFERED_LIMIT_MIN) / divisor).ok();
     limit.and_then(share).unwrap_or(usize::MAX)
 }
 
@@ -113,7 +114,6 @@ pub(crate) fn data_bytes(tree: &Tree, sessions: &Sessions) -> u64 {
     tree.memory_bytes() + session_bytes(sessions.len())
 }
 
-/// The memory charged for this many sessions.
 pub(crate) fn session_bytes(sessions: usize) -> u64 {
     SESSION_BYTES * u64::try_from(sessions).expect("a count fits")
 }

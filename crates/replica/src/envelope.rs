@@ -16,11 +16,11 @@ pub(crate) struct Origin {
     pub(crate) tag: RequestTag,
 }
 
-const MEMBERS_PAYLOAD_BYTES: usize = 24;
+const RECONFIG_PAYLOAD_BYTES: usize = 24;
 
 /// The payload of a client's reconfiguration: its origin, and the leader's wall clock time.
-pub(crate) fn encode_reconfig(origin: Origin, time: WallTime) -> [u8; MEMBERS_PAYLOAD_BYTES] {
-    let mut payload = [0; MEMBERS_PAYLOAD_BYTES];
+pub(crate) fn encode_reconfig(origin: Origin, time: WallTime) -> [u8; RECONFIG_PAYLOAD_BYTES] {
+    let mut payload = [0; RECONFIG_PAYLOAD_BYTES];
     payload[..8].copy_from_slice(&origin.server.0.to_be_bytes());
     payload[8..16].copy_from_slice(&origin.tag.0.to_be_bytes());
     payload[16..].copy_from_slice(&time.0.to_be_bytes());
@@ -29,7 +29,7 @@ pub(crate) fn encode_reconfig(origin: Origin, time: WallTime) -> [u8; MEMBERS_PA
 
 /// Returns `None` if no client requested the reconfiguration.
 pub(crate) fn decode_reconfig(payload: &[u8]) -> Option<(Origin, WallTime)> {
-    if payload.len() != MEMBERS_PAYLOAD_BYTES {
+    if payload.len() != RECONFIG_PAYLOAD_BYTES {
         return None;
     }
     let mut reader = Reader::new(payload, payload.len());
@@ -66,7 +66,7 @@ pub(crate) fn server_of(payload: &[u8]) -> Option<ServerId> {
     Some(ServerId(u64::from_be_bytes(*payload.first_chunk()?)))
 }
 
-/// When the leader made a record's transaction. The time follows the origin, the session, the cxid and the zxid.
+/// The timestamp of a record's transaction. It is at offset 36, after the origin, the session, the cxid and the zxid.
 #[inline]
 pub(crate) fn time_of(record: &Record) -> Option<WallTime> {
     let RecordBody::Txn(payload) = &record.body else {
@@ -77,7 +77,6 @@ pub(crate) fn time_of(record: &Record) -> Option<WallTime> {
     )))
 }
 
-/// The origin of a record, if it has one.
 pub(crate) fn origin_of(record: &Record) -> Option<Origin> {
     match &record.body {
         RecordBody::Txn(payload) => read_origin(&mut Reader::new(payload, payload.len())).ok(),

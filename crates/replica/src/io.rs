@@ -1,4 +1,5 @@
-//! The contract between a server and its shell: see [`crate::Replica::step`].
+//! The inputs and outputs of [`crate::Replica::step`]. The *shell* is the caller, which does all I/O. A *link* is a connection to
+//! another server.
 
 use crate::addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress};
 use crate::api::{ConnId, Reading};

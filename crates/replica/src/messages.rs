@@ -25,9 +25,7 @@ pub(crate) struct ForwardedRequest {
     pub(crate) tag: RequestTag,
     /// The session of the request, or the session to be opened.
     pub(crate) session: SessionId,
-    /// Whether the session is global or local.
     pub(crate) scope: Scope,
-    /// The client's xid.
     pub(crate) cxid: i32,
     /// The requested operation, perhaps plus [`TTL_NODES`].
     pub(crate) opcode: i32,
@@ -78,8 +76,8 @@ pub(crate) const TTL_NODES: i32 = 1 << 30;
 /// The internal opcode for a batch of [`znode_tree::RestoreStep`]s. Clients cannot send it. An older leader answers `Unimplemented`.
 pub(crate) const RESTORE: i32 = -1_000;
 
-/// The forwarded opcode with which a server begins a term. The body lists the sessions of its held connections, each
-/// with its timeout in milliseconds. A leader that does not log session moves answers `Unimplemented`.
+/// The internal opcode with which a server asks a new leader to renew the sessions that stayed connected through the election. The
+/// body lists them with timeouts in milliseconds. A leader that does not log session moves answers `Unimplemented`.
 pub(crate) const REJOIN: i32 = -1_001;
 
 /// The session that an operation evicts, if it is the delete of that session's virtual znode.
@@ -103,11 +101,9 @@ pub(crate) enum Scope {
 /// A message from any server to its leader.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum ToLeader {
-    /// A client's write.
     Request(ForwardedRequest),
     /// Asks whether a reconnecting client may resume its session.
     Revalidate {
-        /// Matches the reply to this request.
         tag: RequestTag,
         session: SessionId,
         /// Its newly negotiated timeout in milliseconds.
@@ -116,7 +112,9 @@ pub(crate) enum ToLeader {
         scope: Scope,
     },
     /// The sessions that were active since the last such message.
-    Touched { sessions: Vec<SessionId> },
+    Touched {
+        sessions: Vec<SessionId>,
+    },
 }
 
 /// From the leader to the server a request came from.
@@ -148,7 +146,6 @@ pub(crate) enum FromLeader {
     },
 }
 
-/// Whether a session may be resumed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Verdict {
     Valid,

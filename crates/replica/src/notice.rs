@@ -139,13 +139,12 @@ pub enum Notice {
         /// The last transaction in it.
         zxid: Zxid,
     },
-    /// A majority has another tree digest than this server. It stops serving, sets its files aside and synchronises
-    /// again.
+    /// This server's tree digest differs from the majority's. It stops serving, quarantines its files and synchronises again.
     Diverged {
         /// The record after which the digests were compared.
         zxid: Zxid,
     },
-    /// The same about another server. Only the leader reports this.
+    /// Another server's tree digest differs from the majority's. Only the leader reports this.
     LearnerDiverged {
         /// The server.
         server: ServerId,
@@ -159,7 +158,7 @@ pub enum Notice {
         /// The digest of each server that answered.
         digests: Vec<(ServerId, u64)>,
     },
-    /// The log and the snapshots were set aside after [`Notice::Diverged`].
+    /// The log and the snapshots were quarantined (renamed) after [`Notice::Diverged`].
     FilesSetAside {
         /// The prefix of their new names.
         prefix: String,

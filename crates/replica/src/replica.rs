@@ -66,7 +66,7 @@ pub struct Replica {
     /// Whether this server is an observer that only its own config file lists, and that was never removed.
     is_joining_observer: bool,
     /// When this server, having been removed, closes its client connections.
-    dismisses_at: Option<Instant>,
+    stop_serving_at: Option<Instant>,
     now: Instant,
     wall: WallTime,
     zab: Zab,
@@ -74,9 +74,8 @@ pub struct Replica {
     is_zab_paused: bool,
     migrator: Option<Migrator>,
     role: Role,
-    /// See [`crate::Settings::holds_connections`].
     holds_connections: bool,
-    /// Whether followers may feed observers.
+    /// Whether followers may act as observer masters.
     has_observer_masters: bool,
     /// The settings for `zab`, without the values that come from recovery.
     zab_settings: zab_core::Settings,
@@ -128,6 +127,7 @@ impl Replica {
             "outputs are drained between inputs"
         );
         if now.since(self.now) > self.config.tick {
+            // The process may have been paused. Read the clients' pings before expiring sessions.
             let until = now + self.config.tick;
             self.clients.postpone_expiry(until);
             self.leader.postpone_expiry(until);
@@ -143,7 +143,6 @@ impl Replica {
         self.outputs.pop_front()
     }
 
-    /// Passes an input to the machines that it concerns.
     #[inline]
     fn dispatch(&mut self, input: Input<'_>) {
         let (now, wall) = (self.now, self.wall);
@@ -192,7 +191,7 @@ impl Replica {
             }
             Input::PeerClosed { link } => {
                 self.endpoints.dials().on_lost(link);
-                self.roster.hurry();
+                self.roster.mark_urgent();
                 self.links.on_closed(now, link);
             }
             Input::DiskDone { id, bytes } => self.state.on_disk_done(now, id, bytes),
@@ -224,7 +223,7 @@ impl Replica {
             self.readiness.next_deadline(),
             has_work.then_some(self.now),
             self.order.hold_deadline(),
-            self.dismisses_at,
+            self.stop_serving_at,
             self.status_deadline(),
         ])
     }
@@ -271,8 +270,8 @@ impl Replica {
                 self.links.end_asking();
             }
         }
-        if self.dismisses_at.is_some_and(|at| at <= now) {
-            self.dismiss_clients();
+        if self.stop_serving_at.is_some_and(|at| at <= now) {
+            self.finish_removal();
         }
         self.links.on_timeout(now);
         self.endpoints.on_timeout(now);
@@ -283,12 +282,12 @@ impl Replica {
         self.route_effects();
         let (order, mut view) = self.order();
         order.begin_turn(&mut view);
-        if self.leader.leads() || self.clients.has_touched(now) {
+        if self.leader.leads() || self.clients.is_touch_report_due(now) {
             self.report_sessions();
         }
         let zab = &self.zab;
         self.clients
-            .serve_readers_if_due(now, || zab.summary().standing);
+            .enter_read_only_if_due(now, || zab.summary().standing);
         if self.clients.mode() == Mode::ReadOnly {
             self.order.close_held(HoldFailure::NotServing);
         }
@@ -306,7 +305,7 @@ impl Replica {
             self.route_effects();
         }
         self.links.resume_authentication(self.now);
-        self.take_waiting_requests();
+        self.resume_waiting_requests();
         self.state.remove_closed_watches();
         self.report_memory();
         self.propose_edited_addresses();
@@ -382,7 +381,6 @@ impl Replica {
         }
     }
 
-    /// Routes effects until none is left.
     #[inline]
     fn route_effects(&mut self) {
         while self.order.has_effects()
@@ -430,7 +428,7 @@ impl Replica {
                 }
             }
             order::Effect::EndSession(session) => self.clients.end_session(session),
-            order::Effect::AcceptFrames(conn, max) => self.clients.accept_frames(conn, max),
+            order::Effect::SetFrameLimit(conn, max) => self.clients.set_frame_limit(conn, max),
             order::Effect::LongAnswer(conn, path, bytes) => {
                 self.clients.report_long_reply(conn, path, bytes);
             }
@@ -472,7 +470,7 @@ impl Replica {
                 order.on_session_unknown(conn, after, &mut view);
             }
             clients::Effect::AcceptSession(conn, frame) => {
-                order.on_session_accepted(conn, &frame, &view)
+                order.on_session_accepted(conn, &frame, &view);
             }
             clients::Effect::RejectSession(conn, frame) => order.on_session_rejected(conn, &frame),
         }
@@ -494,7 +492,7 @@ impl Replica {
             leader::Effect::Submit(submission) => self.work.push_back(Work::Submit(submission)),
             leader::Effect::Notice(notice) => self.notify(notice),
             leader::Effect::Send(to, answer) if to == self.config.me => {
-                self.on_leader_reply(answer)
+                self.on_leader_reply(answer);
             }
             leader::Effect::Send(to, answer) => {
                 let (to, bytes) = self.routes.route(to, encode(&answer));
@@ -519,7 +517,7 @@ impl Replica {
                 self.clients.on_state_replaced(self.now, sessions);
                 match self.state.members().cloned() {
                     Some(members) => self.adopt_members(&members),
-                    None => self.state.show_members(&self.members, self.wall),
+                    None => self.state.publish_members(&self.members, self.wall),
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! The types that `clients` passes to `order`.
+//! The types with which `clients`, which decodes requests, passes them to `order`, which executes them in FIFO order.
 
 use crate::api::ConnId;
 use crate::messages::Scope;
@@ -13,7 +13,6 @@ pub(crate) struct ClientRequest<'r> {
     pub(crate) session: SessionId,
     pub(crate) rights: SessionRights,
     pub(crate) identities: &'r Arc<[Identity]>,
-    /// Bytes of the identities.
     pub(crate) identity_bytes: usize,
     pub(crate) header: RequestHeader,
     pub(crate) body: &'r [u8],
@@ -24,7 +23,6 @@ pub(crate) struct ClientRequest<'r> {
 /// The requests that a session may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionRights {
-    /// All requests.
     All,
     /// A local session that cannot create ephemeral nodes.
     NoEphemerals,
@@ -64,12 +62,17 @@ pub(crate) enum AfterAnswer {
 /// The load outside a connection's pipeline that counts against its limits.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Backlog {
-    /// The connection's throttled requests, and their bytes.
-    pub(crate) throttled: (usize, usize),
-    /// The same of all connections.
-    pub(crate) throttled_of_all: (usize, usize),
+    /// This connection's requests in the throttle queue.
+    pub(crate) throttled: QueueSize,
+    pub(crate) total_throttled: QueueSize,
     /// Bytes of the client's identities, which requests carry.
     pub(crate) identity_bytes: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct QueueSize {
+    pub(crate) requests: usize,
+    pub(crate) bytes: usize,
 }
 
 /// The string that a request record begins with, which is the path in most of them.

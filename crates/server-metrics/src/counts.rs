@@ -1,4 +1,5 @@
-//! The counters of each part of a server, since its start or the last `srst`.
+//! The counters of each part of a server, since its start or the last `srst`. The `table` module maps each field to its
+//! `mntr` name and description.
 
 #![expect(missing_docs, reason = "the rows in `table` describe each counter")]
 
@@ -20,7 +21,9 @@ pub struct ClientCounts {
     pub connected: u64,
     pub rejected: u64,
     pub dropped: u64,
+    /// Connections closed because the server was not serving.
     pub unserved: u64,
+    /// Connections that timed out before their handshake.
     pub silent: u64,
     pub resumed: u64,
     pub auth_failed: u64,
@@ -42,6 +45,7 @@ pub struct OrderCounts {
     pub large_rejected: u64,
     pub watches_refused: u64,
     pub closed_for_memory: u64,
+    /// Connections kept open while the server had no leader.
     pub held: u64,
     pub held_closed: u64,
     pub watch_gaps: u64,
@@ -64,6 +68,7 @@ pub struct LeaderCounts {
     pub proposals: Sizes,
     pub latency: Percentiles,
     pub proposal_times: Times,
+    /// Session revalidations.
     pub sessions_judged: u64,
     pub sessions_expired: u64,
     pub memory_refusals: u64,
@@ -134,7 +139,7 @@ impl Latency {
 /// The last, smallest and largest of a series of sizes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sizes {
-    seen: Option<(u64, u64, u64)>,
+    last_min_max: Option<(u64, u64, u64)>,
 }
 
 impl Sizes {
@@ -142,7 +147,7 @@ impl Sizes {
     #[inline]
     pub fn record(&mut self, size: usize) {
         let size = u64::try_from(size).unwrap_or(u64::MAX);
-        self.seen = Some(match self.seen {
+        self.last_min_max = Some(match self.last_min_max {
             None => (size, size, size),
             Some((_, min, max)) => (size, min.min(size), max.max(size)),
         });
@@ -150,7 +155,7 @@ impl Sizes {
 
     /// Last, smallest and largest size; −1 if there was no size.
     pub fn last_min_max(&self) -> [i64; 3] {
-        self.seen.map_or([-1; 3], |(last, min, max)| {
+        self.last_min_max.map_or([-1; 3], |(last, min, max)| {
             [last, min, max].map(|size| i64::try_from(size).unwrap_or(i64::MAX))
         })
     }

@@ -48,14 +48,10 @@ use zk_types::Instant;
 #[derive(Clone)]
 pub struct Report {
     started: Instant,
-    /// When the current election began.
-    looking: Option<Instant>,
-    /// When the server stopped serving clients.
-    not_serving: Option<Instant>,
-    /// When this server became the leader.
-    leading: Option<Instant>,
-    /// When this server began to synchronise with a leader.
-    syncing: Option<Instant>,
+    looking_since: Option<Instant>,
+    unavailable_since: Option<Instant>,
+    leading_since: Option<Instant>,
+    syncing_since: Option<Instant>,
     /// The number of log records replayed at startup; cleared when the first batch of inputs ends.
     recovered: Option<usize>,
     roles: RoleCounts,
@@ -91,15 +87,15 @@ impl Report {
     pub fn new(now: Instant, records: usize) -> Self {
         Report {
             started: now,
-            looking: Some(now),
-            not_serving: Some(now),
-            leading: None,
-            syncing: None,
+            looking_since: Some(now),
+            unavailable_since: Some(now),
+            leading_since: None,
+            syncing_since: None,
             recovered: Some(records),
             roles: RoleCounts::default(),
             pipeline: Pipeline::new(now),
             descriptors: (0, 0),
-            trace_mask: 306,
+            trace_mask: 306, // Apache's default.
         }
     }
 
@@ -116,48 +112,48 @@ impl Report {
     }
 
     /// Records a change of role.
-    pub fn on_role(&mut self, now: Instant, role: Role, votes: bool) {
+    pub fn on_role(&mut self, now: Instant, role: Role, is_voter: bool) {
         let since = |began: Instant| whole_ms(now.since(began));
         self.pipeline.on_role(role);
-        let syncing = self.syncing.take();
+        let syncing_since = self.syncing_since.take();
         if let Role::FollowingPrepare { .. } = role {
-            self.syncing = syncing.or(Some(now));
-        } else if let (Role::Following { .. }, Some(began)) = (role, syncing) {
-            match votes {
+            self.syncing_since = syncing_since.or(Some(now));
+        } else if let (Role::Following { .. }, Some(began)) = (role, syncing_since) {
+            match is_voter {
                 true => self.roles.follower_syncs.record(since(began)),
                 false => self.roles.observer_syncs.record(since(began)),
             }
         }
-        self.leading = None;
+        self.leading_since = None;
         match role {
             Role::Looking => {
                 self.roles.elections_started += 1;
-                self.looking.get_or_insert(now);
-                self.not_serving.get_or_insert(now);
+                self.looking_since.get_or_insert(now);
+                self.unavailable_since.get_or_insert(now);
                 return;
             }
             Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => {
-                self.not_serving.get_or_insert(now);
+                self.unavailable_since.get_or_insert(now);
             }
             Role::Leading { .. } | Role::Following { .. } => {
-                let began = self.not_serving.take();
+                let began = self.unavailable_since.take();
                 if let Some(began) = began {
                     self.roles.unavailable.record(since(began));
                 }
                 if let Role::Leading { .. } = role {
-                    self.leading = Some(now);
+                    self.leading_since = Some(now);
                     if let Some(began) = began {
                         self.roles.leader_unavailable.record(since(began));
                     }
                 }
             }
         }
-        if let Some(began) = self.looking.take() {
+        if let Some(began) = self.looking_since.take() {
             self.roles.elections.record(since(began));
         }
     }
 
-    /// Records a protocol event.
+    /// Counts the start of a learner's DIFF or SNAP synchronisation, and ignores other ZAB events.
     pub fn on_note(&mut self, note: &Note, zab: &dyn Fn() -> Summary) {
         let Note::Synchronising { plan, .. } = note else {
             return;

@@ -15,18 +15,19 @@ use zk_types::{Instant, ServerId, Txn, TxnHeader, WallTime, Zxid};
 #[derive(Clone, Debug)]
 pub struct Pipeline {
     role: Role,
-    /// The records of the current batch of inputs, and those of earlier ones that are not durable yet.
-    open: Option<Appended>,
-    unsynced: VecDeque<(Instant, Appended)>,
+    current_batch: Option<Batch>,
+    /// Earlier batches that await their fsync, each with the time at which it was queued.
+    unsynced: VecDeque<(Instant, Batch)>,
     synced_at: Instant,
     /// For each learner, its server and one proposal whose acknowledgement is being timed.
     learners: BTreeMap<LinkId, (ServerId, Option<(Zxid, Instant)>)>,
     pub(crate) counts: PipelineCounts,
 }
 
-/// Consecutive records: their number, and the ticket, zxid and time of the last one.
+/// The records appended during one batch of inputs. `ticket` (the log's ID for a write), `zxid` and `time` belong to
+/// the last record.
 #[derive(Clone, Copy, Debug)]
-struct Appended {
+struct Batch {
     records: u64,
     ticket: Ticket,
     zxid: Zxid,
@@ -58,7 +59,7 @@ impl Pipeline {
     pub(crate) fn new(now: Instant) -> Pipeline {
         Pipeline {
             role: Role::Looking,
-            open: None,
+            current_batch: None,
             unsynced: VecDeque::new(),
             synced_at: now,
             learners: BTreeMap::new(),
@@ -68,16 +69,18 @@ impl Pipeline {
 
     pub(crate) fn on_role(&mut self, role: Role) {
         self.role = role;
-        for (_, timed) in self.learners.values_mut() {
-            *timed = None;
+        for (_, timed_proposal) in self.learners.values_mut() {
+            *timed_proposal = None;
         }
     }
 
     /// A record goes to the log. `time` is when the leader made its transaction.
     #[inline]
     pub fn on_append(&mut self, ticket: Ticket, zxid: Zxid, time: Option<WallTime>) {
-        self.open = Some(Appended {
-            records: self.open.map_or(1, |open| open.records + 1),
+        self.current_batch = Some(Batch {
+            records: self
+                .current_batch
+                .map_or(1, |current_batch| current_batch.records + 1),
             ticket,
             zxid,
             time,
@@ -87,14 +90,14 @@ impl Pipeline {
     /// A batch of inputs ends.
     #[inline]
     pub fn on_batch_end(&mut self, now: Instant) {
-        let Some(appended) = self.open.take() else {
+        let Some(batch) = self.current_batch.take() else {
             return;
         };
-        self.counts.queued += appended.records;
-        self.unsynced.push_back((now, appended));
+        self.counts.queued += batch.records;
+        self.unsynced.push_back((now, batch));
         if let Role::Leading { .. } = self.role {
-            for (_, timed) in self.learners.values_mut() {
-                timed.get_or_insert((appended.zxid, now));
+            for (_, timed_proposal) in self.learners.values_mut() {
+                timed_proposal.get_or_insert((batch.zxid, now));
             }
         }
     }
@@ -146,8 +149,8 @@ impl Pipeline {
     }
 
     fn on_ack(&mut self, now: Instant, link: LinkId, acked: Zxid) {
-        if let Some((server, timed)) = self.learners.get_mut(&link)
-            && let Some((_, proposed)) = timed.take_if(|(zxid, _)| *zxid <= acked)
+        if let Some((server, timed_proposal)) = self.learners.get_mut(&link)
+            && let Some((_, proposed)) = timed_proposal.take_if(|(zxid, _)| *zxid <= acked)
         {
             let ms = now.micros_since(proposed) / 1_000;
             self.counts.acks.record(&server.to_string(), ms, 1);
@@ -155,30 +158,28 @@ impl Pipeline {
     }
 
     fn on_persisted(&mut self, now: Instant, wall: WallTime, ticket: Ticket) {
-        // Promises and truncations have tickets too.
+        // Ignore completed writes that were not appends, such as epoch updates and truncations.
         let Some(last) = self.unsynced.iter().position(|it| it.1.ticket == ticket) else {
             return;
         };
         let ms = |to: Instant, from| to.micros_since(from) / 1_000;
         let counts = &mut self.counts;
-        let waiting = self.unsynced.iter().map(|(_, appended)| appended.records);
+        let waiting = self.unsynced.iter().map(|(_, batch)| batch.records);
         counts.queue_sizes.record(waiting.sum());
         // The log writes one batch at a time, and begins as soon as it has one.
         let began = self.unsynced[last].0.max(self.synced_at);
         self.synced_at = now;
         counts.flush_times.record(ms(now, began));
         let mut records = 0;
-        for (at, appended) in self.unsynced.drain(..=last) {
-            records += appended.records;
+        for (at, batch) in self.unsynced.drain(..=last) {
+            records += batch.records;
             counts
                 .queue_times
-                .record_times(ms(began, at), appended.records);
-            counts
-                .total_times
-                .record_times(ms(now, at), appended.records);
-            if let (Role::Following { .. }, Some(time)) = (self.role, appended.time) {
+                .record_times(ms(began, at), batch.records);
+            counts.total_times.record_times(ms(now, at), batch.records);
+            if let (Role::Following { .. }, Some(time)) = (self.role, batch.time) {
                 let took = ms_since(wall, time);
-                counts.ack_creation.record_times(took, appended.records);
+                counts.ack_creation.record_times(took, batch.records);
             }
         }
         counts.batch_sizes.record(records);

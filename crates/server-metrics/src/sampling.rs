@@ -10,18 +10,18 @@ pub struct Sampler<const N: u32> {
     /// Requests until the next sample.
     countdown: u32,
     /// The requests that the next sample stands for.
-    distance: u32,
-    taken: u32,
-    random: u32,
+    next_weight: u32,
+    samples_taken: u32,
+    rng_state: u32,
 }
 
 impl<const N: u32> Default for Sampler<N> {
     fn default() -> Self {
         Sampler {
             countdown: 1,
-            distance: 1,
-            taken: 0,
-            random: 0,
+            next_weight: 1,
+            samples_taken: 0,
+            rng_state: 0,
         }
     }
 }
@@ -34,22 +34,22 @@ impl<const N: u32> Sampler<N> {
             self.countdown -= 1;
             return None;
         }
-        Some(self.take())
+        Some(self.take_sample())
     }
 
     /// Begins a new interval.
     pub fn restart(&mut self) {
-        (self.countdown, self.distance, self.taken) = (1, 1, 0);
+        (self.countdown, self.next_weight, self.samples_taken) = (1, 1, 0);
     }
 
     #[cold]
-    fn take(&mut self) -> u64 {
-        self.taken = self.taken.saturating_add(1);
+    fn take_sample(&mut self) -> u64 {
+        self.samples_taken = self.samples_taken.saturating_add(1);
         // Clients repeat their requests in cycles, so a fixed distance could always hit the same one.
-        self.random = (self.random.wrapping_mul(1_664_525)).wrapping_add(1_013_904_223);
-        let mean = 1_u32 << (self.taken / N).min(23);
-        self.countdown = 1 + (self.random >> 8) % (2 * mean - 1);
-        core::mem::replace(&mut self.distance, self.countdown).into()
+        self.rng_state = (self.rng_state.wrapping_mul(1_664_525)).wrapping_add(1_013_904_223);
+        let mean = 1_u32 << (self.samples_taken / N).min(23);
+        self.countdown = 1 + (self.rng_state >> 8) % (2 * mean - 1);
+        core::mem::replace(&mut self.next_weight, self.countdown).into()
     }
 }
 

@@ -110,28 +110,28 @@ impl PercentilesByKey {
     }
 }
 
-const EXACT: u64 = 64;
-const EXACT_BITS: u32 = EXACT.ilog2();
-const PER_OCTAVE: u64 = 32;
-const PER_OCTAVE_BITS: u32 = PER_OCTAVE.ilog2();
+const EXACT_BUCKETS: u64 = 64;
+const EXACT_BITS: u32 = EXACT_BUCKETS.ilog2();
+const SUB_BUCKETS: u64 = 32;
+const SUB_BUCKET_BITS: u32 = SUB_BUCKETS.ilog2();
 
 fn bucket_of(value: u64) -> usize {
-    let bucket = if value < EXACT {
+    let bucket = if value < EXACT_BUCKETS {
         value
     } else {
-        let octave = value.ilog2();
-        let within = (value >> (octave - PER_OCTAVE_BITS)) - PER_OCTAVE;
-        EXACT + u64::from(octave - EXACT_BITS) * PER_OCTAVE + within
+        let exponent = value.ilog2();
+        let within = (value >> (exponent - SUB_BUCKET_BITS)) - SUB_BUCKETS;
+        EXACT_BUCKETS + u64::from(exponent - EXACT_BITS) * SUB_BUCKETS + within
     };
     usize::try_from(bucket).expect("there are under 2,000 buckets")
 }
 
 fn lower_bound(bucket: usize) -> u64 {
     let bucket = u64::try_from(bucket).expect("there are under 2,000 buckets");
-    let Some(above) = bucket.checked_sub(EXACT) else {
+    let Some(above) = bucket.checked_sub(EXACT_BUCKETS) else {
         return bucket;
     };
-    (PER_OCTAVE + above % PER_OCTAVE) << (above / PER_OCTAVE + 1)
+    (SUB_BUCKETS + above % SUB_BUCKETS) << (above / SUB_BUCKETS + 1)
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ pub struct Expiry {
     index: IdMap<u32>,
     slots: Vec<Slot>,
     free: Vec<u32>,
+    /// Keyed by deadline, in ticks since `origin`.
     buckets: BTreeMap<u64, List>,
 }
 
@@ -50,12 +51,12 @@ pub struct Bucket {
 struct Slot {
     id: SessionId,
     timeout_micros: u64,
-    place: Place,
+    state: State,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Place {
-    Waiting {
+enum State {
+    Live {
         bucket: u64,
         previous: Link,
         next: Link,
@@ -102,7 +103,7 @@ impl Expiry {
                 let slot = self.allocate(Slot {
                     id,
                     timeout_micros,
-                    place: Place::Closing,
+                    state: State::Closing,
                 });
                 self.index.insert(id, slot);
                 self.link(slot, self.bucket_of(now, timeout_micros));
@@ -126,9 +127,9 @@ impl Expiry {
         let Some(&slot) = self.index.get(&id) else {
             return false;
         };
-        match self.slots[at(slot)].place {
-            Place::Closing => false,
-            Place::Waiting { .. } => {
+        match self.slots[at(slot)].state {
+            State::Closing => false,
+            State::Live { .. } => {
                 mutant!("touch-ignored", self.move_to_deadline(slot, now), ());
                 true
             }
@@ -141,9 +142,9 @@ impl Expiry {
         let Some(&slot) = self.index.get(&id) else {
             return false;
         };
-        match self.slots[at(slot)].place {
-            Place::Closing => false,
-            Place::Waiting { .. } => {
+        match self.slots[at(slot)].state {
+            State::Closing => false,
+            State::Live { .. } => {
                 self.unlink(slot);
                 true
             }
@@ -170,9 +171,9 @@ impl Expiry {
 
     /// Whether the session may still act.
     pub fn liveness(&self, id: SessionId) -> Liveness {
-        match self.index.get(&id).map(|&slot| self.slots[at(slot)].place) {
-            Some(Place::Waiting { .. }) => Liveness::Live,
-            Some(Place::Closing) => Liveness::Closing,
+        match self.index.get(&id).map(|&slot| self.slots[at(slot)].state) {
+            Some(State::Live { .. }) => Liveness::Live,
+            Some(State::Closing) => Liveness::Closing,
             None => Liveness::Unknown,
         }
     }
@@ -187,7 +188,7 @@ impl Expiry {
     /// Marks the sessions whose deadline has passed as closing, and returns them by deadline and
     /// id.
     pub fn expire(&mut self, now: Instant) -> Vec<SessionId> {
-        let mut due = Vec::new();
+        let mut expired = Vec::new();
         while let Some((&bucket, _)) = self.buckets.first_key_value() {
             if self.instant_of(bucket) > now {
                 break;
@@ -196,25 +197,25 @@ impl Expiry {
                 .buckets
                 .remove(&bucket)
                 .expect("the first bucket exists");
-            let from = due.len();
+            let from = expired.len();
             let mut cursor = Some(list.head);
             while let Some(slot) = cursor {
                 let slot = &mut self.slots[at(slot)];
-                cursor = match slot.place {
-                    Place::Waiting { next, .. } => next,
-                    Place::Closing => unreachable!("a bucket holds waiting sessions only"),
+                cursor = match slot.state {
+                    State::Live { next, .. } => next,
+                    State::Closing => unreachable!("a bucket holds live sessions only"),
                 };
-                slot.place = Place::Closing;
-                due.push(slot.id);
+                slot.state = State::Closing;
+                expired.push(slot.id);
             }
             assert_eq!(
-                due.len() - from,
+                expired.len() - from,
                 list.length,
                 "the bucket length matches its list"
             );
-            due[from..].sort_unstable();
+            expired[from..].sort_unstable();
         }
-        due
+        expired
     }
 
     /// Replaces all sessions, with full timeouts. A new leader calls this when it starts to serve.
@@ -236,9 +237,9 @@ impl Expiry {
             while let Some(slot) = cursor {
                 let slot = &self.slots[at(slot)];
                 sessions.push(slot.id);
-                cursor = match slot.place {
-                    Place::Waiting { next, .. } => next,
-                    Place::Closing => unreachable!("a bucket holds waiting sessions only"),
+                cursor = match slot.state {
+                    State::Live { next, .. } => next,
+                    State::Closing => unreachable!("a bucket holds live sessions only"),
                 };
             }
             sessions.sort_unstable();
@@ -263,16 +264,16 @@ impl Expiry {
     fn move_to_deadline(&mut self, slot: u32, now: Instant) {
         let Slot {
             timeout_micros,
-            place,
+            state,
             ..
         } = self.slots[at(slot)];
         let to = self.bucket_of(now, timeout_micros);
-        match place {
-            Place::Waiting { bucket, .. } if bucket != to => {
+        match state {
+            State::Live { bucket, .. } if bucket != to => {
                 self.unlink(slot);
                 self.link(slot, to);
             }
-            Place::Waiting { .. } | Place::Closing => {}
+            State::Live { .. } | State::Closing => {}
         }
     }
 
@@ -293,20 +294,16 @@ impl Expiry {
                 Some(core::mem::replace(&mut list.head, slot))
             }
             None => {
-                self.buckets.insert(
-                    bucket,
-                    List {
-                        head: slot,
-                        length: 1,
-                    },
-                );
+                let (head, length) = (slot, 1);
+                self.buckets.insert(bucket, List { head, length });
                 None
             }
         };
-        if let Some(neighbour) = next {
-            self.neighbour(neighbour).0.replace(slot);
+        if let Some(next) = next {
+            let (back_link, _) = self.links_mut(next);
+            *back_link = Some(slot);
         }
-        self.slots[at(slot)].place = Place::Waiting {
+        self.slots[at(slot)].state = State::Live {
             bucket,
             previous: None,
             next,
@@ -315,20 +312,22 @@ impl Expiry {
 
     /// Removes a slot from its bucket, if any, and marks the session as closing.
     fn unlink(&mut self, slot: u32) {
-        let place = core::mem::replace(&mut self.slots[at(slot)].place, Place::Closing);
-        let Place::Waiting {
+        let state = core::mem::replace(&mut self.slots[at(slot)].state, State::Closing);
+        let State::Live {
             bucket,
             previous,
             next,
-        } = place
+        } = state
         else {
             return;
         };
-        if let Some(neighbour) = next {
-            *self.neighbour(neighbour).0 = previous;
+        if let Some(next) = next {
+            let (back_link, _) = self.links_mut(next);
+            *back_link = previous;
         }
-        if let Some(neighbour) = previous {
-            *self.neighbour(neighbour).1 = next;
+        if let Some(previous) = previous {
+            let (_, forward_link) = self.links_mut(previous);
+            *forward_link = next;
         }
         let list = self
             .buckets
@@ -344,10 +343,10 @@ impl Expiry {
         }
     }
 
-    fn neighbour(&mut self, slot: u32) -> (&mut Link, &mut Link) {
-        match &mut self.slots[at(slot)].place {
-            Place::Waiting { previous, next, .. } => (previous, next),
-            Place::Closing => unreachable!("a neighbour in a bucket is waiting"),
+    fn links_mut(&mut self, slot: u32) -> (&mut Link, &mut Link) {
+        match &mut self.slots[at(slot)].state {
+            State::Live { previous, next, .. } => (previous, next),
+            State::Closing => unreachable!("a neighbour in a bucket is waiting"),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Local sessions, which exist only on the server that the client is connected to.
+//! Local sessions, which exist only on the client's server. To *announce* one is to start its upgrade to a global
+//! session.
 
 use crate::expiry::{Bucket, Expiry};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -19,7 +20,7 @@ pub struct LocalTable {
     timeouts_ms: BTreeMap<SessionId, i32>,
     /// Sessions with an upgrade in progress. The leader has their deadlines. The upgrade ends when
     /// its transaction is applied, or fails with the leader.
-    announced: BTreeSet<SessionId>,
+    upgrading: BTreeSet<SessionId>,
     /// No session expires before this time. After a pause, the server must first read what clients
     /// sent meanwhile.
     expire_from: Instant,
@@ -35,7 +36,7 @@ impl LocalTable {
             tick,
             expiry: Expiry::new(tick, now),
             timeouts_ms: BTreeMap::new(),
-            announced: BTreeSet::new(),
+            upgrading: BTreeSet::new(),
             expire_from: now,
         }
     }
@@ -53,7 +54,7 @@ impl LocalTable {
 
     /// Whether the session is local, without an upgrade in progress.
     pub fn contains(&self, id: SessionId) -> bool {
-        self.timeouts_ms.contains_key(&id) && !self.announced.contains(&id)
+        self.timeouts_ms.contains_key(&id) && !self.upgrading.contains(&id)
     }
 
     /// Whether the session is local, even with an upgrade in progress.
@@ -65,20 +66,20 @@ impl LocalTable {
     /// that are global there. Also removes sessions with an upgrade in progress: the snapshot may
     /// include their upgrade and their end.
     pub fn meet(&mut self, is_global: impl Fn(SessionId) -> bool) {
-        let over: Vec<SessionId> = self
+        let obsolete: Vec<SessionId> = self
             .timeouts_ms
             .keys()
             .copied()
-            .filter(|id| is_global(*id) || self.announced.contains(id))
+            .filter(|id| is_global(*id) || self.upgrading.contains(id))
             .collect();
-        for id in over {
+        for id in obsolete {
             self.remove(id);
         }
     }
 
     /// Whether an upgrade of the session is in progress.
     pub fn is_announced(&self, id: SessionId) -> bool {
-        self.announced.contains(&id)
+        self.upgrading.contains(&id)
     }
 
     /// Starts the upgrade to a global session, and returns the timeout in milliseconds. The leader
@@ -89,14 +90,14 @@ impl LocalTable {
     pub fn announce(&mut self, id: SessionId) -> i32 {
         assert!(self.contains(id), "only a local session can be upgraded");
         self.expiry.forget(id);
-        self.announced.insert(id);
+        self.upgrading.insert(id);
         self.timeouts_ms[&id]
     }
 
     /// Removes a session that was closed or became global.
     pub fn remove(&mut self, id: SessionId) {
         self.expiry.forget(id);
-        self.announced.remove(&id);
+        self.upgrading.remove(&id);
         self.timeouts_ms.remove(&id);
     }
 
@@ -105,11 +106,11 @@ impl LocalTable {
         if now < self.expire_from {
             return Vec::new();
         }
-        let due = self.expiry.expire(now);
-        for &id in &due {
+        let expired = self.expiry.expire(now);
+        for &id in &expired {
             self.remove(id);
         }
-        due
+        expired
     }
 
     /// The next deadline.
@@ -127,7 +128,7 @@ impl LocalTable {
     /// Restarts every timeout at `now`, when the server serves again. Upgrades that the previous
     /// leader did not complete have failed.
     pub fn restart_all(&mut self, now: Instant) {
-        self.announced.clear();
+        self.upgrading.clear();
         self.expiry = Expiry::new(self.tick, now);
         for (&id, &timeout_ms) in &self.timeouts_ms {
             self.expiry.track(id, timeout_ms, now);
@@ -136,7 +137,7 @@ impl LocalTable {
 
     /// Whether every session has a deadline, here or at the leader.
     pub fn has_all_deadlines(&self) -> bool {
-        self.expiry.len() + self.announced.len() == self.timeouts_ms.len()
+        self.expiry.len() + self.upgrading.len() == self.timeouts_ms.len()
     }
 
     /// Number of local sessions.

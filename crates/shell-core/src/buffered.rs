@@ -5,7 +5,7 @@ use crate::unsent::Unsent;
 use replica::Reading;
 use std::io::{self, Read, Write};
 
-/// A non-blocking socket. After `WouldBlock`, the shell must report when the operation can continue.
+/// A non-blocking socket. After `WouldBlock`, the event loop must report when the socket is ready again.
 pub trait Socket: Read + Write {
     /// Shuts the sending half down.
     ///
@@ -23,28 +23,28 @@ pub trait Socket: Read + Write {
 #[derive(Debug)]
 pub struct BufferedSocket<S> {
     socket: S,
-    unsent: Unsent,
+    send_buffer: Unsent,
     must_drain: bool,
     is_paused: bool,
     is_readable: bool,
     /// The peer has shut its sending half down. Earlier bytes may still be unread.
-    has_ended: bool,
-    /// The peer accepts nothing more, but what it sent has yet to be read.
-    is_broken: bool,
+    peer_closed: bool,
+    /// A write failed because the peer reset the connection. The peer's earlier bytes have yet to be read.
+    is_reset: bool,
 }
 
 impl<S: Socket> BufferedSocket<S> {
-    /// Set `must_drain` unless a short read means that the socket is empty, and that new bytes will be reported. That
-    /// holds for plain text with edge-triggered events, and saves a system call.
+    /// With `must_drain`, the socket is read until `WouldBlock`. Without it, a short read counts as an empty socket, which
+    /// saves a system call. That is safe only for plain text with edge-triggered events.
     pub fn new(socket: S, must_drain: bool) -> BufferedSocket<S> {
         BufferedSocket {
             socket,
-            unsent: Unsent::default(),
+            send_buffer: Unsent::default(),
             must_drain,
             is_paused: false,
             is_readable: must_drain,
-            has_ended: false,
-            is_broken: false,
+            peer_closed: false,
+            is_reset: false,
         }
     }
 
@@ -53,9 +53,8 @@ impl<S: Socket> BufferedSocket<S> {
         self.is_paused = reading == Reading::Paused;
     }
 
-    /// Whether nothing waits to be sent.
     pub(crate) fn is_flushed(&self) -> bool {
-        self.is_broken || self.unsent.is_empty() && !self.socket.has_unsent()
+        self.is_reset || self.send_buffer.is_empty() && !self.socket.has_unsent()
     }
 
     pub(crate) fn end_sending(&mut self) -> io::Result<()> {
@@ -63,50 +62,52 @@ impl<S: Socket> BufferedSocket<S> {
     }
 
     fn send(&mut self) -> io::Result<usize> {
-        let sent = self.unsent.write(|bytes| self.socket.write(bytes))?;
+        let sent = self.send_buffer.write(|bytes| self.socket.write(bytes))?;
         match self.socket.flush() {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.unsent.blocked(),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                self.send_buffer.mark_blocked();
+            }
             flushed => flushed?,
         }
         Ok(sent)
     }
 
     fn will_be_read_to_its_end(&self) -> bool {
-        !self.is_paused && (self.is_readable || !self.has_ended)
+        !self.is_paused && (self.is_readable || !self.peer_closed)
     }
 }
 
 impl<S: Socket> Connection for BufferedSocket<S> {
     fn push(&mut self, bytes: Vec<u8>) -> usize {
-        self.unsent.push(bytes)
+        self.send_buffer.push(bytes)
     }
 
     /// A client that resets its connection may have closed its session just before. So the connection fails only once it
     /// has been read to its end.
     fn flush(&mut self) -> io::Result<usize> {
         use io::ErrorKind::{BrokenPipe, ConnectionReset};
-        if !self.is_broken {
+        if !self.is_reset {
             match self.send() {
                 Err(error)
                     if matches!(error.kind(), BrokenPipe | ConnectionReset)
                         && self.will_be_read_to_its_end() =>
                 {
-                    self.is_broken = true;
+                    self.is_reset = true;
                 }
                 sent => return sent,
             }
         }
-        Ok(self.unsent.discard())
+        Ok(self.send_buffer.discard())
     }
 
     fn writable(&mut self) {
-        self.unsent.writable();
+        self.send_buffer.writable();
     }
 
     fn set_ready(&mut self, readiness: Readiness) -> bool {
-        self.has_ended |= readiness.closed;
-        self.is_readable |= readiness.readable || self.has_ended;
-        readiness.writable && self.unsent.is_blocked()
+        self.peer_closed |= readiness.closed;
+        self.is_readable |= readiness.readable || self.peer_closed;
+        readiness.writable && self.send_buffer.is_blocked()
     }
 
     fn is_unread(&self) -> bool {
@@ -114,7 +115,7 @@ impl<S: Socket> Connection for BufferedSocket<S> {
     }
 
     fn is_ending(&self) -> bool {
-        self.has_ended && self.is_unread()
+        self.peer_closed && self.is_unread()
     }
 
     fn receive(&mut self, buffer: &mut [u8]) -> Received {
@@ -124,7 +125,7 @@ impl<S: Socket> Connection for BufferedSocket<S> {
         let (received, is_readable) = match self.socket.read(buffer) {
             Ok(0) => (Received::End, false),
             Ok(length) => {
-                let may_have_more = length == buffer.len() || self.has_ended || self.must_drain;
+                let may_have_more = length == buffer.len() || self.peer_closed || self.must_drain;
                 (Received::Bytes(length), may_have_more)
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => (Received::Nothing, true),
@@ -160,7 +161,7 @@ mod tests {
         client.write_all(b"end").unwrap();
         drop(client);
 
-        while !connection.is_broken {
+        while !connection.is_reset {
             connection.push(vec![7; 3]);
             assert_eq!(connection.flush().unwrap(), 3);
         }

@@ -1,4 +1,4 @@
-//! Connections that the server has closed, and whose last replies are still being sent.
+//! Lingering close: finishes sending the last replies on connections that the server has closed.
 
 use crate::buffered::{BufferedSocket, Socket};
 use crate::io::{Connection, Readiness, Received, SocketId};
@@ -32,7 +32,7 @@ impl<S: Socket> Closing<S> {
             return;
         }
         connection.set_reading(Reading::Resumed);
-        if advance(&mut connection) {
+        if try_finish(&mut connection) {
             return;
         }
         self.connections.insert(id, (now, connection));
@@ -53,7 +53,7 @@ impl<S: Socket> Closing<S> {
                 connection.writable();
                 *read_at = now;
             }
-            if advance(connection) {
+            if try_finish(connection) {
                 self.connections.remove(&id);
             }
         }
@@ -79,7 +79,7 @@ impl<S: Socket> Closing<S> {
 
 /// Sends the remaining bytes, shuts the sending half down, and reads until the client closes: bytes that arrive at a
 /// closed socket would reset the connection, and the client could lose the last reply. Returns whether it is done.
-fn advance<S: Socket>(connection: &mut BufferedSocket<S>) -> bool {
+fn try_finish<S: Socket>(connection: &mut BufferedSocket<S>) -> bool {
     if !connection.is_flushed() {
         if connection.flush().is_err() {
             return true;
@@ -99,13 +99,13 @@ fn advance<S: Socket>(connection: &mut BufferedSocket<S>) -> bool {
             Received::End => return true,
         }
     }
-    // The client keeps sending.
+    // The client keeps sending, so give up on a clean close.
     true
 }
 
 /// How long a client may go without reading.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The connection limits no longer count these, and the log needs file descriptors too.
+/// Closing connections do not count towards `maxClientCnxns`, and must leave file descriptors for the log.
 const CONNECTIONS_MAX: usize = 100;
 const IGNORED_BYTES: usize = 16 * 1024;
 const IGNORED_READS_MAX: usize = 256;

@@ -1,4 +1,4 @@
-//! Carries out a replica's [`FileUpdate`]s.
+//! Jobs that write the files a server maintains beside its log, such as the config file after a reconfiguration.
 
 use replica::{FileTicket, FileUpdate};
 use std::io;

@@ -1,4 +1,5 @@
-//! The traits through which the server loop reaches clocks, sockets and the disk.
+//! The traits through which the server loop reaches clocks, sockets and the disk. A shell implements them for one runtime,
+//! such as mio or tokio.
 
 use crate::file_updates::FileJob;
 use replica::{ConnId, ListenAddress, PeerKerberosAnswer, PeerKerberosToken, PeerPort, Reading};
@@ -86,7 +87,7 @@ pub trait Connection {
     /// If the connection is broken.
     fn flush(&mut self) -> io::Result<usize>;
 
-    /// The socket accepts bytes again.
+    /// Called when a full socket becomes writable again.
     fn writable(&mut self);
 
     /// Records a readiness event. Returns whether a blocked write can continue.

@@ -91,14 +91,14 @@ impl Listeners {
         self.ports[0].port.listen_address().address
     }
 
-    /// Implements [`crate::Io::listen`]. Accepted connections stay open.
+    /// Makes the listeners match `wanted`, for [`crate::Io::listen`]. Accepted connections stay open.
     pub fn set(&mut self, wanted: &[ListenAddress]) {
         self.ports.truncate(wanted.len());
         for (index, wanted) in wanted.iter().enumerate() {
             let mut ports = self.ports.iter().map(|open| &open.port);
-            let model = ports.find(|port| port.listen_address().role == wanted.role);
-            let model = model.expect("only configured kinds of ports move");
-            let port = model.moved(wanted.address);
+            let same_role = ports.find(|port| port.listen_address().role == wanted.role);
+            let same_role = same_role.expect("only configured kinds of ports move");
+            let port = same_role.moved(wanted.address);
             match self.ports.get_mut(index) {
                 Some(open) if open.port.listen_address() == *wanted => {}
                 Some(open) => *open = port.into(),
@@ -107,7 +107,7 @@ impl Listeners {
         }
     }
 
-    /// A connection waits at the listener with this index. Returns false if there is no such listener.
+    /// Marks the listener at `index` as having a pending connection. Returns false if there is no such listener.
     pub fn set_ready(&mut self, index: usize) -> bool {
         let due = self.ports.get_mut(index).map(|port| &mut port.due);
         due.map(|due| due.get_or_insert(Instant::ZERO)).is_some()
@@ -127,14 +127,13 @@ impl Listeners {
                 if due.is_none_or(|due| due > self.clock.now()) {
                     break;
                 }
-                incoming.extend(self.advance(index));
+                incoming.extend(self.open_or_accept(index));
             }
         }
         incoming
     }
 
-    /// Opens a port, or accepts one connection.
-    fn advance(&mut self, index: usize) -> Option<Incoming> {
+    fn open_or_accept(&mut self, index: usize) -> Option<Incoming> {
         let Listening { port, accept, due } = &mut self.ports[index];
         let (event, pause) = match accept.as_mut().map(|accept| accept()) {
             None => (ServerEvent::PortInUse(self.open(index).err()?), PORT_AGAIN),

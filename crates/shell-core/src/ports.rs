@@ -1,5 +1,5 @@
-//! Ports. A port is bound before recovery, so that a port in use is reported at once,
-//! and listens after recovery, so that no client waits for a server that recovers.
+//! Listening ports. A port is bound before recovery, so that a conflict is reported at once. It starts to listen only after
+//! recovery, so that clients do not wait for a server that cannot answer yet.
 
 use crate::io::Listener;
 use replica::{ListenAddress, PeerPort, PortRole};
@@ -54,7 +54,7 @@ impl Port {
         }
     }
 
-    /// The same port, for TLS or plain text.
+    /// Sets whether the port accepts TLS, plain text or both.
     #[must_use]
     pub(crate) fn accepting(self, accepts: Accepts) -> Port {
         let is_secure = self.role == PortRole::Client && accepts == Accepts::Tls;
@@ -70,7 +70,7 @@ impl Port {
         }
     }
 
-    /// The same port as `observerMasterPort`.
+    /// Marks the port as the `observerMasterPort`.
     #[must_use]
     pub(crate) fn for_observers(self) -> Port {
         Port {
@@ -79,7 +79,6 @@ impl Port {
         }
     }
 
-    /// Its role and address.
     pub(crate) fn listen_address(&self) -> ListenAddress {
         ListenAddress::new(self.role, self.address)
     }
@@ -157,7 +156,7 @@ impl fmt::Display for Accepts {
 
 /// Why a port could not be bound.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen on {which} {address}: {}", why(source, *which, *address))]
+#[error("cannot listen on {which} {address}: {}", explain(source, *which, *address))]
 pub struct BindError {
     /// What the port is for.
     pub which: Listener,
@@ -260,7 +259,7 @@ fn in_use(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::AddrInUse
 }
 
-fn why(error: &io::Error, which: Listener, address: SocketAddr) -> String {
+fn explain(error: &io::Error, which: Listener, address: SocketAddr) -> String {
     let (ip, port) = (address.ip(), address.port());
     if in_use(error) {
         format!(

@@ -1,5 +1,6 @@
-//! The loop that owns a replica: it feeds the replica's inputs and carries out its outputs. A shell
-//! passes in all events that are ready, and then ends the batch.
+//! Connects a replica (the server's state machine, which does no I/O) to a shell (the sockets, disk and clock of one
+//! runtime). The shell calls `begin_batch`, then a handler for each ready event, then `end_batch`, which writes to the
+//! sockets.
 
 mod reading;
 
@@ -28,31 +29,32 @@ use zk_types::{Instant, ServerId, SessionId, WallTime};
 pub struct ServerLoop<I: Io> {
     replica: Recorded,
     io: I,
-    /// The time of this batch.
-    now: (Instant, WallTime),
+    now: Instant,
+    wall: WallTime,
     pub(crate) reporter: Reporter,
     pub(crate) kerberos: Option<KerberosHandler>,
     pub(crate) peer_kerberos: Option<PeerKerberosHandler>,
     pub(crate) overrides: PeerOverrides,
     file_writer: Option<FileWriter>,
-    /// Answers that wait until the replica's outputs are drained.
-    answers: Vec<Input<'static>>,
+    /// Inputs that answer an output. They wait for the end of the batch, because outputs must be drained first.
+    deferred_inputs: Vec<Input<'static>>,
     /// The callback for each [`Output::Restored`], in order.
     restores: VecDeque<RestoreCallback>,
     /// The callback for each [`Output::Evicted`], oldest first.
     evictions: Vec<(SessionId, EvictCallback)>,
     /// Whether disconnects must be reported without delay; see [`Output::ClientsWaiting`].
     has_waiting_clients: bool,
+    /// Whether the replica has asked to stop for lack of disk space. The next `DiskReport::Full` supplies the error.
     is_out_of_space: bool,
     sockets: SocketMap<I::Connection>,
     dialling: BTreeMap<LinkId, (ServerId, PeerPort)>,
     /// Sockets that may have more to read, and get no further readiness event for it.
-    unread: Vec<SocketId>,
+    to_read: Vec<SocketId>,
     read_buffer: Vec<u8>,
     /// Sockets with unwritten bytes. Each is written once per batch.
-    unflushed: Vec<SocketId>,
+    to_flush: Vec<SocketId>,
     /// Sockets that ended in this batch. The replica is notified after the batch's writes.
-    gone: Vec<SocketId>,
+    closed: Vec<SocketId>,
     clients_accepted: u64,
     peers_accepted: u64,
 }
@@ -71,26 +73,28 @@ impl<I: Io> ServerLoop<I> {
     }
 
     pub(crate) fn idle(replica: Recorded, io: I, reporter: Reporter) -> ServerLoop<I> {
+        let (now, wall) = io.now();
         ServerLoop {
             replica,
-            now: io.now(),
+            now,
+            wall,
             io,
             reporter,
             kerberos: None,
             peer_kerberos: None,
             overrides: PeerOverrides::default(),
             file_writer: None,
-            answers: Vec::new(),
+            deferred_inputs: Vec::new(),
             restores: VecDeque::new(),
             evictions: Vec::new(),
             has_waiting_clients: false,
             is_out_of_space: false,
             sockets: SocketMap::default(),
             dialling: BTreeMap::new(),
-            unread: Vec::new(),
+            to_read: Vec::new(),
             read_buffer: Vec::new(),
-            unflushed: Vec::new(),
-            gone: Vec::new(),
+            to_flush: Vec::new(),
+            closed: Vec::new(),
             clients_accepted: 0,
             peers_accepted: 0,
         }
@@ -98,15 +102,15 @@ impl<I: Io> ServerLoop<I> {
 
     pub(crate) fn begin(mut self) -> ServerLoop<I> {
         self.drain_outputs();
-        self.settle();
+        self.flush_until_idle();
         self
     }
 
     /// When the next batch must begin, even without an event.
     pub fn next_deadline(&self) -> Option<Instant> {
-        match self.unread.is_empty() {
+        match self.to_read.is_empty() {
             true => self.replica.next_deadline(),
-            false => Some(self.now.0),
+            false => Some(self.now),
         }
     }
 
@@ -128,7 +132,7 @@ impl<I: Io> ServerLoop<I> {
             Content::Descriptors { open, limit } => self.descriptors(open, limit),
             Content::Inspect(query) => {
                 query(self.replica.replica());
-                // A query may take long.
+                // A query may take long, so read the clock again.
                 self.begin_batch();
             }
             Content::Command(command) => self.step(Input::Command(command)),
@@ -162,10 +166,10 @@ impl<I: Io> ServerLoop<I> {
 
     /// Reads the time for all events until [`ServerLoop::end_batch`].
     pub fn begin_batch(&mut self) {
-        self.now = self.io.now();
+        (self.now, self.wall) = self.io.now();
     }
 
-    /// A connection was accepted, and has completed its TLS handshake if it needs one.
+    /// Handles an accepted connection, after its TLS handshake if it needs one.
     pub fn accepted(&mut self, which: Listener, stream: I::Stream, from: SocketAddr) {
         let io = &self.io;
         let (subject, is_encrypted) = (io.identity(&stream), io.is_encrypted(&stream));
@@ -197,15 +201,13 @@ impl<I: Io> ServerLoop<I> {
         }
     }
 
-    /// The result of [`Io::dial`]. The replica may have abandoned the dial meanwhile.
+    /// Handles the result of [`Io::dial`]. The replica may have abandoned the dial meanwhile.
     pub fn dialled(&mut self, link: LinkId, outcome: io::Result<I::Stream>) {
         let Some((peer, port)) = self.dialling.remove(&link) else {
             return;
         };
         match outcome.and_then(|stream| self.open(SocketId::Peer(link), stream)) {
-            Ok(()) => {
-                self.step(Input::PeerConnected { link });
-            }
+            Ok(()) => self.step(Input::PeerConnected { link }),
             Err(error) => {
                 self.report(ServerEvent::DialFailed { peer, port, error });
                 self.step(Input::PeerClosed { link });
@@ -213,20 +215,18 @@ impl<I: Io> ServerLoop<I> {
         }
     }
 
-    /// Bytes were received.
+    /// Handles bytes received on a socket.
     pub fn bytes(&mut self, id: SocketId, bytes: &[u8]) {
         if !self.sockets.contains_key(&id) {
             return;
         }
         match id {
             SocketId::Client(conn) => self.step(Input::ClientBytes { conn, bytes }),
-            SocketId::Peer(link) => {
-                self.step(Input::PeerBytes { link, bytes });
-            }
+            SocketId::Peer(link) => self.step(Input::PeerBytes { link, bytes }),
         }
     }
 
-    /// A socket accepted bytes that its [`Connection::flush`] did not count.
+    /// Handles an I/O thread's report of sent bytes, which [`Connection::flush`] did not count.
     pub fn sent(&mut self, id: SocketId, bytes: usize) {
         if let SocketId::Client(conn) = id
             && self.sockets.contains_key(&id)
@@ -235,17 +235,17 @@ impl<I: Io> ServerLoop<I> {
         }
     }
 
-    /// A full socket accepts bytes again.
+    /// Handles a full socket becoming writable again.
     pub fn writable(&mut self, id: SocketId) {
         if let Some(connection) = self.sockets.get_mut(&id) {
             connection.writable();
-            self.unflushed.push(id);
+            self.to_flush.push(id);
         }
     }
 
-    /// A connection ended.
+    /// Handles a connection that the peer closed, or that failed.
     pub fn gone(&mut self, id: SocketId) {
-        self.gone.push(id);
+        self.closed.push(id);
     }
 
     /// Closes all links to other servers.
@@ -253,16 +253,16 @@ impl<I: Io> ServerLoop<I> {
         let is_peer = |id: &&SocketId| matches!(id, SocketId::Peer(_));
         // Sorted, so that the order does not depend on the hash table.
         let peers: BTreeSet<&SocketId> = self.sockets.keys().filter(is_peer).collect();
-        self.gone.extend(peers);
+        self.closed.extend(peers);
     }
 
-    /// The result of a disk task.
+    /// Handles the result of a disk task.
     ///
     /// # Errors
     /// If the server must stop.
     pub fn disk(&mut self, report: DiskReport) -> Result<(), ServerFailure> {
         match report {
-            // Precedes every `Full`.
+            // A disk thread reports the free space under this reserved ID, just before each `DiskReport::Full`.
             DiskReport::Done { id, bytes } if id == FreeSpace::TASK => {
                 if let Some(free) = FreeSpace::read(&bytes) {
                     self.step(Input::DiskFull(free));
@@ -280,19 +280,19 @@ impl<I: Io> ServerLoop<I> {
         Ok(())
     }
 
-    /// The result of [`Io::ask_kerberos`].
+    /// Handles the result of [`Io::ask_kerberos`].
     pub fn peer_kerberos_answered(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
         self.step(Input::PeerKerberos { link, answer });
     }
 
-    /// A job of [`Io::update_file`] has run.
+    /// Handles the result of [`Io::update_file`].
     pub fn file_updated(&mut self, FileOutcome { ticket, result }: FileOutcome) {
         let why = result.err().map(|error| error.to_string());
         let outcome = why.as_deref().map_or(Ok(()), Err);
         self.step(Input::FileUpdated { ticket, outcome });
     }
 
-    /// The process's open file descriptors, and their limit.
+    /// Updates the metrics for the process's open file descriptors and their limit.
     pub fn descriptors(&mut self, open: u64, limit: u64) {
         let descriptors = (open, limit);
         self.step(Input::Gauges { descriptors });
@@ -301,29 +301,29 @@ impl<I: Io> ServerLoop<I> {
     /// Ends the batch, and writes to each socket once.
     pub fn end_batch(&mut self) {
         let deadline = self.replica.next_deadline();
-        if deadline.is_some_and(|deadline| deadline <= self.now.0) {
+        if deadline.is_some_and(|deadline| deadline <= self.now) {
             self.step(Input::Timeout);
         }
-        self.settle();
+        self.flush_until_idle();
         if let Some(why) = self.replica.take_reason() {
             self.report(ServerEvent::NotRecorded(why));
         }
     }
 
-    /// Ends the batch and writes, and repeats that while the writes give the replica more input.
-    fn settle(&mut self) {
+    /// Sends `BatchEnd` and flushes the sockets. Repeats while that produces more input for the replica.
+    fn flush_until_idle(&mut self) {
         loop {
-            self.now = self.io.now();
+            (self.now, self.wall) = self.io.now();
             self.step(Input::BatchEnd);
-            let mut has_input = !self.answers.is_empty();
-            for answer in mem::take(&mut self.answers) {
+            let mut has_input = !self.deferred_inputs.is_empty();
+            for answer in mem::take(&mut self.deferred_inputs) {
                 self.step(answer);
             }
-            for id in mem::take(&mut self.unflushed) {
+            for id in mem::take(&mut self.to_flush) {
                 has_input |= self.flush(id);
             }
-            for id in mem::take(&mut self.gone) {
-                has_input |= self.step_end(id);
+            for id in mem::take(&mut self.closed) {
+                has_input |= self.on_socket_closed(id);
             }
             if !has_input {
                 return;
@@ -339,18 +339,18 @@ impl<I: Io> ServerLoop<I> {
     fn open(&mut self, id: SocketId, stream: I::Stream) -> io::Result<()> {
         let connection = self.io.open(id, stream)?;
         if connection.is_unread() {
-            self.unread.push(id);
+            self.to_read.push(id);
         }
         self.sockets.insert(id, connection);
         Ok(())
     }
 
     pub(crate) fn step(&mut self, input: Input<'_>) {
-        self.replica.step(self.now.0, self.now.1, input);
+        self.replica.step(self.now, self.wall, input);
         self.drain_outputs();
     }
 
-    /// Returns whether the replica got an input.
+    /// Writes a socket's buffered bytes. Returns whether that produced an input for the replica.
     fn flush(&mut self, id: SocketId) -> bool {
         let Some(connection) = self.sockets.get_mut(&id) else {
             return false;
@@ -362,21 +362,19 @@ impl<I: Io> ServerLoop<I> {
                 true
             }
             (Err(_), _) => {
-                self.gone.push(id);
+                self.closed.push(id);
                 false
             }
         }
     }
 
-    fn step_end(&mut self, id: SocketId) -> bool {
+    fn on_socket_closed(&mut self, id: SocketId) -> bool {
         if self.sockets.remove(&id).is_none() {
             return false;
         }
         match id {
             SocketId::Client(conn) => self.step(Input::ClientClosed { conn }),
-            SocketId::Peer(link) => {
-                self.step(Input::PeerClosed { link });
-            }
+            SocketId::Peer(link) => self.step(Input::PeerClosed { link }),
         }
         true
     }
@@ -404,7 +402,7 @@ impl<I: Io> ServerLoop<I> {
                 if let Some(connection) = self.sockets.get_mut(&id) {
                     self.io.set_reading(id, connection, reading);
                     if connection.is_unread() {
-                        self.unread.push(id);
+                        self.to_read.push(id);
                     }
                 }
             }
@@ -426,7 +424,7 @@ impl<I: Io> ServerLoop<I> {
             Output::PeerSend { link, bytes } => {
                 if self.send(SocketId::Peer(link), bytes) > PEER_BACKLOG_BYTES_MAX {
                     self.report(ServerEvent::PeerTooSlow(link));
-                    self.gone.push(SocketId::Peer(link));
+                    self.closed.push(SocketId::Peer(link));
                 }
             }
             Output::PeerClose { link } => {
@@ -445,7 +443,7 @@ impl<I: Io> ServerLoop<I> {
                     update,
                     writer,
                 }),
-                None => self.answers.push(Input::FileUpdated {
+                None => self.deferred_inputs.push(Input::FileUpdated {
                     ticket,
                     outcome: Ok(()),
                 }),
@@ -457,7 +455,8 @@ impl<I: Io> ServerLoop<I> {
                 let handler = self.kerberos.as_mut();
                 let answer = handler.map_or(KerberosAnswer::Refused, |handler| handler(&token));
                 let conn = token.conn;
-                self.answers.push(Input::ClientKerberos { conn, answer });
+                self.deferred_inputs
+                    .push(Input::ClientKerberos { conn, answer });
             }
             Output::PeerKerberos(token) => {
                 if let Some(handler) = &self.peer_kerberos {
@@ -471,7 +470,8 @@ impl<I: Io> ServerLoop<I> {
             }
             Output::Evicted { session, outcome } => {
                 if let Some(index) = self.evictions.iter().position(|(id, _)| *id == session) {
-                    self.evictions.remove(index).1(outcome);
+                    let (_, done) = self.evictions.remove(index);
+                    done(outcome);
                 }
             }
             Output::Notice(notice) => self.report(ServerEvent::Replica(notice)),
@@ -479,13 +479,13 @@ impl<I: Io> ServerLoop<I> {
         }
     }
 
-    /// Returns how many bytes wait for the socket now.
+    /// Buffers bytes for a socket, and returns the size of its backlog.
     fn send(&mut self, id: SocketId, bytes: Vec<u8>) -> usize {
         let Some(connection) = self.sockets.get_mut(&id) else {
             return 0;
         };
         let waiting = connection.push(bytes);
-        self.unflushed.push(id);
+        self.to_flush.push(id);
         waiting
     }
 }

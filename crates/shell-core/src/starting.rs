@@ -1,4 +1,4 @@
-//! The start of a server: ports, and recovery of the replica from the disk.
+//! Server startup: binds the ports, and recovers the replica (the server's state machine) from disk.
 
 use crate::clock::Clock;
 use crate::event::ServerEvent;
@@ -43,7 +43,7 @@ impl ServerSettings {
             let secure = BoundPort::bind(Listener::Client, address)?;
             all.push(Port::from(secure).accepting(Accepts::Tls));
         }
-        // One interface may be down, so these are retried for as long as it takes.
+        // A multi-address member may have an interface down, so its extra ports are bound later, with retries.
         let more = self
             .more_peer_listen
             .iter()

@@ -1,4 +1,4 @@
-//! Bytes that wait for room in a socket.
+//! A socket's send buffer, as a queue of chunks.
 
 use std::collections::VecDeque;
 use std::io;
@@ -7,29 +7,28 @@ use std::mem;
 /// The unsent bytes of one socket.
 #[derive(Debug, Default)]
 pub struct Unsent {
-    /// The piece that is being written; empty only if nothing waits.
-    bytes: Vec<u8>,
-    /// How many of `bytes` the socket has accepted.
-    taken: usize,
-    /// The pieces that follow. Small ones are joined to save system calls; large ones are not, to save copies.
-    later: VecDeque<Vec<u8>>,
-    /// The bytes that wait, in all pieces.
+    /// The chunk that is being written. It is empty only if the whole buffer is.
+    current: Vec<u8>,
+    /// How much of `current` the socket has accepted.
+    written: usize,
+    /// The chunks that follow. Small ones are joined to save system calls; large ones are not, to save copies.
+    queued: VecDeque<Vec<u8>>,
+    /// The number of unsent bytes in all chunks.
     length: usize,
-    /// Whether the socket was full at the last attempt.
-    full: bool,
+    is_blocked: bool,
 }
 
 impl Unsent {
     /// Adds bytes; returns how many wait now.
     pub fn push(&mut self, mut bytes: Vec<u8>) -> usize {
         self.length += bytes.len();
-        let last = self.later.back_mut().unwrap_or(&mut self.bytes);
+        let last = self.queued.back_mut().unwrap_or(&mut self.current);
         if last.is_empty() {
             *last = bytes;
         } else if last.len() + bytes.len() <= SMALL_BYTES {
             last.append(&mut bytes);
         } else if !bytes.is_empty() {
-            self.later.push_back(bytes);
+            self.queued.push_back(bytes);
         }
         self.length
     }
@@ -42,12 +41,12 @@ impl Unsent {
     /// Whether the socket was full at the last attempt. Nothing is written before
     /// [`Unsent::writable`].
     pub fn is_blocked(&self) -> bool {
-        self.full
+        self.is_blocked
     }
 
-    /// The socket accepts bytes again.
+    /// Call this when the socket becomes writable again.
     pub fn writable(&mut self) {
-        self.full = false;
+        self.is_blocked = false;
     }
 
     /// Drops the waiting bytes, and returns how many there were.
@@ -55,9 +54,9 @@ impl Unsent {
         mem::take(self).length
     }
 
-    /// The socket is full although it accepted all bytes, because TLS has a buffer of its own.
-    pub(crate) fn blocked(&mut self) {
-        self.full = true;
+    /// Marks the socket as full although it accepted all bytes, which happens because TLS has its own buffer.
+    pub(crate) fn mark_blocked(&mut self) {
+        self.is_blocked = true;
     }
 
     /// Offers bytes to `write`, until it has all or would block; returns how many it accepted.
@@ -69,28 +68,28 @@ impl Unsent {
         mut write: impl FnMut(&[u8]) -> io::Result<usize>,
     ) -> io::Result<usize> {
         let before = self.length;
-        while !self.full && !self.is_empty() {
-            match write(&self.bytes[self.taken..]) {
+        while !self.is_blocked && !self.is_empty() {
+            match write(&self.current[self.written..]) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(bytes) => self.advance(bytes),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.full = true,
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_blocked = true,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
         }
-        if self.taken > SMALL_BYTES.max(self.bytes.len() / 2) {
-            // A new buffer, because the memory limit counts only the bytes that wait.
-            self.bytes = self.bytes.split_off(mem::take(&mut self.taken));
+        if self.written > SMALL_BYTES.max(self.current.len() / 2) {
+            // Free the sent part of the chunk, because the server's memory limit counts only unsent bytes.
+            self.current = self.current.split_off(mem::take(&mut self.written));
         }
         Ok(before - self.length)
     }
 
     fn advance(&mut self, bytes: usize) {
-        self.taken += bytes;
+        self.written += bytes;
         self.length -= bytes;
-        if self.taken == self.bytes.len() {
-            self.bytes = self.later.pop_front().unwrap_or_default();
-            self.taken = 0;
+        if self.written == self.current.len() {
+            self.current = self.queued.pop_front().unwrap_or_default();
+            self.written = 0;
         }
     }
 }
@@ -116,16 +115,16 @@ mod tests {
             assert_eq!(unsent.push(piece.to_vec()), waiting);
             room.set(30_000);
             unsent.writable();
-            let taken = unsent.write(|bytes| {
-                let taken = bytes.len().min(room.get()).min(20_000);
-                if taken == 0 {
+            let written = unsent.write(|bytes| {
+                let written = bytes.len().min(room.get()).min(20_000);
+                if written == 0 {
                     return Err(io::ErrorKind::WouldBlock.into());
                 }
-                room.set(room.get() - taken);
-                sent.borrow_mut().extend(&bytes[..taken]);
-                Ok(taken)
+                room.set(room.get() - written);
+                sent.borrow_mut().extend(&bytes[..written]);
+                Ok(written)
             });
-            assert_eq!(taken.unwrap(), waiting.min(30_000));
+            assert_eq!(written.unwrap(), waiting.min(30_000));
         }
         assert!(unsent.is_empty() && *sent.borrow() == all);
     }

@@ -15,18 +15,16 @@ pub(crate) struct Batch {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Update {
     pub(crate) id: SocketId,
-    /// How many bytes were received.
-    received: usize,
+    bytes_read: usize,
     /// How many bytes were sent since the last update.
     pub(crate) sent: usize,
-    /// Whether the connection is over.
+    /// Whether the connection was closed or has failed.
     pub(crate) ended: bool,
 }
 
 /// What happened to a socket since its last update.
 #[derive(Debug, Default)]
 pub(crate) struct Unreported {
-    /// How many bytes were sent.
     pub(crate) sent: usize,
     /// Whether the connection cannot be written to any more.
     pub(crate) is_broken: bool,
@@ -45,8 +43,8 @@ impl Batch {
     pub(crate) fn updates(&self) -> impl Iterator<Item = (Update, &[u8])> {
         let mut at = 0;
         self.updates.iter().map(move |update| {
-            let bytes = &self.buffer[at..at + update.received];
-            at += update.received;
+            let bytes = &self.buffer[at..at + update.bytes_read];
+            at += update.bytes_read;
             (*update, bytes)
         })
     }
@@ -72,18 +70,18 @@ impl Batch {
         unreported: &mut Unreported,
     ) {
         let end = self.buffer.len().min(self.filled + READ_BYTES_MAX);
-        let (received, ended) = match from.receive(&mut self.buffer[self.filled..end]) {
+        let (bytes_read, ended) = match from.receive(&mut self.buffer[self.filled..end]) {
             Received::Nothing => (0, unreported.is_broken),
             Received::Bytes(length) => (length, unreported.is_broken),
             Received::End | _ => (0, true),
         };
-        if received == 0 && !ended && unreported.sent < SENT_BYTES_REPORTED {
+        if bytes_read == 0 && !ended && unreported.sent < SENT_BYTES_REPORTED {
             return;
         }
-        self.filled += received;
+        self.filled += bytes_read;
         self.updates.push(Update {
             id,
-            received,
+            bytes_read,
             sent: mem::take(&mut unreported.sent),
             ended,
         });
@@ -93,6 +91,6 @@ impl Batch {
 const BATCH_BYTES: usize = 256 * 1024;
 const READ_BYTES_MAX: usize = 64 * 1024;
 const READ_BYTES_MIN: usize = 16 * 1024;
-/// Smaller counts of sent bytes are reported with the next received bytes: the limits for unread replies
-/// are megabytes.
+/// Fewer sent bytes than this do not justify an update of their own, and are reported with the next received bytes. The
+/// delay is harmless, because the server allows each client megabytes of unsent replies.
 pub(crate) const SENT_BYTES_REPORTED: usize = 16 * 1024;

@@ -1,5 +1,5 @@
-//! Faults for tests of applications, which `vivarium-server` injects. They are built from an inspection and a socket
-//! filter, so the reactor has no code for them.
+//! Partitions and pauses, which `vivarium-server` injects into application tests. A partition is a filter that rejects peer
+//! sockets. A pause is a callback that blocks the server loop.
 
 use crate::inbox::Event;
 use crate::server::Server;

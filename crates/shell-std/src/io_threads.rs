@@ -39,7 +39,7 @@ pub(crate) enum Command {
     SetReading(SocketId, Reading),
     /// Send the buffered bytes, then close the connection.
     Close(SocketId),
-    /// End the connection now.
+    /// Close the connection without waiting for buffered bytes to be sent.
     Abort(SocketId),
     /// The loop is done with a batch.
     Reuse(Batch),
@@ -132,7 +132,6 @@ pub(crate) struct RemoteSocket {
     commands: Queue<Command>,
     /// Bytes since the last flush.
     unsent: Vec<u8>,
-    /// The command to send when this is dropped.
     on_drop: fn(SocketId) -> Command,
 }
 

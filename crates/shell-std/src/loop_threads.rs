@@ -20,7 +20,6 @@ use wal::{Disk, DiskOp, DiskTask};
 use wal_fs::DiskError;
 use wal_fs::{Attempt, SPACE_RETRY_INTERVAL, TaskRunner};
 
-/// The state of a server's two threads.
 pub(crate) struct LoopThreads<D> {
     reactor: Mutex<Reactor>,
     inbox: Inbox,
@@ -29,12 +28,12 @@ pub(crate) struct LoopThreads<D> {
     disk: D,
     /// Whether the loop thread may write the log itself.
     may_sync_inline: bool,
-    log: Mutex<Log>,
+    shared: Mutex<Shared>,
     wake: Condvar,
 }
 
 /// The state that the two threads share.
-struct Log {
+struct Shared {
     /// Tasks queued for the standby thread.
     tasks: Vec<DiskTask>,
     standby: Standby,
@@ -42,8 +41,7 @@ struct Log {
     inline_batches: u64,
     /// Whether the loop thread is writing a batch.
     is_syncing: bool,
-    /// How long a batch takes, in microseconds: a moving average with a weight of an eighth for each
-    /// new batch.
+    /// An exponential moving average of the time to write a batch. Each new batch has a weight of 1/8.
     average_micros: u64,
     /// A task failed. Nothing may be written after it.
     failed: bool,
@@ -62,7 +60,7 @@ enum Standby {
 
 impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
     pub(crate) fn new(mut reactor: Reactor, inbox: Inbox, disk: D) -> LoopThreads<D> {
-        let log = Log {
+        let shared = Shared {
             tasks: Vec::new(),
             standby: Standby::Busy,
             inline_batches: 0,
@@ -78,7 +76,7 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
             mailbox: inbox.mailbox(),
             inbox,
             disk,
-            log: Mutex::new(log),
+            shared: Mutex::new(shared),
             wake: Condvar::new(),
         }
     }
@@ -88,10 +86,10 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
     pub(crate) fn work(&self) -> Option<Result<(), ServerFailure>> {
         let _stop_on_panic = StopOnPanic(self);
         loop {
-            if let Some(reactor) = self.take_loop() {
-                let end = self.run_loop(reactor);
-                if end.is_some() {
-                    return end;
+            if let Some(reactor) = self.try_lock_reactor() {
+                let outcome = self.run_loop(reactor);
+                if outcome.is_some() {
+                    return outcome;
                 }
             }
             if !self.stand_by() {
@@ -120,12 +118,12 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
         mut reactor: MutexGuard<'a, Reactor>,
     ) -> Option<Result<(), ServerFailure>> {
         loop {
-            if let ControlFlow::Break(end) = reactor.turn() {
+            if let ControlFlow::Break(outcome) = reactor.turn() {
                 // The other thread may still hang in a sync, and clients must not wait for that.
                 reactor.hang_up();
-                self.log().tasks.append(&mut reactor.io().log_tasks);
-                self.end();
-                return Some(end);
+                self.shared().tasks.append(&mut reactor.io().log_tasks);
+                self.stop();
+                return Some(outcome);
             }
             let tasks = mem::take(&mut reactor.io().log_tasks);
             if tasks.is_empty() {
@@ -135,34 +133,34 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
                 continue;
             };
             drop(reactor);
-            self.run(tasks);
-            self.log().is_syncing = false;
-            reactor = self.take_loop()?;
+            self.write_log(tasks);
+            self.shared().is_syncing = false;
+            reactor = self.try_lock_reactor()?;
         }
     }
 
     /// Locks the reactor, unless the other thread holds it or has stopped the server.
-    fn take_loop(&self) -> Option<MutexGuard<'_, Reactor>> {
+    fn try_lock_reactor(&self) -> Option<MutexGuard<'_, Reactor>> {
         let reactor = self.reactor.try_lock().ok()?;
-        (!self.log().is_stopped).then_some(reactor)
+        (!self.shared().is_stopped).then_some(reactor)
     }
 
     /// Hands the tasks of a batch to the other thread, or returns them if this thread should run them.
     fn hand_over(&self, tasks: Vec<DiskTask>) -> Option<Vec<DiskTask>> {
-        let mut log = self.log();
-        let is_log_idle = log.standby == Standby::Watching && log.tasks.is_empty();
+        let mut shared = self.shared();
+        let is_log_idle = shared.standby == Standby::Watching && shared.tasks.is_empty();
         if self.may_sync_inline
             && is_log_idle
-            && log.average_micros <= QUICK_MICROS
+            && shared.average_micros <= INLINE_MICROS_MAX
             && is_small(&tasks)
         {
-            log.inline_batches += 1;
-            log.is_syncing = true;
+            shared.inline_batches += 1;
+            shared.is_syncing = true;
             return Some(tasks);
         }
-        log.tasks.extend(tasks);
-        if log.standby != Standby::Busy {
-            log.standby = Standby::Busy;
+        shared.tasks.extend(tasks);
+        if shared.standby != Standby::Busy {
+            shared.standby = Standby::Busy;
             self.wake.notify_one();
         }
         None
@@ -170,71 +168,79 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
 
     /// Writes the log. Returns true when the loop thread is blocked, and false when the server stops.
     fn stand_by(&self) -> bool {
-        let mut log = self.log();
+        let mut shared = self.shared();
         loop {
-            if !log.tasks.is_empty() {
-                let tasks = mem::take(&mut log.tasks);
-                log.standby = Standby::Busy;
-                drop(log);
-                self.run(tasks);
-                log = self.log();
+            if !shared.tasks.is_empty() {
+                let tasks = mem::take(&mut shared.tasks);
+                shared.standby = Standby::Busy;
+                drop(shared);
+                self.write_log(tasks);
+                shared = self.shared();
                 continue;
             }
-            if log.is_stopped {
+            if shared.is_stopped {
                 return false;
             }
-            let seen = log.inline_batches;
-            log.standby = Standby::Watching;
-            let waited = self.wake.wait_timeout(log, WATCH_INTERVAL);
-            let (woken, late) = waited.unwrap_or_else(PoisonError::into_inner);
-            log = woken;
-            if !late.timed_out() || !log.tasks.is_empty() || log.inline_batches != seen {
+            let batches_before = shared.inline_batches;
+            shared.standby = Standby::Watching;
+            let waited = self.wake.wait_timeout(shared, WATCH_INTERVAL);
+            let (woken, wait) = waited.unwrap_or_else(PoisonError::into_inner);
+            shared = woken;
+            if !wait.timed_out()
+                || !shared.tasks.is_empty()
+                || shared.inline_batches != batches_before
+            {
                 continue;
             }
-            if log.is_syncing {
-                log.standby = Standby::Busy;
+            // A whole interval has passed without a new batch. The loop thread is either stuck in a sync, or idle.
+            if shared.is_syncing {
+                shared.standby = Standby::Busy;
                 return true;
             }
-            log.standby = Standby::Asleep;
-            let is_idle = |log: &mut Log| log.tasks.is_empty() && !log.is_stopped;
-            let woken = self.wake.wait_while(log, is_idle);
-            log = woken.unwrap_or_else(PoisonError::into_inner);
+            shared.standby = Standby::Asleep;
+            let is_idle = |shared: &mut Shared| shared.tasks.is_empty() && !shared.is_stopped;
+            let woken = self.wake.wait_while(shared, is_idle);
+            shared = woken.unwrap_or_else(PoisonError::into_inner);
         }
     }
 
     /// Runs log tasks in order, and reports their results to the loop.
-    fn run(&self, tasks: Vec<DiskTask>) {
+    fn write_log(&self, tasks: Vec<DiskTask>) {
         let mut runner = TaskRunner::new(self.disk.clone(), self.mailbox.disk_reporter());
         let started = self.clock.now();
         let mut tasks = VecDeque::from(tasks);
         while let Some(task) = tasks.pop_front() {
-            let may_retry = match &*self.log() {
-                Log { failed: true, .. } => return,
-                log => !log.is_stopped,
+            let may_retry = match &*self.shared() {
+                Shared { failed: true, .. } => return,
+                shared => !shared.is_stopped,
             };
             match runner.run(task, may_retry) {
                 Attempt::Done => {}
                 Attempt::Retry(task) => {
                     tasks.push_front(task);
-                    let (wake, log) = (&self.wake, self.log());
-                    drop(wake.wait_timeout_while(log, SPACE_RETRY_INTERVAL, |log| !log.is_stopped));
+                    let (wake, shared) = (&self.wake, self.shared());
+                    drop(
+                        wake.wait_timeout_while(shared, SPACE_RETRY_INTERVAL, |shared| {
+                            !shared.is_stopped
+                        }),
+                    );
                 }
-                Attempt::Failed | _ => self.log().failed = true,
+                Attempt::Failed | _ => self.shared().failed = true,
             }
         }
         let took = self.clock.now().since(started).as_micros();
         let took = u64::try_from(took).unwrap_or(u64::MAX / 8);
-        let mut log = self.log();
-        log.average_micros = (log.average_micros * 7 + took) / 8;
+        let mut shared = self.shared();
+        shared.average_micros = (shared.average_micros * 7 + took) / 8;
     }
 
-    fn end(&self) {
-        self.log().is_stopped = true;
+    fn stop(&self) {
+        self.shared().is_stopped = true;
         self.wake.notify_all();
     }
 
-    fn log(&self) -> MutexGuard<'_, Log> {
-        self.log.lock().unwrap_or_else(PoisonError::into_inner)
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -244,7 +250,7 @@ struct StopOnPanic<'a, D: Disk<Error = DiskError> + Clone>(&'a LoopThreads<D>);
 impl<D: Disk<Error = DiskError> + Clone> Drop for StopOnPanic<'_, D> {
     fn drop(&mut self) {
         if thread::panicking() {
-            self.0.end();
+            self.0.stop();
             self.0.inbox.send(Event::Stop);
         }
     }
@@ -265,14 +271,14 @@ fn is_small(tasks: &[DiskTask]) -> bool {
     });
     bytes
         .sum::<Option<usize>>()
-        .is_some_and(|bytes| bytes <= SMALL_BYTES)
+        .is_some_and(|bytes| bytes <= INLINE_BYTES_MAX)
 }
 
 /// A blocked loop is noticed after one to two of these.
 const WATCH_INTERVAL: Duration = Duration::from_millis(2);
 /// The loop never syncs inline if the average batch takes longer than this.
-const QUICK_MICROS: u64 = 300;
-const SMALL_BYTES: usize = 16 * 1024;
+const INLINE_MICROS_MAX: u64 = 300;
+const INLINE_BYTES_MAX: usize = 16 * 1024;
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]

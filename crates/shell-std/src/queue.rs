@@ -1,4 +1,4 @@
-//! Queues from several threads to one.
+//! A multi-producer queue whose receiver sleeps in `mio::Poll`.
 
 use mio::Waker;
 use std::mem;
@@ -66,7 +66,7 @@ impl<T> Queue<T> {
     }
 
     /// Returns whether the queue is empty. If it is, the next sender wakes the receiver.
-    pub(crate) fn fall_asleep(&self) -> bool {
+    pub(crate) fn prepare_to_sleep(&self) -> bool {
         let mut shared = self.lock();
         shared.asleep = shared.events.is_empty();
         shared.asleep

@@ -79,7 +79,7 @@ impl Reactor {
         self.io().io_threads.stop();
     }
 
-    /// Waits for the disk.
+    /// Waits for the file operations that are in progress.
     pub(crate) fn finish(self) {
         self.server.into_io().finish();
     }
@@ -98,7 +98,7 @@ impl Reactor {
             .flatten()
             .fold(io.workers.run_due(now), Ord::min);
         let mut timeout = due.since(now);
-        if !timeout.is_zero() && !self.inbox.fall_asleep() {
+        if !timeout.is_zero() && !self.inbox.prepare_to_sleep() {
             timeout = Duration::ZERO;
         }
         if let Err(error) = self.poll.poll(&mut self.events, Some(timeout)) {

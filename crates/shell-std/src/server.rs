@@ -173,7 +173,7 @@ pub(crate) fn prepare<D: Disk<Error = DiskError> + Clone>(
     Ok((LoopThreads::new(reactor, inbox, log_disk(disk)), started))
 }
 
-/// Runs the server on this thread and a second one, until it has stopped and the disk has finished.
+/// Runs the server on this thread and a standby thread until it stops. The outer error means that it did not start.
 fn run(
     settings: ServerSettings,
     ports: Ports,
@@ -184,11 +184,13 @@ fn run(
         let standby = thread::Builder::new().name("standby".to_owned());
         let standby = standby.spawn_scoped(scope, || threads.work_as_standby())?;
         let _ = report_start.send(Ok(started));
-        let here = threads.work();
-        let there = standby
+        let own_outcome = threads.work();
+        let standby_outcome = standby
             .join()
             .unwrap_or_else(|panic| panic::resume_unwind(panic));
-        Ok(here.or(there).expect("one thread ran the loop to its end"))
+        Ok(own_outcome
+            .or(standby_outcome)
+            .expect("one thread ran the loop to its end"))
     });
     threads.into_reactor().finish();
     outcome

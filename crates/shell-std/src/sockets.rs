@@ -1,4 +1,4 @@
-//! This shell's [`Io`]: mio sockets, I/O threads and disk threads.
+//! Implements the server loop's [`Io`] with mio sockets, I/O threads and disk threads.
 
 use crate::inbox::{Event, Inbox, PeerFilter};
 use crate::io_threads::{IoThreads, RemoteSocket};
@@ -28,7 +28,7 @@ pub(crate) struct Sockets {
     pub(crate) io_threads: IoThreads,
     pub(crate) closing: Closing<MioStream>,
     pub(crate) workers: Workers,
-    background: DiskThreads,
+    disk_threads: DiskThreads,
     /// The log's tasks from the current batch.
     pub(crate) log_tasks: Vec<DiskTask>,
     pub(crate) peer_filter: Option<PeerFilter>,
@@ -55,7 +55,7 @@ impl Sockets {
             handshaker: Handshaker::start(encryption, &mailbox, established)?,
             io_threads: IoThreads::start(settings.io_threads, clock, inbox)?,
             closing: Closing::default(),
-            background: DiskThreads::start_background(disk, mailbox.disk_reporter())?,
+            disk_threads: DiskThreads::start_background(disk, mailbox.disk_reporter())?,
             workers: Workers::new(mailbox),
             log_tasks: Vec::new(),
             peer_filter: None,
@@ -64,7 +64,7 @@ impl Sockets {
 
     /// Waits for the file operations that are in progress.
     pub(crate) fn finish(self) {
-        self.background.finish();
+        self.disk_threads.finish();
         self.workers.finish();
     }
 }
@@ -99,7 +99,7 @@ impl Io for Sockets {
             SocketId::Client(_) => {}
             SocketId::Peer(_) => self.peer_filter.map_or(Ok(()), |allows| allows())?,
         }
-        register(&self.registry, id, stream).map(Socket::Own)
+        register(&self.registry, id, stream).map(Socket::Local)
     }
 
     fn identity(&self, stream: &Self::Stream) -> Option<String> {
@@ -112,14 +112,14 @@ impl Io for Sockets {
 
     fn close(&mut self, id: SocketId, socket: Socket) {
         match socket {
-            Socket::Own(socket) => self.closing.add(self.clock.now(), id, socket),
+            Socket::Local(socket) => self.closing.add(self.clock.now(), id, socket),
             Socket::Remote(socket) => socket.close(),
         }
     }
 
     fn set_reading(&mut self, _: SocketId, socket: &mut Socket, reading: Reading) {
         match socket {
-            Socket::Own(socket) => socket.set_reading(reading),
+            Socket::Local(socket) => socket.set_reading(reading),
             Socket::Remote(socket) => socket.set_reading(reading),
         }
     }
@@ -153,7 +153,7 @@ impl Io for Sockets {
     fn push(&mut self, task: DiskTask) {
         match task.lane {
             Lane::Log => self.log_tasks.push(task),
-            Lane::Background(_) => self.background.push(task),
+            Lane::Background(_) => self.disk_threads.push(task),
         }
     }
 }
@@ -161,7 +161,7 @@ impl Io for Sockets {
 #[derive(Debug)]
 pub(crate) enum Socket {
     /// The loop reads and writes it.
-    Own(BufferedSocket<MioStream>),
+    Local(BufferedSocket<MioStream>),
     /// An I/O thread reads and writes it.
     Remote(RemoteSocket),
 }
@@ -169,14 +169,14 @@ pub(crate) enum Socket {
 impl Connection for Socket {
     fn push(&mut self, bytes: Vec<u8>) -> usize {
         match self {
-            Socket::Own(socket) => socket.push(bytes),
+            Socket::Local(socket) => socket.push(bytes),
             Socket::Remote(socket) => socket.push(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<usize> {
         match self {
-            Socket::Own(socket) => socket.flush(),
+            Socket::Local(socket) => socket.flush(),
             Socket::Remote(socket) => {
                 // The thread reports later how much was sent.
                 socket.hand_over();
@@ -186,29 +186,29 @@ impl Connection for Socket {
     }
 
     fn writable(&mut self) {
-        if let Socket::Own(socket) = self {
+        if let Socket::Local(socket) = self {
             socket.writable();
         }
     }
 
     fn set_ready(&mut self, readiness: Readiness) -> bool {
         match self {
-            Socket::Own(socket) => socket.set_ready(readiness),
+            Socket::Local(socket) => socket.set_ready(readiness),
             Socket::Remote(_) => false,
         }
     }
 
     fn is_unread(&self) -> bool {
-        matches!(self, Socket::Own(socket) if socket.is_unread())
+        matches!(self, Socket::Local(socket) if socket.is_unread())
     }
 
     fn is_ending(&self) -> bool {
-        matches!(self, Socket::Own(socket) if socket.is_ending())
+        matches!(self, Socket::Local(socket) if socket.is_ending())
     }
 
     fn receive(&mut self, buffer: &mut [u8]) -> Received {
         match self {
-            Socket::Own(socket) => socket.receive(buffer),
+            Socket::Local(socket) => socket.receive(buffer),
             Socket::Remote(_) => Received::Nothing,
         }
     }

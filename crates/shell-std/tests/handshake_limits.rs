@@ -1,17 +1,11 @@
 //! Which TLS handshakes are evicted when too many are unfinished. All shells share this code.
 
 use crate::support::tls::{TlsClient, connector, stores, with_tls};
-use crate::support::{reserve_port, settings};
-use shell_std::{PeerEncryption, PeerListen, ServerSettings};
+use crate::support::{reserve_port, serve};
+use shell_std::{PeerEncryption, PeerListen};
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use tls::Connector;
-
-fn serve(settings: ServerSettings) -> shell_std::Server {
-    let server = shell_std::Server::spawn(settings).unwrap();
-    assert!(server.wait_until_serving(settings::TIMEOUT));
-    server
-}
 
 /// Opens more silent connections than the server allows, and returns once the first has been evicted.
 fn idle_clients(address: SocketAddr) -> Vec<TcpStream> {
@@ -29,7 +23,7 @@ fn begin_handshake(address: SocketAddr, connector: &Connector) -> TlsClient {
     client
 }
 
-/// As when another server stops, and all its clients come here.
+/// Such a flood happens when another server stops, and all its clients reconnect to this one.
 #[test]
 fn a_handshake_that_has_begun_is_not_evicted_by_new_connections() {
     let home = tempfile::tempdir().unwrap();

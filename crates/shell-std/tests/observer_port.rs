@@ -66,10 +66,10 @@ impl Connection for Socket {
 #[derive(Clone, Copy)]
 enum DialOutcome {
     Refused,
-    Dropped,
+    Blackholed,
     ClosedUnanswered,
     /// The connection stays open, but the server reports no leader.
-    Kept,
+    StaysOpen,
 }
 
 /// The ports of an observer's first four dials to the only voter.
@@ -96,16 +96,16 @@ fn ports(at_quorum_port: DialOutcome, at_observer_port: DialOutcome) -> Vec<u16>
         server.begin_batch();
         for (link, port) in std::mem::take(&mut server.around().dials) {
             ports.push(port);
-            match if port == QUORUM {
-                at_quorum_port
-            } else {
-                at_observer_port
-            } {
+            let outcome = match port {
+                QUORUM => at_quorum_port,
+                _ => at_observer_port,
+            };
+            match outcome {
                 DialOutcome::Refused => {
-                    server.dialled(link, Err(io::ErrorKind::ConnectionRefused.into()))
+                    server.dialled(link, Err(io::ErrorKind::ConnectionRefused.into()));
                 }
-                DialOutcome::Dropped => {}
-                DialOutcome::Kept => server.dialled(link, Ok(())),
+                DialOutcome::Blackholed => {}
+                DialOutcome::StaysOpen => server.dialled(link, Ok(())),
                 DialOutcome::ClosedUnanswered => {
                     server.dialled(link, Ok(()));
                     server.gone(SocketId::Peer(link));
@@ -119,15 +119,15 @@ fn ports(at_quorum_port: DialOutcome, at_observer_port: DialOutcome) -> Vec<u16>
 
 #[test]
 fn an_observer_keeps_to_an_open_quorum_port() {
-    for outcome in [DialOutcome::Kept, DialOutcome::ClosedUnanswered] {
-        assert_eq!(ports(outcome, DialOutcome::Kept), [QUORUM; 4]);
+    for outcome in [DialOutcome::StaysOpen, DialOutcome::ClosedUnanswered] {
+        assert_eq!(ports(outcome, DialOutcome::StaysOpen), [QUORUM; 4]);
     }
 }
 
 #[test]
 fn an_observer_passes_a_firewall_that_refuses_or_drops() {
-    for outcome in [DialOutcome::Refused, DialOutcome::Dropped] {
-        let ports = ports(outcome, DialOutcome::Kept);
+    for outcome in [DialOutcome::Refused, DialOutcome::Blackholed] {
+        let ports = ports(outcome, DialOutcome::StaysOpen);
         assert_eq!(ports, [QUORUM, OBSERVER, OBSERVER, OBSERVER]);
     }
 }
@@ -136,7 +136,7 @@ fn an_observer_passes_a_firewall_that_refuses_or_drops() {
 fn an_observer_returns_to_the_quorum_port_when_the_observer_port_fails() {
     for outcome in [
         DialOutcome::Refused,
-        DialOutcome::Dropped,
+        DialOutcome::Blackholed,
         DialOutcome::ClosedUnanswered,
     ] {
         let ports = ports(DialOutcome::Refused, outcome);

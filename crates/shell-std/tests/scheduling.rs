@@ -1,19 +1,13 @@
-//! On which thread, and in which batch, a shell does its work.
+//! Tests which thread runs the server loop, and in which batch (one iteration of that loop) it handles disconnects.
 
-use crate::support::settings::{TIMEOUT, standalone};
-use crate::support::{reserve_port, with_quorum_port};
-use shell_std::{Server, ServerSettings};
+use crate::support::settings::standalone;
+use crate::support::{reserve_port, serve, with_quorum_port};
+use shell_std::Server;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::sync::mpsc::{self, Sender};
 use std::thread;
 use tokio::sync::oneshot;
-
-fn serve(settings: ServerSettings) -> Server {
-    let server = Server::spawn(settings).unwrap();
-    assert!(server.wait_until_serving(TIMEOUT));
-    server
-}
 
 #[tokio::test]
 async fn the_tokio_shell_runs_on_the_callers_runtime() {

@@ -1,5 +1,5 @@
-//! Runs the shells' loop with a simulated network, disk and clock. Inputs and outputs of the
-//! replica must equal those in the simulator's own host.
+//! Checks that the production `ServerLoop` drives a replica exactly as the simulator does. The test records simulated
+//! servers, turns their inputs back into socket and disk events, feeds those to the loop, and compares the two recordings.
 
 use recording::{RecordTo, beginning_of, for_each_event, record, restart, runs};
 use replica::io::Input;
@@ -18,29 +18,28 @@ use wal_fs::{DataDirectories, DiskReport, WhenMissing};
 use zab_core::LinkId;
 use zk_types::{Instant, WallTime};
 
-/// What the world says next.
+/// The state of the fake I/O, which the test sets before each batch.
 #[derive(Default)]
 struct Script {
     now: (Instant, WallTime),
     /// How many bytes each socket will accept, batch by batch.
-    takes: BTreeMap<SocketId, VecDeque<usize>>,
-    /// Tasks that the loop gave to the disk.
-    tasks: u64,
+    write_sizes: BTreeMap<SocketId, VecDeque<usize>>,
+    disk_tasks: u64,
     /// File updates that have not run yet.
     file_jobs: VecDeque<FileJob>,
 }
 
-struct Scripted(Rc<RefCell<Script>>);
+struct FakeIo(Rc<RefCell<Script>>);
 
 struct Socket {
     id: SocketId,
     script: Rc<RefCell<Script>>,
 }
 
-/// Programs may hold the environment as a trait object.
+/// A compile-time check that `Io` can be used as a trait object.
 const _: Option<&dyn Io<Stream = (), Connection = Socket>> = None;
 
-impl Io for Scripted {
+impl Io for FakeIo {
     type Stream = ();
     type Connection = Socket;
 
@@ -60,7 +59,7 @@ impl Io for Scripted {
     fn dial(&mut self, _: LinkId, _: &str, _: u16) {}
 
     fn push(&mut self, _: DiskTask) {
-        self.0.borrow_mut().tasks += 1;
+        self.0.borrow_mut().disk_tasks += 1;
     }
 
     fn update_file(&mut self, job: FileJob) {
@@ -75,20 +74,20 @@ impl Connection for Socket {
 
     fn flush(&mut self) -> io::Result<usize> {
         let mut script = self.script.borrow_mut();
-        let queue = script.takes.get_mut(&self.id);
+        let queue = script.write_sizes.get_mut(&self.id);
         Ok(queue.and_then(VecDeque::pop_front).unwrap_or(0))
     }
 
     fn writable(&mut self) {}
 }
 
-/// Something that happens around a server.
+/// An I/O event for the loop.
 enum Event {
     Accepted(Listener, SocketAddr),
     Dialled(LinkId, io::Result<()>),
     Bytes(SocketId, Vec<u8>),
     Writable(SocketId),
-    Gone(SocketId),
+    Closed(SocketId),
     Disk(DiskReport),
     Descriptors(u64, u64),
     Kerberos(LinkId, PeerKerberosAnswer),
@@ -100,7 +99,7 @@ fn for_the_same_seed_the_loop_of_the_shells_has_the_chain_of_the_simulators_host
     let home = tempfile::tempdir().unwrap();
     let mut processes = 0;
     let mut outputs = 0;
-    // The script has no events for certificates and for the Kerberos tokens of clients, which probes present.
+    // Skip runs with probe clients, whose certificates and Kerberos tokens have no `Event` here.
     let without_probes = |profile| {
         let options = move |seed| Options {
             seed,
@@ -123,10 +122,10 @@ fn for_the_same_seed_the_loop_of_the_shells_has_the_chain_of_the_simulators_host
         for server in std::fs::read_dir(&simulated).unwrap() {
             let all = runs(&server.unwrap().path()).unwrap().into_iter();
             for run in all.filter(|run| knows_every_address(run)) {
-                let again = home.path().join(format!("again-{processes}"));
-                let tasks = drive(&run, &again);
-                let [again] = runs(&again).unwrap().try_into().unwrap();
-                outputs += compare(&run, &again, tasks);
+                let replayed = home.path().join(format!("again-{processes}"));
+                let disk_tasks = drive(&run, &replayed);
+                let [replayed] = runs(&replayed).unwrap().try_into().unwrap();
+                outputs += compare(&run, &replayed, disk_tasks);
                 processes += 1;
             }
         }
@@ -147,11 +146,11 @@ fn knows_every_address(run: &Path) -> bool {
     knows
 }
 
-/// Drives the loop by the recorded inputs of one process, and records the run in `again`. Returns
+/// Drives the loop by the recorded inputs of one process, and records the run in `replayed`. Returns
 /// the number of disk tasks.
-fn drive(run: &Path, again: &Path) -> u64 {
+fn drive(run: &Path, replayed: &Path) -> u64 {
     let to = RecordTo {
-        directory: again.to_path_buf(),
+        directory: replayed.to_path_buf(),
         bytes_max: u64::MAX,
     };
     let (config, now, wall) = beginning_of(run).unwrap();
@@ -163,21 +162,21 @@ fn drive(run: &Path, again: &Path) -> u64 {
         ..Script::default()
     };
     let script = Rc::new(RefCell::new(script));
-    let world = Scripted(Rc::clone(&script));
+    let fake_io = FakeIo(Rc::clone(&script));
     let home = tempfile::tempdir().unwrap();
     let directories = DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
     let mut settings = ServerSettings::new(config, directories);
     let next_outcome = Arc::new(Mutex::new(None));
     let outcome = Arc::clone(&next_outcome);
     settings.file_writer = Some(Arc::new(move |_| outcome.lock().unwrap().take().unwrap()));
-    let mut server = ServerLoop::new(replica, world, settings);
+    let mut server = ServerLoop::new(replica, fake_io, settings);
     for batch in batches(run) {
         {
             let mut script = script.borrow_mut();
             script.now = batch.now;
-            script.takes.clear();
-            for (id, bytes) in batch.takes {
-                script.takes.entry(id).or_default().push_back(bytes);
+            script.write_sizes.clear();
+            for (id, bytes) in batch.write_sizes {
+                script.write_sizes.entry(id).or_default().push_back(bytes);
             }
         }
         server.begin_batch();
@@ -187,7 +186,7 @@ fn drive(run: &Path, again: &Path) -> u64 {
                 Event::Dialled(link, outcome) => server.dialled(link, outcome),
                 Event::Bytes(id, bytes) => server.bytes(id, &bytes),
                 Event::Writable(id) => server.writable(id),
-                Event::Gone(id) => server.gone(id),
+                Event::Closed(id) => server.gone(id),
                 Event::Disk(report) => server.disk(report).unwrap(),
                 Event::Descriptors(open, limit) => server.descriptors(open, limit),
                 Event::Kerberos(link, answer) => server.peer_kerberos_answered(link, answer),
@@ -200,26 +199,25 @@ fn drive(run: &Path, again: &Path) -> u64 {
         }
         server.end_batch();
     }
-    script.borrow().tasks
+    script.borrow().disk_tasks
 }
 
-/// The events of one turn of the loop.
 struct Batch {
     now: (Instant, WallTime),
     events: Vec<Event>,
-    takes: Vec<(SocketId, usize)>,
+    write_sizes: Vec<(SocketId, usize)>,
 }
 
-/// Derives the events around a shell from the recorded inputs of its replica. Sent bytes and ends
-/// of connections belong to the batch before.
+/// Groups a recording's inputs into batches of events. The loop reports sent bytes and closed connections after `BatchEnd`,
+/// so those inputs belong to the preceding batch.
 fn batches(run: &Path) -> Vec<Batch> {
     let mut batches: Vec<Batch> = Vec::new();
-    let mut up = BTreeSet::new();
+    let mut open_links = BTreeSet::new();
     let mut ended = true;
     // The loop ends its first batch by itself.
     let mut first = true;
-    for_each_event(run, |lent| {
-        let recording::Event::Input(now, wall, input) = lent else {
+    for_each_event(run, |recorded| {
+        let recording::Event::Input(now, wall, input) = recorded else {
             return;
         };
         if first {
@@ -227,27 +225,26 @@ fn batches(run: &Path) -> Vec<Batch> {
             first = false;
             return;
         }
-        let late = matches!(input, Input::ClientSent { .. } | Input::ClientClosed { .. })
-            || matches!(&input, Input::PeerClosed { link } if up.contains(link));
-        let begins = ended && !late;
+        let follows_batch_end =
+            matches!(input, Input::ClientSent { .. } | Input::ClientClosed { .. })
+                || matches!(&input, Input::PeerClosed { link } if open_links.contains(link));
+        let starts_batch = ended && !follows_batch_end;
         ended = matches!(input, Input::BatchEnd);
-        if begins {
+        if starts_batch {
             batches.push(Batch {
                 now: (now, wall),
                 events: Vec::new(),
-                takes: Vec::new(),
+                write_sizes: Vec::new(),
             });
         }
         if let Input::PeerAccepted { link, .. } | Input::PeerConnected { link } = input {
-            up.insert(link);
+            open_links.insert(link);
         }
-        let batch = batches
-            .last_mut()
-            .expect("something came before what is late");
+        let batch = batches.last_mut().expect("the first input starts a batch");
         if let Input::ClientSent { conn, bytes } = input {
-            batch.takes.push((SocketId::Client(conn), bytes));
+            batch.write_sizes.push((SocketId::Client(conn), bytes));
         }
-        batch.events.extend(event(&input, &up));
+        batch.events.extend(event(&input, &open_links));
     })
     .unwrap();
     batches
@@ -258,21 +255,23 @@ fn batches(run: &Path) -> Vec<Batch> {
     clippy::wildcard_enum_match_arm,
     reason = "an input without an event fails the test"
 )]
-fn event(input: &Input<'_>, up: &BTreeSet<LinkId>) -> Option<Event> {
+fn event(input: &Input<'_>, open_links: &BTreeSet<LinkId>) -> Option<Event> {
     Some(match input {
         Input::ClientConnected { ip, port, .. } => {
             Event::Accepted(Listener::Client, SocketAddr::new(*ip, *port))
         }
         Input::ClientBytes { conn, bytes } => Event::Bytes(SocketId::Client(*conn), bytes.to_vec()),
         Input::ClientSent { conn, .. } => Event::Writable(SocketId::Client(*conn)),
-        Input::ClientClosed { conn } => Event::Gone(SocketId::Client(*conn)),
+        Input::ClientClosed { conn } => Event::Closed(SocketId::Client(*conn)),
         Input::PeerAccepted { port, ip, .. } => {
             let from = SocketAddr::new(ip.unwrap(), 1);
             Event::Accepted(Listener::Peer(*port), from)
         }
         Input::PeerConnected { link } => Event::Dialled(*link, Ok(())),
         Input::PeerBytes { link, bytes } => Event::Bytes(SocketId::Peer(*link), bytes.to_vec()),
-        Input::PeerClosed { link } if up.contains(link) => Event::Gone(SocketId::Peer(*link)),
+        Input::PeerClosed { link } if open_links.contains(link) => {
+            Event::Closed(SocketId::Peer(*link))
+        }
         Input::PeerClosed { link } => {
             Event::Dialled(*link, Err(io::ErrorKind::ConnectionRefused.into()))
         }
@@ -294,12 +293,12 @@ fn event(input: &Input<'_>, up: &BTreeSet<LinkId>) -> Option<Event> {
     })
 }
 
-/// Compares two runs up to the end of the first, and returns how many outputs they share. The loop
-/// gave the disk as many `tasks` as its replica asked for.
-fn compare(run: &Path, again: &Path, tasks: u64) -> usize {
-    let [one, other] = [run, again].map(|run| {
+/// Asserts that the second recording starts with the first, and that the loop submitted every disk task. Returns the number
+/// of outputs compared.
+fn compare(run: &Path, replayed: &Path, disk_tasks: u64) -> usize {
+    let [one, other] = [run, replayed].map(|run| {
         let mut lines = Vec::new();
-        for_each_event(run, |lent| lines.push(format!("{lent:?}"))).unwrap();
+        for_each_event(run, |recorded| lines.push(format!("{recorded:?}"))).unwrap();
         lines
     });
     for (number, line) in one.iter().enumerate() {
@@ -307,6 +306,6 @@ fn compare(run: &Path, again: &Path, tasks: u64) -> usize {
         assert_eq!(line, now, "entry {number} of {}", run.display());
     }
     let asked = other.iter().filter(|line| line.contains("kind: Disk"));
-    assert_eq!(asked.count() as u64, tasks, "{}", again.display());
+    assert_eq!(asked.count() as u64, disk_tasks, "{}", replayed.display());
     one.iter().filter(|line| line.starts_with("Output")).count()
 }

@@ -1,5 +1,5 @@
-//! A thread that completes the handshakes of accepted connections. A handshake costs as much as hundreds of requests,
-//! and some connections never finish theirs.
+//! A thread that completes the TLS handshakes of accepted connections. They run outside the server loop, because one costs
+//! as much as hundreds of requests, and some never finish.
 
 use crate::established::{Established, EstablishedSink};
 use crate::stream::Stream;
@@ -69,7 +69,7 @@ impl AcceptorThread {
             mailbox: mailbox.clone(),
             done: Arc::clone(done),
             pending: BTreeMap::new(),
-            next: 0,
+            next_token: 0,
             lookups: Arc::new(()),
         };
         let thread = thread::Builder::new().name("handshakes".to_owned());
@@ -104,10 +104,10 @@ struct Worker {
     clock: Clock,
     mailbox: Mailbox,
     done: EstablishedSink,
-    /// The oldest first.
+    /// Tokens increase, so the first entry is the oldest connection.
     pending: BTreeMap<Token, Pending>,
-    next: usize,
-    /// Each thread that waits for DNS holds a clone.
+    next_token: usize,
+    /// Its reference count limits the DNS lookups: each lookup thread holds a clone.
     lookups: Arc<()>,
 }
 
@@ -166,8 +166,8 @@ impl Worker {
     }
 
     fn register(&mut self, incoming: Incoming, members: Arc<[String]>) {
-        let token = Token(self.next);
-        self.next += 1;
+        let token = Token(self.next_token);
+        self.next_token += 1;
         let mut stream = TcpStream::from_std(incoming.socket);
         let both = Interest::READABLE | Interest::WRITABLE;
         if let Err(error) = self.poll.registry().register(&mut stream, token, both) {
@@ -183,7 +183,7 @@ impl Worker {
             since: self.clock.now(),
         };
         if self.pending.len() >= PENDING_MAX {
-            self.make_room();
+            self.evict_one();
         }
         // The poll reports the socket at once. Starting the handshake here would delay those under way, and connections
         // may arrive faster than handshakes finish.
@@ -195,15 +195,15 @@ impl Worker {
     ///
     /// If almost all have begun, closes the oldest of those instead. Otherwise an attacker who never finishes
     /// handshakes could get new connections closed before their ClientHello is read.
-    fn make_room(&mut self) {
+    fn evict_one(&mut self) {
         let waiting = self
             .pending
             .values()
             .filter(|connection| !connection.has_begun());
-        let has_begun = waiting.take(WAITING_MIN).count() < WAITING_MIN;
+        let evict_begun = waiting.take(WAITING_MIN).count() < WAITING_MIN;
         let mut pending = self.pending.iter();
-        let gone = pending.find(|(_, connection)| connection.has_begun() == has_begun);
-        if let Some((&token, &Pending { which, from, .. })) = gone {
+        let victim = pending.find(|(_, connection)| connection.has_begun() == evict_begun);
+        if let Some((&token, &Pending { which, from, .. })) = victim {
             self.pending.remove(&token);
             let why = "too many TLS handshakes are pending";
             let error = io::Error::new(io::ErrorKind::QuotaExceeded, why);
@@ -261,13 +261,13 @@ impl Worker {
             return self.mailbox.report(refused(io::Error::other(why)));
         }
         let (mailbox, done) = (self.mailbox.clone(), Arc::clone(&self.done));
-        let counted = Arc::clone(&self.lookups);
+        let lookup_slot = Arc::clone(&self.lookups);
         let started = thread::Builder::new().spawn(move || {
             match lookup.run() {
                 Ok(()) => done(accepted),
                 Err(error) => mailbox.report(refused(error)),
             }
-            drop(counted);
+            drop(lookup_slot);
         });
         if let Err(error) = started {
             self.mailbox.report(refused(error));
@@ -293,7 +293,6 @@ fn time_left(connection: &Pending, now: Instant) -> Duration {
     (connection.since + HANDSHAKE_TIMEOUT).since(now)
 }
 
-/// Peeks at the first byte.
 fn speaks_tls(stream: &TcpStream) -> io::Result<bool> {
     let mut first = [0];
     match stream.peek(&mut first)? {
@@ -315,7 +314,6 @@ const WAKER: Token = Token(usize::MAX);
 const EVENTS_MAX: usize = 256;
 /// How long a handshake may take (`ssl.handshakeDetectionTimeoutMillis`).
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum number of handshakes at a time.
 const PENDING_MAX: usize = 1_000;
 /// The number of slots reserved for connections whose ClientHello has not been answered yet.
 const WAITING_MIN: usize = 100;

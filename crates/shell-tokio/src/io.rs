@@ -1,4 +1,4 @@
-//! This shell's [`Io`], and the event loop around it.
+//! Implements the server loop's [`Io`] on tokio, and runs the event loop.
 
 use crate::inbox::{Event, Inbox};
 use crate::socket::{TokioSocket, register_listener};
@@ -49,7 +49,7 @@ pub(crate) fn start(
     Ok(ServerLoop::new(recovered.replica, io, settings))
 }
 
-/// Runs batches until the server is stopped or fails. It yields between any two.
+/// Handles batches of events until the server is stopped or fails, and yields to the runtime between batches.
 pub(crate) async fn run(
     server: &mut ServerLoop<TokioIo>,
     mut events: UnboundedReceiver<Event>,
@@ -120,7 +120,7 @@ impl Io for TokioIo {
 
     fn open(&mut self, id: SocketId, stream: Self::Stream) -> io::Result<Self::Connection> {
         let stream = stream.try_map(|socket| TokioSocket::register(socket, id, &self.inbox))?;
-        // Tokio only keeps a waker when a read finds nothing.
+        // The socket must be read until `WouldBlock`, because only then does tokio register the waker.
         Ok(BufferedSocket::new(stream, true))
     }
 

@@ -5,11 +5,11 @@ use der::{Error, Reader, SliceReader};
 use std::borrow::Cow;
 
 /// The unread DER values in a byte slice.
-pub(crate) struct Values<'a>(SliceReader<'a>);
+pub(crate) struct DerReader<'a>(SliceReader<'a>);
 
-impl<'a> Values<'a> {
-    pub(crate) fn of(bytes: &'a [u8]) -> Result<Values<'a>, &'static str> {
-        SliceReader::new(bytes).map(Values).map_err(damaged)
+impl<'a> DerReader<'a> {
+    pub(crate) fn of(bytes: &'a [u8]) -> Result<DerReader<'a>, &'static str> {
+        SliceReader::new(bytes).map(DerReader).map_err(malformed)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -27,7 +27,7 @@ impl<'a> Values<'a> {
         if !value.header().tag().is_constructed() {
             return Ok(value.value().into());
         }
-        let (mut pieces, mut whole) = (Values::of(value.value())?, Vec::new());
+        let (mut pieces, mut whole) = (DerReader::of(value.value())?, Vec::new());
         while !pieces.is_empty() {
             whole.extend_from_slice(pieces.bytes()?);
         }
@@ -35,19 +35,19 @@ impl<'a> Values<'a> {
     }
 
     /// The next value with its tag and length.
-    pub(crate) fn whole(&mut self) -> Result<&'a [u8], &'static str> {
-        self.0.tlv_bytes().map_err(damaged)
+    pub(crate) fn raw_tlv(&mut self) -> Result<&'a [u8], &'static str> {
+        self.0.tlv_bytes().map_err(malformed)
     }
 
     /// The tag and the content of the next value.
     pub(crate) fn tagged(&mut self) -> Result<(u8, &'a [u8]), &'static str> {
-        let whole = self.whole()?;
-        Ok((whole[0], Values::of(whole)?.bytes()?))
+        let whole = self.raw_tlv()?;
+        Ok((whole[0], DerReader::of(whole)?.bytes()?))
     }
 
     /// The content of the next value, which must have this tag.
     pub(crate) fn expect(&mut self, tag: u8) -> Result<&'a [u8], &'static str> {
-        self.optional(tag)?.ok_or(DAMAGED)
+        self.optional(tag)?.ok_or(MALFORMED)
     }
 
     /// The content of the next value if it has this tag. Otherwise nothing is consumed.
@@ -61,7 +61,7 @@ impl<'a> Values<'a> {
 
     /// The bytes of the next value, a BIT STRING, without the count of unused bits.
     pub(crate) fn bits(&mut self) -> Result<&'a [u8], &'static str> {
-        self.expect(BITS)?.get(1..).ok_or(DAMAGED)
+        self.expect(BIT_STRING)?.get(1..).ok_or(MALFORMED)
     }
 
     /// The next value, a time, in seconds since 1970.
@@ -75,7 +75,7 @@ impl<'a> Values<'a> {
                 .decode_as()
                 .map(|time: GeneralizedTime| time.to_unix_duration())
         });
-        Ok(time.map_err(damaged)?.as_secs())
+        Ok(time.map_err(malformed)?.as_secs())
     }
 
     /// The tags and contents of all remaining values.
@@ -88,24 +88,24 @@ impl<'a> Values<'a> {
     }
 
     /// The values inside the next value.
-    pub(crate) fn inner(&mut self) -> Result<Values<'a>, &'static str> {
-        Values::of(self.bytes()?)
+    pub(crate) fn inner(&mut self) -> Result<DerReader<'a>, &'static str> {
+        DerReader::of(self.bytes()?)
     }
 
     pub(crate) fn oid(&mut self) -> Result<ObjectIdentifier, &'static str> {
-        self.any()?.decode_as().map_err(damaged)
+        self.any()?.decode_as().map_err(malformed)
     }
 
     pub(crate) fn number(&mut self) -> Result<u32, &'static str> {
-        self.any()?.decode_as().map_err(damaged)
+        self.any()?.decode_as().map_err(malformed)
     }
 
     pub(crate) fn any(&mut self) -> Result<AnyRef<'a>, &'static str> {
-        self.0.decode().map_err(damaged)
+        self.0.decode().map_err(malformed)
     }
 }
 
-/// Converts the first value of `bytes` from BER to DER, which [`Values`] requires. Bouncy Castle writes indefinite
+/// Converts the first value of `bytes` from BER to DER, which [`DerReader`] requires. Bouncy Castle writes indefinite
 /// lengths and segmented strings.
 pub(crate) fn as_der(bytes: &[u8]) -> Result<Vec<u8>, &'static str> {
     let (tag, content, _) = parse_ber(bytes, DEPTH_MAX)?;
@@ -117,7 +117,7 @@ pub(crate) fn as_der(bytes: &[u8]) -> Result<Vec<u8>, &'static str> {
 /// Returns the first value's tag, its content as DER, and the remaining bytes.
 fn parse_ber(bytes: &[u8], depth: u32) -> Result<(u8, Vec<u8>, &[u8]), &'static str> {
     let [tag, length, rest @ ..] = bytes else {
-        return Err(DAMAGED);
+        return Err(MALFORMED);
     };
     let is_constructed = tag & CONSTRUCTED != 0;
     let (length, rest) = match *length {
@@ -125,26 +125,26 @@ fn parse_ber(bytes: &[u8], depth: u32) -> Result<(u8, Vec<u8>, &[u8]), &'static 
         short @ ..0x80 => (Some(usize::from(short)), rest),
         long => {
             let digits = rest.split_at_checked(usize::from(long & 0x7f));
-            let (digits, rest) = digits.ok_or(DAMAGED)?;
+            let (digits, rest) = digits.ok_or(MALFORMED)?;
             let length = digits.iter().try_fold(0_usize, |length, digit| {
                 length.checked_mul(256)?.checked_add((*digit).into())
             });
-            (Some(length.ok_or(DAMAGED)?), rest)
+            (Some(length.ok_or(MALFORMED)?), rest)
         }
     };
     let (mut inside, after) = match length {
         Some(length) => {
-            let (inside, after) = rest.split_at_checked(length).ok_or(DAMAGED)?;
+            let (inside, after) = rest.split_at_checked(length).ok_or(MALFORMED)?;
             if !is_constructed {
                 return Ok((*tag, inside.to_vec(), after));
             }
             (inside, Some(after))
         }
         None if is_constructed => (rest, None),
-        None => return Err(DAMAGED),
+        None => return Err(MALFORMED),
     };
-    let depth = depth.checked_sub(1).ok_or(DAMAGED)?;
-    let is_string = *tag == OCTETS | CONSTRUCTED;
+    let depth = depth.checked_sub(1).ok_or(MALFORMED)?;
+    let is_string = *tag == OCTET_STRING | CONSTRUCTED;
     let mut content = Vec::new();
     loop {
         let end = match after {
@@ -152,7 +152,7 @@ fn parse_ber(bytes: &[u8], depth: u32) -> Result<(u8, Vec<u8>, &[u8]), &'static 
             None => inside.strip_prefix(&END),
         };
         if let Some(after) = end {
-            let tag = if is_string { OCTETS } else { *tag };
+            let tag = if is_string { OCTET_STRING } else { *tag };
             return Ok((tag, content, after));
         }
         let (tag, part, rest) = parse_ber(inside, depth)?;
@@ -189,19 +189,19 @@ fn put(tag: u8, content: &[u8], to: &mut Vec<u8>) {
     to.extend_from_slice(content);
 }
 
-fn damaged(_: Error) -> &'static str {
-    DAMAGED
+fn malformed(_: Error) -> &'static str {
+    MALFORMED
 }
 
-pub(crate) const DAMAGED: &str = "it is corrupt, or not in the expected format";
+pub(crate) const MALFORMED: &str = "it is corrupt, or not in the expected format";
 /// The nesting limit. Real stores are about ten levels deep.
 const DEPTH_MAX: u32 = 32;
 /// The tag bit of a value that contains other values.
 const CONSTRUCTED: u8 = 0x20;
 pub(crate) const BOOLEAN: u8 = 0x01;
 pub(crate) const INTEGER: u8 = 0x02;
-pub(crate) const BITS: u8 = 0x03;
-pub(crate) const OCTETS: u8 = 0x04;
+pub(crate) const BIT_STRING: u8 = 0x03;
+pub(crate) const OCTET_STRING: u8 = 0x04;
 pub(crate) const OID: u8 = 0x06;
 pub(crate) const SEQUENCE: u8 = 0x30;
 pub(crate) const SET: u8 = 0x31;

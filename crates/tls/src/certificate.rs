@@ -4,7 +4,7 @@
 //!
 //! Source: RFC 5280 §4.1 and §4.2.
 
-use crate::asn1::{BOOLEAN, DAMAGED, INTEGER, OCTETS, OID, SEQUENCE, Values};
+use crate::asn1::{BOOLEAN, DerReader, INTEGER, MALFORMED, OCTET_STRING, OID, SEQUENCE};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -33,34 +33,36 @@ pub(crate) struct Extension<'a> {
     pub(crate) value: &'a [u8],
 }
 
+/// The role in which a certificate is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Server,
     Client,
-    /// A server that dials another. It is a TLS client, but an application's certificate must not pass for it.
-    DiallingServer,
+    /// A server that connects to another server. Unlike an application, it needs both `serverAuth` and `clientAuth`.
+    QuorumPeer,
 }
 
 impl<'a> Certificate<'a> {
     pub(crate) fn parse(der: &'a [u8]) -> Result<Certificate<'a>, &'static str> {
-        let mut rest = Values::of(der)?;
-        let mut outer = Values::of(rest.expect(SEQUENCE)?)?;
-        let signed = outer.whole()?;
+        let mut rest = DerReader::of(der)?;
+        let mut outer = DerReader::of(rest.expect(SEQUENCE)?)?;
+        let signed = outer.raw_tlv()?;
         let (algorithm, signature) = (outer.expect(SEQUENCE)?, outer.bits()?);
-        let mut fields = Values::of(signed)?.inner()?;
+        let mut fields = DerReader::of(signed)?.inner()?;
+        // The context-specific tags are 0xa0 for the version, 0x81 and 0x82 for unique IDs, and 0xa3 for extensions.
         let is_v3 = fields.optional(0xa0)? == Some(&[INTEGER, 1, 2]);
         let serial = fields.expect(INTEGER)?;
         let signed_algorithm = fields.expect(SEQUENCE)?;
-        let (issuer, validity) = (fields.whole()?, fields.whole()?);
-        let (subject, public_key) = (fields.whole()?, fields.whole()?);
+        let (issuer, validity) = (fields.raw_tlv()?, fields.raw_tlv()?);
+        let (subject, public_key) = (fields.raw_tlv()?, fields.raw_tlv()?);
         let _unique_ids = (fields.optional(0x81)?, fields.optional(0x82)?);
         let extensions = match fields.optional(0xa3)? {
-            Some(list) => extensions(Values::of(list)?.expect(SEQUENCE)?)?,
+            Some(list) => extensions(DerReader::of(list)?.expect(SEQUENCE)?)?,
             None => BTreeMap::new(),
         };
         let is_whole = rest.is_empty() && outer.is_empty() && fields.is_empty();
         if !is_whole || signed_algorithm != algorithm || !(is_v3 || extensions.is_empty()) {
-            return Err(DAMAGED);
+            return Err(MALFORMED);
         }
         Ok(Certificate {
             der,
@@ -79,21 +81,23 @@ impl<'a> Certificate<'a> {
 
     /// When it is valid, in seconds since 1970.
     pub(crate) fn period(&self) -> Result<RangeInclusive<u64>, &'static str> {
-        let mut times = Values::of(self.validity)?.inner()?;
+        let mut times = DerReader::of(self.validity)?.inner()?;
         Ok(times.time()?..=times.time()?)
     }
 
     /// The tags and contents of the members of an extension that is a SEQUENCE; none if it is absent.
     pub(crate) fn members(&self, id: &[u8]) -> Result<Vec<(u8, &'a [u8])>, &'static str> {
         match self.extensions.get(id) {
-            Some(extension) => Values::of(Values::of(extension.value)?.expect(SEQUENCE)?)?.all(),
+            Some(extension) => {
+                DerReader::of(DerReader::of(extension.value)?.expect(SEQUENCE)?)?.all()
+            }
             None => Ok(Vec::new()),
         }
     }
 
     /// Whether it may sign other certificates. A version 1 certificate cannot say so, and is a CA only if the trust store
     /// holds it.
-    pub(crate) fn is_authority(&self, is_trusted: bool) -> bool {
+    pub(crate) fn is_ca(&self, is_trusted: bool) -> bool {
         if !self.is_v3 {
             return is_trusted;
         }
@@ -101,7 +105,7 @@ impl<'a> Certificate<'a> {
             .members(BASIC_CONSTRAINTS)
             .is_ok_and(|members| matches!(members.first(), Some((BOOLEAN, [flag])) if *flag != 0));
         let signs = |usage: &Extension<'_>| {
-            let bits = Values::of(usage.value).and_then(|mut value| value.bits());
+            let bits = DerReader::of(usage.value).and_then(|mut value| value.bits());
             matches!(bits, Ok([first, ..]) if first & KEY_CERT_SIGN != 0)
         };
         is_ca && self.extensions.get(KEY_USAGE).is_none_or(signs)
@@ -117,21 +121,21 @@ impl<'a> Certificate<'a> {
         match purpose {
             Purpose::Server => has(SERVER_AUTH),
             Purpose::Client => has(CLIENT_AUTH),
-            Purpose::DiallingServer => has(SERVER_AUTH) && has(CLIENT_AUTH),
+            Purpose::QuorumPeer => has(SERVER_AUTH) && has(CLIENT_AUTH),
         }
     }
 }
 
 /// Parses the content of an `Extensions` list, of a certificate or a revocation list.
 pub(crate) fn extensions(list: &[u8]) -> Result<BTreeMap<&[u8], Extension<'_>>, &'static str> {
-    let (mut list, mut all) = (Values::of(list)?, BTreeMap::new());
+    let (mut list, mut all) = (DerReader::of(list)?, BTreeMap::new());
     while !list.is_empty() {
         let mut fields = list.inner()?;
         let id = fields.expect(OID)?;
         let is_critical = fields.optional(BOOLEAN)?.is_some_and(|flag| flag != [0]);
-        let value = fields.expect(OCTETS)?;
+        let value = fields.expect(OCTET_STRING)?;
         if all.insert(id, Extension { is_critical, value }).is_some() {
-            return Err(DAMAGED);
+            return Err(MALFORMED);
         }
     }
     Ok(all)

@@ -3,13 +3,13 @@
 use crate::certificate::Purpose;
 use crate::error::TlsError;
 use crate::hosts::{Expected, HostLookup, Resolver};
-use crate::names::Names;
+use crate::names::HostNames;
 use crate::options::{ClientAuth, Store, TlsOptions};
-use crate::own::Own;
+use crate::own::LocalCerts;
 use crate::refusal::explain;
 use crate::session::Session;
 use crate::subject::subject_of;
-use crate::trust::{Rules, Trust};
+use crate::trust::{PeerPolicy, PeerVerifier};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ServerConfig, SupportedProtocolVersion};
@@ -21,52 +21,56 @@ use std::{fmt, io};
 #[derive(Clone)]
 pub struct Acceptor {
     config: Arc<ServerConfig>,
-    loaded: Arc<Loaded>,
+    loaded: Arc<LoadedStores>,
 }
 
 /// The client side of TLS connections.
 #[derive(Clone)]
 pub struct Connector {
     config: Arc<ClientConfig>,
-    loaded: Arc<Loaded>,
+    loaded: Arc<LoadedStores>,
 }
 
 /// The keys and trusted certificates that were loaded from the stores.
 #[derive(Clone)]
-struct Loaded {
+struct LoadedStores {
     options: TlsOptions,
     /// What this side's certificate is for.
     purpose: Purpose,
-    rules: Rules,
-    own: Option<Arc<Own>>,
+    policy: PeerPolicy,
+    local_certs: Option<Arc<LocalCerts>>,
     /// `None` if the other side is not asked for a certificate.
-    trust: Option<Arc<Trust>>,
+    trust: Option<Arc<PeerVerifier>>,
 }
 
-impl Loaded {
-    fn read(options: &TlsOptions, purpose: Purpose, rules: Rules) -> Result<Loaded, TlsError> {
-        let own = |store: &Store| Own::read(store, purpose).map(Arc::new);
+impl LoadedStores {
+    fn read(
+        options: &TlsOptions,
+        purpose: Purpose,
+        policy: PeerPolicy,
+    ) -> Result<LoadedStores, TlsError> {
+        let local_certs = |store: &Store| LocalCerts::read(store, purpose).map(Arc::new);
         let verifies_peer = purpose != Purpose::Server || options.client_auth != ClientAuth::None;
-        let trust = || Trust::read(options, rules).map(Arc::new);
-        Ok(Loaded {
+        let trust = || PeerVerifier::read(options, policy).map(Arc::new);
+        Ok(LoadedStores {
             options: options.clone(),
             purpose,
-            rules,
-            own: options.key_store.as_ref().map(own).transpose()?,
+            policy,
+            local_certs: options.key_store.as_ref().map(local_certs).transpose()?,
             trust: verifies_peer.then(trust).transpose()?,
         })
     }
 
     /// Reloads each store independently: a bad key store must not hold back a new revocation list.
-    fn reread(&self) -> (Loaded, Result<(), TlsError>) {
+    fn reread(&self) -> (LoadedStores, Result<(), TlsError>) {
         let (mut new, mut outcome) = (self.clone(), Ok(()));
-        if let (Some(own), Some(store)) = (&mut new.own, &self.options.key_store) {
-            outcome = own
+        if let (Some(local_certs), Some(store)) = (&mut new.local_certs, &self.options.key_store) {
+            outcome = local_certs
                 .reread(store, self.purpose)
-                .map(|read| *own = Arc::new(read));
+                .map(|read| *local_certs = Arc::new(read));
         }
         if let Some(trust) = &mut new.trust {
-            let read = Trust::read(&self.options, self.rules);
+            let read = PeerVerifier::read(&self.options, self.policy);
             outcome = read.map(|read| *trust = Arc::new(read)).and(outcome);
         }
         (new, outcome)
@@ -88,7 +92,7 @@ impl Acceptor {
     /// # Errors
     /// As [`Acceptor::new`].
     pub fn for_peers(options: &TlsOptions) -> Result<Acceptor, TlsError> {
-        Acceptor::read(options, Purpose::DiallingServer, options.check_peer_host)
+        Acceptor::read(options, Purpose::QuorumPeer, options.check_peer_host)
     }
 
     fn read(
@@ -96,17 +100,17 @@ impl Acceptor {
         purpose: Purpose,
         checks_host: bool,
     ) -> Result<Acceptor, TlsError> {
-        let rules = Rules {
+        let policy = PeerPolicy {
             purpose,
             client_auth: options.client_auth,
             checks_host,
             resolver: None,
         };
-        Acceptor::of(Loaded::read(options, Purpose::Server, rules)?)
+        Acceptor::from_stores(LoadedStores::read(options, Purpose::Server, policy)?)
     }
 
-    fn of(loaded: Loaded) -> Result<Acceptor, TlsError> {
-        let Some(own) = loaded.own.clone() else {
+    fn from_stores(loaded: LoadedStores) -> Result<Acceptor, TlsError> {
+        let Some(local_certs) = loaded.local_certs.clone() else {
             return Err(TlsError::Settings(
                 "a port with TLS needs a certificate: set keyStore.location".to_owned(),
             ));
@@ -121,9 +125,9 @@ impl Acceptor {
             Some(trust) => builder.with_client_cert_verifier(trust),
             None => builder.with_no_client_auth(),
         };
-        loaded.options.expiry.set(own.expiry());
+        loaded.options.expiry.set(local_certs.expiry());
         Ok(Acceptor {
-            config: Arc::new(builder.with_cert_resolver(own)),
+            config: Arc::new(builder.with_cert_resolver(local_certs)),
             loaded: Arc::new(loaded),
         })
     }
@@ -136,7 +140,7 @@ impl Acceptor {
     /// other part is still replaced.
     pub fn reload(&mut self) -> Result<(), TlsError> {
         let (loaded, outcome) = self.loaded.reread();
-        *self = Acceptor::of(loaded)?;
+        *self = Acceptor::from_stores(loaded)?;
         outcome
     }
 
@@ -162,29 +166,29 @@ impl Acceptor {
     /// The caller must know from a handshake of its own that the client has the private key.
     pub fn subject_of_trusted(&self, chain: &[CertificateDer<'_>], from: IpAddr) -> Option<String> {
         let ((leaf, rest), trust) = (chain.split_first()?, self.loaded.trust.as_ref()?);
-        let names = Names::of(&trust.check(leaf, rest, UnixTime::now()).ok()?);
+        let names = HostNames::of(&trust.check(leaf, rest, UnixTime::now()).ok()?);
         let matches_address = !self.loaded.options.check_client_address
             || names.matches(&from.to_canonical().to_string());
         subject_of(leaf).filter(|_| matches_address)
     }
 
-    /// Whether [`Acceptor::check_host`] matches the certificates of dialling servers with hosts. If the options neither
-    /// demand nor forbid it, that is so when this server's own certificate names one of `members`: the ensemble then has
-    /// certificates that can pass.
+    /// Whether [`Acceptor::check_host`] verifies the host names of connecting servers. Unless the options decide, it
+    /// does so if our own certificate names one of `members`, since the others' then probably name their hosts too.
     pub fn checks_peer_hosts(&self, members: &[String]) -> bool {
-        let Loaded {
+        let LoadedStores {
             options,
-            own,
-            rules,
+            local_certs,
+            policy,
             trust,
             ..
         } = &*self.loaded;
-        let is_named = |own: &Own| members.iter().any(|host| own.names(host));
-        let is_demanded = options.check_server_name || options.check_client_address;
-        rules.purpose == Purpose::DiallingServer
-            && rules.checks_host
+        let names_a_member =
+            |local_certs: &LocalCerts| members.iter().any(|host| local_certs.names(host));
+        let is_required = options.check_server_name || options.check_client_address;
+        policy.purpose == Purpose::QuorumPeer
+            && policy.checks_host
             && trust.is_some()
-            && (is_demanded || own.as_deref().is_some_and(is_named))
+            && (is_required || local_certs.as_deref().is_some_and(names_a_member))
     }
 
     /// Checks that the other side's certificate belongs to its host, after the handshake of a connection from `from`. A
@@ -202,7 +206,7 @@ impl Acceptor {
         members: &[String],
     ) -> io::Result<Option<HostLookup>> {
         let (options, from) = (&self.loaded.options, from.to_canonical());
-        let is_client = self.loaded.rules.purpose == Purpose::Client;
+        let is_client = self.loaded.policy.purpose == Purpose::Client;
         let is_exempt = match is_client {
             true => self.may_come_from(session, from),
             false => !self.checks_peer_hosts(members),
@@ -251,7 +255,7 @@ impl Connector {
         let allows_reverse = options.reverse_lookup.unwrap_or(true);
         Connector::read(
             options,
-            Purpose::DiallingServer,
+            Purpose::QuorumPeer,
             Some(Resolver { allows_reverse }),
         )
     }
@@ -261,16 +265,16 @@ impl Connector {
         purpose: Purpose,
         resolver: Option<Resolver>,
     ) -> Result<Connector, TlsError> {
-        let rules = Rules {
+        let policy = PeerPolicy {
             purpose: Purpose::Server,
             client_auth: options.client_auth,
             checks_host: options.check_server_name,
             resolver,
         };
-        Connector::of(Loaded::read(options, purpose, rules)?)
+        Connector::from_stores(LoadedStores::read(options, purpose, policy)?)
     }
 
-    fn of(loaded: Loaded) -> Result<Connector, TlsError> {
+    fn from_stores(loaded: LoadedStores) -> Result<Connector, TlsError> {
         let mut provider = provider(&loaded.options)?;
         // The ClientHello has a key share for the first of these, which is P-384 in the library. An acceptor would ask for
         // another one, and the first connection to each host would take one more round trip.
@@ -288,8 +292,8 @@ impl Connector {
             .map_err(|_| no_suite())?
             .dangerous()
             .with_custom_certificate_verifier(trust);
-        let config = match loaded.own.clone() {
-            Some(own) => builder.with_client_cert_resolver(own),
+        let config = match loaded.local_certs.clone() {
+            Some(local_certs) => builder.with_client_cert_resolver(local_certs),
             None => builder.with_no_client_auth(),
         };
         Ok(Connector {
@@ -304,7 +308,7 @@ impl Connector {
     /// As [`Acceptor::reload`].
     pub fn reload(&mut self) -> Result<(), TlsError> {
         let (loaded, outcome) = self.loaded.reread();
-        *self = Connector::of(loaded)?;
+        *self = Connector::from_stores(loaded)?;
         outcome
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Source: RFC 5280 §4.2.1.10.
 
-use crate::asn1::{DAMAGED, SEQUENCE, Values, encode};
+use crate::asn1::{DerReader, MALFORMED, SEQUENCE, encode};
 use crate::certificate::{
     ADDRESS, ALTERNATIVE_NAMES, Certificate, DIRECTORY, DNS, EMAIL, NAME_CONSTRAINTS, URI,
 };
@@ -10,7 +10,9 @@ use crate::subject::{canonical, values_of};
 use der::asn1::ObjectIdentifier;
 
 /// The `NameConstraints` of a CA, reduced to host names and addresses; `None` if nothing remains.
-pub(crate) fn on_hosts(authority: &Certificate<'_>) -> Result<Option<Vec<u8>>, &'static str> {
+pub(crate) fn host_constraints(
+    authority: &Certificate<'_>,
+) -> Result<Option<Vec<u8>>, &'static str> {
     let mut lists = Vec::new();
     for list in [PERMITTED, EXCLUDED] {
         let bases = bases(authority, list)?.into_iter();
@@ -56,7 +58,7 @@ pub(crate) fn are_satisfied(path: &[&Certificate<'_>]) -> Result<bool, &'static 
     Ok(true)
 }
 
-/// A `GeneralName`: its tag and its content.
+/// A `GeneralName`: its form (the ASN.1 tag) and its content. A constraint's "base" is the root of a subtree of names.
 type Name<'a> = (u8, &'a [u8]);
 
 /// A name that cannot be compared with a constraint on its form is not allowed.
@@ -95,15 +97,15 @@ fn bases<'a>(authority: &Certificate<'a>, list: u8) -> Result<Vec<Name<'a>>, &'s
     let mut bases = Vec::new();
     for (tag, subtrees) in authority.members(NAME_CONSTRAINTS)? {
         if tag == list {
-            for (_, subtree) in Values::of(subtrees)?.all()? {
+            for (_, subtree) in DerReader::of(subtrees)?.all()? {
                 // The RFC forbids a minimum and a maximum.
-                let [base] = Values::of(subtree)?.all()?[..] else {
-                    return Err(DAMAGED);
+                let [base] = DerReader::of(subtree)?.all()?[..] else {
+                    return Err(MALFORMED);
                 };
                 bases.push(base);
             }
         } else if tag != PERMITTED && tag != EXCLUDED {
-            return Err(DAMAGED);
+            return Err(MALFORMED);
         }
     }
     Ok(bases)

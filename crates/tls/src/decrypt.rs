@@ -3,7 +3,7 @@
 //! Sources: RFC 8018 for PBES2, which today's tools write; RFC 7292, appendix B, for what Java 8 and
 //! OpenSSL 1 wrote.
 
-use crate::asn1::{SEQUENCE, Values, as_der};
+use crate::asn1::{DerReader, SEQUENCE, as_der};
 use aes::{Aes128, Aes192, Aes256};
 use cbc::Decryptor;
 use cbc::cipher::block_padding::Pkcs7;
@@ -18,7 +18,7 @@ use std::num::NonZeroU32;
 
 /// Decrypts bytes with the scheme in an `AlgorithmIdentifier`.
 pub(crate) fn decrypt(
-    mut algorithm: Values<'_>,
+    mut algorithm: DerReader<'_>,
     encrypted: &[u8],
     password: &str,
 ) -> Result<Vec<u8>, &'static str> {
@@ -48,13 +48,13 @@ pub(crate) fn decrypt(
         let hash = &digest::SHA1_FOR_LEGACY_USE_ONLY;
         derive(hash, purpose, password, salt, rounds, length)
     };
-    let iv = derive(IV, 8);
+    let iv = derive(PURPOSE_IV, 8);
     match name {
-        SHA1_AND_TRIPLE_DES => decrypt_cbc::<TdesEde3>(&derive(KEY, 24), &iv, encrypted),
-        SHA1_AND_RC2_128 => decrypt_cbc::<Rc2>(&derive(KEY, 16), &iv, encrypted),
-        SHA1_AND_RC2_40 => decrypt_cbc::<Rc2>(&derive(KEY, 5), &iv, encrypted),
-        SHA1_AND_RC4_128 => decrypt_rc4(&derive(KEY, 16), encrypted),
-        SHA1_AND_RC4_40 => decrypt_rc4(&derive(KEY, 5), encrypted),
+        SHA1_AND_TRIPLE_DES => decrypt_cbc::<TdesEde3>(&derive(PURPOSE_KEY, 24), &iv, encrypted),
+        SHA1_AND_RC2_128 => decrypt_cbc::<Rc2>(&derive(PURPOSE_KEY, 16), &iv, encrypted),
+        SHA1_AND_RC2_40 => decrypt_cbc::<Rc2>(&derive(PURPOSE_KEY, 5), &iv, encrypted),
+        SHA1_AND_RC4_128 => decrypt_rc4(&derive(PURPOSE_KEY, 16), encrypted),
+        SHA1_AND_RC4_40 => decrypt_rc4(&derive(PURPOSE_KEY, 5), encrypted),
         _ => Err(UNSUPPORTED),
     }
 }
@@ -85,7 +85,7 @@ pub(crate) fn decrypt_traditional(
 
 /// Whether a PKCS #12 store's MAC is valid for its content and this password.
 pub(crate) fn verify_mac(
-    mut mac_data: Values<'_>,
+    mut mac_data: DerReader<'_>,
     content: &[u8],
     password: &str,
 ) -> Result<bool, &'static str> {
@@ -104,7 +104,7 @@ pub(crate) fn verify_mac(
         false => rounds(mac_data.number()?)?,
     };
     let hash = algorithm.digest_algorithm();
-    let key = derive(hash, MAC, password, salt, rounds, hash.output_len());
+    let key = derive(hash, PURPOSE_MAC, password, salt, rounds, hash.output_len());
     let key = hmac::Key::new(algorithm, &key);
     Ok(hmac::verify(&key, content, expected).is_ok())
 }
@@ -133,7 +133,7 @@ fn require_sequence(plaintext: Vec<u8>) -> Result<Vec<u8>, &'static str> {
 }
 
 fn pbkdf2_key(
-    mut derivation: Values<'_>,
+    mut derivation: DerReader<'_>,
     password: &str,
     length: usize,
 ) -> Result<Vec<u8>, &'static str> {
@@ -220,9 +220,9 @@ fn rounds(number: u32) -> Result<NonZeroU32, &'static str> {
 
 /// Java's limit: a corrupt count would take hours. A fuzzer should not spend its time on hashing.
 const ROUNDS_MAX: u32 = if cfg!(fuzzing) { 16 } else { 5_000_000 };
-const KEY: u8 = 1;
-const IV: u8 = 2;
-const MAC: u8 = 3;
+const PURPOSE_KEY: u8 = 1;
+const PURPOSE_IV: u8 = 2;
+const PURPOSE_MAC: u8 = 3;
 
 const PBES2: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.13");
 const PBKDF2: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.12");

@@ -18,7 +18,7 @@ impl Expiry {
     }
 }
 
-/// It is an output, so it does not make two sets of options differ.
+/// Always equal: the expiry is not a setting, so it must not affect comparisons of `TlsOptions`.
 impl PartialEq for Expiry {
     fn eq(&self, _: &Expiry) -> bool {
         true

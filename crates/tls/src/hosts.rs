@@ -5,7 +5,7 @@
 //!
 //! Source: ZooKeeper `ZKTrustManager`.
 
-use crate::names::{Names, address_of};
+use crate::names::{HostNames, address_of};
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
 
@@ -33,7 +33,7 @@ impl Dns for Resolver {
 }
 
 /// Whether a certificate names a configured host, an address of that host, or the name of that address.
-pub(crate) fn matches_host(names: &Names, host: &str, dns: &impl Dns) -> bool {
+pub(crate) fn matches_host(names: &HostNames, host: &str, dns: &impl Dns) -> bool {
     names.matches(host)
         || match address_of(host) {
             Some(_) if names.hosts.is_empty() => false,
@@ -50,7 +50,7 @@ pub(crate) fn matches_host(names: &Names, host: &str, dns: &impl Dns) -> bool {
 #[derive(Debug)]
 #[must_use = "the connection is not authenticated until the lookup succeeds"]
 pub struct HostLookup {
-    pub(crate) names: Names,
+    pub(crate) names: HostNames,
     pub(crate) from: IpAddr,
     pub(crate) expected: Expected,
     pub(crate) resolver: Resolver,
@@ -62,7 +62,7 @@ pub(crate) enum Expected {
     Client,
     /// A member with one of these hosts.
     Member(Vec<String>),
-    /// That, or a server that is about to join.
+    /// A member with one of these hosts, or a server that is about to join.
     MemberOrNew(Vec<String>),
 }
 
@@ -80,27 +80,28 @@ impl HostLookup {
 
     fn succeeds(&self, dns: &impl Dns) -> bool {
         let HostLookup { names, from, .. } = self;
-        let names_source = || matches_host(names, &from.to_string(), dns);
+        let cert_matches_source = || matches_host(names, &from.to_string(), dns);
         let resolves_to_source = || {
             let hosts = names.hosts.iter().filter(|host| !host.contains('*'));
             hosts
                 .take(LOOKUPS_MAX)
                 .any(|host| dns.addresses(host).contains(from))
         };
-        let names_member =
+        let cert_matches_member =
             |members: &[String]| members.iter().any(|host| matches_host(names, host, dns));
         let is_source = |host: &String| match address_of(host) {
             Some(address) => address == *from,
             None => dns.addresses(host).contains(from),
         };
         match &self.expected {
-            Expected::Client => names_source(),
+            Expected::Client => cert_matches_source(),
             Expected::Member(members) => {
-                names_member(members)
-                    || (members.iter().any(is_source) && (names_source() || resolves_to_source()))
+                cert_matches_member(members)
+                    || (members.iter().any(is_source)
+                        && (cert_matches_source() || resolves_to_source()))
             }
             Expected::MemberOrNew(members) => {
-                names_source() || resolves_to_source() || names_member(members)
+                cert_matches_source() || resolves_to_source() || cert_matches_member(members)
             }
         }
     }
@@ -131,9 +132,9 @@ mod tests {
     use super::*;
 
     /// Only 10.0.0.1 has reverse DNS, and the owner of `evil.test` points it at that address.
-    struct Zone;
+    struct FakeDns;
 
-    impl Dns for Zone {
+    impl Dns for FakeDns {
         fn addresses(&self, host: &str) -> Vec<IpAddr> {
             let last = match host {
                 "zk1.test" | "evil.test" => 1,
@@ -150,7 +151,7 @@ mod tests {
     }
 
     fn admits(name: &str, from: u8, expected: Expected) -> bool {
-        let mut names = Names::default();
+        let mut names = HostNames::default();
         match address_of(name) {
             Some(address) => names.addresses.push(address),
             None => names.hosts.push(name.to_owned()),
@@ -163,7 +164,7 @@ mod tests {
                 allows_reverse: true,
             },
         };
-        lookup.succeeds(&Zone)
+        lookup.succeeds(&FakeDns)
     }
 
     #[test]

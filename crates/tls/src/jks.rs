@@ -69,16 +69,16 @@ fn verify_mac(bytes: &[u8], password: &str) -> bool {
 
 /// Decrypts a private key, which is stored as a salt, the key XORed with a hash chain, and a checksum.
 fn decrypt_key(encrypted: &[u8], password: &str) -> Result<Vec<u8>, &'static str> {
-    let outer = AnyRef::from_der(encrypted).map_err(|_| DAMAGED)?;
+    let outer = AnyRef::from_der(encrypted).map_err(|_| MALFORMED)?;
     let data: &OctetStringRef = outer
         .sequence(|reader| {
             let _algorithm: AnyRef<'_> = reader.decode()?;
             reader.decode()
         })
-        .map_err(|_: Error| DAMAGED)?;
+        .map_err(|_: Error| MALFORMED)?;
     let data = data.as_bytes();
     if data.len() < 2 * HASH_BYTES {
-        return Err(DAMAGED);
+        return Err(MALFORMED);
     }
     let (salt, data) = data.split_at(HASH_BYTES);
     let (ciphertext, checksum) = data.split_at(data.len() - HASH_BYTES);
@@ -92,7 +92,7 @@ fn decrypt_key(encrypted: &[u8], password: &str) -> Result<Vec<u8>, &'static str
     }
     let expected = Sha1::new().chain_update(&password).chain_update(&key);
     if expected.finalize()[..] != *checksum {
-        return Err(DAMAGED);
+        return Err(MALFORMED);
     }
     Ok(key)
 }
@@ -105,7 +105,7 @@ struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
     fn take(&mut self, length: usize) -> Result<&'a [u8], &'static str> {
-        let (taken, rest) = self.0.split_at_checked(length).ok_or(DAMAGED)?;
+        let (taken, rest) = self.0.split_at_checked(length).ok_or(MALFORMED)?;
         self.0 = rest;
         Ok(taken)
     }
@@ -119,7 +119,7 @@ impl<'a> Reader<'a> {
 
     fn block(&mut self) -> Result<&'a [u8], &'static str> {
         let length = self.u32()?;
-        self.take(usize::try_from(length).map_err(|_| DAMAGED)?)
+        self.take(usize::try_from(length).map_err(|_| MALFORMED)?)
     }
 
     /// Reads a string with a two-byte length prefix.
@@ -141,7 +141,7 @@ const PRIVATE_KEY: u32 = 1;
 const TRUSTED: u32 = 2;
 const SALT: &[u8] = b"Mighty Aphrodite";
 const HASH_BYTES: usize = 20;
-const DAMAGED: &str = "the file is damaged: it ends early, or a length in it is wrong";
+const MALFORMED: &str = "the file is damaged: it ends early, or a length in it is wrong";
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
 //! Private keys, in the form in which rustls signs handshakes with them.
 
-use crate::asn1::Values;
+use crate::asn1::DerReader;
 use crate::signature::{self, Algorithm, KeyType, PSS_KEY_SCHEMES, PublicKey};
 use p521::ecdsa::signature::Signer as _;
 use pkcs8::PrivateKeyInfoRef;
@@ -36,11 +36,12 @@ fn signing_key(
         Ok(wrapper) => wrapper.private_key.as_bytes(),
         Err(_) => key.secret_der(),
     };
-    let of_curve = || EcPrivateKey::try_from(inner).map_err(|_| MISMATCH);
+    let parse_ec_key = || EcPrivateKey::try_from(inner).map_err(|_| MISMATCH);
     let rsa = || {
-        let mut numbers = Values::of(inner)?.inner()?;
-        let (_version, modulus) = (numbers.whole()?, numbers.bytes()?);
+        let mut numbers = DerReader::of(inner)?.inner()?;
+        let (_version, modulus) = (numbers.raw_tlv()?, numbers.bytes()?);
         any_supported_type(&PrivateKeyDer::Pkcs1(inner.into())).map_err(|_| {
+            // A 2,048-bit modulus takes 257 bytes. ring supports only some larger sizes.
             if modulus.len() > 257 {
                 RSA_SIZE
             } else {
@@ -54,16 +55,16 @@ fn signing_key(
         KeyType::Ed25519 => any_supported_type(key).map_err(|_| MISMATCH),
         KeyType::P256 | KeyType::P384 => {
             // Java leaves out the public key, and ring needs it.
-            let whole = EcPrivateKey {
+            let key_pair = EcPrivateKey {
                 public_key: Some(public.bytes),
                 parameters: None,
-                ..of_curve()?
+                ..parse_ec_key()?
             };
-            let whole = whole.to_der().map_err(|_| MISMATCH)?;
-            any_supported_type(&PrivateKeyDer::Sec1(whole.into())).map_err(|_| MISMATCH)
+            let key_pair = key_pair.to_der().map_err(|_| MISMATCH)?;
+            any_supported_type(&PrivateKeyDer::Sec1(key_pair.into())).map_err(|_| MISMATCH)
         }
         KeyType::P521 => {
-            let key = p521::ecdsa::SigningKey::from_slice(of_curve()?.private_key);
+            let key = p521::ecdsa::SigningKey::from_slice(parse_ec_key()?.private_key);
             Ok(Arc::new(P521Key(key.map_err(|_| MISMATCH)?)))
         }
     }
@@ -110,8 +111,11 @@ impl SigningKey for PssKey {
             SignatureScheme::RSA_PSS_SHA384,
             SignatureScheme::RSA_PSS_SHA512,
         ]);
-        let (scheme, same) = schemes.find(|(scheme, _)| offered.contains(scheme))?;
-        Some(Box::new(PssSigner(self.0.choose_scheme(&[same])?, scheme)))
+        let (scheme, rsa_scheme) = schemes.find(|(scheme, _)| offered.contains(scheme))?;
+        Some(Box::new(PssSigner(
+            self.0.choose_scheme(&[rsa_scheme])?,
+            scheme,
+        )))
     }
 
     fn algorithm(&self) -> SignatureAlgorithm {

@@ -10,16 +10,16 @@ use std::fmt;
 use std::net::IpAddr;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Names {
+pub(crate) struct HostNames {
     pub(crate) hosts: Vec<String>,
     pub(crate) addresses: Vec<IpAddr>,
 }
 
-impl Names {
+impl HostNames {
     /// The DNS names and IP addresses among the alternative names, or the common name if there are none.
-    pub(crate) fn of(certificate: &Certificate<'_>) -> Names {
-        let Ok(mut names) = Names::alternative(certificate) else {
-            return Names::default();
+    pub(crate) fn of(certificate: &Certificate<'_>) -> HostNames {
+        let Ok(mut names) = HostNames::alternative(certificate) else {
+            return HostNames::default();
         };
         if names.is_empty()
             && let Some(common) = values_of(certificate.subject, COMMON_NAME).pop()
@@ -35,8 +35,8 @@ impl Names {
     }
 
     /// The DNS names and IP addresses among the alternative names.
-    pub(crate) fn alternative(certificate: &Certificate<'_>) -> Result<Names, &'static str> {
-        let mut names = Names::default();
+    pub(crate) fn alternative(certificate: &Certificate<'_>) -> Result<HostNames, &'static str> {
+        let mut names = HostNames::default();
         for (form, name) in certificate.members(ALTERNATIVE_NAMES)? {
             if form == DNS {
                 names.hosts.push(String::from_utf8_lossy(name).into_owned());
@@ -83,7 +83,7 @@ impl Names {
     }
 }
 
-impl fmt::Display for Names {
+impl fmt::Display for HostNames {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_empty() {
             return f.write_str("no host");
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn a_host_name_never_matches_an_address() {
-        let names = Names {
+        let names = HostNames {
             hosts: vec!["*.0.0.1".to_owned(), "10.0.0.1".to_owned()],
             addresses: vec!["::1".parse().unwrap()],
         };

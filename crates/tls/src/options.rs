@@ -163,7 +163,7 @@ impl TlsOptions {
             let value = value.trim();
             (!value.is_empty()).then(|| value.to_owned())
         };
-        for (key, why) in REFUSED {
+        for (key, why) in UNSUPPORTED_SETTINGS {
             if get(key).is_some_and(|value| !value.eq_ignore_ascii_case("false")) {
                 let why = (*why).to_owned();
                 return Err(OptionError { key, why });
@@ -269,7 +269,7 @@ fn is_true(value: &str) -> bool {
 }
 
 /// Unsupported security settings, which must not be silently ignored.
-const REFUSED: &[(&str, &str)] = &[
+const UNSUPPORTED_SETTINGS: &[(&str, &str)] = &[
     (
         "ocsp",
         "OCSP is not supported; use revocation lists in crl.location",

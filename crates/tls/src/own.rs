@@ -1,14 +1,14 @@
-//! The certificates of this side, and which of them a handshake uses.
+//! Loads our own certificates from the key store, and chooses the one to present in each handshake.
 //!
 //! Source: Java's `PKIX` key manager, which prefers a certificate that is valid and fits the handshake.
 
 use crate::certificate::{Certificate, Purpose};
 use crate::error::TlsError;
 use crate::keys;
-use crate::names::Names;
+use crate::names::HostNames;
 use crate::options::Store;
 use crate::signature::PublicKey;
-use crate::store::{Contents, KeyEntry, unusable};
+use crate::store::{KeyEntry, StoreContents, unusable};
 use der::DateTime;
 use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
@@ -22,25 +22,28 @@ use std::time::Duration;
 
 /// The usable entries of a key store; at least one.
 #[derive(Debug)]
-pub(crate) struct Own(Vec<Candidate>);
+pub(crate) struct LocalCerts(Vec<Candidate>);
 
 #[derive(Debug)]
 struct Candidate {
     key: Arc<CertifiedKey>,
     fits_purpose: bool,
     /// When both the certificate and the intermediate CA that issued it are valid.
-    period: RangeInclusive<u64>,
-    names: Names,
+    validity: RangeInclusive<u64>,
+    names: HostNames,
     /// The issuers of all certificates in the chain.
     issuers: Vec<Vec<u8>>,
 }
 
-impl Own {
-    pub(crate) fn read(store: &Store, purpose: Purpose) -> Result<Own, TlsError> {
-        Own::of(&Contents::read(store)?, purpose).map_err(unusable(&store.path))
+impl LocalCerts {
+    pub(crate) fn read(store: &Store, purpose: Purpose) -> Result<LocalCerts, TlsError> {
+        LocalCerts::of(&StoreContents::read(store)?, purpose).map_err(unusable(&store.path))
     }
 
-    pub(crate) fn of(contents: &Contents, purpose: Purpose) -> Result<Own, &'static str> {
+    pub(crate) fn of(
+        contents: &StoreContents,
+        purpose: Purpose,
+    ) -> Result<LocalCerts, &'static str> {
         let (mut candidates, mut failure) = (Vec::new(), None);
         for entry in contents.keys()? {
             match Candidate::of(entry, purpose) {
@@ -50,25 +53,25 @@ impl Own {
         }
         match failure {
             Some(why) if candidates.is_empty() => Err(why),
-            _ => Ok(Own(candidates)),
+            _ => Ok(LocalCerts(candidates)),
         }
     }
 
     /// Reads the store again. A certificate that is not valid now does not replace one that is.
-    pub(crate) fn reread(&self, store: &Store, purpose: Purpose) -> Result<Own, TlsError> {
-        let (new, now) = (Own::read(store, purpose)?, UnixTime::now().as_secs());
-        let period = &new.best(now).period;
-        if period.contains(&now) || !self.best(now).period.contains(&now) {
+    pub(crate) fn reread(&self, store: &Store, purpose: Purpose) -> Result<LocalCerts, TlsError> {
+        let (new, now) = (LocalCerts::read(store, purpose)?, UnixTime::now().as_secs());
+        let validity = &new.best(now).validity;
+        if validity.contains(&now) || !self.best(now).validity.contains(&now) {
             Ok(new)
-        } else if now < *period.start() {
+        } else if now < *validity.start() {
             Err(TlsError::NotYetValid {
                 path: store.path.clone(),
-                from: date(*period.start()),
+                from: date(*validity.start()),
             })
         } else {
             let why = format!(
                 "its certificate expired on {}; renew it",
-                date(*period.end())
+                date(*validity.end())
             );
             Err(unusable(&store.path)(why))
         }
@@ -76,7 +79,7 @@ impl Own {
 
     /// When the last suitable certificate expires.
     pub(crate) fn expiry(&self) -> u64 {
-        *self.best(UnixTime::now().as_secs()).period.end()
+        *self.best(UnixTime::now().as_secs()).validity.end()
     }
 
     /// Whether a certificate names this host.
@@ -86,7 +89,13 @@ impl Own {
     }
 
     fn best(&self, now: u64) -> &Candidate {
-        self.first_by(|it| (it.fits_purpose, it.period.contains(&now), *it.period.end()))
+        self.highest_ranked(|it| {
+            (
+                it.fits_purpose,
+                it.validity.contains(&now),
+                *it.validity.end(),
+            )
+        })
     }
 
     /// Even a certificate that does not fit is sent: the other side then logs what is wrong with it.
@@ -96,12 +105,12 @@ impl Own {
         is_wanted: impl Fn(&Candidate) -> bool,
     ) -> Arc<CertifiedKey> {
         let now = UnixTime::now().as_secs();
-        let chosen = self.first_by(|it| {
+        let chosen = self.highest_ranked(|it| {
             let can_sign = it.key.key.choose_scheme(schemes).is_some();
             (
                 can_sign,
                 it.fits_purpose,
-                it.period.contains(&now),
+                it.validity.contains(&now),
                 is_wanted(it),
             )
         });
@@ -109,7 +118,7 @@ impl Own {
     }
 
     /// The first of the candidates with the highest rank.
-    fn first_by<R: Ord>(&self, rank: impl Fn(&Candidate) -> R) -> &Candidate {
+    fn highest_ranked<R: Ord>(&self, rank: impl Fn(&Candidate) -> R) -> &Candidate {
         let first = self.0.iter().min_by_key(|it| Reverse(rank(it)));
         first.expect("there is at least one")
     }
@@ -125,7 +134,7 @@ impl Candidate {
             .flat_map(|der| Certificate::parse(der))
             .collect();
         let key = keys::load(&entry.key, PublicKey::parse(leaf.public_key)?)?;
-        let mut period = leaf.period()?;
+        let mut validity = leaf.period()?;
         // A root's dates do not count, and CAs further up may be unused cross-certificates.
         let issuers = rest
             .iter()
@@ -135,12 +144,12 @@ impl Candidate {
             .map(|it| *it.end())
             .max()
         {
-            period = *period.start()..=end.min(*period.end());
+            validity = *validity.start()..=end.min(*validity.end());
         }
         Ok(Candidate {
             fits_purpose: leaf.allows(purpose),
-            period,
-            names: Names::of(&leaf),
+            validity,
+            names: HostNames::of(&leaf),
             issuers: rest
                 .iter()
                 .chain([&leaf])
@@ -154,7 +163,7 @@ impl Candidate {
     }
 }
 
-impl ResolvesServerCert for Own {
+impl ResolvesServerCert for LocalCerts {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let is_named = |it: &Candidate| {
             hello
@@ -165,7 +174,7 @@ impl ResolvesServerCert for Own {
     }
 }
 
-impl ResolvesClientCert for Own {
+impl ResolvesClientCert for LocalCerts {
     fn resolve(&self, trusted: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         let is_trusted =
             |it: &Candidate| it.issuers.iter().any(|name| trusted.contains(&&name[..]));

@@ -8,14 +8,14 @@
 //! The issuer did not sign the copy. Its signature field therefore holds the whole original, and [`OriginalSignature`]
 //! verifies that. This is sound because a copy is a function of its original, and webpki sees nothing but copies.
 
-use crate::asn1::{BITS, INTEGER, OCTETS, OID, SEQUENCE, encode};
+use crate::asn1::{BIT_STRING, INTEGER, OCTET_STRING, OID, SEQUENCE, encode};
 use crate::certificate::{
     ALTERNATIVE_NAMES, BASIC_CONSTRAINTS, Certificate, EXTENDED_KEY_USAGE, KEY_USAGE,
     NAME_CONSTRAINTS,
 };
 use crate::constraints;
-use crate::names::Names;
-use crate::refusal::Fault;
+use crate::names::HostNames;
+use crate::refusal::Rejection;
 use crate::signature::{Algorithm, PublicKey};
 use crate::subject::canonical;
 use rustls::pki_types::{
@@ -52,10 +52,10 @@ impl Anchors {
         intermediates: &[Certificate<'_>],
         checks_host: bool,
         now: UnixTime,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Rejection> {
         let (originals, copies): (Vec<_>, Vec<_>) = intermediates
             .iter()
-            .filter(|original| original.is_authority(false))
+            .filter(|original| original.is_ca(false))
             .filter_map(|original| Some((original, normalise(original, Role::Authority).ok()?)))
             .unzip();
         let signatures = OriginalSignature::default();
@@ -79,7 +79,7 @@ impl Anchors {
                 Err(_) => Err(webpki::Error::MalformedNameConstraint),
             }
         };
-        let copy = normalise(leaf, Role::Leaf { checks_host }).map_err(Fault::Because)?;
+        let copy = normalise(leaf, Role::Leaf { checks_host }).map_err(Rejection::Invalid)?;
         let verified = EndEntityCert::try_from(&copy).and_then(|copy| {
             let path = copy.verify_for_usage(
                 &[&signatures],
@@ -94,8 +94,10 @@ impl Anchors {
             path.map(drop)
         });
         verified.map_err(|error| match (&error, signatures.unsupported.get()) {
-            (webpki::Error::InvalidSignatureForPublicKey, Some(why)) => Fault::InChain(why),
-            _ => fault(&error),
+            (webpki::Error::InvalidSignatureForPublicKey, Some(why)) => {
+                Rejection::InvalidChain(why)
+            }
+            _ => rejection(&error),
         })
     }
 }
@@ -112,15 +114,15 @@ fn normalise(
 ) -> Result<CertificateDer<'static>, &'static str> {
     let mut extensions = Vec::new();
     let mut add = |id: &[u8], value: &[u8]| {
-        let fields = [encode(OID, &[id]), encode(OCTETS, &[value])];
+        let fields = [encode(OID, &[id]), encode(OCTET_STRING, &[value])];
         extensions.extend(encode(SEQUENCE, &[&fields.concat()]));
     };
-    let mut names = Names::alternative(original)?;
+    let mut names = HostNames::alternative(original)?;
     match role {
         Role::Leaf { checks_host } => {
             // A common name must not be a way around a name constraint. As in OpenSSL, a name such as `app` is
             // otherwise not taken for a host.
-            let all = Names::of(original);
+            let all = HostNames::of(original);
             if checks_host || all.is_qualified() {
                 names = all;
             }
@@ -129,7 +131,7 @@ fn normalise(
             if let Some(constraints) = original.extensions.get(BASIC_CONSTRAINTS) {
                 add(BASIC_CONSTRAINTS, constraints.value);
             }
-            if let Some(constraints) = constraints::on_hosts(original)? {
+            if let Some(constraints) = constraints::host_constraints(original)? {
                 add(NAME_CONSTRAINTS, &constraints);
             }
         }
@@ -142,7 +144,7 @@ fn normalise(
         false => encode(0xa3, &[&encode(SEQUENCE, &[&extensions])]),
     };
     let algorithm = encode(SEQUENCE, &[ORIGINAL]);
-    let wrap = |bytes| encode(BITS, &[&[0], bytes]);
+    let wrap = |bytes| encode(BIT_STRING, &[&[0], bytes]);
     let version_3 = [0xa0, 3, INTEGER, 1, 2];
     let fields: [&[u8]; 8] = [
         &version_3,
@@ -215,12 +217,12 @@ impl SignatureVerificationAlgorithm for OriginalSignature {
     clippy::wildcard_enum_match_arm,
     reason = "the others are kinds of malformed input"
 )]
-fn fault(error: &webpki::Error) -> Fault {
+fn rejection(error: &webpki::Error) -> Rejection {
     use webpki::Error;
-    Fault::Because(match error {
-        Error::CertExpired { .. } => return Fault::Expired,
-        Error::CertNotValidYet { .. } => return Fault::NotYetValid,
-        Error::UnknownIssuer => return Fault::UnknownIssuer,
+    Rejection::Invalid(match error {
+        Error::CertExpired { .. } => return Rejection::Expired,
+        Error::CertNotValidYet { .. } => return Rejection::NotYetValid,
+        Error::UnknownIssuer => return Rejection::UnknownIssuer,
         Error::InvalidSignatureForPublicKey => {
             "its signature, or one in its chain, was not made by the trusted CA of that name"
         }

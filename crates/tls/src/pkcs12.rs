@@ -2,7 +2,7 @@
 //!
 //! Source: RFC 7292. The attribute that marks trusted certificates is a Java extension.
 
-use crate::asn1::{Values, as_der};
+use crate::asn1::{DerReader, as_der};
 use crate::decrypt::{decrypt, verify_mac};
 use der::asn1::ObjectIdentifier;
 
@@ -27,7 +27,7 @@ pub(crate) struct Entry {
 
 pub(crate) fn read(bytes: &[u8], password: &str) -> Result<Archive, &'static str> {
     let bytes = as_der(bytes)?;
-    let mut store = Values::of(&bytes)?.inner()?;
+    let mut store = DerReader::of(&bytes)?.inner()?;
     let _version = store.number()?;
     let mut content = store.inner()?;
     if content.oid()? != DATA {
@@ -40,7 +40,7 @@ pub(crate) fn read(bytes: &[u8], password: &str) -> Result<Archive, &'static str
     }
     let mut archive = Archive::default();
     let safes = as_der(content)?;
-    let mut safes = Values::of(&safes)?.inner()?;
+    let mut safes = DerReader::of(&safes)?.inner()?;
     while !safes.is_empty() {
         let mut content = safes.inner()?;
         let kind = content.oid()?;
@@ -65,7 +65,7 @@ impl Archive {
     /// Adds the keys and certificates of one `SafeContents`.
     fn read_bags(&mut self, content: &[u8], password: &str) -> Result<(), &'static str> {
         let content = as_der(content)?;
-        let mut bags = Values::of(&content)?.inner()?;
+        let mut bags = DerReader::of(&content)?.inner()?;
         while !bags.is_empty() {
             let mut bag = bags.inner()?;
             let kind = bag.oid()?;
@@ -76,7 +76,7 @@ impl Archive {
             }
             match kind {
                 KEY => {
-                    entry.der = value.whole()?.to_vec();
+                    entry.der = value.raw_tlv()?.to_vec();
                     self.keys.push(entry);
                 }
                 ENCRYPTED_KEY => {
@@ -103,7 +103,7 @@ impl Archive {
 }
 
 impl Entry {
-    fn read_attributes(&mut self, mut attributes: Values<'_>) -> Result<(), &'static str> {
+    fn read_attributes(&mut self, mut attributes: DerReader<'_>) -> Result<(), &'static str> {
         while !attributes.is_empty() {
             let mut attribute = attributes.inner()?;
             match attribute.oid()? {
@@ -168,10 +168,10 @@ mod tests {
 
     #[test]
     fn a_store_of_bouncy_castle_is_read_like_any_other() {
-        let mut store = Values::of(STORE).unwrap().inner().unwrap();
-        let version = store.whole().unwrap();
+        let mut store = DerReader::of(STORE).unwrap().inner().unwrap();
+        let version = store.raw_tlv().unwrap();
         let mut content = store.inner().unwrap();
-        let kind = content.whole().unwrap();
+        let kind = content.raw_tlv().unwrap();
         let content = content.inner().unwrap().bytes().unwrap();
         // The MAC is omitted, because it covers the original encoding.
         let content = indefinite(0xa0, &indefinite(0x24, &pieces(&as_ber(content))));

@@ -1,7 +1,7 @@
 //! Explains why a handshake failed. The messages of rustls and webpki are never passed on: they contain `Debug` output.
 
 use crate::certificate::Purpose;
-use crate::names::Names;
+use crate::names::HostNames;
 use crate::subject::subject_of;
 use rustls::{AlertDescription, CertificateError, Error, OtherError, PeerIncompatible};
 use std::fmt;
@@ -9,66 +9,66 @@ use std::sync::Arc;
 
 /// Why the other side's certificate is rejected.
 #[derive(Debug)]
-pub(crate) enum Fault {
+pub(crate) enum Rejection {
     UnknownIssuer,
     Expired,
     NotYetValid,
     Revoked,
     WrongPurpose(Purpose),
     WrongHost {
-        names: Names,
+        names: HostNames,
         host: String,
     },
     /// A clause about the certificate.
-    Because(&'static str),
+    Invalid(&'static str),
     /// A clause about some certificate in its chain.
-    InChain(&'static str),
+    InvalidChain(&'static str),
 }
 
 /// Completes a sentence that begins "the certificate of the client".
-impl fmt::Display for Fault {
+impl fmt::Display for Rejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Fault::UnknownIssuer => f.write_str(
+            Rejection::UnknownIssuer => f.write_str(
                 "comes from an authority that is not in the trust store here, or lacks a valid intermediate CA",
             ),
-            Fault::Expired => f.write_str("has expired, or a CA in its chain has"),
-            Fault::NotYetValid => f.write_str("is not valid yet; check the clocks"),
-            Fault::Revoked => f.write_str("was revoked, or a CA in its chain was"),
-            Fault::WrongPurpose(purpose) => {
+            Rejection::Expired => f.write_str("has expired, or a CA in its chain has"),
+            Rejection::NotYetValid => f.write_str("is not valid yet; check the clocks"),
+            Rejection::Revoked => f.write_str("was revoked, or a CA in its chain was"),
+            Rejection::WrongPurpose(purpose) => {
                 let needed = match purpose {
                     Purpose::Server => "serverAuth",
                     Purpose::Client => "clientAuth",
-                    Purpose::DiallingServer => "both serverAuth and clientAuth between servers",
+                    Purpose::QuorumPeer => "both serverAuth and clientAuth between servers",
                 };
                 write!(f, "is not for this use: its extended key usage needs {needed}")
             }
-            Fault::WrongHost { names, host } => write!(f, "is for {names}, not for {host}"),
-            Fault::Because(why) => write!(f, "was rejected: {why}"),
-            Fault::InChain(why) => write!(f, "was rejected because of a certificate in its chain: {why}"),
+            Rejection::WrongHost { names, host } => write!(f, "is for {names}, not for {host}"),
+            Rejection::Invalid(why) => write!(f, "was rejected: {why}"),
+            Rejection::InvalidChain(why) => write!(f, "was rejected because of a certificate in its chain: {why}"),
         }
     }
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("{fault} (subject \"{subject}\")")]
+#[error("{rejection} (subject \"{subject}\")")]
 struct Rejected {
     subject: String,
-    fault: Fault,
+    rejection: Rejection,
 }
 
-/// The error for rustls. Its own variants have no room for a subject, but they select the alert that tells the other side
-/// the reason.
-pub(crate) fn rejected(certificate: &[u8], fault: Fault) -> Error {
-    Error::InvalidCertificate(match fault {
-        Fault::UnknownIssuer => CertificateError::UnknownIssuer,
-        Fault::Expired => CertificateError::Expired,
-        Fault::NotYetValid => CertificateError::NotValidYet,
-        Fault::Revoked => CertificateError::Revoked,
-        Fault::WrongPurpose(_)
-        | Fault::WrongHost { .. }
-        | Fault::Because(_)
-        | Fault::InChain(_) => {
+/// Converts a rejection to a rustls error. Where rustls has a matching variant, we use it although it cannot carry the
+/// subject, because it makes rustls send the peer a specific alert.
+pub(crate) fn rejected(certificate: &[u8], rejection: Rejection) -> Error {
+    Error::InvalidCertificate(match rejection {
+        Rejection::UnknownIssuer => CertificateError::UnknownIssuer,
+        Rejection::Expired => CertificateError::Expired,
+        Rejection::NotYetValid => CertificateError::NotValidYet,
+        Rejection::Revoked => CertificateError::Revoked,
+        Rejection::WrongPurpose(_)
+        | Rejection::WrongHost { .. }
+        | Rejection::Invalid(_)
+        | Rejection::InvalidChain(_) => {
             let subject = subject_of(certificate).unwrap_or_default();
             // The text comes from an unauthenticated peer, and goes to the log.
             let subject = subject
@@ -76,7 +76,7 @@ pub(crate) fn rejected(certificate: &[u8], fault: Fault) -> Error {
                 .chars()
                 .take(200)
                 .collect();
-            CertificateError::Other(OtherError(Arc::new(Rejected { subject, fault })))
+            CertificateError::Other(OtherError(Arc::new(Rejected { subject, rejection })))
         }
     })
 }
@@ -89,17 +89,17 @@ pub(crate) fn rejected(certificate: &[u8], fault: Fault) -> Error {
 pub(crate) fn explain(error: &Error, other: &str) -> String {
     let why = match error {
         Error::InvalidCertificate(error) => {
-            let fault = match error {
+            let rejection = match error {
                 CertificateError::Other(OtherError(rejected)) => {
                     return format!("the certificate of the {other} {rejected}");
                 }
-                CertificateError::UnknownIssuer => Fault::UnknownIssuer,
-                CertificateError::Expired => Fault::Expired,
-                CertificateError::NotValidYet => Fault::NotYetValid,
-                CertificateError::Revoked => Fault::Revoked,
-                _ => Fault::Because("it is malformed"),
+                CertificateError::UnknownIssuer => Rejection::UnknownIssuer,
+                CertificateError::Expired => Rejection::Expired,
+                CertificateError::NotValidYet => Rejection::NotYetValid,
+                CertificateError::Revoked => Rejection::Revoked,
+                _ => Rejection::Invalid("it is malformed"),
             };
-            return format!("the certificate of the {other} {fault}");
+            return format!("the certificate of the {other} {rejection}");
         }
         Error::AlertReceived(alert) => return explain_alert(*alert, other),
         Error::NoCertificatesPresented => "has no certificate, and clientAuth requires one",

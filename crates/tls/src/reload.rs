@@ -17,7 +17,7 @@ pub struct Stores {
 impl Stores {
     /// Records the files' current modification times and sizes.
     pub fn new(options: TlsOptions) -> Stores {
-        let seen = stamps(&options);
+        let seen = mtimes_and_sizes(&options);
         Stores {
             options,
             seen,
@@ -31,29 +31,28 @@ impl Stores {
         &mut self,
         make: impl FnOnce(&TlsOptions) -> Result<T, TlsError>,
     ) -> Option<Result<T, TlsError>> {
-        let seen = stamps(&self.options);
+        let seen = mtimes_and_sizes(&self.options);
         let is_same = seen == self.seen;
         if is_same && !self.must_retry {
             return None;
         }
         self.seen = seen;
-        let made = make(&self.options);
-        // Neither a new owner or mode nor the passing of time shows in a file's stamp.
+        let result = make(&self.options);
+        // These errors can go away (through `chmod`, or with time) without a change in modification time or size.
         self.must_retry = matches!(
-            made,
+            result,
             Err(TlsError::Unreadable { .. } | TlsError::NotYetValid { .. })
         );
-        let is_reported = is_same && self.must_retry;
-        (!is_reported).then_some(made)
+        let is_repeated_error = is_same && self.must_retry;
+        (!is_repeated_error).then_some(result)
     }
 }
 
-/// Each file's modification time and size.
-fn stamps(options: &TlsOptions) -> Vec<Option<(SystemTime, u64)>> {
+fn mtimes_and_sizes(options: &TlsOptions) -> Vec<Option<(SystemTime, u64)>> {
     let stores = [&options.key_store, &options.trust_store];
     let stores = stores.into_iter().flatten().flat_map(files_of);
     let files = stores.chain(options.revocation_lists.iter());
-    files.map(|path| stamp(path)).collect()
+    files.map(|path| mtime_and_size(path)).collect()
 }
 
 fn files_of(store: &Store) -> impl Iterator<Item = &PathBuf> {
@@ -65,7 +64,7 @@ fn files_of(store: &Store) -> impl Iterator<Item = &PathBuf> {
     paths.into_iter().flatten()
 }
 
-fn stamp(path: &Path) -> Option<(SystemTime, u64)> {
+fn mtime_and_size(path: &Path) -> Option<(SystemTime, u64)> {
     let file = std::fs::metadata(path).ok()?;
     Some((file.modified().ok()?, file.len()))
 }
@@ -92,9 +91,17 @@ mod tests {
         };
         assert!(stores.changed(refused).is_none());
         fs::write(&path, "newer").unwrap();
-        assert!(stores.changed(refused).is_some_and(|made| made.is_err()));
+        assert!(
+            stores
+                .changed(refused)
+                .is_some_and(|result| result.is_err())
+        );
         assert!(stores.changed(refused).is_none(), "already reported");
-        assert!(stores.changed(|_| Ok(())).is_some_and(|made| made.is_ok()));
+        assert!(
+            stores
+                .changed(|_| Ok(()))
+                .is_some_and(|result| result.is_ok())
+        );
         assert!(stores.changed(|_| Ok(())).is_none());
     }
 }

@@ -1,11 +1,11 @@
 //! Certificate revocation lists.
 //!
-//! The operator supplies the file, like the trust store, and a list can only refuse. So every entry of every list counts,
+//! The operator supplies the file, like the trust store, and a list grants no trust. So every entry of every list counts,
 //! whatever the list's date, scope or signature.
 //!
 //! Source: RFC 5280 §5.
 
-use crate::asn1::{INTEGER, SEQUENCE, Values};
+use crate::asn1::{DerReader, INTEGER, SEQUENCE};
 use crate::certificate::{Certificate, DIRECTORY, extensions};
 use crate::options::as_utf8;
 use crate::pem;
@@ -30,7 +30,7 @@ impl Revoked {
         if lists.is_empty() {
             return Err("it holds no certificate revocation list");
         }
-        let (mut lists, mut revoked) = (Values::of(&lists)?, Revoked::default());
+        let (mut lists, mut revoked) = (DerReader::of(&lists)?, Revoked::default());
         while !lists.is_empty() {
             revoked.add(lists.inner()?.inner()?)?;
         }
@@ -38,19 +38,19 @@ impl Revoked {
     }
 
     /// Adds the entries of a `TBSCertList`.
-    fn add(&mut self, mut list: Values<'_>) -> Result<(), &'static str> {
+    fn add(&mut self, mut list: DerReader<'_>) -> Result<(), &'static str> {
         let (_version, _algorithm) = (list.optional(INTEGER)?, list.expect(SEQUENCE)?);
-        let mut issuer = canonical(list.whole()?);
+        let mut issuer = canonical(list.raw_tlv()?);
         let _this_update = list.time()?;
         let _next_update = (list.optional(UTC_TIME)?, list.optional(GENERALIZED_TIME)?);
-        let mut entries = Values::of(list.optional(SEQUENCE)?.unwrap_or_default())?;
+        let mut entries = DerReader::of(list.optional(SEQUENCE)?.unwrap_or_default())?;
         while !entries.is_empty() {
             let mut entry = entries.inner()?;
-            let (serial, _date) = (entry.expect(INTEGER)?, entry.whole()?);
+            let (serial, _date) = (entry.expect(INTEGER)?, entry.raw_tlv()?);
             let extensions = extensions(entry.optional(SEQUENCE)?.unwrap_or_default())?;
             // In an indirect list, this names the issuer of this entry and of those after it.
             if let Some(names) = extensions.get(CERTIFICATE_ISSUER) {
-                issuer = canonical(Values::of(names.value)?.inner()?.expect(DIRECTORY)?);
+                issuer = canonical(DerReader::of(names.value)?.inner()?.expect(DIRECTORY)?);
             }
             if extensions
                 .get(REASON)

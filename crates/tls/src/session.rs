@@ -1,7 +1,7 @@
 //! The TLS layer of one connection, over a caller-supplied socket.
 
 use crate::certificate::Certificate;
-use crate::names::Names;
+use crate::names::HostNames;
 use crate::refusal::explain;
 use crate::subject::subject_of;
 use rustls::Connection;
@@ -114,9 +114,9 @@ impl Session {
     }
 
     /// The hosts that the peer's certificate names; `None` without a certificate.
-    pub(crate) fn peer_names(&self) -> Option<Names> {
+    pub(crate) fn peer_names(&self) -> Option<HostNames> {
         let certificate = Certificate::parse(self.connection.peer_certificates()?.first()?);
-        Some(certificate.map_or_else(|_| Names::default(), |it| Names::of(&it)))
+        Some(certificate.map_or_else(|_| HostNames::default(), |it| HostNames::of(&it)))
     }
 
     /// Names the likely cause where the other side closed the connection in the handshake.

@@ -3,7 +3,7 @@
 //!
 //! Source: RFC 4055 for RSA, RFC 5758 for ECDSA, RFC 8446 §4.2.3 for handshakes.
 
-use crate::asn1::{DAMAGED, INTEGER, OID, Values};
+use crate::asn1::{DerReader, INTEGER, MALFORMED, OID};
 use crate::certificate::Certificate;
 use der::asn1::ObjectIdentifier;
 use p521::ecdsa::signature::hazmat::PrehashVerifier;
@@ -52,7 +52,7 @@ pub(crate) struct PublicKey<'a> {
 impl<'a> PublicKey<'a> {
     /// Parses a `SubjectPublicKeyInfo`. The error says what is not supported.
     pub(crate) fn parse(info: &'a [u8]) -> Result<PublicKey<'a>, &'static str> {
-        let mut fields = Values::of(info)?.inner()?;
+        let mut fields = DerReader::of(info)?.inner()?;
         let (mut algorithm, bytes) = (fields.inner()?, fields.bits()?);
         let kind = match algorithm.oid()? {
             RSA => KeyType::Rsa,
@@ -77,7 +77,7 @@ impl<'a> PublicKey<'a> {
 
     /// The modulus and the exponent.
     fn rsa_numbers(&self) -> Result<(&'a [u8], &'a [u8]), &'static str> {
-        let mut numbers = Values::of(self.bytes)?.inner()?;
+        let mut numbers = DerReader::of(self.bytes)?.inner()?;
         let unsigned = |number: &'a [u8]| number.strip_prefix(&[0]).unwrap_or(number);
         Ok((
             unsigned(numbers.expect(INTEGER)?),
@@ -155,7 +155,7 @@ impl Hash {
     }
 
     /// Parses the content of an `AlgorithmIdentifier`.
-    fn parse(mut identifier: Values<'_>) -> Result<Hash, &'static str> {
+    fn parse(mut identifier: DerReader<'_>) -> Result<Hash, &'static str> {
         match identifier.expect(OID)? {
             [0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, 1] => Ok(Hash::Sha256),
             [0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, 2] => Ok(Hash::Sha384),
@@ -169,7 +169,7 @@ impl Hash {
 impl Algorithm {
     /// The algorithm that signed a certificate. The error says what is not supported.
     pub(crate) fn of(certificate: &Certificate<'_>) -> Result<Algorithm, &'static str> {
-        let mut identifier = Values::of(certificate.algorithm)?;
+        let mut identifier = DerReader::of(certificate.algorithm)?;
         Ok(Algorithm(match identifier.oid()? {
             RSA_SHA224 => Method::Pkcs1(Hash::Sha224),
             RSA_SHA256 => Method::Pkcs1(Hash::Sha256),
@@ -203,21 +203,21 @@ impl Algorithm {
 }
 
 /// Parses `RSASSA-PSS-params`, whose hashes default to SHA-1.
-fn pss(mut parameters: Values<'_>) -> Result<Method, &'static str> {
+fn pss(mut parameters: DerReader<'_>) -> Result<Method, &'static str> {
     let mut explicit =
-        |tag| Values::of(parameters.optional(tag)?.ok_or(UNKNOWN_SIGNATURE)?)?.inner();
+        |tag| DerReader::of(parameters.optional(tag)?.ok_or(UNKNOWN_SIGNATURE)?)?.inner();
     let hash = Hash::parse(explicit(0xa0)?)?;
     let mut mask = explicit(0xa1)?;
     if mask.oid()? != MGF1 || Hash::parse(mask.inner()?)? != hash {
         return Err(UNKNOWN_SIGNATURE);
     }
     let salt = match parameters.optional(0xa2)? {
-        Some(length) => Values::of(length)?.number()?,
+        Some(length) => DerReader::of(length)?.number()?,
         None => 20,
     };
     match parameters.optional(0xa3)? {
         None | Some([INTEGER, 1, 1]) => Ok(Method::Pss(hash, salt)),
-        Some(_) => Err(DAMAGED),
+        Some(_) => Err(MALFORMED),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Reads keys and certificates from key stores and trust stores.
 
-use crate::asn1::Values;
+use crate::asn1::DerReader;
 use crate::certificate::Certificate;
 use crate::error::TlsError;
 use crate::options::{Password, Store, StoreKind, as_utf8, read_password};
@@ -17,7 +17,7 @@ pub(crate) struct KeyEntry {
 }
 
 /// The bytes of a store, and its password.
-pub(crate) struct Contents {
+pub(crate) struct StoreContents {
     pub(crate) kind: Option<StoreKind>,
     pub(crate) bytes: Vec<u8>,
     pub(crate) password: Option<String>,
@@ -29,8 +29,8 @@ enum Format {
     Jks,
 }
 
-impl Contents {
-    pub(crate) fn read(store: &Store) -> Result<Contents, TlsError> {
+impl StoreContents {
+    pub(crate) fn read(store: &Store) -> Result<StoreContents, TlsError> {
         let password = match &store.password {
             Password::None => None,
             Password::Given(password) => Some(password.clone()),
@@ -40,7 +40,7 @@ impl Contents {
         for path in store.key_path.iter().chain([&store.path]) {
             bytes.extend(as_utf8(fs::read(path).map_err(unreadable(path))?));
         }
-        Ok(Contents {
+        Ok(StoreContents {
             kind: store.kind(),
             bytes,
             password,
@@ -101,7 +101,7 @@ impl Contents {
         if let Some(info) = block.header("DEK-Info") {
             key = decrypt::decrypt_traditional(info, &key, password?)?;
         } else if block.label == "ENCRYPTED PRIVATE KEY" {
-            let mut fields = Values::of(&key)?.inner()?;
+            let mut fields = DerReader::of(&key)?.inner()?;
             key = decrypt::decrypt(fields.inner()?, fields.bytes()?, password?)?;
         }
         // Apache expects PKCS #8 under any label, so the content decides.
@@ -142,7 +142,7 @@ impl Contents {
     }
 }
 
-/// PKCS #12 keeps certificates in no order.
+/// Builds a key's chain, leaf first, by following issuer names. PKCS #12 stores certificates unordered.
 fn chain_of(key: &pkcs12::Entry, certificates: &[pkcs12::Entry]) -> Vec<Vec<u8>> {
     let is_own = |entry: &&pkcs12::Entry| key.key_id.is_some() && entry.key_id == key.key_id;
     let Some(leaf) = certificates.iter().find(is_own).or(certificates.first()) else {
@@ -153,7 +153,7 @@ fn chain_of(key: &pkcs12::Entry, certificates: &[pkcs12::Entry]) -> Vec<Vec<u8>>
         .flatten()
         .map(|it| (canonical(it.subject), it))
         .collect();
-    // A renewed CA has the name of the old one.
+    // Prefer the latest expiry, because a renewed CA has the same name as its predecessor.
     rest.sort_by_key(|(_, it)| std::cmp::Reverse(it.period().map(|it| *it.end()).ok()));
     let (mut chain, mut last) = (vec![leaf.der.clone()], Certificate::parse(&leaf.der).ok());
     while let Some(child) = last.take().filter(|it| it.issuer != it.subject) {

@@ -4,7 +4,7 @@
 //! Source: RFC 2253, and `X500Principal.getName()` where the two differ: `=` and `#` are escaped
 //! wherever they stand.
 
-use crate::asn1::{DAMAGED, OCTETS, OID, SEQUENCE, SET, Values, encode};
+use crate::asn1::{DerReader, MALFORMED, OCTET_STRING, OID, SEQUENCE, SET, encode};
 use crate::certificate::Certificate;
 use der::asn1::{AnyRef, ObjectIdentifier};
 use der::{Encode, Tag};
@@ -16,22 +16,22 @@ struct Attribute<'a> {
 
 /// The relative distinguished names of a name, each with its attributes. Source: RFC 5280 §4.1.2.4.
 fn parse(name: &[u8]) -> Result<Vec<Vec<Attribute<'_>>>, &'static str> {
-    let mut outer = Values::of(name)?;
-    let mut sets = Values::of(outer.expect(SEQUENCE)?)?;
+    let mut outer = DerReader::of(name)?;
+    let mut sets = DerReader::of(outer.expect(SEQUENCE)?)?;
     let mut parts = Vec::new();
     while !sets.is_empty() {
-        let (mut set, mut part) = (Values::of(sets.expect(SET)?)?, Vec::new());
+        let (mut set, mut part) = (DerReader::of(sets.expect(SET)?)?, Vec::new());
         while !set.is_empty() {
-            let mut fields = Values::of(set.expect(SEQUENCE)?)?;
+            let mut fields = DerReader::of(set.expect(SEQUENCE)?)?;
             let (oid, value) = (fields.oid()?, fields.any()?);
             if !fields.is_empty() {
-                return Err(DAMAGED);
+                return Err(MALFORMED);
             }
             part.push(Attribute { oid, value });
         }
         parts.push(part);
     }
-    outer.is_empty().then_some(parts).ok_or(DAMAGED)
+    outer.is_empty().then_some(parts).ok_or(MALFORMED)
 }
 
 /// A DER certificate's subject in RFC 2253 form, such as `CN=app,O=Example`; `None` if it cannot be parsed.
@@ -66,7 +66,7 @@ pub(crate) fn canonical(name: &[u8]) -> Vec<u8> {
         let value = match text(attribute) {
             Some(text) => {
                 let words: Vec<&str> = text.split_whitespace().collect();
-                encode(OCTETS, &[words.join(" ").to_lowercase().as_bytes()])
+                encode(OCTET_STRING, &[words.join(" ").to_lowercase().as_bytes()])
             }
             None => attribute.value.to_der().unwrap_or_default(),
         };

@@ -4,13 +4,13 @@
 use crate::certificate::{Certificate, Purpose};
 use crate::error::TlsError;
 use crate::hosts::{Resolver, matches_host};
-use crate::names::Names;
+use crate::names::HostNames;
 use crate::options::{ClientAuth, TlsOptions};
 use crate::path::Anchors;
-use crate::refusal::{Fault, rejected};
+use crate::refusal::{Rejection, rejected};
 use crate::revocation::Revoked;
 use crate::signature::{self, Algorithm, PublicKey};
-use crate::store::{Contents, unreadable, unusable};
+use crate::store::{StoreContents, unreadable, unusable};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -18,18 +18,18 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 /// Verifies the certificates of servers or of clients.
 #[derive(Debug)]
-pub(crate) struct Trust {
+pub(crate) struct PeerVerifier {
     trusted: Vec<Vec<u8>>,
     anchors: Anchors,
     /// Sent as hints, from which a client chooses its certificate.
     subjects: Vec<DistinguishedName>,
     revoked: Revoked,
-    rules: Rules,
+    policy: PeerPolicy,
 }
 
 /// The requirements on the peer's certificate.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Rules {
+pub(crate) struct PeerPolicy {
     pub(crate) purpose: Purpose,
     pub(crate) client_auth: ClientAuth,
     /// The certificate's names are matched with a host: a server's in the handshake, and a client's after it.
@@ -38,10 +38,10 @@ pub(crate) struct Rules {
     pub(crate) resolver: Option<Resolver>,
 }
 
-impl Trust {
-    pub(crate) fn read(options: &TlsOptions, rules: Rules) -> Result<Trust, TlsError> {
+impl PeerVerifier {
+    pub(crate) fn read(options: &TlsOptions, policy: PeerPolicy) -> Result<PeerVerifier, TlsError> {
         let trusted = match &options.trust_store {
-            Some(store) => Contents::read(store)?
+            Some(store) => StoreContents::read(store)?
                 .trusted()
                 .map_err(unusable(&store.path))?,
             None if options.trusts_system => {
@@ -57,24 +57,24 @@ impl Trust {
             }
             None => Revoked::default(),
         };
-        Ok(Trust::new(trusted, revoked, rules))
+        Ok(PeerVerifier::new(trusted, revoked, policy))
     }
 
-    pub(crate) fn new(trusted: Vec<Vec<u8>>, revoked: Revoked, rules: Rules) -> Trust {
+    pub(crate) fn new(trusted: Vec<Vec<u8>>, revoked: Revoked, policy: PeerPolicy) -> PeerVerifier {
         let (mut anchors, mut subjects) = (Anchors::default(), Vec::new());
         for certificate in trusted.iter().flat_map(|der| Certificate::parse(der)) {
             subjects.push(certificate.subject.to_vec().into());
             // A trusted non-CA certificate must not be an anchor: its owner could then issue itself any name.
-            if certificate.is_authority(true) && !revoked.contains(&certificate) {
+            if certificate.is_ca(true) && !revoked.contains(&certificate) {
                 anchors.add(&certificate);
             }
         }
-        Trust {
+        PeerVerifier {
             trusted,
             anchors,
             subjects,
             revoked,
-            rules,
+            policy,
         }
     }
 
@@ -83,41 +83,43 @@ impl Trust {
         leaf: &'a [u8],
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
-    ) -> Result<Certificate<'a>, Fault> {
-        let leaf = Certificate::parse(leaf).map_err(Fault::Because)?;
-        PublicKey::parse(leaf.public_key).map_err(Fault::Because)?;
+    ) -> Result<Certificate<'a>, Rejection> {
+        let leaf = Certificate::parse(leaf).map_err(Rejection::Invalid)?;
+        PublicKey::parse(leaf.public_key).map_err(Rejection::Invalid)?;
         if self.revoked.contains(&leaf) {
-            return Err(Fault::Revoked);
+            return Err(Rejection::Revoked);
         }
         let is_trusted = self.trusted.iter().any(|der| der == leaf.der);
         if is_trusted {
-            let period = leaf.period().map_err(Fault::Because)?;
+            let period = leaf.period().map_err(Rejection::Invalid)?;
             if now.as_secs() < *period.start() {
-                return Err(Fault::NotYetValid);
+                return Err(Rejection::NotYetValid);
             } else if now.as_secs() > *period.end() {
-                return Err(Fault::Expired);
+                return Err(Rejection::Expired);
             }
         } else {
             let sent = intermediates.iter().flat_map(|der| Certificate::parse(der));
             let (revoked, good): (Vec<_>, Vec<_>) = sent.partition(|it| self.revoked.contains(it));
             match self
                 .anchors
-                .verify(&leaf, &good, self.rules.checks_host, now)
+                .verify(&leaf, &good, self.policy.checks_host, now)
             {
-                Err(Fault::UnknownIssuer) if !revoked.is_empty() => return Err(Fault::Revoked),
+                Err(Rejection::UnknownIssuer) if !revoked.is_empty() => {
+                    return Err(Rejection::Revoked);
+                }
                 verified => verified?,
             }
         }
-        // Java ignores the usage of a certificate in the trust store. Even so, a client's must not pass for a server's.
-        let purpose = self.rules.purpose;
+        // Like Java, skip the key usage check for a directly trusted certificate, unless it claims to be a quorum peer.
+        let purpose = self.policy.purpose;
         let is_allowed = match (is_trusted, purpose) {
-            (true, Purpose::DiallingServer) => leaf.allows(Purpose::Server),
+            (true, Purpose::QuorumPeer) => leaf.allows(Purpose::Server),
             (true, Purpose::Server | Purpose::Client) => true,
             (false, _) => leaf.allows(purpose),
         };
         match is_allowed {
             true => Ok(leaf),
-            false => Err(Fault::WrongPurpose(purpose)),
+            false => Err(Rejection::WrongPurpose(purpose)),
         }
     }
 }
@@ -133,10 +135,10 @@ fn check_signature(
         let algorithm = Algorithm::of_scheme(signed.scheme, key.kind, is_tls13);
         algorithm.is_some_and(|algorithm| key.verifies(algorithm, message, signed.signature()))
     });
-    let fault = Fault::Because("the handshake was not signed with its key");
+    let rejection = Rejection::Invalid("the handshake was not signed with its key");
     match verifies {
         true => Ok(HandshakeSignatureValid::assertion()),
-        false => Err(rejected(certificate, fault)),
+        false => Err(rejected(certificate, rejection)),
     }
 }
 
@@ -167,9 +169,9 @@ macro_rules! handshake_signatures {
     };
 }
 
-impl ClientCertVerifier for Trust {
+impl ClientCertVerifier for PeerVerifier {
     fn client_auth_mandatory(&self) -> bool {
-        self.rules.client_auth == ClientAuth::Need
+        self.policy.client_auth == ClientAuth::Need
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
@@ -183,14 +185,14 @@ impl ClientCertVerifier for Trust {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let checked = self.check(leaf, intermediates, now);
-        checked.map_err(|fault| rejected(leaf, fault))?;
+        checked.map_err(|rejection| rejected(leaf, rejection))?;
         Ok(ClientCertVerified::assertion())
     }
 
     handshake_signatures!();
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for PeerVerifier {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
@@ -200,15 +202,15 @@ impl ServerCertVerifier for Trust {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let checked = self.check(leaf, intermediates, now);
-        let names = Names::of(&checked.map_err(|fault| rejected(leaf, fault))?);
+        let names = HostNames::of(&checked.map_err(|rejection| rejected(leaf, rejection))?);
         let host = host.to_str();
         let is_resolved = |resolver| matches_host(&names, &host, &resolver);
-        if self.rules.checks_host
+        if self.policy.checks_host
             && !names.matches(&host)
-            && !self.rules.resolver.is_some_and(is_resolved)
+            && !self.policy.resolver.is_some_and(is_resolved)
         {
             let host = host.into_owned();
-            return Err(rejected(leaf, Fault::WrongHost { names, host }));
+            return Err(rejected(leaf, Rejection::WrongHost { names, host }));
         }
         Ok(ServerCertVerified::assertion())
     }

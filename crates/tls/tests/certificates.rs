@@ -191,22 +191,22 @@ impl Pki {
 
 #[test]
 fn a_revoked_certificate_is_refused_wherever_it_and_its_list_are() {
-    let site = Pki::new();
-    let intermediate = site.issue(authority(2));
-    let [good, revoked] = [3, 4].map(|serial| site.issue(leaf("localhost", serial)));
+    let pki = Pki::new();
+    let intermediate = pki.issue(authority(2));
+    let [good, revoked] = [3, 4].map(|serial| pki.issue(leaf("localhost", serial)));
     let below = CertAndKey::new(leaf("localhost", 4), Some(&intermediate));
-    let (root, list) = (&site.root, |serials| site.root.revoke_as_pem(serials));
+    let (root, list) = (&pki.root, |serials| pki.root.revoke_as_pem(serials));
     let verdict = |lists: &[u8], also_trusted: &str, client: &CertAndKey| {
-        let mut options = site.options("server.pem", &good);
-        let trusted = site.write("more.pem", root.chain.clone() + also_trusted);
+        let mut options = pki.options("server.pem", &good);
+        let trusted = pki.write("more.pem", root.chain.clone() + also_trusted);
         options.trust_store = Some(Store::new(trusted));
-        options.revocation_lists = Some(site.write("lists", lists));
+        options.revocation_lists = Some(pki.write("lists", lists));
         let server = Acceptor::new(&options).unwrap();
-        assert!(connect(&site.client(&good), &server).is_ok());
+        assert!(connect(&pki.client(&good), &server).is_ok());
         let chain: Vec<_> = CertificateDer::pem_slice_iter(client.chain.as_bytes())
             .flatten()
             .collect();
-        let outcome = connect(&site.client(client), &server);
+        let outcome = connect(&pki.client(client), &server);
         let subject = server.subject_of_trusted(&chain, LOOPBACK.into());
         assert_eq!(subject.as_ref(), outcome.as_ref().ok());
         outcome
@@ -231,15 +231,15 @@ fn a_revoked_certificate_is_refused_wherever_it_and_its_list_are() {
 
 #[test]
 fn a_clients_certificate_never_passes_for_a_dialling_server() {
-    let site = Pki::new();
+    let pki = Pki::new();
     let mut params = leaf("localhost", 2);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    let (client, server) = (site.issue(params), site.issue(leaf("localhost", 3)));
-    let mut options = site.options("server.pem", &server);
+    let (client, server) = (pki.issue(params), pki.issue(leaf("localhost", 3)));
+    let mut options = pki.options("server.pem", &server);
     options.check_peer_host = false;
-    for trusted in [&site.root.chain, &client.chain] {
-        options.trust_store = Some(Store::new(site.write("trusted.pem", trusted)));
-        let client = site.client(&client);
+    for trusted in [&pki.root.chain, &client.chain] {
+        options.trust_store = Some(Store::new(pki.write("trusted.pem", trusted)));
+        let client = pki.client(&client);
         assert!(connect(&client, &Acceptor::new(&options).unwrap()).is_ok());
         let refusal = connect(&client, &Acceptor::for_peers(&options).unwrap());
         assert_refused(refusal, "between servers (subject \"CN=localhost 2\")");
@@ -248,14 +248,14 @@ fn a_clients_certificate_never_passes_for_a_dialling_server() {
 
 #[test]
 fn peer_hosts_are_checked_if_configured_or_the_own_certificate_names_a_member() {
-    let site = Pki::new();
+    let pki = Pki::new();
     let members = ["127.0.0.2".to_owned(), "127.0.0.3".to_owned()];
     let admits = |own, other, change: fn(&mut TlsOptions)| {
-        let mut options = site.options("server.pem", &site.issue(leaf(own, 2)));
+        let mut options = pki.options("server.pem", &pki.issue(leaf(own, 2)));
         (options.check_server_name, options.admits_new_peers) = (false, false);
         change(&mut options);
         let acceptor = Acceptor::for_peers(&options).unwrap();
-        let mut dialler = site.options("client.pem", &site.issue(leaf(other, 3)));
+        let mut dialler = pki.options("client.pem", &pki.issue(leaf(other, 3)));
         dialler.check_server_name = false;
         let mut client = Connector::for_peers(&dialler)
             .unwrap()
@@ -285,22 +285,22 @@ fn peer_hosts_are_checked_if_configured_or_the_own_certificate_names_a_member() 
 
 #[test]
 fn a_reload_keeps_a_valid_certificate_and_still_takes_a_new_revocation_list() {
-    let site = Pki::new();
+    let pki = Pki::new();
     let dated = |serial, from, until| {
         let mut params = leaf("localhost", serial);
         (params.not_before, params.not_after) =
             (date_time_ymd(from, 1, 1), date_time_ymd(until, 1, 1));
         params
     };
-    let mut options = site.options("server.pem", &site.issue(dated(2, 2000, 2100)));
-    options.revocation_lists = Some(site.write("lists", site.root.revoke_as_pem(&[])));
+    let mut options = pki.options("server.pem", &pki.issue(dated(2, 2000, 2100)));
+    options.revocation_lists = Some(pki.write("lists", pki.root.revoke_as_pem(&[])));
     let mut server = Acceptor::new(&options).unwrap();
-    let [client, revoked] = [8, 9].map(|serial| site.client(&site.issue(leaf("app", serial))));
+    let [client, revoked] = [8, 9].map(|serial| pki.client(&pki.issue(leaf("app", serial))));
     let year_2100 = Some(4_102_444_800);
     assert_eq!(options.expiry.get(), year_2100);
 
-    site.write("server.pem", site.issue(dated(3, 2000, 2001)).store());
-    site.write("lists", site.root.revoke_as_pem(&[9]));
+    pki.write("server.pem", pki.issue(dated(3, 2000, 2001)).store());
+    pki.write("lists", pki.root.revoke_as_pem(&[9]));
     assert_refused(
         server.reload(),
         "its certificate expired on 2001-01-01T00:00:00Z",
@@ -309,27 +309,27 @@ fn a_reload_keeps_a_valid_certificate_and_still_takes_a_new_revocation_list() {
 
     let mut expired = authority(4);
     expired.not_after = date_time_ymd(2002, 1, 1);
-    let below = CertAndKey::new(leaf("localhost", 5), Some(&site.issue(expired)));
-    site.write("server.pem", below.store());
+    let below = CertAndKey::new(leaf("localhost", 5), Some(&pki.issue(expired)));
+    pki.write("server.pem", below.store());
     assert_refused(server.reload(), "expired on 2002");
 
     let mut stores = Stores::new(options.clone());
-    site.write("server.pem", site.issue(dated(6, 2200, 2300)).store());
+    pki.write("server.pem", pki.issue(dated(6, 2200, 2300)).store());
     let outcome = stores.changed(|_| server.reload());
     assert!(matches!(outcome, Some(Err(TlsError::NotYetValid { .. }))));
     assert!(stores.changed(|_| Ok(())).is_some(), "it is tried again");
     assert!(connect(&client, &server).is_ok());
     assert_eq!(options.expiry.get(), year_2100);
 
-    site.write("server.pem", site.issue(dated(7, 2000, 2200)).store());
+    pki.write("server.pem", pki.issue(dated(7, 2000, 2200)).store());
     server.reload().unwrap();
     assert_eq!(options.expiry.get(), Some(7_258_118_400));
 }
 
 #[test]
 fn a_tls_13_server_rejects_tls_12_with_a_clear_message() {
-    let site = Pki::new();
-    let mut options = site.options("own.pem", &site.issue(leaf("localhost", 2)));
+    let pki = Pki::new();
+    let mut options = pki.options("own.pem", &pki.issue(leaf("localhost", 2)));
     options.protocols = vec!["TLSv1.3".to_owned()];
     let server = Acceptor::new(&options).unwrap();
     options.protocols = vec!["TLSv1.2".to_owned()];
@@ -342,13 +342,13 @@ fn a_tls_13_server_rejects_tls_12_with_a_clear_message() {
 
 #[test]
 fn a_copied_certificate_is_useless_without_its_key() {
-    let site = Pki::new();
-    let [own, victim] = [2, 3].map(|serial| site.issue(leaf("localhost", serial)));
-    let mixed = site.write(
+    let pki = Pki::new();
+    let [own, victim] = [2, 3].map(|serial| pki.issue(leaf("localhost", serial)));
+    let mixed = pki.write(
         "mixed.pem",
         own.issuer.key().serialize_pem() + &victim.chain,
     );
-    let mut options = site.options("own.pem", &own);
+    let mut options = pki.options("own.pem", &own);
     let server = Acceptor::new(&options).unwrap();
     options.key_store = Some(Store::new(&mixed));
     assert_refused(
@@ -366,7 +366,7 @@ fn a_copied_certificate_is_useless_without_its_key() {
     config.cert_resolver = std::sync::Arc::new(shown);
     let config = std::sync::Arc::new(config);
     for protocol in ["TLSv1.2", "TLSv1.3"] {
-        let mut options = site.options("own.pem", &own);
+        let mut options = pki.options("own.pem", &own);
         options.protocols = vec![protocol.to_owned()];
         let mut client = Connector::new(&options)
             .unwrap()

@@ -16,7 +16,7 @@ mod super_user;
 
 use crate::http::{Body, Handler, Method, Port, Request, Response};
 use crate::server_handle::ServerHandle;
-use json::{Json, Members, member};
+use json::{Fields, Json, field};
 use snapshot::Snapshots;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -48,24 +48,24 @@ impl ProcessInfo {
 }
 
 /// Serves the admin port until the runtime ends.
-pub(crate) async fn serve(at: AdminPort, process: ProcessInfo, server: ServerHandle, log: Log) {
+pub(crate) async fn serve(config: AdminPort, process: ProcessInfo, server: ServerHandle, log: Log) {
     let port = Port {
         name: "admin server",
-        page: at.command_url.clone(),
-        host: at.host.clone(),
-        port: at.port,
-        idle: at.idle,
-        tls: at.tls.clone(),
+        page: config.command_url.clone(),
+        host: config.host.clone(),
+        port: config.port,
+        idle: config.idle,
+        tls: config.tls.clone(),
     };
     let admin = Admin {
-        is_local: origin::is_loopback(at.host.as_deref()),
-        command_url: at.command_url.clone(),
-        snapshots: Snapshots::new(process.directory.clone(), at.sends_snapshots),
+        is_local: origin::is_loopback(config.host.as_deref()),
+        command_url: config.command_url.clone(),
+        snapshots: Snapshots::new(process.directory.clone(), config.sends_snapshots),
         process,
-        restores: at.restores,
-        super_certificate: at.super_certificate,
+        restores: config.restores,
+        super_certificate: config.super_certificate,
         restoring: Arc::default(),
-        long_answers: Arc::new(Semaphore::new(LONG_ANSWERS)),
+        large_responses: Arc::new(Semaphore::new(LARGE_RESPONSES_MAX)),
         console: console::Writer::default(),
         server,
         log,
@@ -76,7 +76,7 @@ pub(crate) async fn serve(at: AdminPort, process: ProcessInfo, server: ServerHan
 struct Admin {
     /// Whether only this machine reaches the port.
     is_local: bool,
-    /// The path above the commands (`admin.commandURL`).
+    /// The URL prefix of the commands (`admin.commandURL`).
     command_url: String,
     process: ProcessInfo,
     snapshots: Snapshots,
@@ -86,8 +86,8 @@ struct Admin {
     super_certificate: Option<SuperCertificate>,
     /// Locked while a backup is being restored.
     restoring: Arc<Mutex<()>>,
-    /// Permits for responses whose size depends on the clients, so that slow readers cannot fill the memory with them.
-    long_answers: Arc<Semaphore>,
+    /// Limits the number of large responses in memory, so that slow readers cannot exhaust it.
+    large_responses: Arc<Semaphore>,
     console: console::Writer,
     server: ServerHandle,
     log: Log,
@@ -104,7 +104,7 @@ impl Handler for Admin {
     }
 
     async fn answer(&self, request: &Request, body: &mut Body) -> Response {
-        if self.is_local && !origin::is_this_machine(request.header("host")) {
+        if self.is_local && !origin::is_safe_host_header(request.header("host")) {
             return Response::text(
                 403,
                 "this port is bound to loopback; use localhost or an IP address in the Host header",
@@ -120,7 +120,7 @@ impl Handler for Admin {
         }
         let command = request.path.strip_prefix(&self.command_url);
         match command {
-            Some("" | "/") => Response::new(200, "text/html; charset=utf-8", self.list()),
+            Some("" | "/") => Response::new(200, "text/html; charset=utf-8", self.index_page()),
             Some(name) if name.starts_with('/') => {
                 commands::run(self, &name[1..], request, body).await
             }
@@ -131,7 +131,7 @@ impl Handler for Admin {
 
 impl Admin {
     /// Links to the commands, in the format of Apache's page.
-    fn list(&self) -> String {
+    fn index_page(&self) -> String {
         let mut names: Vec<&str> = commands::ALL.iter().map(|command| command.name).collect();
         names.sort_unstable();
         let link = |name| {
@@ -144,17 +144,12 @@ impl Admin {
     }
 }
 
-fn answer(status: u16, members: Members) -> Response {
-    Response::new(
-        status,
-        "application/json",
-        Json::Object(members).to_string(),
-    )
+fn answer(status: u16, fields: Fields) -> Response {
+    Response::new(status, "application/json", Json::Object(fields).to_string())
 }
 
-fn failed(status: u16, name: &str, why: &str) -> Response {
-    answer(status, vec![member("command", name), member("error", why)])
+fn json_error(status: u16, name: &str, why: &str) -> Response {
+    answer(status, vec![field("command", name), field("error", why)])
 }
 
-/// The maximum number of large responses in memory at once.
-const LONG_ANSWERS: usize = 4;
+const LARGE_RESPONSES_MAX: usize = 4;

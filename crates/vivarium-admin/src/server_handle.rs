@@ -1,4 +1,5 @@
-//! Access to a server's state from the admin and metrics ports.
+//! Lets the HTTP ports run queries on the server thread, which also serves ZooKeeper clients. Each queue pauses after a
+//! query in proportion to its duration, which caps the queue's share of that thread.
 
 mod counts;
 mod status;
@@ -25,7 +26,7 @@ struct Inner {
     clock: Clock,
     counts: std::sync::Mutex<ProcessCounts>,
     /// For queries that may take long.
-    views: Queue,
+    general: Queue,
     /// For probes and metrics, which must not wait behind a long query, or the server would seem dead.
     probes: Queue,
     /// For the super user's commands.
@@ -36,7 +37,7 @@ struct Inner {
 #[derive(Debug)]
 struct Queue {
     /// When the next query may start.
-    free_at: Mutex<Instant>,
+    next_start: Mutex<Instant>,
     /// The pause after a query, as a multiple of the query's duration.
     pause_factor: u32,
 }
@@ -44,13 +45,13 @@ struct Queue {
 impl Queue {
     fn new(pause_factor: u32) -> Queue {
         Queue {
-            free_at: Mutex::new(Instant::ZERO),
+            next_start: Mutex::new(Instant::ZERO),
             pause_factor,
         }
     }
 }
 
-/// Why there is no answer.
+/// Why a query could not run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unavailable {
     /// The server is loading its data.
@@ -66,9 +67,9 @@ impl ServerHandle {
             inspector: OnceLock::new(),
             clock: Clock::start(),
             counts: std::sync::Mutex::default(),
-            views: Queue::new(PAUSE_PER_VIEW),
-            probes: Queue::new(PAUSE_PER_PROBE),
-            privileged: Queue::new(PAUSE_PER_PRIVILEGED),
+            general: Queue::new(GENERAL_PAUSE_FACTOR),
+            probes: Queue::new(PROBE_PAUSE_FACTOR),
+            privileged: Queue::new(PRIVILEGED_PAUSE_FACTOR),
         }))
     }
 
@@ -84,7 +85,7 @@ impl ServerHandle {
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
-        self.query_in(|inner| &inner.views, query).await
+        self.query_in(|inner| &inner.general, query).await
     }
 
     /// As [`ServerHandle::query`], for a query of a few microseconds, which does not wait behind longer ones.
@@ -110,8 +111,8 @@ impl ServerHandle {
     ) -> Result<T, Unavailable> {
         let inner = Arc::clone(&self.0);
         // A separate task, so that the pause applies even if the request is cancelled.
-        let asked = tokio::spawn(async move { inner.query(queue(&inner), query).await });
-        asked.await.map_err(|_| Unavailable::TimedOut)?
+        let task = tokio::spawn(async move { inner.query(queue(&inner), query).await });
+        task.await.map_err(|_| Unavailable::TimedOut)?
     }
 
     /// Proposes one batch of restore operations, and waits for its outcome.
@@ -146,21 +147,21 @@ impl Inner {
     ) -> Result<T, Unavailable> {
         let clock = &self.clock;
         let inspector = self.inspector.get().ok_or(Unavailable::Starting)?;
-        let mut free_at = queue.free_at.lock().await;
-        sleep(clock.until(*free_at)).await;
-        let (found, on_found) = oneshot::channel();
-        let own = *clock;
+        let mut next_start = queue.next_start.lock().await;
+        sleep(clock.until(*next_start)).await;
+        let (reply, receiver) = oneshot::channel();
+        let thread_clock = *clock;
         inspector.inspect(move |replica| {
-            let began = own.now();
+            let began = thread_clock.now();
             let answer = query(replica);
             // The asking task may have ended.
-            let _ = found.send((answer, own.now().since(began)));
+            let _ = reply.send((answer, thread_clock.now().since(began)));
         });
-        let found = timeout(TIMEOUT, on_found).await;
-        let (answer, took) = found
+        let reply = timeout(TIMEOUT, receiver).await;
+        let (answer, took) = reply
             .map_err(|_| Unavailable::TimedOut)?
             .map_err(|_| Unavailable::TimedOut)?;
-        *free_at = clock.now() + took * queue.pause_factor;
+        *next_start = clock.now() + took * queue.pause_factor;
         Ok(answer)
     }
 }
@@ -181,10 +182,10 @@ impl From<Unavailable> for Response {
 }
 
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// These pauses limit views to 4% of the server thread's time, and probes to 1%.
-const PAUSE_PER_VIEW: u32 = 24;
-const PAUSE_PER_PROBE: u32 = 99;
-const PAUSE_PER_PRIVILEGED: u32 = 3;
+/// These factors limit general queries to 4% of the server thread's time, probes to 1%, and the super user to 25%.
+const GENERAL_PAUSE_FACTOR: u32 = 24;
+const PROBE_PAUSE_FACTOR: u32 = 99;
+const PRIVILEGED_PAUSE_FACTOR: u32 = 3;
 
 #[cfg(test)]
 mod tests {
@@ -210,7 +211,7 @@ mod tests {
                 std::hint::spin_loop();
             }
         };
-        // The next view has to wait for seven seconds after this one.
+        // The next general query has to wait for seven seconds after this one.
         server.query(long).await.unwrap();
         let probe = timeout(TIMEOUT, server.query_briefly(|_| ()));
         assert_eq!(probe.await, Ok(Ok(())));

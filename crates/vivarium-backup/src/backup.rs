@@ -1,4 +1,5 @@
-//! `vivarium backup`: from a running server, or from a stopped server's directories.
+//! `vivarium backup`: downloads a snapshot from a running server, or rebuilds one from a stopped server's files as of a
+//! given zxid or time (a [`Moment`]).
 
 use crate::admin_port::{request, split_server};
 use crate::arguments::{BackupArguments, BackupOptions};
@@ -35,7 +36,7 @@ pub fn run_backup(
             let (mut progress, mut written) = (Progress::start("writing", log), 0);
             past.state.write_snapshot(&mut |part| {
                 written += part.len() as u64;
-                progress.bytes(written, None);
+                progress.update_bytes(written, None);
                 to.write_all(&part).map_err(file_error("write", path))
             })
         })?;
@@ -72,9 +73,9 @@ fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastStat
     log.info(format_args!("reading {}", data_dir.display()));
     let past = read_past(data_dir, options.log_dir.as_deref(), log);
     let past = past.map_err(BackupError::Directory)?.at(moment);
-    let past = past.map_err(|reaches| BackupError::OutOfReach {
+    let past = past.map_err(|ranges| BackupError::OutOfReach {
         moment: moment::describe(moment),
-        available: moment::available(&reaches),
+        available: moment::available(&ranges),
     })?;
     let (last, committed) = (past.state.tree.last_zxid(), past.committed);
     if let Some(wanted) = options.until_zxid.filter(|wanted| *wanted != last) {
@@ -91,7 +92,8 @@ fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastStat
     Ok(past)
 }
 
-/// Lets `write` fill the file, or standard output. It gets the path for its errors.
+/// Calls `write` on a temporary file and renames that to `path`. For `-`, it writes to standard output. The second
+/// argument of `write` is the path to use in error messages.
 fn save(
     path: &Path,
     write: impl FnOnce(&mut dyn Write, &Path) -> Result<SnapshotId, BackupError>,
@@ -101,28 +103,28 @@ fn save(
         let id = write(&mut out, path)?;
         return out.flush().map(|()| id).map_err(file_error("write", path));
     }
-    let unfinished = PathBuf::from(format!("{}.part", path.display()));
-    let mut file = create_private(&unfinished).map_err(file_error("write", &unfinished))?;
-    let saved = write(&mut file, &unfinished).and_then(|id| {
-        file.sync_all().map_err(file_error("write", &unfinished))?;
-        fs::rename(&unfinished, path).map_err(file_error("write", path))?;
+    let temporary = PathBuf::from(format!("{}.part", path.display()));
+    let mut file = create_private(&temporary).map_err(file_error("write", &temporary))?;
+    let saved = write(&mut file, &temporary).and_then(|id| {
+        file.sync_all().map_err(file_error("write", &temporary))?;
+        fs::rename(&temporary, path).map_err(file_error("write", path))?;
         Ok(id)
     });
     saved.inspect_err(|_| {
         // Ignore a cleanup error, so that the original failure is reported.
-        let _ = fs::remove_file(&unfinished);
+        let _ = fs::remove_file(&temporary);
     })
 }
 
 /// A backup holds all data regardless of ACLs, so other users must not read it.
 fn create_private(path: &Path) -> io::Result<File> {
-    // A leftover would keep its mode. If it cannot be removed, creating the file fails.
+    // A leftover file would keep its permissions. If it cannot be removed, `create_new` fails below.
     let _ = fs::remove_file(path);
     let mut options = OpenOptions::new();
     options.write(true).create_new(true).mode(0o640).open(path)
 }
 
-/// Verifies a snapshot while it is written.
+/// Downloads a snapshot to `to`, verifying it on the way.
 fn receive(
     server: &str,
     answer: &mut Reply,
@@ -146,7 +148,7 @@ fn receive(
             Err(error) => return Err(damaged(error.to_string())),
         };
         received += length as u64;
-        progress.bytes(received, answer.length);
+        progress.update_bytes(received, answer.length);
         let pushed = reader.push(&part[..length], &mut Unread);
         pushed.map_err(|why| damaged(why.to_string()))?;
         to.write_all(&part[..length])

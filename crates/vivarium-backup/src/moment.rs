@@ -1,4 +1,4 @@
-//! Zxids and times, as operators type and read them.
+//! Parses and formats the zxid or time (a [`Moment`]) at which a point-in-time backup ends.
 
 use replica::{Moment, Reach};
 use time::{Month, UtcDateTime};
@@ -44,6 +44,7 @@ fn wall_time(text: &str) -> Option<WallTime> {
     if fraction.is_empty() || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
         return None;
     }
+    // Pad or truncate the fraction to three digits.
     let millis: i64 = format!("{fraction:0<3.3}").parse().ok()?;
     Some(WallTime(
         (at.unix_timestamp() - offset_minutes * 60) * 1_000 + millis,
@@ -66,7 +67,7 @@ pub(crate) fn describe(moment: Moment) -> String {
     }
 }
 
-/// Describes the zxids and times that a data directory covers.
+/// Describes the history in a data directory. Each [`Reach`] is a range of zxids without gaps.
 pub(crate) fn available(reaches: &[Reach]) -> String {
     let range = |reach: &Reach| {
         let times = reach.times.map(|(first, last)| {

@@ -13,9 +13,9 @@ pub(crate) fn print(result: impl Display) -> Result<(), BackupError> {
     writeln!(io::stdout(), "{result}").map_err(file_error("write", Path::new("-")))
 }
 
-/// One phase of a command. A terminal shows it as one line, until this is dropped; a log gets a line now and then.
+/// The progress of one phase of a command. On a terminal it redraws one line; otherwise it logs periodically.
 pub(crate) struct Progress {
-    what: &'static str,
+    label: &'static str,
     log: Log,
     is_terminal: bool,
     clock: Clock,
@@ -23,20 +23,20 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) fn start(what: &'static str, log: Log) -> Progress {
+    pub(crate) fn start(label: &'static str, log: Log) -> Progress {
         let clock = Clock::start();
         let progress = Progress {
-            what,
+            label,
             log,
             is_terminal: io::stderr().is_terminal() && log.is_enabled(Level::Info),
             clock,
             shown_at: clock.now(),
         };
-        progress.draw(format_args!("{what}..."));
+        progress.draw(format_args!("{label}..."));
         progress
     }
 
-    pub(crate) fn bytes(&mut self, done: u64, total: Option<u64>) {
+    pub(crate) fn update_bytes(&mut self, done: u64, total: Option<u64>) {
         self.update(done >> 20, total.map(|total| total >> 20), "MiB");
     }
 
@@ -54,10 +54,10 @@ impl Progress {
         let line = match total.filter(|total| *total > 0) {
             Some(total) => format!(
                 "{}: {done} of {total} {unit} ({}%)",
-                self.what,
+                self.label,
                 done.saturating_mul(100) / total
             ),
-            None => format!("{}: {done} {unit}", self.what),
+            None => format!("{}: {done} {unit}", self.label),
         };
         if self.is_terminal {
             self.draw(line);
@@ -68,7 +68,7 @@ impl Progress {
 
     fn draw(&self, line: impl Display) {
         if self.is_terminal {
-            // The command does not depend on its display.
+            // A failure to show progress must not fail the command.
             let _ = io::stderr().write_all(format!("\r{line}\x1b[K").as_bytes());
         }
     }

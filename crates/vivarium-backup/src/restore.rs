@@ -186,7 +186,7 @@ impl Command<'_> {
     }
 }
 
-/// A backup on its way to the server, which changes nothing before it has all of it.
+/// A reader that tracks the upload's progress. The server changes nothing until the upload is complete.
 struct Upload<'u> {
     file: &'u mut dyn Read,
     sent: u64,
@@ -200,7 +200,7 @@ impl Read for Upload<'_> {
         let length = self.file.read(buffer)?;
         self.is_complete = length == 0;
         self.sent += length as u64;
-        self.progress.bytes(self.sent, self.length);
+        self.progress.update_bytes(self.sent, self.length);
         Ok(length)
     }
 }

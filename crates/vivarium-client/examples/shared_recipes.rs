@@ -46,14 +46,14 @@ async fn main() -> Outcome<()> {
     }
     let mut running = Vec::new();
     for partner in partners
-        .split(|word| word == "--")
+        .split(|value| value == "--")
         .filter(|words| !words.is_empty())
     {
         let mut command = Command::new(&partner[0]);
         command.args(&partner[1..]).args([hosts, seconds]);
         running.push(command.stdin(Stdio::null()).spawn()?);
     }
-    let outcome = share(&client, Duration::from_secs(seconds.parse()?), &mut running).await;
+    let outcome = run_workload(&client, Duration::from_secs(seconds.parse()?), &mut running).await;
     for mut partner in running {
         if outcome.is_err() {
             partner.kill()?;
@@ -63,7 +63,7 @@ async fn main() -> Outcome<()> {
     outcome
 }
 
-async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> Outcome<()> {
+async fn run_workload(client: &Client, duration: Duration, partners: &mut [Child]) -> Outcome<()> {
     let group = Group::new(client, "/shared/group");
     let _membership = group.join(NAME, NAME.as_bytes()).await?;
     while group.members().await?.len() <= partners.len() {
@@ -77,17 +77,17 @@ async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> O
     let (mut turns, mut absences) = (0, 0);
     while Instant::now() < end {
         killer.tick().await?;
-        let word = format!("{NAME}-{turns}");
+        let value = format!("{NAME}-{turns}");
         let guard = lock.acquire().await?;
-        write_exclusively(client, "/shared/locked", &word).await?;
+        write_exclusively(client, "/shared/locked", &value).await?;
         guard.release().await;
         let guard = kazoo_lock.acquire().await?;
-        write_exclusively(client, "/shared/kazoo-locked", &word).await?;
+        write_exclusively(client, "/shared/kazoo-locked", &value).await?;
         guard.release().await;
         let leadership = election.campaign().await?;
-        write_exclusively(client, "/shared/led", &word).await?;
+        write_exclusively(client, "/shared/led", &value).await?;
         leadership.release().await;
-        queue.put(word.as_bytes()).await?;
+        queue.put(value.as_bytes()).await?;
         // Take twice, because Curator has no recipe that consumes kazoo's queue.
         take(client, &queue).await?;
         take(client, &queue).await?;
@@ -97,7 +97,7 @@ async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> O
         turns += 1;
         check_alive(partners)?;
     }
-    killer.end().await?;
+    killer.restart().await?;
 
     let mut put: BTreeSet<String> = (0..turns).map(|turn| format!("{NAME}-{turn}")).collect();
     for name in wait_for_reports(client, partners).await? {
@@ -110,7 +110,7 @@ async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> O
     }
     println!(
         "{NAME} had both {turns} times, and servers died {} times",
-        killer.deaths
+        killer.kills
     );
     let what = "all programs stay in the group while servers die";
     check(
@@ -149,7 +149,7 @@ async fn check_results(client: &Client, queue: &Queue, put: &BTreeSet<String>) -
     while let Some(stat) = client.exists(entries).await?
         && stat.num_children > 0
     {
-        finish(client, queue.take().await?).await?;
+        acknowledge(client, queue.take().await?).await?;
     }
     let done = client.get_many_children("/shared/done").await?.names;
     let done: BTreeSet<String> = done.into_iter().collect();
@@ -177,10 +177,10 @@ fn check_alive(partners: &mut [Child]) -> Outcome<()> {
 }
 
 /// Does a read and a conditional write, and records a violation if another client wrote in between.
-async fn write_exclusively(client: &Client, path: &str, word: &str) -> Outcome<()> {
+async fn write_exclusively(client: &Client, path: &str, value: &str) -> Outcome<()> {
     let version = client.get_data(path).await?.stat.version;
     loop {
-        match client.set_data(path, word.as_bytes(), Some(version)).await {
+        match client.set_data(path, value.as_bytes(), Some(version)).await {
             Ok(_) => return Ok(()),
             Err(error) if error.is_outcome_unknown() => {}
             Err(error) if error.code() == Some(ErrorCode::BadVersion) => break,
@@ -189,8 +189,8 @@ async fn write_exclusively(client: &Client, path: &str, word: &str) -> Outcome<(
     }
     // A retry also gets `BadVersion` if our own first attempt was applied.
     let other = String::from_utf8(client.get_data(path).await?.data)?;
-    if other != word {
-        let (note, open) = (format!("{path}: {word}, {other}"), Acl::open());
+    if other != value {
+        let (note, open) = (format!("{path}: {value}, {other}"), Acl::open());
         let mode = CreateMode::PersistentSequential;
         client
             .create("/shared/broken/", note.as_bytes(), mode, &open)
@@ -202,13 +202,13 @@ async fn write_exclusively(client: &Client, path: &str, word: &str) -> Outcome<(
 /// Takes an item from the queue, unless the queue stays empty.
 async fn take(client: &Client, queue: &Queue) -> Outcome<()> {
     match time::timeout(TAKE_TIMEOUT, queue.take()).await {
-        Ok(item) => finish(client, item?).await,
+        Ok(item) => acknowledge(client, item?).await,
         Err(_) => Ok(()),
     }
 }
 
 /// Notes that an item was taken, and removes the item from the queue.
-async fn finish(client: &Client, item: Delivery) -> Outcome<()> {
+async fn acknowledge(client: &Client, item: Delivery) -> Outcome<()> {
     let path = format!("/shared/done/{}", String::from_utf8_lossy(item.data()));
     let created = client.ensure_path(&path, &Acl::open()).await;
     created.or_else(ignore_unknown_outcome)?;
@@ -243,7 +243,7 @@ async fn wait_for_reports(client: &Client, partners: &mut [Child]) -> Outcome<Ve
 #[derive(Default)]
 struct LeaderKiller {
     server: Option<String>,
-    deaths: u32,
+    kills: u32,
     turns: u32,
 }
 
@@ -255,25 +255,25 @@ impl LeaderKiller {
             return Ok(());
         }
         if self.server.is_some() {
-            return self.end().await;
+            return self.restart().await;
         }
-        let leader = ask("leader".to_owned()).await?;
-        ask(format!("kill {leader}")).await?;
+        let leader = ask_harness("leader".to_owned()).await?;
+        ask_harness(format!("kill {leader}")).await?;
         self.server = Some(leader);
-        self.deaths += 1;
+        self.kills += 1;
         Ok(())
     }
 
-    async fn end(&mut self) -> Outcome<()> {
+    async fn restart(&mut self) -> Outcome<()> {
         if let Some(server) = self.server.take() {
-            ask(format!("start {server}")).await?;
+            ask_harness(format!("start {server}")).await?;
         }
         Ok(())
     }
 }
 
 /// Sends a request to the harness. Reads the reply on another thread, to keep the session alive.
-async fn ask(request: String) -> Outcome<String> {
+async fn ask_harness(request: String) -> Outcome<String> {
     println!("ask {request}");
     let answer = spawn_blocking(|| {
         let mut answer = String::new();

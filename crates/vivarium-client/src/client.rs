@@ -1,4 +1,5 @@
-//! The async client handle.
+//! The async client handle. It sends commands to the session's background task, the driver, and reads the state that the
+//! driver publishes.
 
 mod origin;
 mod reads;
@@ -12,9 +13,9 @@ mod writes;
 
 pub(crate) use self::writes::path_of;
 
-use self::origin::Origin;
+use self::origin::Shared;
 use crate::below;
-use crate::driver::{Answer, Command, Known, Listen, Session};
+use crate::driver::{Answer, Command, Published, Session, SetsWatch};
 use crate::error::{Error, OpenError};
 use crate::fault::{Reason, ServerFault};
 use crate::observe::{observe, operation_and_path};
@@ -38,12 +39,12 @@ use zk_types::{Stat, ZnodePath};
 #[derive(Clone, Debug)]
 pub struct Client {
     commands: mpsc::Sender<Command>,
-    known: watch::Receiver<Known>,
+    latest: watch::Receiver<Published>,
     /// The root of this handle's paths, below the chroot of the connection string.
     root: Chroot,
     repeats_reads: bool,
     tls: Option<Tls>,
-    origin: Arc<Origin>,
+    origin: Arc<Shared>,
 }
 
 /// A node that was created.
@@ -138,20 +139,20 @@ impl Client {
     /// See [`OpenError`].
     pub async fn connected(&self) -> Result<(), OpenError> {
         let runtime = self.runtime();
-        let (mut known, start) = (self.known.clone(), runtime.now());
+        let (mut latest, start) = (self.latest.clone(), runtime.now());
         let mut may_serve_soon = false;
         loop {
-            let is_decided = |known: &Known| {
-                let all_failed = known.untried == 0 && !may_serve_soon;
-                all_failed || known.session.state != ConnectionState::Connecting
+            let is_decided = |latest: &Published| {
+                let all_failed = latest.untried == 0 && !may_serve_soon;
+                all_failed || latest.session.state != ConnectionState::Connecting
             };
             let decided = runtime
-                .timeout(PROBE_INTERVAL, known.wait_for(is_decided))
+                .timeout(PROBE_INTERVAL, latest.wait_for(is_decided))
                 .await;
-            // The guard in the result would keep this future from moving between threads.
-            let decided = decided.map(|known| known.map(|known| known.session.state));
-            let is_early = runtime.now() - start < GRACE_PERIOD;
-            let is_silent = decided.is_none();
+            // Copy the state out, because holding the channel's guard would make this future `!Send`.
+            let decided = decided.map(|latest| latest.map(|latest| latest.session.state));
+            let in_grace_period = runtime.now() - start < GRACE_PERIOD;
+            let timed_out = decided.is_none();
             let state = match decided {
                 Some(Ok(state)) => state,
                 Some(Err(_)) => ConnectionState::Over(End::Closed),
@@ -161,13 +162,13 @@ impl Client {
                 ConnectionState::Connected | ConnectionState::ConnectedReadOnly => return Ok(()),
                 ConnectionState::Over(end) => return Err(end.into()),
                 ConnectionState::Connecting
-                    if is_silent && (is_early || !self.is_last_silent().await) => {}
+                    if timed_out && (in_grace_period || !self.all_unresponsive().await) => {}
                 ConnectionState::Connecting => {
                     let faults = self.faults().await;
                     may_serve_soon = faults
                         .iter()
                         .any(|fault| matches!(fault.reason, Reason::NoQuorum | Reason::TurnedAway));
-                    if !may_serve_soon || !is_early {
+                    if !may_serve_soon || !in_grace_period {
                         return Err(OpenError::Unserved(faults));
                     }
                 }
@@ -175,11 +176,11 @@ impl Client {
         }
     }
 
-    /// Whether no untried server remains, or the last one ignores `srvr`, which a slow one would answer.
-    async fn is_last_silent(&self) -> bool {
+    /// Whether waiting is pointless: every server has failed, or the last one does not even answer `srvr`.
+    async fn all_unresponsive(&self) -> bool {
         let (untried, server) = {
-            let known = self.known.borrow();
-            (known.untried, known.session.server.clone())
+            let latest = self.latest.borrow();
+            (latest.untried, latest.session.server.clone())
         };
         match (untried, server) {
             (0, _) => true,
@@ -193,11 +194,11 @@ impl Client {
     /// The reason for each server that has failed since the last successful connection. Servers that closed the
     /// connection or did not answer are probed with `srvr`.
     pub async fn faults(&self) -> Vec<ServerFault> {
-        let Known {
+        let Published {
             session,
             mut faults,
             ..
-        } = self.known.borrow().clone();
+        } = self.latest.borrow().clone();
         let is_new = |server: &String| faults.iter().all(|fault| fault.server != *server);
         if session.state == ConnectionState::Connecting
             && let Some(server) = session.server.filter(is_new)
@@ -210,13 +211,13 @@ impl Client {
 
     /// The current state of the session.
     pub fn session(&self) -> Session {
-        self.known.borrow().session.clone()
+        self.latest.borrow().session.clone()
     }
 
     /// The events from now on: changes of the session's state, and the events of its watches.
     pub async fn events(&self) -> Events {
         let (sender, receiver) = mpsc::channel(Watch::EVENTS_MAX);
-        // Without a task there are no events, and the stream ends at once.
+        // If the driver has stopped, the stream ends at once.
         let _ = self.commands.send(Command::Events(sender)).await;
         Events::new(receiver, self.root.clone())
     }
@@ -235,11 +236,11 @@ impl Client {
 
     /// Closes the session, and waits until the server confirms it or the connection is lost.
     pub async fn close(&self) {
-        let mut known = self.known.clone();
-        // Without a task the session is over already.
+        let mut latest = self.latest.clone();
+        // If the driver has stopped, the session has already ended.
         let _ = self.commands.send(Command::Close).await;
-        let is_over = |known: &Known| matches!(known.session.state, ConnectionState::Over(_));
-        let _ = known.wait_for(is_over).await;
+        let is_over = |latest: &Published| matches!(latest.session.state, ConnectionState::Over(_));
+        let _ = latest.wait_for(is_over).await;
     }
 
     async fn call(
@@ -248,7 +249,7 @@ impl Client {
         path: &str,
         request: ClientRequest,
     ) -> Result<Response, Error> {
-        let answer = self.exchange(request, Listen::No);
+        let answer = self.exchange(request, SetsWatch::No);
         let answer = observe(operation, path, answer).await;
         answer.result.map_err(|cause| Error {
             operation,
@@ -263,7 +264,7 @@ impl Client {
         path: &str,
         request: ClientRequest,
     ) -> Result<(Response, Watch), Error> {
-        let answer = self.exchange(request, Listen::Yes);
+        let answer = self.exchange(request, SetsWatch::Yes);
         let Answer { result, watch } = observe(operation, path, answer).await;
         match result {
             Ok(response) => Ok((response, watch.expect("a watch was asked for"))),
@@ -294,7 +295,11 @@ impl Client {
                 | ClientRequest::GetChildren { watch: Some(_), .. }
                 | ClientRequest::AddWatch { .. }
         );
-        let listen = if sets_watch { Listen::Yes } else { Listen::No };
+        let listen = if sets_watch {
+            SetsWatch::Yes
+        } else {
+            SetsWatch::No
+        };
         let (operation, path) = operation_and_path(&request);
         let path = path.to_owned();
         observe(operation, &path, self.exchange(request, listen)).await
@@ -302,12 +307,12 @@ impl Client {
 
     /// Waits until the client is connected, or its session is over.
     pub(crate) async fn first_state(&self) -> ConnectionState {
-        let mut known = self.known.clone();
-        let known = known
-            .wait_for(|known| known.session.state != ConnectionState::Connecting)
+        let mut latest = self.latest.clone();
+        let latest = latest
+            .wait_for(|latest| latest.session.state != ConnectionState::Connecting)
             .await;
-        known.map_or(ConnectionState::Over(End::Closed), |known| {
-            known.session.state
+        latest.map_or(ConnectionState::Over(End::Closed), |latest| {
+            latest.session.state
         })
     }
 
@@ -317,11 +322,11 @@ impl Client {
 
     /// The current time, and the end of the session lease.
     pub(crate) fn session_lease(&self) -> (zk_types::Instant, Option<zk_types::Instant>) {
-        let known = self.known.borrow();
-        (known.clock.now(), known.certain_until)
+        let latest = self.latest.borrow();
+        (latest.clock.now(), latest.certain_until)
     }
 
-    async fn exchange(&self, mut request: ClientRequest, listen: Listen) -> Answer {
+    async fn exchange(&self, mut request: ClientRequest, listen: SetsWatch) -> Answer {
         below::add_chroot(&self.root, &mut request);
         while self.repeats_reads && request.is_read() {
             let answer = self.exchange_once(request.clone(), listen).await;
@@ -333,9 +338,9 @@ impl Client {
     }
 
     /// If the runtime shuts down after the request was queued, its outcome is unknown.
-    async fn exchange_once(&self, request: ClientRequest, listen: Listen) -> Answer {
+    async fn exchange_once(&self, request: ClientRequest, listen: SetsWatch) -> Answer {
         let (answer, answered) = oneshot::channel();
-        let gone = |error| Answer {
+        let failed = |error| Answer {
             result: Err(error),
             watch: None,
         };
@@ -345,10 +350,10 @@ impl Client {
             answer,
         };
         if self.commands.send(command).await.is_err() {
-            return gone(ClientError::Closed);
+            return failed(ClientError::Closed);
         }
         let Ok(mut answer) = answered.await else {
-            return gone(ClientError::ConnectionLoss);
+            return failed(ClientError::ConnectionLoss);
         };
         if let Ok(response) = &mut answer.result {
             below::strip_chroot(&self.root, response);

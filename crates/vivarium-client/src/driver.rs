@@ -53,7 +53,7 @@ impl fmt::Debug for Session {
 
 /// The state that the driver publishes to the handles.
 #[derive(Clone, Debug)]
-pub(crate) struct Known {
+pub(crate) struct Published {
     pub(crate) session: Session,
     /// The servers that failed since the last connection, in the order of the connection string.
     pub(crate) faults: Vec<ServerFault>,
@@ -66,36 +66,34 @@ pub(crate) struct Known {
 }
 
 /// The most commands, or dropped watches, to handle before polling the connection again.
-const AT_ONCE_MAX: usize = 1_024;
+const BATCH_MAX: usize = 1_024;
 
 /// A message from a handle to the task.
 pub(crate) enum Command {
     Request {
         request: ClientRequest,
-        listen: Listen,
+        listen: SetsWatch,
         answer: oneshot::Sender<Answer>,
     },
     AddAuth(Auth),
     Events(mpsc::Sender<WatchedEvent>),
     /// Answered once an earlier change of the server list has been applied and published.
-    Settle(oneshot::Sender<()>),
+    Barrier(oneshot::Sender<()>),
     Close,
 }
 
-/// Whether the answer to a request brings a [`Watch`].
+/// Whether the request sets a watch, which is then returned in its [`Answer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Listen {
+pub(crate) enum SetsWatch {
     No,
     Yes,
 }
 
-/// The answer to a request.
 pub(crate) struct Answer {
     pub(crate) result: Result<Response, ClientError>,
     pub(crate) watch: Option<Watch>,
 }
 
-/// The task of one client.
 pub(crate) struct Driver {
     core: Client,
     runtime: Handle,
@@ -105,34 +103,26 @@ pub(crate) struct Driver {
     /// Why the last connection failed, if the driver knows more than `client-core`'s [`Loss`].
     last_failure: Option<Reason>,
     faults: BTreeMap<usize, Reason>,
-    is_served: bool,
-    names: DnsCache,
+    is_connected: bool,
+    dns: DnsCache,
     tls: Option<Tls>,
     link: Link,
     commands: mpsc::Receiver<Command>,
-    handles: Handles,
-    dropped: (
-        mpsc::UnboundedSender<Ticket>,
-        mpsc::UnboundedReceiver<Ticket>,
-    ),
-    known: watch::Sender<Known>,
+    has_handles: bool,
+    /// A [`Watch`] sends its request's ticket here when it is dropped.
+    unwatch_sender: mpsc::UnboundedSender<Ticket>,
+    unwatched: mpsc::UnboundedReceiver<Ticket>,
+    latest: watch::Sender<Published>,
     next_ticket: Ticket,
-    waiting: BTreeMap<
-        Ticket,
-        (
-            oneshot::Sender<Answer>,
-            Option<mpsc::Receiver<WatchedEvent>>,
-        ),
-    >,
+    callers: BTreeMap<Ticket, Caller>,
     listeners: BTreeMap<Ticket, mpsc::Sender<WatchedEvent>>,
     events: Vec<mpsc::Sender<WatchedEvent>>,
 }
 
-/// Whether any handle on the client remains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Handles {
-    Some,
-    None,
+/// A caller that is waiting for the reply to its request.
+struct Caller {
+    answer: oneshot::Sender<Answer>,
+    listener: Option<mpsc::Receiver<WatchedEvent>>,
 }
 
 impl Driver {
@@ -142,17 +132,18 @@ impl Driver {
         roster: watch::Sender<Roster>,
         tls: Option<Tls>,
         commands: mpsc::Receiver<Command>,
-    ) -> (Self, watch::Receiver<Known>) {
+    ) -> (Self, watch::Receiver<Published>) {
         let clock = Clock::start(runtime.clone());
         let servers = Servers::new(roster);
         core.use_servers(clock.now(), servers.roster());
-        let (known, receiver) = watch::channel(Known {
+        let (latest, receiver) = watch::channel(Published {
             session: session_of(&core, &servers),
             faults: Vec::new(),
             untried: servers.count(),
             certain_until: None,
             clock: clock.clone(),
         });
+        let (unwatch_sender, unwatched) = mpsc::unbounded_channel();
         let driver = Driver {
             core,
             runtime,
@@ -161,16 +152,17 @@ impl Driver {
             attempts: 0,
             last_failure: None,
             faults: BTreeMap::new(),
-            is_served: false,
-            names: DnsCache::default(),
+            is_connected: false,
+            dns: DnsCache::default(),
             tls,
             link: Link::Idle,
             commands,
-            handles: Handles::Some,
-            dropped: mpsc::unbounded_channel(),
-            known,
+            has_handles: true,
+            unwatch_sender,
+            unwatched,
+            latest,
             next_ticket: Ticket(0),
-            waiting: BTreeMap::new(),
+            callers: BTreeMap::new(),
             listeners: BTreeMap::new(),
             events: Vec::new(),
         };
@@ -179,41 +171,41 @@ impl Driver {
 
     /// Runs until all handles are dropped and the session has ended.
     pub(crate) async fn run(mut self) {
-        while self.handles == Handles::Some || self.core.next_deadline().is_some() {
+        while self.has_handles || self.core.next_deadline().is_some() {
             let deadline = self.core.next_deadline();
             // An unbiased `select!` is random, so simulated runs would not be reproducible.
             tokio::select! {
                 biased;
                 event = self.link.next() => self.on_link_event(event),
-                command = self.commands.recv(), if self.handles == Handles::Some => self.on_command(command),
-                Some(ticket) = self.dropped.1.recv() => self.on_dropped(ticket),
-                () = self.servers.changed() => self.on_servers(),
+                command = self.commands.recv(), if self.has_handles => self.on_command(command),
+                Some(ticket) = self.unwatched.recv() => self.on_watch_dropped(ticket),
+                () = self.servers.changed() => self.on_server_list_changed(),
                 () = self.clock.sleep_until(deadline) => {}
             }
-            self.serve_waiting();
+            self.handle_ready();
             self.publish();
         }
     }
 
     /// Handles whatever else is ready, so that a busy connection starves nothing.
-    fn serve_waiting(&mut self) {
-        for _ in 0..AT_ONCE_MAX {
+    fn handle_ready(&mut self) {
+        for _ in 0..BATCH_MAX {
             match self.commands.try_recv() {
                 Ok(command) => self.on_command(Some(command)),
-                Err(TryRecvError::Disconnected) if self.handles == Handles::Some => {
+                Err(TryRecvError::Disconnected) if self.has_handles => {
                     self.on_command(None);
                 }
                 Err(_) => break,
             }
         }
-        for _ in 0..AT_ONCE_MAX {
-            let Ok(ticket) = self.dropped.1.try_recv() else {
+        for _ in 0..BATCH_MAX {
+            let Ok(ticket) = self.unwatched.try_recv() else {
                 break;
             };
-            self.on_dropped(ticket);
+            self.on_watch_dropped(ticket);
         }
         if self.servers.refresh() {
-            self.on_servers();
+            self.on_server_list_changed();
         }
         let now = self.clock.now();
         if self.core.next_deadline().is_some_and(|at| at <= now) {
@@ -233,7 +225,7 @@ impl Driver {
                 }
                 LinkEvent::Bytes(count) => {
                     let bytes = self.link.bytes(count);
-                    if !self.is_served && wants_tls(bytes) {
+                    if !self.is_connected && wants_tls(bytes) {
                         self.last_failure = Some(Reason::WantsTls);
                     }
                     Input::Bytes(bytes)
@@ -244,36 +236,36 @@ impl Driver {
                 }
             },
         );
-        self.execute();
+        self.drain_outputs();
         if let Some(members) = self.core.take_members() {
             self.servers.follow(&members, self.tls.as_ref());
         }
     }
 
-    fn on_servers(&mut self) {
+    fn on_server_list_changed(&mut self) {
         self.faults.retain(|&server, _| self.servers.has(server));
         let roster = self.servers.roster();
         self.core.use_servers(self.clock.now(), roster);
-        self.execute();
+        self.drain_outputs();
     }
 
     fn on_command(&mut self, command: Option<Command>) {
         // A change of the servers comes before the commands that were sent after it.
         if self.servers.refresh() {
-            self.on_servers();
+            self.on_server_list_changed();
         }
         match command {
             None => {
-                self.handles = Handles::None;
+                self.has_handles = false;
                 self.handle(Input::Close);
             }
             Some(Command::Close) => self.handle(Input::Close),
-            Some(Command::Settle(done)) => {
+            Some(Command::Barrier(done)) => {
                 self.publish();
                 let _ = done.send(());
             }
             Some(Command::AddAuth(auth)) => self.handle(Input::AddAuth(auth)),
-            Some(Command::Events(events)) => self.on_listener(events),
+            Some(Command::Events(events)) => self.subscribe(events),
             Some(Command::Request {
                 request,
                 listen,
@@ -281,24 +273,24 @@ impl Driver {
             }) => {
                 let ticket = self.next_ticket;
                 self.next_ticket = Ticket(ticket.0 + 1);
-                let listener = (listen == Listen::Yes).then(|| {
+                let listener = (listen == SetsWatch::Yes).then(|| {
                     let (sender, receiver) = mpsc::channel(Watch::EVENTS_MAX);
                     self.listeners.insert(ticket, sender);
                     receiver
                 });
-                self.waiting.insert(ticket, (answer, listener));
+                self.callers.insert(ticket, Caller { answer, listener });
                 self.handle(Input::Request { ticket, request });
             }
         }
     }
 
-    fn on_dropped(&mut self, ticket: Ticket) {
+    fn on_watch_dropped(&mut self, ticket: Ticket) {
         self.listeners.remove(&ticket);
         self.handle(Input::Unwatch { ticket });
     }
 
     /// Subscribes to events. After the session has ended, the sender is dropped to end the stream.
-    fn on_listener(&mut self, events: mpsc::Sender<WatchedEvent>) {
+    fn subscribe(&mut self, events: mpsc::Sender<WatchedEvent>) {
         if self.core.next_deadline().is_some() {
             self.events.push(events);
         }
@@ -306,34 +298,30 @@ impl Driver {
 
     fn handle(&mut self, input: Input<'_>) {
         self.core.handle(self.clock.now(), input);
-        self.execute();
+        self.drain_outputs();
     }
 
     /// Carries out the core's outputs. Publishes first, so that a woken caller sees the new state.
-    fn execute(&mut self) {
+    fn drain_outputs(&mut self) {
         self.publish();
         while let Some(output) = self.core.poll_output() {
             match output {
                 Output::Connect { server } => {
-                    // A round tries each server once, and each round begins at the next of its addresses.
+                    // Each pass over the server list starts with a different IP address of each host name.
                     let round = self.attempts / self.servers.count();
                     self.attempts = self.attempts.wrapping_add(1);
                     self.last_failure = None;
                     let (tls, server) = (self.tls.clone(), self.servers.name(server).to_owned());
-                    self.link = Link::dial(&self.runtime, &self.names, tls, server, round);
+                    self.link = Link::dial(&self.runtime, &self.dns, tls, server, round);
                 }
                 Output::Send(bytes) => self.link.send(&bytes),
                 Output::Disconnect => self.link = Link::Idle,
-                Output::Reply {
-                    ticket,
-                    zxid: _,
-                    result,
-                } => self.answer(ticket, result),
+                Output::Reply { ticket, result, .. } => self.answer(ticket, result),
                 Output::Event { event, watchers } => self.dispatch_event(&event, &watchers),
                 Output::WatchEnded { ticket } => drop(self.listeners.remove(&ticket)),
                 Output::State(state) => {
-                    self.is_served = state != ConnectionState::Connecting;
-                    if self.is_served {
+                    self.is_connected = state != ConnectionState::Connecting;
+                    if self.is_connected {
                         self.faults.clear();
                     }
                 }
@@ -346,7 +334,7 @@ impl Driver {
     /// may resume the session at once.
     fn on_lost(&mut self, server: usize, loss: Loss) {
         let reason = match loss {
-            _ if self.is_served || !self.servers.has(server) => return,
+            _ if self.is_connected || !self.servers.has(server) => return,
             Loss::ConnectFailed | Loss::HandshakeTimeout | Loss::ReadTimeout => Reason::NoAnswer,
             Loss::Closed => Reason::Closed,
             Loss::Protocol => Reason::OtherProtocol,
@@ -357,15 +345,15 @@ impl Driver {
 
     /// Completes a request. If the caller is gone, dropping the [`Watch`] removes it again.
     fn answer(&mut self, ticket: Ticket, result: Result<Response, ClientError>) {
-        let (answer, listener) = self
-            .waiting
+        let Caller { answer, listener } = self
+            .callers
             .remove(&ticket)
             .expect("each request is answered once");
         if result.is_err() {
             self.listeners.remove(&ticket);
         }
         let listener = listener.filter(|_| result.is_ok());
-        let watch = listener.map(|events| Watch::new(events, ticket, self.dropped.0.clone()));
+        let watch = listener.map(|events| Watch::new(events, ticket, self.unwatch_sender.clone()));
         let _ = answer.send(Answer { result, watch });
     }
 
@@ -387,29 +375,29 @@ impl Driver {
 
     fn publish(&mut self) {
         let (core, servers, faults) = (&self.core, &self.servers, &self.faults);
-        self.known.send_if_modified(|known| {
-            known.certain_until = core.certain_until();
-            let session = &known.session;
+        self.latest.send_if_modified(|latest| {
+            latest.certain_until = core.certain_until();
+            let session = &latest.session;
             let is_stale = session.state != core.state()
                 || session.id != core.session_id()
                 || session.last_zxid_seen != core.last_zxid_seen()
                 || session.server.as_deref() != core.server().map(|server| servers.name(server));
             if is_stale {
-                known.session = session_of(core, servers);
+                latest.session = session_of(core, servers);
             }
-            let shown = known.faults.iter().map(|it| (&*it.server, &it.reason));
-            let present = faults
+            let old_faults = latest.faults.iter().map(|it| (&*it.server, &it.reason));
+            let new_faults = faults
                 .iter()
                 .map(|(&server, last_failure)| (servers.name(server), last_failure));
             let untried = servers.count() - faults.len();
-            let faults_changed = known.untried != untried || !shown.eq(present);
+            let faults_changed = latest.untried != untried || !old_faults.eq(new_faults);
             if faults_changed {
                 let fault = |(&server, reason): (&usize, &Reason)| ServerFault {
                     server: servers.name(server).to_owned(),
                     reason: reason.clone(),
                 };
-                known.faults = faults.iter().map(fault).collect();
-                known.untried = untried;
+                latest.faults = faults.iter().map(fault).collect();
+                latest.untried = untried;
             }
             is_stale || faults_changed
         });

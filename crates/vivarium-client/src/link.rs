@@ -1,4 +1,4 @@
-//! One connection at a time: dialling, reading, writing.
+//! The client's connection to its current server: DNS lookup, dialling, reading and buffered writing.
 
 use crate::Tls;
 use crate::fault::Reason;
@@ -14,7 +14,6 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// A connection in any state.
 pub(crate) enum Link {
     Idle,
     Dialling(Pin<Box<dyn Future<Output = Result<Stream, Reason>> + Send>>),
@@ -24,13 +23,12 @@ pub(crate) enum Link {
 pub(crate) struct Open {
     stream: Stream,
     read: Vec<u8>,
-    unsent: Unsent,
+    buffer: SendBuffer,
 }
 
-/// The send buffer.
-enum Unsent {
+enum SendBuffer {
     Bytes {
-        all: Vec<u8>,
+        data: Vec<u8>,
         sent: usize,
     },
     /// A write has failed. Earlier replies can still be read.
@@ -43,20 +41,20 @@ pub(crate) struct DnsCache(Arc<Mutex<BTreeMap<String, Vec<SocketAddr>>>>);
 
 impl DnsCache {
     async fn look_up(&self, runtime: &Handle, server: String) -> io::Result<Vec<SocketAddr>> {
-        let known = self.lock().get(&server).cloned();
-        let (names, resolving) = (self.clone(), runtime.resolve(server.clone()));
+        let cached = self.lock().get(&server).cloned();
+        let (cache, resolving) = (self.clone(), runtime.resolve(server.clone()));
         let (sender, found) = oneshot::channel();
         runtime.spawn(async move {
             let found = resolving.await;
             if let Ok(found) = &found {
-                names.lock().insert(server, found.clone());
+                cache.lock().insert(server, found.clone());
             }
             let _ = sender.send(found);
         });
-        match known {
-            Some(known) => match runtime.timeout(CACHED_LOOKUP_TIMEOUT, found).await {
+        match cached {
+            Some(cached) => match runtime.timeout(CACHED_LOOKUP_TIMEOUT, found).await {
                 Some(Ok(Ok(found))) => Ok(found),
-                Some(Ok(Err(_)) | Err(_)) | None => Ok(known),
+                Some(Ok(Err(_)) | Err(_)) | None => Ok(cached),
             },
             None => match runtime.timeout(FIRST_LOOKUP_TIMEOUT, found).await {
                 Some(found) => found.unwrap_or_else(|error| Err(io::Error::other(error))),
@@ -74,13 +72,12 @@ impl DnsCache {
 const CACHED_LOOKUP_TIMEOUT: Duration = Duration::from_millis(100);
 const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// An event on the connection.
 pub(crate) enum LinkEvent {
     Connected,
     Failed(Reason),
     /// The number of bytes to take from [`Link::bytes`].
     Bytes(usize),
-    /// With the reason if the server gave one.
+    /// The connection ended. There is a reason if the server rejected the TLS session.
     Closed(Option<Reason>),
 }
 
@@ -88,14 +85,14 @@ impl Link {
     /// Resolves a name and dials its addresses in turn. Each round begins at the next address.
     pub(crate) fn dial(
         runtime: &Handle,
-        names: &DnsCache,
+        cache: &DnsCache,
         tls: Option<Tls>,
         server: String,
         round: usize,
     ) -> Self {
-        let (runtime, names) = (runtime.clone(), names.clone());
+        let (runtime, cache) = (runtime.clone(), cache.clone());
         Link::Dialling(Box::pin(async move {
-            let found = names.look_up(&runtime, server.clone()).await;
+            let found = cache.look_up(&runtime, server.clone()).await;
             let mut addresses = found.map_err(|error| Reason::of_name(&error))?;
             if !addresses.is_empty() {
                 let first = round % addresses.len();
@@ -145,35 +142,35 @@ impl Link {
     }
 }
 
-impl Unsent {
-    fn none() -> Self {
-        let (all, sent) = (Vec::new(), 0);
-        Unsent::Bytes { all, sent }
+impl SendBuffer {
+    fn new() -> Self {
+        let (data, sent) = (Vec::new(), 0);
+        SendBuffer::Bytes { data, sent }
     }
 
     fn push(&mut self, bytes: &[u8]) {
-        if let Unsent::Bytes { all, .. } = self {
-            all.extend_from_slice(bytes);
+        if let SendBuffer::Bytes { data, .. } = self {
+            data.extend_from_slice(bytes);
         }
     }
 
-    fn rest(&self) -> &[u8] {
+    fn remaining(&self) -> &[u8] {
         match self {
-            Unsent::Bytes { all, sent } => &all[*sent..],
-            Unsent::Failed => &[],
+            SendBuffer::Bytes { data, sent } => &data[*sent..],
+            SendBuffer::Failed => &[],
         }
     }
 
     /// Marks `count` more bytes as sent. Shrinks an empty buffer, and periodically compacts one that never drains.
-    fn taken(&mut self, count: usize) {
-        if let Unsent::Bytes { all, sent } = self {
+    fn advance(&mut self, count: usize) {
+        if let SendBuffer::Bytes { data, sent } = self {
             *sent += count;
-            if *sent == all.len() {
-                all.clear();
-                all.shrink_to(UNSENT_KEPT_BYTES);
+            if *sent == data.len() {
+                data.clear();
+                data.shrink_to(RETAINED_BYTES);
                 *sent = 0;
-            } else if *sent > UNSENT_KEPT_BYTES.max(all.len() / 2) {
-                all.drain(..*sent);
+            } else if *sent > RETAINED_BYTES.max(data.len() / 2) {
+                data.drain(..*sent);
                 *sent = 0;
             }
         }
@@ -182,22 +179,20 @@ impl Unsent {
 
 impl Open {
     pub(crate) fn new(stream: Stream) -> Self {
-        let (read, unsent) = (vec![0; READ_BYTES], Unsent::none());
+        let (read, buffer) = (vec![0; READ_BYTES], SendBuffer::new());
         Open {
             stream,
             read,
-            unsent,
+            buffer,
         }
     }
 
-    /// The first `count` bytes of the last read.
     pub(crate) fn bytes(&self, count: usize) -> &[u8] {
         &self.read[..count]
     }
 
-    /// Queues bytes for the socket.
     pub(crate) fn send(&mut self, bytes: &[u8]) {
-        self.unsent.push(bytes);
+        self.buffer.push(bytes);
     }
 
     /// As [`Link::next`].
@@ -215,14 +210,16 @@ impl Open {
 
     /// Writes as much as the socket accepts.
     fn write(&mut self, cx: &mut Context<'_>) {
-        while !self.unsent.rest().is_empty() || self.stream.is_unsent() {
-            let Poll::Ready(written) = self.stream.poll_write(cx, self.unsent.rest()) else {
+        while !self.buffer.remaining().is_empty() || self.stream.is_unsent() {
+            let Poll::Ready(written) = self.stream.poll_write(cx, self.buffer.remaining()) else {
                 return;
             };
             match written {
-                Ok(count) if count > 0 || self.unsent.rest().is_empty() => self.unsent.taken(count),
+                Ok(count) if count > 0 || self.buffer.remaining().is_empty() => {
+                    self.buffer.advance(count);
+                }
                 Ok(_) | Err(_) => {
-                    self.unsent = Unsent::Failed;
+                    self.buffer = SendBuffer::Failed;
                     return;
                 }
             }
@@ -237,7 +234,7 @@ impl Open {
 }
 
 /// The capacity that an empty buffer keeps, and the least that compaction must reclaim.
-const UNSENT_KEPT_BYTES: usize = 64 * 1024;
+const RETAINED_BYTES: usize = 64 * 1024;
 const READ_BYTES: usize = 64 * 1024;
 
 #[cfg(test)]
@@ -246,16 +243,16 @@ mod tests {
 
     #[test]
     fn a_buffer_that_never_drains_is_compacted() {
-        let mut unsent = Unsent::none();
-        unsent.push(&[0; 1_000]);
+        let mut buffer = SendBuffer::new();
+        buffer.push(&[0; 1_000]);
         for round in 1..=u8::MAX {
-            unsent.push(&[round; 1_000]);
-            unsent.taken(1_000);
-            assert_eq!(unsent.rest(), [round; 1_000]);
+            buffer.push(&[round; 1_000]);
+            buffer.advance(1_000);
+            assert_eq!(buffer.remaining(), [round; 1_000]);
         }
-        let Unsent::Bytes { all, .. } = unsent else {
+        let SendBuffer::Bytes { data, .. } = buffer else {
             panic!("the socket took everything")
         };
-        assert!(all.len() <= 2 * UNSENT_KEPT_BYTES, "{}", all.len());
+        assert!(data.len() <= 2 * RETAINED_BYTES, "{}", data.len());
     }
 }

@@ -3,14 +3,14 @@
 use crate::driver::Answer;
 use client_core::ClientRequest;
 
-/// Waits for the answer to a request.
+/// Awaits a request's reply inside a tracing span, and records its latency and errors.
 pub(crate) async fn observe(
     operation: &'static str,
     path: &str,
     answer: impl Future<Output = Answer>,
 ) -> Answer {
     #[cfg(feature = "metrics")]
-    let asked = crate::runtime::now();
+    let started = crate::runtime::now();
     #[cfg(feature = "tracing")]
     let answer = {
         let span = tracing::debug_span!("zookeeper", operation, path);
@@ -19,7 +19,7 @@ pub(crate) async fn observe(
     let answer = answer.await;
     #[cfg(feature = "metrics")]
     {
-        let seconds = (crate::runtime::now() - asked).as_secs_f64();
+        let seconds = (crate::runtime::now() - started).as_secs_f64();
         metrics::histogram!("zookeeper_client_request_seconds", "operation" => operation)
             .record(seconds);
         if answer.result.is_err() {

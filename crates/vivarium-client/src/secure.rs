@@ -30,7 +30,7 @@ impl Tls {
     pub(crate) fn session(&self, server: &str) -> Result<Session, TlsError> {
         let mut certificates = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let Certificates { stores, connector } = &mut *certificates;
-        // After an error the connector keeps what it had.
+        // If the reload fails, the connector keeps its previous certificates.
         let _ = stores.changed(|_| connector.reload());
         let host = server.rsplit_once(':').map_or(server, |(host, _)| host);
         connector.session(host.trim_matches(['[', ']']))

@@ -10,7 +10,6 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use tls::Session;
 
-/// An open connection to a server.
 pub(crate) struct Stream {
     socket: Box<dyn Socket>,
     session: Option<Session>,
@@ -88,7 +87,7 @@ async fn dial(runtime: &Handle, addresses: &[SocketAddr]) -> io::Result<Box<dyn 
     Err(last_error)
 }
 
-/// An async socket as TLS expects it. After `WouldBlock`, the task is woken when the socket is ready.
+/// Adapts an async socket to `Read` and `Write`, for TLS. After `WouldBlock`, the task is woken when the socket is ready.
 struct NonBlocking<'a, 'b>(&'a mut dyn Socket, &'a mut Context<'b>);
 
 impl Read for NonBlocking<'_, '_> {

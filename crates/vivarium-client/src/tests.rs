@@ -17,7 +17,7 @@ async fn connect(server: &FakeServer) -> Client {
 }
 
 /// Serves reads of `/a`, fails other reads with `NoNode`, and acknowledges all other requests.
-fn basic_handler(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
+fn basic_handler(seen: &server::Received<'_>, out: &mut Vec<u8>) -> Reaction {
     if let Request::GetData { path, .. } = seen.request() {
         if path.as_deref() == Some("/a") {
             reply::data(out, seen.xid, Zxid(1), Some(b"x"), &server::STAT);
@@ -62,7 +62,7 @@ async fn many_requests_of_many_handles_are_in_flight_at_once() {
 }
 
 /// As [`basic_handler`], but fires each watch as soon as it is set.
-fn firing_handler(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
+fn firing_handler(seen: &server::Received<'_>, out: &mut Vec<u8>) -> Reaction {
     basic_handler(seen, out);
     let watches = matches!(
         seen.request(),
@@ -129,9 +129,9 @@ async fn a_persistent_watch_is_removed_when_its_stream_is_dropped() {
         .add_watch("/a", AddWatchMode::Persistent)
         .await
         .unwrap();
-    assert_eq!(server.seen().await, OpCode::AddWatch);
+    assert_eq!(server.next_opcode().await, OpCode::AddWatch);
     drop(watch);
-    assert_eq!(server.seen().await, OpCode::RemoveWatches);
+    assert_eq!(server.next_opcode().await, OpCode::RemoveWatches);
 }
 
 #[tokio::test]
@@ -140,8 +140,8 @@ async fn the_watch_of_a_cancelled_request_is_removed() {
     let client = connect(&server).await;
     let adding = client.add_watch("/a", AddWatchMode::Persistent);
     assert!(futures::poll!(std::pin::pin!(adding)).is_pending());
-    assert_eq!(server.seen().await, OpCode::AddWatch);
-    assert_eq!(server.seen().await, OpCode::RemoveWatches);
+    assert_eq!(server.next_opcode().await, OpCode::AddWatch);
+    assert_eq!(server.next_opcode().await, OpCode::RemoveWatches);
 }
 
 #[tokio::test]
@@ -153,9 +153,9 @@ async fn closing_sends_close_session_and_ends_every_stream() {
         .add_watch("/a", AddWatchMode::Persistent)
         .await
         .unwrap();
-    assert_eq!(server.seen().await, OpCode::AddWatch);
+    assert_eq!(server.next_opcode().await, OpCode::AddWatch);
     client.close().await;
-    assert_eq!(server.seen().await, OpCode::CloseSession);
+    assert_eq!(server.next_opcode().await, OpCode::CloseSession);
     assert_eq!(watch.next().await, None);
     assert_eq!(events.next().await.unwrap().state, KeeperState::Closed);
     assert_eq!(events.next().await, None);
@@ -171,15 +171,15 @@ async fn the_session_ends_with_its_last_handle() {
     let other = client.clone();
     drop(client);
     assert!(other.get_data("/a").await.is_ok());
-    assert_eq!(server.seen().await, OpCode::GetData);
+    assert_eq!(server.next_opcode().await, OpCode::GetData);
     drop(other);
-    assert_eq!(server.seen().await, OpCode::CloseSession);
+    assert_eq!(server.next_opcode().await, OpCode::CloseSession);
 }
 
 #[tokio::test]
 async fn an_unreachable_server_is_skipped() {
     let server = FakeServer::start(basic_handler).await;
-    let absent = FakeServer::absent().await;
+    let absent = FakeServer::unused_address().await;
     let addresses = format!("{absent},{}", server.address());
     for _ in 0..4 {
         let client = Client::open(&addresses, ConnectSettings::default())
@@ -191,7 +191,7 @@ async fn an_unreachable_server_is_skipped() {
 
 #[tokio::test]
 async fn open_fails_without_a_reachable_server() {
-    let absent = FakeServer::absent().await;
+    let absent = FakeServer::unused_address().await;
     let connect_within = Duration::from_millis(50);
     let options = ConnectSettings {
         connect_within,
@@ -216,7 +216,7 @@ async fn reason(servers: &str) -> Reason {
 
 #[tokio::test]
 async fn open_reports_a_reason_for_each_server() {
-    let absent = FakeServer::absent().await;
+    let absent = FakeServer::unused_address().await;
     assert_eq!(reason(&absent).await, Reason::Refused);
     // No resolver is asked for a label that is too long.
     let nameless = format!("{}:2181", "x".repeat(64));
@@ -233,15 +233,14 @@ async fn open_reports_a_reason_for_each_server() {
         ("Zookeeper version: 3.9\nMode: leader\n", Reason::TurnedAway),
         ("", Reason::Closed),
     ] {
-        let address = FakeServer::unserving("", answer).await;
+        let address = FakeServer::without_sessions("", answer).await;
         assert_eq!(reason(&address).await, expected, "{answer}");
     }
-    let mail = FakeServer::unserving("220 mail.example.org ESMTP\r\n", "").await;
+    let mail = FakeServer::without_sessions("220 mail.example.org ESMTP\r\n", "").await;
     assert_eq!(reason(&mail).await, Reason::OtherProtocol);
     let both = format!("{absent},{mail}");
-    let error = Client::open(&both, ConnectSettings::default())
-        .await
-        .unwrap_err();
+    let opened = Client::open(&both, ConnectSettings::default()).await;
+    let error = opened.unwrap_err();
     let expected = format!(
         "cannot connect to {absent}: connection refused; {mail}: the reply is not ZooKeeper's client protocol; check \
          that this is the client port"
@@ -264,7 +263,7 @@ async fn open_reports_a_silent_server_even_with_a_short_timeout() {
 
 #[tokio::test]
 async fn a_client_goes_on_trying_after_all_servers_failed() {
-    let absent = FakeServer::absent().await;
+    let absent = FakeServer::unused_address().await;
     let client = Client::start(&absent, ConnectSettings::default()).unwrap();
     client.connected().await.unwrap_err();
     let server = FakeServer::start_at(&absent, basic_handler).await;
@@ -332,7 +331,7 @@ async fn a_multi_error_names_the_failed_operation() {
 }
 
 /// A server that has no quorum at first, and ends the first session at its first write.
-fn flaky_handler(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
+fn flaky_handler(seen: &server::Received<'_>, out: &mut Vec<u8>) -> Reaction {
     static HAS_QUORUM: AtomicBool = AtomicBool::new(false);
     static HAS_ENDED: AtomicBool = AtomicBool::new(false);
     let request = seen.request();
@@ -365,7 +364,7 @@ async fn a_kept_node_waits_for_a_quorum_and_for_the_next_session() {
 }
 
 /// A directory of 257 children that lists two pages with a child each.
-fn paging(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
+fn paging(seen: &server::Received<'_>, out: &mut Vec<u8>) -> Reaction {
     let stat = Stat {
         num_children: 257,
         ..server::STAT
@@ -408,7 +407,7 @@ async fn many_children_are_listed_in_pages_by_a_server_that_knows_them() {
 }
 
 /// A server without pages. The request for its features is refused.
-fn unpaged(seen: &server::Seen<'_>, out: &mut Vec<u8>, refusal: ErrorCode) -> Reaction {
+fn unpaged(seen: &server::Received<'_>, out: &mut Vec<u8>, refusal: ErrorCode) -> Reaction {
     if let Request::GetChildren2 { .. } = seen.request() {
         reply::names_stat(out, seen.xid, Zxid(1), ["a", "b"], &server::STAT);
     } else if let Request::GetData { .. } = seen.request() {

@@ -1,15 +1,14 @@
 //! Tests of the optional Cargo features.
 #![cfg(all(feature = "json", feature = "metrics", feature = "tracing"))]
 
-use crate::connect;
+use crate::{connect, connect_with_short_timeout};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Subscriber};
 use vivarium_client::recipes::{Discovery, Instance, Queue};
-use vivarium_client::{Acl, Client, ClientError, ConnectSettings, CreateMode, Error, ValueError};
+use vivarium_client::{Acl, ClientError, CreateMode, Error, ValueError};
 use vivarium_server::Ensemble;
 
 #[tokio::test]
@@ -64,17 +63,14 @@ async fn instances_of_a_service_are_found_in_curators_form() {
 #[tokio::test]
 async fn services_are_found_after_the_end_of_the_session() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
-    let mut options = ConnectSettings::default();
-    options.session_timeout = Duration::from_millis(400);
-    let client = Client::open(&ensemble.connect_string(), options).await;
-    let client = client.unwrap();
+    let client = connect_with_short_timeout(&ensemble).await;
     let services = Discovery::new(&client, "/services");
     let other = Discovery::new(&connect(&ensemble).await, "/services");
     let instance = Instance::new("search", "10.0.0.1", 8080);
     let expire_and_register = async {
         ensemble.pause(1);
-        let is_over = |error: Error| error.cause == ClientError::SessionExpired;
-        while !client.exists("/").await.is_err_and(is_over) {}
+        let is_expired = |error: Error| error.cause == ClientError::SessionExpired;
+        while !client.exists("/").await.is_err_and(is_expired) {}
         ensemble.resume(1);
         other.register(&instance).await.unwrap()
     };
@@ -98,21 +94,21 @@ async fn services_are_not_found_by_a_client_that_was_closed() {
 
 /// The spans and the metrics that were seen, as text.
 #[derive(Clone, Default)]
-struct Seen(Arc<Mutex<Vec<String>>>);
+struct Captured(Arc<Mutex<Vec<String>>>);
 
-impl Seen {
+impl Captured {
     fn note(&self, what: String) {
         self.0.lock().unwrap().push(what);
     }
 }
 
-impl Visit for Seen {
+impl Visit for Captured {
     fn record_debug(&mut self, field: &Field, value: &dyn std::fmt::Debug) {
         self.note(format!("{field}={value:?}"));
     }
 }
 
-impl Subscriber for Seen {
+impl Subscriber for Captured {
     fn enabled(&self, _: &tracing::Metadata<'_>) -> bool {
         true
     }
@@ -129,7 +125,7 @@ impl Subscriber for Seen {
     fn exit(&self, _: &Id) {}
 }
 
-impl Recorder for Seen {
+impl Recorder for Captured {
     fn describe_counter(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn describe_gauge(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
@@ -153,7 +149,7 @@ impl Recorder for Seen {
 async fn requests_have_spans_and_metrics() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
-    let (spans, recorded) = (Seen::default(), Seen::default());
+    let (spans, recorded) = (Captured::default(), Captured::default());
     let subscribed = tracing::subscriber::set_default(spans.clone());
     assert!(metrics::set_global_recorder(recorded.clone()).is_ok());
     client.get_data("/missing").await.unwrap_err();
@@ -176,7 +172,7 @@ async fn requests_have_spans_and_metrics() {
 async fn requests_of_recipes_have_spans_and_metrics() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
-    let (spans, recorded) = (Seen::default(), Seen::default());
+    let (spans, recorded) = (Captured::default(), Captured::default());
     let _subscribed = tracing::subscriber::set_default(spans.clone());
     let _recording = metrics::set_default_local_recorder(&recorded);
     Queue::new(&client, "/queue").put(b"").await.unwrap();

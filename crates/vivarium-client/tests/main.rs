@@ -18,3 +18,10 @@ async fn connect(ensemble: &Ensemble) -> Client {
     let client = Client::open(&ensemble.connect_string(), options).await;
     client.unwrap()
 }
+
+async fn connect_with_short_timeout(ensemble: &Ensemble) -> Client {
+    let mut options = ConnectSettings::default();
+    options.session_timeout = std::time::Duration::from_millis(400);
+    let client = Client::open(&ensemble.connect_string(), options).await;
+    client.unwrap()
+}

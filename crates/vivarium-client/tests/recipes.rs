@@ -1,6 +1,6 @@
 //! Recipes of several clients, with servers that die.
 
-use crate::connect;
+use crate::{connect, connect_with_short_timeout};
 use std::time::Duration;
 use tokio::time::Instant;
 use vivarium_client::recipes::{
@@ -8,14 +8,6 @@ use vivarium_client::recipes::{
 };
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Perms};
 use vivarium_server::Ensemble;
-
-/// A client with a short session timeout.
-async fn short_lived(ensemble: &Ensemble) -> Client {
-    let mut options = ConnectSettings::default();
-    options.session_timeout = Duration::from_millis(400);
-    let client = Client::open(&ensemble.connect_string(), options).await;
-    client.unwrap()
-}
 
 fn names(members: &[Member]) -> Vec<&str> {
     members.iter().map(|member| &*member.name).collect()
@@ -108,7 +100,7 @@ async fn a_lock_outlasts_the_death_of_any_server() {
 #[tokio::test]
 async fn a_holder_without_servers_knows_that_the_lock_is_uncertain() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
-    let client = short_lived(&ensemble).await;
+    let client = connect_with_short_timeout(&ensemble).await;
     let guard = Lock::new(&client, "/lock").acquire().await.unwrap();
     assert!(guard.is_held());
     ensemble.kill(1);
@@ -248,7 +240,7 @@ async fn an_item_that_is_not_acknowledged_goes_to_another_consumer() {
     queue.put(b"third").await.unwrap();
     queue.put_with_priority(b"first", 1).await.unwrap();
 
-    let crashing = short_lived(&ensemble).await;
+    let crashing = connect_with_short_timeout(&ensemble).await;
     let first = Queue::new(&crashing, "/queue").take().await.unwrap();
     assert_eq!(first.data(), b"first");
     let second = queue.take().await.unwrap();

@@ -1,13 +1,13 @@
 //! Semaphores, barriers, counters, transactions and services of several clients.
 
-use crate::connect;
+use crate::{connect, connect_with_short_timeout};
 use std::time::Duration;
 use vivarium_client::recipes::{
     Barrier, Counter, CounterError, DoubleBarrier, KeptNode, Lease, Semaphore, Transaction,
 };
 use vivarium_client::{
-    Acl, Client, ClientError, ConnectSettings, CreateMode, Error, ErrorCode, MultiError, Perms,
-    SessionId, WatcherType,
+    Acl, Client, ClientError, CreateMode, Error, ErrorCode, MultiError, Perms, SessionId,
+    WatcherType,
 };
 use vivarium_server::Ensemble;
 
@@ -36,15 +36,15 @@ async fn acquire_fails_with_no_node_if_its_queue_node_is_deleted() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
     let lease = Semaphore::new(&other, "/semaphore", 1).acquire().await;
-    let delete_place = async {
-        let counts = || client.check_watches("/semaphore", WatcherType::Children);
-        while counts().await.is_err() {}
+    let delete_queue_node = async {
+        let is_waiting = || client.check_watches("/semaphore", WatcherType::Children);
+        while is_waiting().await.is_err() {}
         let deleted = client.delete_recursive("/semaphore-__lock__");
         deleted.await.unwrap();
         lease.unwrap().release().await;
     };
     let semaphore = Semaphore::new(&client, "/semaphore", 1);
-    let (refused, ()) = futures::join!(semaphore.acquire(), delete_place);
+    let (refused, ()) = futures::join!(semaphore.acquire(), delete_queue_node);
     assert_eq!(refused.unwrap_err().code(), Some(ErrorCode::NoNode));
     assert!(semaphore.acquire().await.unwrap().is_held());
 }
@@ -78,14 +78,8 @@ async fn all_enter_a_double_barrier_together_and_leave_together() {
         let (one, other) = futures::join!(one.leave(), other.leave());
         one.unwrap();
         other.unwrap();
-        assert!(
-            client
-                .get_children("/rounds")
-                .await
-                .unwrap()
-                .names
-                .is_empty()
-        );
+        let children = client.get_children("/rounds").await.unwrap();
+        assert!(children.names.is_empty());
     }
 }
 
@@ -145,29 +139,21 @@ async fn a_transaction_is_atomic_and_removes_its_marker() {
     };
     assert_eq!(refused, expected);
     assert!(client.exists("/a").await.unwrap().is_some());
-    while !client
-        .get_children("/app/marks")
-        .await
-        .unwrap()
-        .names
-        .is_empty()
-    {}
+    let markers = async || client.get_children("/app/marks").await.unwrap().names;
+    while !markers().await.is_empty() {}
 }
 
 #[tokio::test]
 async fn a_kept_node_outlasts_its_session() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
-    let mut options = ConnectSettings::default();
-    options.session_timeout = Duration::from_millis(400);
-    let client = Client::open(&ensemble.connect_string(), options).await;
-    let client = client.unwrap();
+    let client = connect_with_short_timeout(&ensemble).await;
     let node = KeptNode::create(&client, "/here/me", b"1", &Acl::open()).await;
     let node = node.unwrap();
     let watcher = connect(&ensemble).await.repeating_reads();
     let before = watcher.exists("/here/me").await.unwrap().unwrap();
     ensemble.pause(1);
-    let is_over = |error: Error| error.cause == ClientError::SessionExpired;
-    while !client.exists("/").await.is_err_and(is_over) {}
+    let is_expired = |error: Error| error.cause == ClientError::SessionExpired;
+    while !client.exists("/").await.is_err_and(is_expired) {}
     node.set_data(b"2");
     ensemble.resume(1);
     let data = async || watcher.get_data("/here/me").await.map(|node| node.data);
@@ -183,10 +169,7 @@ async fn a_kept_node_outlasts_its_session() {
 #[tokio::test]
 async fn a_kept_node_is_deleted_also_when_all_servers_are_gone() {
     let ensemble = Ensemble::start(1).await.unwrap();
-    let mut options = ConnectSettings::default();
-    options.session_timeout = Duration::from_millis(400);
-    let client = Client::open(&ensemble.connect_string(), options).await;
-    let client = client.unwrap();
+    let client = connect_with_short_timeout(&ensemble).await;
     let node = KeptNode::create(&client, "/here", b"", &Acl::open()).await;
     let node = node.unwrap();
     drop(ensemble);
@@ -209,10 +192,7 @@ async fn next_owner(client: &Client, path: &str, before: SessionId) -> SessionId
 #[tokio::test]
 async fn kept_nodes_share_a_successor_session_that_inherits_the_credentials() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
-    let mut options = ConnectSettings::default();
-    options.session_timeout = Duration::from_millis(400);
-    let client = Client::open(&ensemble.connect_string(), options).await;
-    let client = client.unwrap();
+    let client = connect_with_short_timeout(&ensemble).await;
     client.add_auth("digest", b"ann:secret").await;
     // Only an authenticated client can create a node with this ACL.
     let own = [Acl {
@@ -227,8 +207,8 @@ async fn kept_nodes_share_a_successor_session_that_inherits_the_credentials() {
     let watcher = connect(&ensemble).await.repeating_reads();
     watcher.add_auth("digest", b"ann:secret").await;
     ensemble.pause(1);
-    let is_over = |error: Error| error.cause == ClientError::SessionExpired;
-    while !client.exists("/").await.is_err_and(is_over) {}
+    let is_expired = |error: Error| error.cause == ClientError::SessionExpired;
+    while !client.exists("/").await.is_err_and(is_expired) {}
     ensemble.resume(1);
     let after = next_owner(&watcher, "/kept/1", before).await;
     assert_eq!(next_owner(&watcher, "/kept/2", before).await, after);

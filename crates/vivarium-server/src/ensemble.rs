@@ -206,16 +206,16 @@ impl Ensemble {
             let changes: Vec<_> = reachable
                 .map(|(_, hosted)| Box::pin(hosted.changed()))
                 .collect();
-            let (runs, index, _) = select_all(changes).await;
-            if !runs {
-                return Err(self.failure(index).into());
+            let (is_running, index, _) = select_all(changes).await;
+            if !is_running {
+                return Err(self.take_failure(index).into());
             }
         }
         Ok(())
     }
 
     /// The error of a failed server. `index` counts only the reachable servers.
-    fn failure(&mut self, index: usize) -> ServerFailure {
+    fn take_failure(&mut self, index: usize) -> ServerFailure {
         let mut reachable = self.servers.iter_mut().filter(|it| it.is_reachable());
         let member = reachable.nth(index).expect("the index is in range");
         let hosted = member.hosted.take().expect("it is reachable");
@@ -281,5 +281,4 @@ fn leader_of(roles: &[(ServerId, Role)], servers: usize) -> Option<ServerId> {
     })
 }
 
-/// How long an ensemble may take to serve.
 const SERVING_TIMEOUT: Duration = Duration::from_secs(30);

@@ -129,5 +129,4 @@ impl Hosted {
     }
 }
 
-/// How long a server may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_millis(900);

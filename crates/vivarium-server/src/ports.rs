@@ -9,6 +9,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use zk_types::{ServerId, ServerLine};
 
+type QuorumAndElection = (u16, u16);
+
 /// One server's ports. A client port of 0 picks a free one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ServerPorts {
@@ -17,26 +19,22 @@ pub(crate) struct ServerPorts {
     pub(crate) election: u16,
 }
 
-/// The ports of all servers.
 #[derive(Debug)]
 pub(crate) struct Ports {
     pub(crate) servers: Vec<ServerPorts>,
     /// Bound sockets that never listen. On Linux they reserve a port while its server is down, and still let the server
     /// bind it.
-    _held: Vec<BoundPort>,
+    _reserved: Vec<BoundPort>,
 }
 
 impl Ports {
     /// Free ports for `count` servers. With `first_client_port`, the client ports are consecutive from
     /// there.
-    ///
-    /// # Errors
-    /// When the system has no free port.
     pub(crate) fn choose(
         count: u16,
         first_client_port: Option<u16>,
     ) -> Result<Ports, EnsembleError> {
-        Ports::prefer(count, first_client_port, |_| (0, 0))
+        Ports::reserve_all(count, first_client_port, |_| (0, 0))
     }
 
     /// The ports saved in `directory`; without a saved list, new ports are chosen and saved. Ports in use by
@@ -50,40 +48,40 @@ impl Ports {
         first_client_port: Option<u16>,
     ) -> Result<Ports, EnsembleError> {
         let file = directory.join(FILE);
-        let known = fs::read_to_string(&file).map(|text| parse(&text));
-        let known = known.unwrap_or_default();
-        if !known.is_empty() && known.len() != usize::from(count) {
+        let saved = fs::read_to_string(&file).map(|text| parse(&text));
+        let saved = saved.unwrap_or_default();
+        if !saved.is_empty() && saved.len() != usize::from(count) {
             return Err(EnsembleError::OtherSize {
                 directory: directory.to_path_buf(),
-                servers: known.len(),
+                servers: saved.len(),
             });
         }
-        let ports = Ports::prefer(count, first_client_port, |index| {
-            let known = known.get(usize::from(index)).copied();
-            known.unwrap_or_else(|| preferred(first_client_port, index))
+        let ports = Ports::reserve_all(count, first_client_port, |index| {
+            let saved = saved.get(usize::from(index)).copied();
+            saved.unwrap_or_else(|| preferred(first_client_port, index))
         })?;
         let chosen = ports.servers.iter();
         let chosen: Vec<_> = chosen.map(|port| (port.quorum, port.election)).collect();
-        if chosen != known {
+        if chosen != saved {
             fs::create_dir_all(directory)?;
-            fs::write(&file, print(&chosen))?;
+            fs::write(&file, format_file(&chosen))?;
         }
         Ok(ports)
     }
 
-    fn prefer(
+    fn reserve_all(
         count: u16,
         first_client_port: Option<u16>,
-        wanted: impl Fn(u16) -> (u16, u16),
+        wanted: impl Fn(u16) -> QuorumAndElection,
     ) -> Result<Ports, EnsembleError> {
-        let mut held = Vec::new();
+        let mut reserved = Vec::new();
         let mut clients = Vec::new();
         for index in 0..count {
             clients.push(match first_client_port {
-                None => reserve(0, &mut held)?,
+                None => reserve(0, &mut reserved)?,
                 Some(first) => {
                     // If the port is in use, the server reports that when it starts.
-                    held.extend(bind(first + index));
+                    reserved.extend(bind(first + index));
                     first + index
                 }
             });
@@ -93,21 +91,21 @@ impl Ports {
             let (quorum, election) = wanted(index);
             servers.push(ServerPorts {
                 client,
-                quorum: reserve(quorum, &mut held)?,
-                election: reserve(election, &mut held)?,
+                quorum: reserve(quorum, &mut reserved)?,
+                election: reserve(election, &mut reserved)?,
             });
         }
         if !cfg!(target_os = "linux") {
-            held.clear();
+            reserved.clear();
         }
-        let _held = held;
-        Ok(Ports { servers, _held })
+        let _reserved = reserved;
+        Ok(Ports { servers, _reserved })
     }
 }
 
 /// Quorum and election ports below the ephemeral range. They are random unless the client ports are fixed, so that
 /// ensembles on one machine do not collide.
-fn preferred(first_client_port: Option<u16>, index: u16) -> (u16, u16) {
+fn preferred(first_client_port: Option<u16>, index: u16) -> QuorumAndElection {
     match first_client_port {
         None => (
             rand::random_range(20_000..26_000),
@@ -121,14 +119,14 @@ fn preferred(first_client_port: Option<u16>, index: u16) -> (u16, u16) {
 }
 
 /// The wanted port, or a free port if `wanted` is 0 or in use.
-fn reserve(wanted: u16, held: &mut Vec<BoundPort>) -> Result<u16, EnsembleError> {
+fn reserve(wanted: u16, reserved: &mut Vec<BoundPort>) -> Result<u16, EnsembleError> {
     // Sockets that do not listen may share a port.
-    let is_held = held.iter().any(|port| port.address().port() == wanted);
-    let wanted = if is_held { 0 } else { wanted };
+    let is_reserved = reserved.iter().any(|port| port.address().port() == wanted);
+    let wanted = if is_reserved { 0 } else { wanted };
     let bound = bind(wanted).or_else(|_| bind(0));
     let bound = bound.map_err(SpawnError::Bind)?;
     let port = bound.address().port();
-    held.push(bound);
+    reserved.push(bound);
     Ok(port)
 }
 
@@ -137,14 +135,14 @@ fn bind(port: u16) -> Result<BoundPort, BindError> {
     BoundPort::bind(Listener::Peer(PeerPort::Quorum), address)
 }
 
-fn print(ports: &[(u16, u16)]) -> String {
+fn format_file(ports: &[QuorumAndElection]) -> String {
     let lines = (1..).zip(ports).map(|(number, (quorum, election))| {
         format!("server.{number}=127.0.0.1:{quorum}:{election}\n")
     });
     lines.collect()
 }
 
-fn parse(text: &str) -> Vec<(u16, u16)> {
+fn parse(text: &str) -> Vec<QuorumAndElection> {
     let lines = text.lines().filter_map(|line| {
         let (_, address) = line.split_once('=')?;
         let line = ServerLine::of(ServerId(1), address.trim()).ok()?;
@@ -159,7 +157,7 @@ const FILE: &str = "dev.properties";
 mod tests {
     use super::*;
 
-    fn peer_ports(ports: &Ports) -> Vec<(u16, u16)> {
+    fn peer_ports(ports: &Ports) -> Vec<QuorumAndElection> {
         let ports = ports.servers.iter();
         ports.map(|port| (port.quorum, port.election)).collect()
     }
@@ -193,7 +191,7 @@ mod tests {
     fn a_port_that_another_program_listens_on_is_replaced() {
         let other = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let in_use = other.local_addr().unwrap().port();
-        let ports = Ports::prefer(1, None, |_| (in_use, 0)).unwrap();
+        let ports = Ports::reserve_all(1, None, |_| (in_use, 0)).unwrap();
         assert_ne!(ports.servers[0].quorum, in_use);
     }
 }

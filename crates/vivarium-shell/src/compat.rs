@@ -27,8 +27,8 @@ impl SessionOptions {
         let parser = Command::new("vivarium")
             .no_binary_name(true)
             .args_override_self(true);
-        let mut flags = flags::of(&subcommand);
-        // The released argument structs have the others.
+        let mut flags = flags::for_subcommand(&subcommand);
+        // Leave the other flags in the command line, for the subcommand's own argument struct to parse.
         flags.retain(|flag| match flag.get_id().as_str() {
             _ if ["backup", "restore"].contains(&subcommand.as_str()) => false,
             "auth" => subcommand == "shell",

@@ -23,10 +23,10 @@ const CLIENTS: [&str; 7] = [
     "shell", "status", "top", "members", "migrate", "backup", "restore",
 ];
 
-/// Those that use the admin port, which accepts one credential.
+/// The subcommands that use the admin port, which accepts only one credential.
 const ADMIN_CLIENTS: [&str; 2] = ["backup", "restore"];
 
-/// The ID is the one that clap derives for a field of that name.
+/// A boolean flag. The ID of `--password-file` must match the one that clap derives for `backup` and `restore`.
 fn switch(name: &'static str, help: &'static str) -> Arg {
     Arg::new(if name == "password-file" {
         "password_file"
@@ -87,7 +87,7 @@ fn credentials(subcommand: &str) -> [Arg; 5] {
 }
 
 /// The flags of a subcommand of `vivarium`.
-pub(crate) fn of(subcommand: &str) -> Vec<Arg> {
+pub(crate) fn for_subcommand(subcommand: &str) -> Vec<Arg> {
     let mut flags = match subcommand {
         "dev" => vec![switch(
             "tls",
@@ -130,9 +130,9 @@ pub(crate) fn of(subcommand: &str) -> Vec<Arg> {
     flags
 }
 
-/// Adds its flags to a subcommand of `vivarium`. A flag that it has already gets the shared help text.
+/// Adds the connection flags to a subcommand. If it already defines one of them, only the help text is replaced.
 pub fn add_to(mut subcommand: Command) -> Command {
-    for flag in of(subcommand.get_name()) {
+    for flag in for_subcommand(subcommand.get_name()) {
         let id = flag.get_id();
         subcommand = if subcommand.get_arguments().any(|own| own.get_id() == id) {
             let help = flag.get_help().cloned().unwrap_or_default();
@@ -164,7 +164,7 @@ pub fn read(subcommand: &str, matches: &ArgMatches) -> Result<SessionOptions, St
         json: is_on("json"),
         admin_timeout: timeout.copied().map(Duration::from_secs),
         user: match (value("user"), value("password_file")) {
-            // These have a default user, who may authenticate with a certificate.
+            // `backup` and `restore` have a default user, who may authenticate with a certificate instead.
             _ if ADMIN_CLIENTS.contains(&subcommand) => None,
             (Some(_), None) => return Err("--user needs --password-file".to_owned()),
             (None, Some(_)) => return Err("--password-file needs --user".to_owned()),

@@ -24,10 +24,10 @@ pub fn ask_by(
     word: &str,
     timeout: Duration,
 ) -> io::Result<String> {
-    read(&request(tls, server, word.as_bytes(), timeout)?)
+    decode_response(&request(tls, server, word.as_bytes(), timeout)?)
 }
 
-/// What `server` knows about all members. Apache's servers and those of earlier releases close the connection.
+/// Requests the server's view of all members. Apache and older Vivarium servers close the connection instead.
 pub(crate) fn ask_ensemble(
     tls: Option<&Connector>,
     server: &str,
@@ -50,7 +50,7 @@ fn request(
 }
 
 /// Whether a process answers a plaintext request, if only with a TLS alert.
-pub(crate) fn answers(server: &str, timeout: Duration) -> bool {
+pub(crate) fn is_responding(server: &str, timeout: Duration) -> bool {
     let connection = Connection::dial(server, timeout, timeout);
     let answer = connection.and_then(|mut opened| exchange(&mut opened, None, server, b"srvr"));
     answer.is_ok_and(|answer| !answer.is_empty())
@@ -108,7 +108,7 @@ fn explain_timeout(error: io::Error) -> io::Error {
     }
 }
 
-fn read(answer: &[u8]) -> io::Result<String> {
+fn decode_response(answer: &[u8]) -> io::Result<String> {
     if answer.is_empty() {
         return Err(io::Error::new(
             io::ErrorKind::UnexpectedEof,

@@ -42,9 +42,6 @@ pub struct SessionOptions {
 
 impl SessionOptions {
     /// Applies the options to the settings of a client.
-    ///
-    /// # Errors
-    /// If a file or a setting cannot be used.
     pub(crate) fn apply(&self, settings: &mut ConnectSettings) -> Result<(), String> {
         if self.read_only {
             settings.read_only_servers = ReadOnlyServers::Accepted;
@@ -64,7 +61,7 @@ impl SessionOptions {
     /// If a setting is invalid or unsupported.
     pub fn tls_options(&self) -> Result<Option<TlsOptions>, String> {
         let properties = self.properties()?;
-        self.tls.options(|wanted| last(&properties, wanted))
+        self.tls.options(|wanted| last_value(&properties, wanted))
     }
 
     /// All credentials as `SCHEME:AUTH`: those in `given`, `--auth` and `--auth-file`, or else `VIVARIUM_AUTH`.
@@ -126,7 +123,7 @@ impl SessionOptions {
             return Ok(Some((user.clone(), password)));
         }
         let properties = self.properties()?;
-        let property = |wanted: &str| last(&properties, wanted);
+        let property = |wanted: &str| last_value(&properties, wanted);
         let jaas = self.jaas.as_deref();
         let jaas = jaas.or_else(|| {
             let is_off = property("zookeeper.sasl.client").is_some_and(|value| value == "false");
@@ -180,7 +177,7 @@ pub(crate) fn parse_auth(text: &str) -> Result<Auth, String> {
 }
 
 /// The last value of a property; earlier values do not count.
-fn last<'a>(properties: &'a [(String, String)], wanted: &str) -> Option<&'a str> {
+fn last_value<'a>(properties: &'a [(String, String)], wanted: &str) -> Option<&'a str> {
     let found = properties.iter().rev().find(|(key, _)| key == wanted);
     found.map(|(_, value)| value.as_str())
 }

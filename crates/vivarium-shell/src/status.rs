@@ -1,5 +1,5 @@
-//! `vivarium status`: the state of the named servers by the four-letter word `srvr`, and what they know about the other
-//! members.
+//! `vivarium status`: sends `srvr` to each server on the command line. It also requests each server's [`EnsembleView`],
+//! so that it can list the remaining members.
 
 mod rows;
 
@@ -27,9 +27,9 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
         }
     };
     let timeout = Duration::from_millis(u64::from(arguments.timeout.max(1)));
-    // Probes ask often, and only about one server.
+    // A health probe runs often and concerns one server, so it skips the ensemble view.
     let is_probe = options.live || options.server_config.is_some();
-    let ask = |server: String| {
+    let spawn_query = |server: String| {
         let tls = tls.clone();
         thread::spawn(move || {
             let (is_alive, status) = query(tls.as_ref(), &server, timeout);
@@ -40,15 +40,15 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
             let view = (is_alive && !is_probe && !is_apache)
                 .then(|| four_letter::ask_ensemble(tls.as_ref(), &server, timeout).ok())
                 .flatten();
-            (is_alive, Row::of_named(server, status, view.as_ref()), view)
+            (is_alive, Row::queried(server, status, view.as_ref()), view)
         })
     };
-    let asked: Vec<_> = servers.into_iter().map(ask).collect();
-    let (alive, mut rows, views): (Vec<bool>, Vec<Row>, Vec<_>) = asked
+    let threads: Vec<_> = servers.into_iter().map(spawn_query).collect();
+    let (alive, mut rows, views): (Vec<bool>, Vec<Row>, Vec<_>) = threads
         .into_iter()
         .map(|thread| thread.join().expect("asking does not panic"))
         .collect();
-    let passes = if options.live {
+    let is_success = if options.live {
         !alive.contains(&false)
     } else {
         rows.iter().all(|row| row.status.is_ok())
@@ -61,23 +61,23 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     };
     // A closed standard output is not an error.
     let _ = writeln!(io::stdout(), "{text}");
-    if passes && !rows.is_empty() {
+    if is_success && !rows.is_empty() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
     }
 }
 
-/// The members that were not named. There are none if a named server has not said which member it is, because that one
-/// would be listed twice.
+/// Rows for the members that were not queried directly. Returns none if any queried server sent no view, because its ID
+/// is then unknown and it would be listed twice.
 fn other_members(views: &[Option<EnsembleView>]) -> Vec<Row> {
     let views: Option<Vec<&EnsembleView>> = views.iter().map(Option::as_ref).collect();
     let views = views.unwrap_or_default();
-    let unknown = |view: &&&EnsembleView| {
+    let unknown_count = |view: &&&EnsembleView| {
         let members = view.members.iter();
         members.filter(|it| it.role == MemberRole::Unknown).count()
     };
-    let Some(best) = views.iter().min_by_key(unknown) else {
+    let Some(best) = views.iter().min_by_key(unknown_count) else {
         return Vec::new();
     };
     let members = best.members.iter();
@@ -113,7 +113,7 @@ fn query(
         Err(error) if error.kind() == io::ErrorKind::TimedOut => (false, Err(error.to_string())),
         // A server that rejects our certificate, or whose certificate we reject, is running.
         Err(error) => (
-            four_letter::answers(server, timeout),
+            four_letter::is_responding(server, timeout),
             Err(error.to_string()),
         ),
     }
@@ -156,7 +156,7 @@ pub fn read(answer: &str) -> Result<Status, String> {
             .trim()
             .to_owned());
     };
-    if let Some(why) = refuses_sessions(&role, field("Migration:").as_deref()) {
+    if let Some(why) = not_serving_reason(&role, field("Migration:").as_deref()) {
         return Err(format!("{NOT_SERVING}: {why}"));
     }
     let zxid = field("Zxid:").unwrap_or_default();
@@ -190,7 +190,7 @@ fn restore_warnings<'s>(statuses: impl Iterator<Item = &'s Status>) -> String {
 }
 
 /// Why a server that reports a mode rejects sessions. During and after a migration, `srvr` answers in every state.
-fn refuses_sessions(role: &str, migration: Option<&str>) -> Option<&'static str> {
+fn not_serving_reason(role: &str, migration: Option<&str>) -> Option<&'static str> {
     let stage = migration.and_then(|text| text.split([' ', ',']).next());
     match stage {
         None | Some("following" | "over") => (role == "looking").then_some("it has no leader"),
@@ -217,8 +217,8 @@ mod tests {
     #[test]
     fn reachable_and_unreachable_servers_each_get_a_row() {
         let answers = [
-            Row::of_named("a:2181".to_owned(), read(SRVR), None),
-            Row::of_named("b:2181".to_owned(), Err("refused".to_owned()), None),
+            Row::queried("a:2181".to_owned(), read(SRVR), None),
+            Row::queried("b:2181".to_owned(), Err("refused".to_owned()), None),
         ];
         assert_eq!(
             as_table(&answers),
@@ -230,7 +230,7 @@ mod tests {
 
     #[test]
     fn json_has_numbers_where_there_are_numbers() {
-        let row = Row::of_named("a:2181".to_owned(), read(SRVR), None);
+        let row = Row::queried("a:2181".to_owned(), read(SRVR), None);
         let value: serde_json::Value = serde_json::from_str(&as_json(&[row], false)).unwrap();
         assert_eq!(value[0]["epoch"], 2);
         assert_eq!(value[0]["latency_ms"]["avg"], 0.5);

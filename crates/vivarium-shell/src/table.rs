@@ -15,7 +15,7 @@ pub(crate) fn aligned(rows: &[Vec<String>]) -> Vec<String> {
     rows.iter().map(line).collect()
 }
 
-/// Escapes what could move the cursor or reorder a line: paths and user names come from any client.
+/// Escapes control and bidirectional characters, because paths and user names come from untrusted clients.
 pub(crate) fn printable(text: &str) -> String {
     let mut shown = String::new();
     for letter in text.chars() {

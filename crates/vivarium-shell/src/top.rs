@@ -1,4 +1,5 @@
-//! `vivarium top`: shows the load of the whole ensemble, and evicts sessions.
+//! `vivarium top`: shows the ensemble's load, and evicts sessions. The server exposes both as virtual znodes: reading
+//! [`TOP_PATH`] returns a load sample, and deleting a child of [`SESSIONS_PATH`] evicts that session.
 
 #![expect(
     clippy::disallowed_methods,
@@ -68,7 +69,7 @@ pub fn run(arguments: &TopArguments, options: &SessionOptions) -> Result<(), Str
     let client = BlockingClient::open(&servers, settings).map_err(|error| error.to_string())?;
     match arguments.evict {
         Some(session) => evict(&client, session, options.json),
-        None => watch(&client, arguments.once, options.json),
+        None => show_load(&client, arguments.once, options.json),
     }
 }
 
@@ -88,13 +89,13 @@ fn evict(client: &BlockingClient, session: SessionId, as_json: bool) -> Result<(
     Ok(())
 }
 
-fn watch(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), String> {
+fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), String> {
     let is_live = !once && !as_json && io::stdout().is_terminal();
     let started = Instant::now();
     loop {
         let waited = started.elapsed();
         let may_wait = waited < FIRST_VIEW_TIMEOUT;
-        let text = match read(client) {
+        let text = match read_sample(client) {
             Ok(Some(top)) if !top.complete && may_wait => None,
             Ok(Some(_)) if once && waited < SAMPLE_AGE_MAX => None,
             Ok(Some(top)) if as_json => Some(serde_json::to_string(&top).expect("it has no maps")),
@@ -129,7 +130,7 @@ fn watch(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), Strin
 }
 
 /// `None` until the server has a first sample.
-fn read(client: &BlockingClient) -> Result<Option<Top>, Error> {
+fn read_sample(client: &BlockingClient) -> Result<Option<Top>, Error> {
     let node = client.wait(client.get_data(TOP_PATH))?;
     Ok(wire::decode(&node.data))
 }

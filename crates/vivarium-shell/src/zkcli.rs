@@ -21,7 +21,7 @@ use answer::Answer;
 use commands::{COMMANDS, Call, CallError, Verb, find};
 use failure::Failure;
 use serde_json::{Value, json};
-use session::Sessions;
+use session::ShellSession;
 use std::cell::RefCell;
 use std::io::{self, Write};
 use std::process::{self, ExitCode};
@@ -36,34 +36,34 @@ pub fn run(arguments: &ShellArguments, options: &SessionOptions, version: &str) 
             Style::Text
         },
     };
-    let sessions = match Sessions::new(arguments, options) {
-        Ok(sessions) => Rc::new(RefCell::new(sessions)),
+    let session = match ShellSession::new(arguments, options) {
+        Ok(session) => Rc::new(RefCell::new(session)),
         Err(failure) => {
             printer.failure(&failure);
             return ExitCode::from(failure.exit_code());
         }
     };
     let code = if arguments.command.is_empty() {
-        interactive::run(&sessions, printer, version)
+        interactive::run(&session, printer, version)
     } else {
-        once(
-            &mut sessions.borrow_mut(),
+        run_one(
+            &mut session.borrow_mut(),
             printer,
             &arguments.command,
             version,
         )
     };
-    sessions.borrow_mut().end_session();
+    session.borrow_mut().end_session();
     ExitCode::from(code)
 }
 
-fn once(sessions: &mut Sessions, printer: Printer, words: &[String], version: &str) -> u8 {
+fn run_one(session: &mut ShellSession, printer: Printer, words: &[String], version: &str) -> u8 {
     // A single word with spaces is a whole command in quotes.
     let split = match words {
         [one] => words::split(one),
         several => several.to_vec(),
     };
-    match perform(sessions, &split, version) {
+    match perform(session, &split, version) {
         Ok(answer) => {
             printer.answer(&answer);
             0
@@ -75,7 +75,7 @@ fn once(sessions: &mut Sessions, printer: Printer, words: &[String], version: &s
     }
 }
 
-fn perform(sessions: &mut Sessions, words: &[String], version: &str) -> Result<Answer, Failure> {
+fn perform(session: &mut ShellSession, words: &[String], version: &str) -> Result<Answer, Failure> {
     misplaced::check(words)?;
     let Some(call) = Call::parse(words)? else {
         return Ok(Answer::default());
@@ -83,16 +83,16 @@ fn perform(sessions: &mut Sessions, words: &[String], version: &str) -> Result<A
     if let Some(hint) = call.hint() {
         err(hint);
     }
-    if let Some(answer) = without_session(&call, version)? {
+    if let Some(answer) = run_local_command(&call, version)? {
         return Ok(answer);
     }
-    deletion::confirm(sessions.servers(), &call)?;
-    sessions.connect()?;
-    sessions.run(&call)
+    deletion::confirm(session.servers(), &call)?;
+    session.connect()?;
+    session.run(&call)
 }
 
-/// The answers that need no server.
-fn without_session(call: &Call, version: &str) -> Result<Option<Answer>, CallError> {
+/// Runs `help` or `version`. Returns `None` for any other command.
+fn run_local_command(call: &Call, version: &str) -> Result<Option<Answer>, CallError> {
     Ok(match call.spec.verb {
         Verb::Help => Some(help(call.argument(0))?),
         Verb::Version => {

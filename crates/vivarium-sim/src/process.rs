@@ -21,7 +21,7 @@ pub(crate) struct Process {
     tasks: BTreeMap<u64, (LocalBoxFuture<'static, ()>, Waker)>,
     timers: BTreeMap<(Instant, u64), oneshot::Sender<()>>,
     sockets: BTreeMap<SocketId, SocketEnd>,
-    /// Numbers tasks and timers.
+    /// The last ID given to a task or timer.
     last_id: u64,
 }
 
@@ -47,14 +47,14 @@ impl Process {
         self.tasks.insert(id, (Box::pin(task), waker));
     }
 
-    /// Whether it has something to do, perhaps because another machine's task woke one of its own.
+    /// Whether a task is ready or a request is queued. A task on another machine may have caused that.
     pub(crate) fn has_work(&self) -> bool {
         let mailbox = self.runtime.mailbox();
         !mailbox.ready.is_empty() || mailbox.requests.as_ref().is_some_and(|it| !it.is_empty())
     }
 
     pub(crate) fn handle(&mut self, event: Event, environment: &mut Environment) {
-        // A task that has dropped its end of a channel has also asked to close the socket.
+        // Send errors are ignored: a task that has dropped its receiver has also asked to close the socket.
         match event {
             Event::Connected(id) => {
                 if let Some(connected) = self
@@ -153,7 +153,7 @@ impl Process {
 }
 
 impl Drop for Process {
-    /// Queued tasks refer to the mailbox that holds them, and would never be freed.
+    /// Breaks a reference cycle: queued tasks refer to the mailbox that holds them.
     fn drop(&mut self) {
         let requests = self.runtime.mailbox().requests.take();
         drop(requests);

@@ -1,4 +1,4 @@
-//! The runtime that an application's tasks see. It only queues requests, which their process carries out.
+//! The client's [`Runtime`] under simulation. It only queues requests, which the executor in `process.rs` carries out.
 
 use crate::addresses::client_address;
 use futures::channel::{mpsc, oneshot};
@@ -48,7 +48,7 @@ impl Clock {
     }
 }
 
-/// What a task asks of its process.
+/// An operation that a task needs the executor to carry out.
 pub(crate) enum Request {
     Spawn(BoxFuture<'static, ()>),
     Timer(Instant, oneshot::Sender<()>),
@@ -67,7 +67,7 @@ pub(crate) struct SocketEnd {
     pub(crate) incoming: mpsc::UnboundedSender<io::Result<Vec<u8>>>,
 }
 
-/// What the tasks of one process share with it.
+/// The state that an executor shares with its tasks.
 pub(crate) struct Mailbox {
     /// `None` once the process is gone.
     pub(crate) requests: Option<Vec<Request>>,
@@ -77,7 +77,6 @@ pub(crate) struct Mailbox {
     sockets: u64,
 }
 
-/// The runtime of one process.
 #[derive(Clone)]
 pub(crate) struct SimRuntime {
     clock: Arc<Clock>,

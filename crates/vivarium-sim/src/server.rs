@@ -1,4 +1,4 @@
-//! A shell that runs a [`Replica`] on a simulated machine.
+//! Runs a [`Replica`] (the server's state machine) on a simulated machine, by translating its inputs and outputs.
 
 use crate::addresses::{CLIENT_PORT, ip};
 use replica::io::{Input, Output};
@@ -93,7 +93,7 @@ impl Server {
             Err(_) if environment.disk(machine).failed().is_some() => environment.crash(machine),
             Err(error) => panic!("the server on machine {machine} cannot start: {error}"),
         }
-        self.drain(environment);
+        self.drain_outputs(environment);
     }
 
     fn accept(&mut self, incoming: Incoming, environment: &mut Environment) -> Input<'static> {
@@ -105,6 +105,7 @@ impl Server {
             Port::Client => {
                 let conn = ConnId(self.accepted);
                 environment.accept(self.machine, incoming, SocketId::Client(conn.0));
+                // The simulated network has no source ports, so derive one in the ephemeral range.
                 let port = 32_768 + (conn.0 % 28_000) as u16;
                 return Input::ClientConnected { conn, ip, port };
             }
@@ -132,11 +133,11 @@ impl Server {
         if let Some(replica) = &mut self.replica {
             let now = environment.instant(self.machine);
             replica.step(now, environment.wall(self.machine), input);
-            self.drain(environment);
+            self.drain_outputs(environment);
         }
     }
 
-    fn drain(&mut self, environment: &mut Environment) {
+    fn drain_outputs(&mut self, environment: &mut Environment) {
         let machine = self.machine;
         let mut file_updates = Vec::new();
         while let Some(output) = self.replica.as_mut().and_then(Replica::poll) {

@@ -31,7 +31,7 @@ pub struct Simulation {
     clock: Arc<Clock>,
     rng: Rng,
     servers: Vec<Server>,
-    /// By machine.
+    /// The applications, by machine number.
     applications: BTreeMap<usize, Application>,
     /// The machine of [`Simulation::block_on`].
     test_machine: Option<usize>,
@@ -120,7 +120,7 @@ impl Simulation {
 
     /// Lets simulated time pass.
     pub fn run_for(&mut self, duration: Duration) {
-        self.run_until(self.after(duration), &|_| false);
+        self.run_until(self.deadline_after(duration), &|_| false);
     }
 
     /// Inflicts a fault now. Returns false if it was skipped because it does not apply.
@@ -159,7 +159,7 @@ impl Simulation {
         self.environment.trace_hash()
     }
 
-    fn after(&self, duration: Duration) -> Micros {
+    fn deadline_after(&self, duration: Duration) -> Micros {
         let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         self.environment.now().saturating_add(micros)
     }
@@ -170,7 +170,7 @@ impl Simulation {
     }
 
     fn wait(&mut self, what: &str, is_done: impl Fn(&Simulation) -> bool) {
-        self.run_until(self.after(WAIT_MAX), &is_done);
+        self.run_until(self.deadline_after(WAIT_MAX), &is_done);
         let seconds = WAIT_MAX.as_secs();
         assert!(
             is_done(self),

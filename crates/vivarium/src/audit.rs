@@ -22,8 +22,8 @@ use zoo_cfg::AuditSettings;
 #[expect(deprecated, reason = "released names stay")]
 pub use crate::compat::audited;
 
-/// Opens the audit log, and returns a function that writes an event to it. That function returns whether the event
-/// belongs to the audit log alone.
+/// Opens the audit log, and returns an event handler. The handler returns `true` if it consumed the event, which must
+/// then not go to the server log.
 pub(crate) fn audit_log(
     settings: &AuditSettings,
     log: Log,
@@ -34,7 +34,7 @@ pub(crate) fn audit_log(
             return false;
         };
         if let Notice::Audit(entry) = notice {
-            audit.write(Event::Change(entry.clone()));
+            audit.enqueue(Event::Change(entry.clone()));
             return true;
         }
         if let Notice::AuditLost { entries } = notice {
@@ -43,13 +43,12 @@ pub(crate) fn audit_log(
         }
         if matches!(notice, Notice::Role(_)) && !audit.is_running {
             audit.is_running = true;
-            audit.write(Event::Server("serverStart", "success"));
+            audit.enqueue(Event::Server("serverStart", "success"));
         }
         false
     })
 }
 
-/// Something to write, and when it happened.
 struct Entry {
     at: WallTime,
     event: Event,
@@ -66,8 +65,8 @@ struct AuditLog {
     lost: Arc<AtomicU64>,
     clock: Clock,
     is_running: bool,
-    /// Closed when the last line is written.
-    written: Receiver<()>,
+    /// Disconnects when the writer thread exits.
+    writer_exited: Receiver<()>,
 }
 
 impl AuditLog {
@@ -78,7 +77,7 @@ impl AuditLog {
         };
         let (sender, entries) = mpsc::sync_channel(ENTRIES_MAX);
         let lost = Arc::new(AtomicU64::new(0));
-        let (done, written) = mpsc::channel();
+        let (done, writer_exited) = mpsc::channel();
         let writer = Writer {
             entries,
             formatter: Formatter::new(settings.format, facts::user()),
@@ -88,18 +87,18 @@ impl AuditLog {
             _done: done,
         };
         let thread = thread::Builder::new().name("audit".to_owned());
-        thread.spawn(move || writer.work())?;
+        thread.spawn(move || writer.run())?;
         Ok(AuditLog {
             entries: Some(sender),
             lost,
             clock: Clock::start(),
             is_running: false,
-            written,
+            writer_exited,
         })
     }
 
     /// Queues an entry without blocking.
-    fn write(&self, event: Event) {
+    fn enqueue(&self, event: Event) {
         let at = self.clock.wall();
         let sender = self.entries.as_ref().expect("only `drop` takes it");
         if sender.try_send(Entry { at, event }).is_err() {
@@ -111,13 +110,13 @@ impl AuditLog {
 /// Records the server's stop, or its failure to start.
 impl Drop for AuditLog {
     fn drop(&mut self) {
-        self.write(match self.is_running {
+        self.enqueue(match self.is_running {
             true => Event::Server("serverStop", "invoked"),
             false => Event::Server("serverStart", "failure"),
         });
         drop(self.entries.take());
         // Wait briefly for the writer to drain the queue. A slow disk must not delay shutdown.
-        let _ = self.written.recv_timeout(DRAIN_TIMEOUT);
+        let _ = self.writer_exited.recv_timeout(DRAIN_TIMEOUT);
     }
 }
 
@@ -132,7 +131,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn work(mut self) {
+    fn run(mut self) {
         let mut text = String::new();
         while let Ok(first) = self.entries.recv() {
             text.clear();

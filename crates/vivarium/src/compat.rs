@@ -1,4 +1,5 @@
-//! Superseded API, as adapters. Each item is re-exported from the module where it was released.
+//! Deprecated API, implemented on top of its replacements and re-exported at its original paths. `Notice` and `Report`
+//! are the predecessors of [`ServerEvent`], and [`Mark`] is the `initialize` file.
 #![expect(deprecated, reason = "this module defines the deprecated API")]
 
 use crate::audit::audit_log;
@@ -64,7 +65,7 @@ pub fn audited(
     }))
 }
 
-/// The shell's settings for the basic keys of a config file. Locks the data directories.
+/// Builds the server settings from the basic keys of a config file. Locks the data directories.
 ///
 /// # Errors
 /// If a host name does not resolve, or a directory cannot be used.
@@ -74,7 +75,7 @@ pub fn settings(config: ServerConfig, log: Log) -> Result<ServerSettings, ServeE
     Ok(with_reports(basic_settings(config, log)?, peers))
 }
 
-/// The shell's settings for a configured server. Its `reports` sink writes the log and updates the files.
+/// Builds the complete server settings. Their `reports` sink logs events and updates the config files.
 ///
 /// # Errors
 /// If a host name does not resolve, or a directory or certificate cannot be used.
@@ -83,7 +84,7 @@ pub fn all_settings(configured: Configured, log: Log) -> Result<ServerSettings, 
     let (peers, path) = (peers(&configured.server), configured.path.clone());
     let initialize = Mark::of(&configured.server.data_dir);
     let mut settings = with_reports(server_settings(configured, log)?, peers);
-    // These settings may go to a shell that never sees `file_writer`.
+    // The caller may use a runtime that ignores `file_writer`, so the sink below writes the files instead.
     settings.file_writer = None;
     let replica::Settings {
         config, members, ..
@@ -155,11 +156,11 @@ impl Mark {
     /// A sink that also removes the `initialize` file as soon as the server serves.
     #[deprecated(note = "a server from `running::server_settings` removes the file")]
     pub fn until_served(self, mut reports: ReportSink, log: Log) -> ReportSink {
-        let mut is_left = self.is_there();
+        let mut needs_removal = self.is_there();
         Box::new(move |report| {
             if let Report::Notice(Notice::Event(replica::Event::Role(role))) = &report
                 && serves(*role)
-                && mem::take(&mut is_left)
+                && mem::take(&mut needs_removal)
                 && let Err(error) = remove(self.path())
             {
                 log.warn(format_args!(

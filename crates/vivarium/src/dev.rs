@@ -60,9 +60,9 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
                 () = signals.asked() => return Ok(ensemble.stop().await?),
             }
         }
-        let welcome = welcome(&ensemble.connect_string(), &directory, tls.as_ref());
+        let banner = banner(&ensemble.connect_string(), &directory, tls.as_ref());
         // One write: a program may close the pipe once it knows the connect string.
-        io::stdout().write_all(welcome.as_bytes())?;
+        io::stdout().write_all(banner.as_bytes())?;
         tokio::select! {
             () = ensemble.ended() => {}
             () = signals.asked() => log.info("stopping"),
@@ -72,7 +72,7 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
 }
 
 /// The startup banner: the connect string and the next steps.
-fn welcome(connect_string: &str, directory: &Path, tls: Option<&Certificates>) -> String {
+fn banner(connect_string: &str, directory: &Path, tls: Option<&Certificates>) -> String {
     let program = env::args().next();
     let options = tls.map(|tls| {
         let (authority, client) = (tls.authority.display(), tls.client.display());
@@ -144,6 +144,7 @@ fn configure(
     let tick = Duration::from_millis(arguments.tick_ms.into());
     let version = version::apache_form();
     let environment = facts::environment(&version);
+    // Override the builder's defaults, which are meant for tests.
     let adjust = move |settings: &mut ServerSettings| {
         let config = &mut settings.replica.config;
         config.init_limit = 10;

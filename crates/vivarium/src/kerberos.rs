@@ -1,4 +1,5 @@
-//! Authentication by Kerberos: the open exchanges with clients and with other servers.
+//! Kerberos authentication of clients and of other servers. An exchange is one GSSAPI handshake. It takes several
+//! tokens, so each handler ("desk") stores its unfinished exchanges by connection.
 
 use kerberos::{Exchange, KerberosError, Keytab, Login, ServiceExchange, ServiceStep, Step};
 use replica::{ConnId, KerberosAnswer, KerberosToken, PeerKerberosAnswer, PeerKerberosToken};
@@ -20,7 +21,7 @@ pub fn desk(settings: &KerberosSettings, log: Log) -> Result<KerberosHandler, Ke
         let mut exchange = exchange.unwrap_or_else(|| keytab.exchange());
         match exchange.step(token) {
             Ok(Step::Token(token)) => {
-                keep(&mut exchanges, *conn, exchange);
+                store_pending(&mut exchanges, *conn, exchange);
                 KerberosAnswer::Token(token)
             }
             Ok(Step::Proven(name)) => KerberosAnswer::Proven(name),
@@ -55,23 +56,21 @@ pub fn peer_desk(settings: &PeerKerberosSettings) -> Result<PeerKerberosHandler,
         let open = lock(&exchanges).remove(&request.link);
         let begin = || PeerExchange::begin(keytab.as_ref(), login.as_ref(), request);
         let begun = open.map_or_else(begin, Ok);
-        let stepped = begun.and_then(|mut exchange| {
+        let result = begun.and_then(|mut exchange| {
             let answer = exchange.step(&request.token)?;
             if let PeerKerberosAnswer::Token(_) = answer {
-                keep(&mut lock(&exchanges), request.link, exchange);
+                store_pending(&mut lock(&exchanges), request.link, exchange);
             }
             Ok(answer)
         });
-        stepped.unwrap_or_else(|error| PeerKerberosAnswer::Refused(error.to_string()))
+        result.unwrap_or_else(|error| PeerKerberosAnswer::Refused(error.to_string()))
     }))
 }
 
 /// An exchange with another server.
 enum PeerExchange {
-    /// The other server dialled.
-    Accepted(Exchange),
-    /// This server dialled.
-    Dialled(ServiceExchange),
+    Incoming(Exchange),
+    Outgoing(ServiceExchange),
 }
 
 impl PeerExchange {
@@ -83,22 +82,22 @@ impl PeerExchange {
         match &request.service {
             Some(service) => {
                 let login = login.expect("rules with a service have a login");
-                login.exchange(service).map(PeerExchange::Dialled)
+                login.exchange(service).map(PeerExchange::Outgoing)
             }
             None => {
                 let keytab = keytab.expect("rules with a realm have a key");
-                Ok(PeerExchange::Accepted(keytab.exchange()))
+                Ok(PeerExchange::Incoming(keytab.exchange()))
             }
         }
     }
 
     fn step(&mut self, token: &[u8]) -> Result<PeerKerberosAnswer, KerberosError> {
         Ok(match self {
-            PeerExchange::Accepted(exchange) => match exchange.step(token)? {
+            PeerExchange::Incoming(exchange) => match exchange.step(token)? {
                 Step::Token(token) => PeerKerberosAnswer::Token(token),
                 Step::Proven(name) => PeerKerberosAnswer::Proven(name),
             },
-            PeerExchange::Dialled(exchange) => match exchange.step(token)? {
+            PeerExchange::Outgoing(exchange) => match exchange.step(token)? {
                 ServiceStep::Token(token) => PeerKerberosAnswer::Token(token),
                 ServiceStep::Last(token) => PeerKerberosAnswer::Last(token),
             },
@@ -113,7 +112,7 @@ fn lock<T>(exchanges: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Stores an exchange until its next token. Exchanges take milliseconds, so at the limit the oldest is assumed to be
 /// abandoned.
-fn keep<K: Ord, E>(exchanges: &mut BTreeMap<K, E>, key: K, exchange: E) {
+fn store_pending<K: Ord, E>(exchanges: &mut BTreeMap<K, E>, key: K, exchange: E) {
     exchanges.insert(key, exchange);
     if exchanges.len() > EXCHANGES_MAX {
         exchanges.pop_first();

@@ -29,41 +29,41 @@ fn main() -> ExitCode {
     match cli.command {
         AnyCommand::First(command) => run(command, &session, log),
         AnyCommand::Import(arguments) => {
-            end_with(log, import(&arguments, log), MoveError::exit_code)
+            finish_with(log, import(&arguments, log), MoveError::exit_code)
         }
         AnyCommand::Export(arguments) => {
-            end_with(log, export(&arguments, log), MoveError::exit_code)
+            finish_with(log, export(&arguments, log), MoveError::exit_code)
         }
         AnyCommand::Inspect(arguments) => {
-            end_with(log, run_inspect(&arguments, &cli.inspect, log), |_| 10)
+            finish_with(log, run_inspect(&arguments, &cli.inspect, log), |_| 10)
         }
-        AnyCommand::Certs(arguments) => end_with(log, certs(&arguments), |_| 1),
-        AnyCommand::Backup(arguments) => end_with(
+        AnyCommand::Certs(arguments) => finish_with(log, certs(&arguments), |_| 1),
+        AnyCommand::Backup(arguments) => finish_with(
             log,
             run_backup(&arguments, &cli.backup, &session, log),
             |_| 1,
         ),
-        AnyCommand::Restore(arguments) => end_with(
+        AnyCommand::Restore(arguments) => finish_with(
             log,
             run_restore(&arguments, &cli.restore, &session, log),
             |_| 1,
         ),
-        AnyCommand::Testbed(arguments) => end(log, testbed::testbed(&arguments, log)),
+        AnyCommand::Testbed(arguments) => finish(log, testbed::testbed(&arguments, log)),
         AnyCommand::Members(arguments) => members::members(&arguments, &session, log),
-        AnyCommand::Top(arguments) => end_with(log, top::run(&arguments, &session), |_| 1),
+        AnyCommand::Top(arguments) => finish_with(log, top::run(&arguments, &session), |_| 1),
         AnyCommand::Migrate(arguments) => migrate::migrate(&arguments, &session, log),
-        AnyCommand::Init(arguments) => end(log, new_disk::init(&arguments, log)),
-        AnyCommand::Completions(arguments) => end_with(log, arguments.run(), |_| 1),
-        AnyCommand::Man(arguments) => end_with(log, arguments.run(), |_| 1),
+        AnyCommand::Init(arguments) => finish(log, new_disk::init(&arguments, log)),
+        AnyCommand::Completions(arguments) => finish_with(log, arguments.run(), |_| 1),
+        AnyCommand::Man(arguments) => finish_with(log, arguments.run(), |_| 1),
         _ => unreachable!("every subcommand has an arm above"),
     }
 }
 
 fn run(command: Command, session: &SessionOptions, log: Log) -> ExitCode {
     match command {
-        Command::Serve(arguments) => end(log, serve::serve(&arguments, log)),
-        Command::Refound(arguments) => end(log, refound::refound(&arguments, log)),
-        Command::Dev(arguments) => end(log, dev::dev_with(&arguments, session.tls.on, log)),
+        Command::Serve(arguments) => finish(log, serve::serve(&arguments, log)),
+        Command::Refound(arguments) => finish(log, refound::refound(&arguments, log)),
+        Command::Dev(arguments) => finish(log, dev::dev_with(&arguments, session.tls.on, log)),
         Command::Shell(arguments) => zkcli::run(&arguments, session, &version::apache_form()),
         Command::Status(arguments) => status::run(&arguments, session),
         Command::Version => {
@@ -79,11 +79,12 @@ fn run(command: Command, session: &SessionOptions, log: Log) -> ExitCode {
     }
 }
 
-fn end(log: Log, outcome: Result<(), ServeError>) -> ExitCode {
-    end_with(log, outcome, ServeError::exit_code)
+fn finish(log: Log, outcome: Result<(), ServeError>) -> ExitCode {
+    finish_with(log, outcome, ServeError::exit_code)
 }
 
-fn end_with<E: Display>(
+/// Logs the error, if any, and returns the exit code. The codes are listed in `vivarium serve --help`.
+fn finish_with<E: Display>(
     log: Log,
     outcome: Result<(), E>,
     exit_code: impl FnOnce(&E) -> u8,

@@ -1,4 +1,5 @@
-//! The files beside the log that a server keeps up to date: its config files, its address history, and `initialize`.
+//! The auxiliary files that a server updates: its config files, the address history (which lets it detect edited
+//! `server.N` addresses), and the `initialize` file (a [`Mark`], which declares the disk new).
 
 use crate::new_disk::Mark;
 use replica::FileUpdate;

@@ -1,4 +1,5 @@
-//! Turns a server's events into log lines.
+//! Turns a server's events into log lines. A [`Notice`] comes from the replica (the server's state machine), and a
+//! [`Note`] from its Zab layer. Most repeats of a warning are logged at debug level.
 
 mod memory;
 mod messages;
@@ -22,7 +23,7 @@ pub use crate::compat::{reports_to_log, to_log};
 
 /// Logs the events of one server, with `name` at the start of each line.
 pub fn log_events(log: Log, name: String) -> EventSink {
-    let mut history = History::default();
+    let mut formatter = EventFormatter::default();
     Box::new(move |event| {
         if let ServerEvent::Replica(Notice::SessionsExpired { first, count }) = event {
             for text in expired_messages(first, *count) {
@@ -30,14 +31,14 @@ pub fn log_events(log: Log, name: String) -> EventSink {
             }
             return;
         }
-        let (level, text) = history.message(event);
+        let (level, text) = formatter.message(event);
         log.line(level, format_args!("{name}: {text}"));
     })
 }
 
-/// Counts repeated events, so that they do not fill the log.
+/// The state that log lines depend on, mostly counters for throttling.
 #[derive(Default)]
-struct History {
+struct EventFormatter {
     /// Why each server could not be reached the last time.
     unreachable: BTreeMap<(ServerId, PeerPort), io::ErrorKind>,
     accept_failures: u64,
@@ -56,17 +57,17 @@ struct History {
     /// By address and reason.
     clients_closed: RepeatCounts,
     /// By path.
-    long_answers: RepeatCounts,
+    large_replies: RepeatCounts,
     watch_gaps: u64,
     /// By error.
-    handshakes: RepeatCounts,
+    handshake_failures: RepeatCounts,
     /// The server was removed from the ensemble: it may follow a leader, and serves no client.
     is_removed: bool,
-    /// The server gave up its log itself, so its disk is not to blame.
+    /// The server discarded its log after a digest mismatch, so the missing log is not reported as a disk fault.
     has_diverged: bool,
 }
 
-impl History {
+impl EventFormatter {
     fn replica_message(&mut self, notice: &Notice) -> (Level, String) {
         match notice {
             Notice::Waiting {
@@ -108,7 +109,7 @@ impl History {
                      disconnect and retry, so raise its limit or store less in this znode"
                 );
                 // Not a warning: non-Java clients accept such replies.
-                (self.long_answers.level(path).min(Level::Info), text)
+                (self.large_replies.level(path).min(Level::Info), text)
             }
             Notice::WatchGap { session, since } => {
                 let text = format!(
@@ -382,7 +383,7 @@ impl History {
                 (throttled_level(&mut self.ports_in_use), text)
             }
             ServerEvent::NoHandshake { error, .. } => {
-                (self.handshakes.level(error), event.to_string())
+                (self.handshake_failures.level(error), event.to_string())
             }
             ServerEvent::Certificates(Ok(())) => (Level::Info, event.to_string()),
             ServerEvent::Certificates(Err(_)) => (Level::Error, event.to_string()),

@@ -26,7 +26,7 @@ use zoo_cfg::Configured;
 #[expect(deprecated, reason = "released names stay")]
 pub use crate::compat::{all_settings, options, settings};
 
-/// The shell's settings for a configured server. Locks the data directories and reads the certificates.
+/// Builds the settings of a server. Locks the data directories and reads the certificates.
 ///
 /// # Errors
 /// If a host name does not resolve, or a directory or certificate cannot be used.
@@ -63,7 +63,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     }
     let files = MemberFiles::new(path, &server.data_dir, server.replica.me);
     let more_peer_listen = more_peer_listen(&members, &server, log);
-    await_own_name(&server, election_port_tries, log);
+    wait_for_dns(&server, election_port_tries, log);
     if let Some(warning) = loopback_warning(&server) {
         log.warn(warning);
     }
@@ -84,9 +84,9 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
             (seconds > 0).then(|| Duration::from_secs(seconds.into()));
     }
     settings.replica.observer_masters = observer_port.is_some();
-    if let Some(most) = observer_snapshots_max.and_then(|most| usize::try_from(most).ok()) {
-        let most = NonZeroUsize::new(most).unwrap_or(NonZeroUsize::MAX);
-        settings.replica.observer_snapshots_max = most;
+    if let Some(limit) = observer_snapshots_max.and_then(|limit| usize::try_from(limit).ok()) {
+        let limit = NonZeroUsize::new(limit).unwrap_or(NonZeroUsize::MAX);
+        settings.replica.observer_snapshots_max = limit;
     }
     if let Some(kib) = watch_history_kib.and_then(|kib| usize::try_from(kib).ok()) {
         settings.replica.watch_history_bytes = kib.saturating_mul(1024);
@@ -110,10 +110,10 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
             let file = audit.file.clone().unwrap_or_default();
             ServeError::Arguments(format!("audit.file {}: {error}", file.display()))
         })?;
-        let mut others = settings.events;
+        let mut next_sink = settings.events;
         settings.events = Box::new(move |event| {
             if !audited(event) {
-                others(event);
+                next_sink(event);
             }
         });
         settings.replica.audits = true;
@@ -124,10 +124,10 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     Ok(settings)
 }
 
-/// Waits until the host in the server's own line resolves to a local address, for as long as it would wait for a port.
-/// Containers start before DNS knows them, or while it still has their old address. If the host stays wrong, binding fails.
+/// Waits up to `tries` seconds (forever for `None`) until this server's host name resolves to a local address. A
+/// container may start before DNS has its new address. If the name stays wrong, binding fails later.
 #[expect(clippy::disallowed_methods, reason = "DNS can only be polled")]
-fn await_own_name(config: &ServerConfig, tries: Option<u32>, log: Log) {
+fn wait_for_dns(config: &ServerConfig, tries: Option<u32>, log: Log) {
     let PeerListenOn::OwnAddress = config.peer_listen else {
         return;
     };
@@ -144,7 +144,7 @@ fn await_own_name(config: &ServerConfig, tries: Option<u32>, log: Log) {
     }
 }
 
-/// Why a host is not this machine, if it is not.
+/// Checks that `host` resolves to an address of this machine.
 fn check_local(host: &str) -> Result<(), String> {
     let address = resolve(host, 0).map_err(|error| error.to_string())?;
     match TcpListener::bind(address) {
@@ -182,7 +182,7 @@ fn loopback_warning(config: &ServerConfig) -> Option<String> {
 /// More I/O threads cannot help, because the server thread is then the bottleneck.
 const IO_THREADS_MAX: usize = 64;
 
-/// Where to listen for the second and later addresses in this server's own line.
+/// The listen addresses for all but the first address in this server's `server.N` line.
 fn more_peer_listen(members: &Membership, config: &ServerConfig, log: Log) -> Vec<PeerListen> {
     let own = members.get(config.replica.me);
     let mut addresses = own.map(|own| own.addresses.clone()).unwrap_or_default();
@@ -355,11 +355,11 @@ fn facts_of(config: &ServerConfig) -> Facts {
     }
 }
 
-/// Where other servers connect. Listening on all addresses would expose these unauthenticated ports, so it needs a setting.
+/// The bind address of a quorum or election port. These ports may be unauthenticated, so the wildcard is opt-in.
 fn listen_at(listen: PeerListenOn, host: &str, port: u16) -> Result<SocketAddr, ServeError> {
     match listen {
         PeerListenOn::OwnAddress if !is_wildcard_host(host) => resolve(host, port),
-        // Java takes `0.0.0.0` for all addresses, those of IPv6 included.
+        // Java treats `0.0.0.0` as all addresses, including IPv6.
         PeerListenOn::OwnAddress | PeerListenOn::AllAddresses => Ok(BoundPort::wildcard(port)),
     }
 }

@@ -58,10 +58,10 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
     let start = move |handle: ServerHandle| {
         let mut settings = running::server_settings(configured, log)?;
         settings.record = record;
-        let mut others = settings.events;
+        let mut next_sink = settings.events;
         settings.events = Box::new(move |event| {
             handle.count(event);
-            others(event);
+            next_sink(event);
         });
         Ok::<_, ServeError>(Server::spawn(settings)?)
     };
@@ -73,8 +73,8 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
         running::outlive_quit(log)?;
         let handle = ports.open(log);
         // DNS and recovery may take long, and are safe to abandon.
-        let counting = handle.clone();
-        let starting = on_thread("start", move || start(counting))?;
+        let metrics_handle = handle.clone();
+        let starting = on_thread("start", move || start(metrics_handle))?;
         let server = tokio::select! {
             server = starting => server.expect("a start that fails returns an error")?,
             () = signals.asked() => {
@@ -105,7 +105,7 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
     })
 }
 
-/// Unlike `spawn_blocking`, this does not keep the process from exiting.
+/// Runs `work` on a detached thread, which, unlike `spawn_blocking`, does not keep the process from exiting.
 fn on_thread<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,

@@ -1,7 +1,7 @@
-//! The admin port: the answers of Apache 3.9.5 to the same commands are in `data/apache-admin.json`.
+//! Tests of the admin port. `data/apache-admin.json` holds Apache 3.9.5's responses to the same commands.
 
-use crate::support::http::{get, send_raw};
-use crate::support::{Home, Running, free_ports, shell};
+use crate::support::http::{get, get_status, send_raw};
+use crate::support::{Process, TestDir, free_ports, shell_ok};
 use serde_json::{Map, Value};
 use std::fs;
 
@@ -11,19 +11,19 @@ const SUPER: &str = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9
 /// The settings of an admin port whose number the server logs.
 const PORT: &str = "admin.enableServer=true\nadmin.serverPort=0\n";
 
-fn port_of(server: &mut Running) -> String {
-    let port = server.logged("admin server: http://127.0.0.1:");
+fn port_of(server: &mut Process) -> String {
+    let port = server.wait_for_log_suffix("admin server: http://127.0.0.1:");
     port.trim_end_matches("/commands").to_owned()
 }
 
 /// Waits until the server is ready, and returns its admin port.
-fn serving(server: &mut Running) -> String {
+fn wait_until_ready(server: &mut Process) -> String {
     let port = port_of(server);
-    while get(&port, "/readyz", "").0 != 200 {}
+    while get_status(&port, "/readyz", "") != 200 {}
     port
 }
 
-fn ask(port: &str, command: &str) -> Value {
+fn query(port: &str, command: &str) -> Value {
     let (status, head, body) = get(port, &format!("/commands/{command}"), "");
     assert!(
         head.contains("Content-Type: application/json"),
@@ -33,7 +33,7 @@ fn ask(port: &str, command: &str) -> Value {
 }
 
 /// JSON objects whose keys are data: sessions, paths and times.
-const NAMED_BY_DATA: [&str; 4] = [
+const DYNAMIC_KEYS: [&str; 4] = [
     "expiry_time_to_session_ids",
     "session_id_to_ephemeral_paths",
     "session_id_to_watched_paths",
@@ -47,7 +47,7 @@ fn compare(place: &str, apache: &Value, ours: &Value) {
             for (name, value) in apache {
                 let ours = ours.get(name);
                 let ours = ours.unwrap_or_else(|| panic!("{place} has no {name}"));
-                if NAMED_BY_DATA.contains(&name.as_str()) {
+                if DYNAMIC_KEYS.contains(&name.as_str()) {
                     assert!(ours.is_object(), "{place}.{name}");
                 } else {
                     compare(&format!("{place}.{name}"), value, ours);
@@ -76,24 +76,21 @@ fn compare(place: &str, apache: &Value, ours: &Value) {
 fn compare_all(mode: &str, port: &str) {
     let apache: Map<String, Value> = serde_json::from_str(APACHE).unwrap();
     for (command, apache) in apache[mode].as_object().unwrap() {
-        compare(&format!("{mode} {command}"), apache, &ask(port, command));
+        compare(&format!("{mode} {command}"), apache, &query(port, command));
     }
 }
 
 #[test]
 fn every_command_has_the_members_and_types_of_apache() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone(PORT));
-    let port = serving(&mut server);
-    assert_eq!(
-        shell(&server.address(), &["create", "/a", "one"]).0,
-        Some(0)
-    );
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(PORT));
+    let port = wait_until_ready(&mut server);
+    shell_ok(&server.address(), &["create", "/a", "one"]);
     compare_all("standalone", &port);
-    let monitor = ask(&port, "monitor");
+    let monitor = query(&port, "monitor");
     assert_eq!(monitor["server_state"], "standalone");
     assert!(monitor["znode_count"].is_u64() && monitor["avg_latency"].is_f64());
-    assert_eq!(ask(&port, "mntr")["command"], "monitor");
+    assert_eq!(query(&port, "mntr")["command"], "monitor");
     let (status, _, list) = get(&port, "/commands", "");
     assert_eq!(status, 200);
     assert!(
@@ -104,7 +101,7 @@ fn every_command_has_the_members_and_types_of_apache() {
 }
 
 /// Starts an ensemble. `roles` are appended to the `server.N` lines.
-fn ensemble(home: &Home, roles: [&str; 3]) -> Vec<Running> {
+fn ensemble(home: &TestDir, roles: [&str; 3]) -> Vec<Process> {
     let ports: [u16; 6] = free_ports();
     (1..=3)
         .map(|id| {
@@ -125,23 +122,23 @@ fn ensemble(home: &Home, roles: [&str; 3]) -> Vec<Running> {
                 data.display()
             );
             fs::write(&file, text).unwrap();
-            Running::start(&["serve", &file.display().to_string()])
+            Process::start(&["serve", &file.display().to_string()])
         })
         .collect()
 }
 
 #[test]
 fn an_observer_is_shown_as_one() {
-    let home = Home::new();
+    let home = TestDir::new();
     let mut servers = ensemble(&home, ["", "", ":observer"]);
-    let ports: Vec<String> = servers.iter_mut().map(serving).collect();
-    assert_eq!(ask(&ports[2], "zabstate")["voting"], false);
-    let leads = |port: &&String| ask(port, "leader")["is_leader"] == true;
+    let ports: Vec<String> = servers.iter_mut().map(wait_until_ready).collect();
+    assert_eq!(query(&ports[2], "zabstate")["voting"], false);
+    let leads = |port: &&String| query(port, "leader")["is_leader"] == true;
     let leader = ports.iter().find(leads).unwrap();
-    assert_eq!(ask(leader, "zabstate")["voting"], true);
+    assert_eq!(query(leader, "zabstate")["voting"], true);
     // The observer may serve before the leader counts it as synced.
-    while ask(leader, "observers")["synced_observers"] != 1 {}
-    assert_eq!(ask(leader, "observers")["observers"][0]["sid"], 3);
+    while query(leader, "observers")["synced_observers"] != 1 {}
+    assert_eq!(query(leader, "observers")["observers"][0]["sid"], 3);
     for server in &mut servers {
         server.stop();
     }
@@ -149,19 +146,19 @@ fn an_observer_is_shown_as_one() {
 
 #[test]
 fn servers_of_an_ensemble_describe_it_as_apaches_do() {
-    let home = Home::new();
+    let home = TestDir::new();
     let mut servers = ensemble(&home, [""; 3]);
     let mut modes = Vec::new();
     for server in &mut servers {
-        let port = serving(server);
-        let state = ask(&port, "monitor")["server_state"].clone();
+        let port = wait_until_ready(server);
+        let state = query(&port, "monitor")["server_state"].clone();
         let mode = state.as_str().unwrap().to_owned();
         compare_all(&mode, &port);
         modes.push(mode);
-        let state = ask(&port, "zabstate");
+        let state = query(&port, "zabstate");
         let own = state["client_address"].as_str().unwrap();
         assert!(own.starts_with("127.0.0.1:"), "{own}");
-        let voters = ask(&port, "voting_view")["current_config"].clone();
+        let voters = query(&port, "voting_view")["current_config"].clone();
         assert_eq!(voters[state["myid"].to_string()]["client_address"], own);
     }
     modes.sort();
@@ -173,47 +170,44 @@ fn servers_of_an_ensemble_describe_it_as_apaches_do() {
 
 #[test]
 fn stat_reset_and_set_trace_mask_take_effect() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone(PORT));
-    let port = serving(&mut server);
-    assert_eq!(
-        shell(&server.address(), &["create", "/a", "one"]).0,
-        Some(0)
-    );
-    assert_ne!(ask(&port, "mntr")["cnt_updatelatency"], 0);
-    assert_eq!(ask(&port, "stat_reset")["error"], Value::Null);
-    assert_eq!(ask(&port, "mntr")["cnt_updatelatency"], 0);
-    assert_eq!(ask(&port, "stmk?traceMask=5")["tracemask"], 5);
-    assert_eq!(ask(&port, "gtmk")["tracemask"], 5);
-    assert_eq!(ask(&port, "nope")["error"], "Unknown command: nope");
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(PORT));
+    let port = wait_until_ready(&mut server);
+    shell_ok(&server.address(), &["create", "/a", "one"]);
+    assert_ne!(query(&port, "mntr")["cnt_updatelatency"], 0);
+    assert_eq!(query(&port, "stat_reset")["error"], Value::Null);
+    assert_eq!(query(&port, "mntr")["cnt_updatelatency"], 0);
+    assert_eq!(query(&port, "stmk?traceMask=5")["tracemask"], 5);
+    assert_eq!(query(&port, "gtmk")["tracemask"], 5);
+    assert_eq!(query(&port, "nope")["error"], "Unknown command: nope");
     server.stop();
 }
 
 #[test]
 fn secrets_are_not_shown() {
-    let home = Home::new();
+    let home = TestDir::new();
     let more = format!("{PORT}{SUPER}ssl.keyStore.password=hidden\n");
-    let mut server = Running::serve(&home.standalone(&more));
-    let port = serving(&mut server);
+    let mut server = Process::serve(&home.standalone(&more));
+    let port = wait_until_ready(&mut server);
     for command in ["initial_configuration", "system_properties", "environment"] {
-        let answer = ask(&port, command).to_string();
+        let answer = query(&port, command).to_string();
         assert!(
             !answer.contains("lK75") && !answer.contains("hidden"),
             "{answer}"
         );
     }
-    let properties = ask(&port, "sysp");
+    let properties = query(&port, "sysp");
     assert_eq!(properties["zookeeper.admin.enableServer"], "true");
     server.stop();
 }
 
 #[test]
 fn a_snapshot_is_for_the_super_user() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone(&format!("{PORT}{SUPER}")));
-    let port = serving(&mut server);
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(&format!("{PORT}{SUPER}")));
+    let port = wait_until_ready(&mut server);
     for command in ["snapshot", "snap", "restore"] {
-        let status = |header: &str| get(&port, &format!("/commands/{command}"), header).0;
+        let status = |header: &str| get_status(&port, &format!("/commands/{command}"), header);
         assert_eq!(status(""), 401);
         assert_eq!(status("Authorization: digest\r\n"), 401);
         assert_eq!(status("Authorization: digest a:b\r\n"), 403);
@@ -232,29 +226,28 @@ fn a_snapshot_is_for_the_super_user() {
 }
 
 /// Starts only one server of two, and returns it with its admin port.
-fn without_quorum(home: &Home) -> (Running, String) {
+fn without_quorum(home: &TestDir) -> (Process, String) {
     let [quorum, election, a, b] = free_ports();
-    fs::create_dir_all(home.data()).unwrap();
-    fs::write(home.data().join("myid"), "1").unwrap();
-    let mut server = Running::start(&[
+    home.write_myid(1);
+    let mut server = Process::start(&[
         "serve",
         &home.standalone(&format!(
             "{PORT}initLimit=5\nsyncLimit=5\nserver.1=127.0.0.1:{quorum}:{election}\n\
              server.2=127.0.0.1:{a}:{b}"
         )),
     ]);
-    server.wait_for("client port: ");
+    server.wait_for_stdout("client port: ");
     let port = port_of(&mut server);
     (server, port)
 }
 
 #[test]
 fn trace_mask_and_zabstate_work_without_a_quorum() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (mut server, port) = without_quorum(&home);
-    assert_eq!(ask(&port, "stmk?traceMask=5")["tracemask"], 5);
-    assert_eq!(ask(&port, "gtmk")["tracemask"], 5);
-    let state = ask(&port, "zabstate");
+    assert_eq!(query(&port, "stmk?traceMask=5")["tracemask"], 5);
+    assert_eq!(query(&port, "gtmk")["tracemask"], 5);
+    let state = query(&port, "zabstate");
     assert_eq!(state["error"], Value::Null);
     assert_eq!(state["zabstate"], "election");
     server.stop();
@@ -262,24 +255,24 @@ fn trace_mask_and_zabstate_work_without_a_quorum() {
 
 #[test]
 fn probes_say_whether_a_server_serves() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (mut server, port) = without_quorum(&home);
-    assert_eq!(get(&port, "/livez", "").0, 200);
-    assert_eq!(get(&port, "/readyz", "").0, 503);
+    assert_eq!(get_status(&port, "/livez", ""), 200);
+    assert_eq!(get_status(&port, "/readyz", ""), 503);
     let not_serving = "This ZooKeeper instance is not currently serving requests";
-    assert_eq!(ask(&port, "srvr")["error"], not_serving);
+    assert_eq!(query(&port, "srvr")["error"], not_serving);
     server.stop();
-    let alone = Home::new();
-    let mut server = Running::serve(&alone.standalone(PORT));
-    serving(&mut server);
+    let alone = TestDir::new();
+    let mut server = Process::serve(&alone.standalone(PORT));
+    wait_until_ready(&mut server);
     server.stop();
 }
 
 #[test]
 fn a_foreign_host_header_is_rejected() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone(PORT));
-    let port = serving(&mut server);
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(PORT));
+    let port = wait_until_ready(&mut server);
     let request = b"GET /commands/dump HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
     let answer = send_raw(&port, request);
     assert!(answer.starts_with("HTTP/1.1 403 "), "{answer}");

@@ -1,6 +1,6 @@
 //! `import`, `export` and `inspect` with Apache ZooKeeper data.
 
-use crate::support::{Home, Running, run, shell};
+use crate::support::{Process, TestDir, expect_exit, run, shell, shell_ok};
 use apache_files::{LogWriter, OPEN_ACCESS, SnapshotWriter};
 use shell_std::{DataDirectories, FileDisk, WhenMissing};
 use std::fs;
@@ -15,7 +15,7 @@ use zk_types::{
 const SESSION: SessionId = SessionId(0x0100_0000_0000_0007);
 
 /// Creates an Apache `dataDir` with a snapshot and three later transactions.
-fn apache_data(home: &Home) -> PathBuf {
+fn apache_data(home: &TestDir) -> PathBuf {
     let version_2 = home.path().join("old/version-2");
     fs::create_dir_all(&version_2).unwrap();
     let sessions = [(SESSION, 60_000)].into_iter();
@@ -86,11 +86,10 @@ fn text(path: &Path) -> &str {
 
 #[test]
 fn apache_data_survives_import_and_export() {
-    let home = Home::new();
+    let home = TestDir::new();
     let old = apache_data(&home);
-    let (code, _, error) = run(&["import", text(&old), "--to", text(&home.data())]);
-    assert_eq!(code, Some(0), "{error}");
-    let mut server = Running::serve(&home.standalone(""));
+    expect_exit(0, &["import", text(&old), "--to", text(&home.data())]);
+    let mut server = Process::serve(&home.standalone(""));
     let (_, shown, _) = shell(&server.address(), &["get", "-s", "/app"]);
     for line in [
         "newest",
@@ -108,14 +107,12 @@ fn apache_data_survives_import_and_export() {
     );
     let quota_of_root = "/zookeeper/quota/zookeeper_limits";
     for path in ["/app/later", quota_of_root] {
-        let (code, _, error) = shell(&server.address(), &["create", path, "x"]);
-        assert_eq!(code, Some(0), "{error}");
+        shell_ok(&server.address(), &["create", path, "x"]);
     }
     server.stop();
 
     let back = home.path().join("back");
-    let (code, _, error) = run(&["export", text(&home.data()), "--to", text(&back)]);
-    assert_eq!(code, Some(0), "{error}");
+    expect_exit(0, &["export", text(&home.data()), "--to", text(&back)]);
     let files = fs::read_dir(back.join("version-2")).unwrap();
     let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
     let snapshot = names
@@ -147,14 +144,13 @@ fn apache_data_survives_import_and_export() {
         );
     }
     let again = home.path().join("again");
-    let (code, _, error) = run(&["import", text(&back), "--to", text(&again)]);
-    assert_eq!(code, Some(0), "{error}");
+    let error = expect_exit(0, &["import", text(&back), "--to", text(&again)]);
     assert!(!error.contains("WARN"), "{error}");
 }
 
 #[test]
 fn a_log_from_the_first_transaction_on_is_enough() {
-    let home = Home::new();
+    let home = TestDir::new();
     let old = home.path().join("old");
     fs::create_dir_all(old.join("version-2")).unwrap();
     let created = Txn::Create(CreateTxn {
@@ -183,27 +179,24 @@ fn a_log_from_the_first_transaction_on_is_enough() {
     let new = home.data();
     let import = ["import", text(&old), "--to", text(&new)];
     let later = write(5);
-    let (code, _, error) = run(&import);
-    assert_eq!(code, Some(10), "{error}");
+    let error = expect_exit(10, &import);
     assert!(error.contains("are missing"), "{error}");
     fs::remove_file(later).unwrap();
     // An ensemble member's log without epoch files looks like a dataLogDir.
     let of_ensemble = write(0x5_0000_0001);
-    let (code, _, error) = run(&import);
-    assert_eq!(code, Some(3), "{error}");
+    let error = expect_exit(3, &import);
     assert!(error.contains("--log-dir"), "{error}");
     fs::remove_file(of_ensemble).unwrap();
     write(1);
-    let (code, _, error) = run(&import);
-    assert_eq!(code, Some(0), "{error}");
-    let server = Running::serve(&home.standalone(""));
+    expect_exit(0, &import);
+    let server = Process::serve(&home.standalone(""));
     let (_, shown, _) = shell(&server.address(), &["get", "/app"]);
     assert!(shown.contains("data"), "{shown}");
 }
 
 #[test]
 fn an_import_detects_a_missing_log_dir() {
-    let home = Home::new();
+    let home = TestDir::new();
     let old = apache_data(&home);
     let (snapshots, logs) = (old.join("version-2"), home.path().join("logs"));
     fs::create_dir_all(logs.join("version-2")).unwrap();
@@ -212,8 +205,7 @@ fn an_import_detects_a_missing_log_dir() {
     let new = home.data();
     let import = ["import", text(&old), "--to", text(&new)];
     let refused = || {
-        let (code, _, error) = run(&import);
-        assert_eq!(code, Some(2), "{error}");
+        let error = expect_exit(2, &import);
         assert!(error.contains("--log-dir") && !new.exists(), "{error}");
     };
     refused();
@@ -228,20 +220,18 @@ fn an_import_detects_a_missing_log_dir() {
     earlier.append(&header, &set("older", 1), None);
     fs::write(snapshots.join("log.20"), earlier.take()).unwrap();
     refused();
-    let (code, _, error) = run(&[&import[..], &["--log-dir", text(&logs)]].concat());
-    assert_eq!(code, Some(0), "{error}");
+    let error = expect_exit(0, &[&import[..], &["--log-dir", text(&logs)]].concat());
     assert!(error.contains("up to zxid 0x67"), "{error}");
     // Passing the dataDir as --log-dir imports the last snapshot.
     let third = home.path().join("third");
     let import = ["import", text(&old), "--to", text(&third)];
-    let (code, _, error) = run(&[&import[..], &["--log-dir", text(&old)]].concat());
-    assert_eq!(code, Some(0), "{error}");
+    let error = expect_exit(0, &[&import[..], &["--log-dir", text(&old)]].concat());
     assert!(error.contains("up to zxid 0x64"), "{error}");
 }
 
 #[test]
 fn a_corrupt_log_fails_the_import_with_its_offset() {
-    let home = Home::new();
+    let home = TestDir::new();
     let old = apache_data(&home);
     let log = old.join("version-2/log.65");
     let (code, shown, _) = run(&["inspect", text(&log)]);
@@ -257,8 +247,7 @@ fn a_corrupt_log_fails_the_import_with_its_offset() {
         &["import", text(&old), "--to", text(&home.data())][..],
         &["inspect", text(&log)],
     ] {
-        let (code, _, error) = run(command);
-        assert_eq!(code, Some(10), "{error}");
+        let error = expect_exit(10, command);
         assert!(
             error.contains("log.65: ") && error.contains("at byte 16"),
             "{error}"
@@ -269,7 +258,7 @@ fn a_corrupt_log_fails_the_import_with_its_offset() {
 
 #[test]
 fn exporting_an_empty_server_fails() {
-    let home = Home::new();
+    let home = TestDir::new();
     let data = home.data();
     {
         let directories = DataDirectories::open(&data, &data, WhenMissing::Create).unwrap();
@@ -278,20 +267,18 @@ fn exporting_an_empty_server_fails() {
         Wal::recover(config, &mut disk, 5, &mut Unread).unwrap();
     }
     let back = home.path().join("back");
-    let (code, _, error) = run(&["export", text(&data), "--to", text(&back)]);
-    assert_eq!(code, Some(2), "{error}");
+    let error = expect_exit(2, &["export", text(&data), "--to", text(&back)]);
     assert!(error.contains("holds no transaction"), "{error}");
     assert!(!back.exists());
 }
 
 #[test]
 fn data_is_never_written_over() {
-    let home = Home::new();
+    let home = TestDir::new();
     let old = apache_data(&home);
     fs::create_dir(home.data()).unwrap();
     fs::write(home.data().join("myid"), "1").unwrap();
-    let (code, _, error) = run(&["import", text(&old), "--to", text(&home.data())]);
-    assert_eq!(code, Some(2), "{error}");
+    let error = expect_exit(2, &["import", text(&old), "--to", text(&home.data())]);
     assert!(error.contains("is not empty"), "{error}");
     assert_eq!(fs::read(home.data().join("myid")).unwrap(), b"1");
 }

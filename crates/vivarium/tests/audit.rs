@@ -1,17 +1,16 @@
 //! The audit log of a server.
 
-use crate::support::{Home, Running, run, shell};
+use crate::support::{Process, TestDir, expect_exit, shell, shell_ok};
 use serde_json::Value;
 use std::fs;
 
 #[test]
 fn the_audit_file_records_start_changes_and_stop() {
-    let home = Home::new();
+    let home = TestDir::new();
     let file = home.path().join("audit.log");
     let settings = format!("audit.enable=true\naudit.file={}\n", file.display());
-    let mut server = Running::serve(&home.standalone(&settings));
-    let (code, _, error) = shell(&server.address(), &["create", "/a", "secret"]);
-    assert_eq!(code, Some(0), "{error}");
+    let mut server = Process::serve(&home.standalone(&settings));
+    shell_ok(&server.address(), &["create", "/a", "secret"]);
     server.stop();
     let lines = fs::read_to_string(&file).unwrap();
     let lines: Vec<&str> = lines.lines().collect();
@@ -26,8 +25,8 @@ fn the_audit_file_records_start_changes_and_stop() {
 
 #[test]
 fn json_goes_to_stderr_and_an_unwritable_file_prevents_startup() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone("audit.enable=true\naudit.format=json\n"));
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone("audit.enable=true\naudit.format=json\n"));
     shell(&server.address(), &["delete", "/none"]);
     server.stop();
     let lines = server.standard_error();
@@ -40,8 +39,7 @@ fn json_goes_to_stderr_and_an_unwritable_file_prevents_startup() {
     assert_eq!(entries[1]["result"], "failure");
 
     let settings = "audit.enable=true\naudit.file=/no/such/folder/audit.log\n";
-    let (code, _, error) = run(&["serve", &home.standalone(settings)]);
-    assert_eq!(code, Some(2), "{error}");
+    let error = expect_exit(2, &["serve", &home.standalone(settings)]);
     assert!(
         error.contains("audit.file /no/such/folder/audit.log: No such file"),
         "{error}"

@@ -1,7 +1,7 @@
 //! `backup` and `restore` against running servers.
 
-use crate::support::http::get;
-use crate::support::{Home, Running, run, shell};
+use crate::support::http::{get, get_status};
+use crate::support::{Process, TestDir, run, shell, shell_ok};
 use futures::future::join_all;
 use serde_json::Value;
 use std::fs;
@@ -16,23 +16,23 @@ const SETTINGS: &str = "admin.enableServer=true\nadmin.serverPort=0\n\
 
 /// A server, and the arguments that reach its admin port as the super user.
 pub(crate) struct AdminServer {
-    pub(crate) server: Running,
+    pub(crate) server: Process,
     admin: Vec<String>,
 }
 
 impl AdminServer {
-    fn start(home: &Home) -> AdminServer {
+    fn start(home: &TestDir) -> AdminServer {
         AdminServer::start_with(home, "")
     }
 
-    pub(crate) fn start_with(home: &Home, more: &str) -> AdminServer {
+    pub(crate) fn start_with(home: &TestDir, more: &str) -> AdminServer {
         let password = home.path().join("password");
         fs::write(&password, "secret\n\n").unwrap();
-        let mut server = Running::serve(&home.standalone(&format!("{SETTINGS}{more}")));
-        let port = server.logged("admin server: http://");
+        let mut server = Process::serve(&home.standalone(&format!("{SETTINGS}{more}")));
+        let port = server.wait_for_log_suffix("admin server: http://");
         let port = port.trim_end_matches("/commands").to_owned();
         let number = port.rsplit(':').next().unwrap();
-        while get(number, "/readyz", "").0 != 200 {}
+        while get_status(number, "/readyz", "") != 200 {}
         let password = password.display().to_string();
         let admin = ["-s", &port, "--password-file", &password];
         AdminServer {
@@ -51,9 +51,7 @@ impl AdminServer {
     }
 
     pub(crate) fn shell(&self, command: &[&str]) -> String {
-        let (code, out, error) = shell(&self.server.address(), command);
-        assert_eq!(code, Some(0), "{command:?}: {error}");
-        out
+        shell_ok(&self.server.address(), command)
     }
 }
 
@@ -63,40 +61,40 @@ pub(crate) fn text(path: &Path) -> String {
 
 #[test]
 fn a_restore_undoes_deletions_and_changes() {
-    let home = Home::new();
-    let mut one = AdminServer::start(&home);
-    one.shell(&["create", "/app", "one"]);
-    one.shell(&["create", "/app/<b>", "text"]);
-    one.shell(&["set", "/app", "two"]);
+    let home = TestDir::new();
+    let mut zk = AdminServer::start(&home);
+    zk.shell(&["create", "/app", "one"]);
+    zk.shell(&["create", "/app/<b>", "text"]);
+    zk.shell(&["set", "/app", "two"]);
     let file = text(&home.path().join("backup.viv"));
-    let (code, output) = one.run_admin("backup", &[&file]);
+    let (code, output) = zk.run_admin("backup", &[&file]);
     assert_eq!(code, Some(0), "{output}");
-    one.shell(&["deleteall", "/app"]);
-    one.shell(&["create", "/new", "later"]);
-    let (code, output) = one.run_admin("restore", &["--path", "/app", &file]);
+    zk.shell(&["deleteall", "/app"]);
+    zk.shell(&["create", "/new", "later"]);
+    let (code, output) = zk.run_admin("restore", &["--path", "/app", &file]);
     assert_eq!(code, Some(0), "{output}");
     assert!(output.contains("2 changes in 1 transactions"), "{output}");
-    assert_eq!(one.shell(&["get", "/app"]), "two\n");
-    assert!(one.shell(&["stat", "/app"]).contains("dataVersion = 1\n"));
-    assert_eq!(one.shell(&["get", "/app/<b>"]), "text\n");
-    assert_eq!(one.shell(&["get", "/new"]), "later\n");
+    assert_eq!(zk.shell(&["get", "/app"]), "two\n");
+    assert!(zk.shell(&["stat", "/app"]).contains("dataVersion = 1\n"));
+    assert_eq!(zk.shell(&["get", "/app/<b>"]), "text\n");
+    assert_eq!(zk.shell(&["get", "/new"]), "later\n");
     // Restoring replaces the whole contents of another ensemble.
-    let other_home = Home::new();
+    let other_home = TestDir::new();
     let mut other = AdminServer::start(&other_home);
     other.shell(&["create", "/old", ""]);
     let (code, output) = other.run_admin("restore", &[&file]);
     assert_eq!(code, Some(0), "{output}");
     assert_eq!(other.shell(&["ls", "/"]), "[app, zookeeper]\n");
-    one.server.stop();
+    zk.server.stop();
     other.server.stop();
 }
 
 /// A writer stores an increasing counter in ten znodes in turn, so a consistent backup has ten consecutive numbers.
 #[tokio::test]
 async fn a_backup_during_writes_is_consistent() {
-    let home = Home::new();
-    let mut one = AdminServer::start(&home);
-    let (address, acl) = (one.server.address(), Acl::open());
+    let home = TestDir::new();
+    let mut zk = AdminServer::start(&home);
+    let (address, acl) = (zk.server.address(), Acl::open());
     let client = Client::open(&address, ConnectSettings::default());
     let client = client.await.unwrap();
     for index in 0..10 {
@@ -106,7 +104,7 @@ async fn a_backup_during_writes_is_consistent() {
     }
     let file = text(&home.path().join("backup.viv"));
     let backup = {
-        let (admin, file) = (one.admin.clone(), file.clone());
+        let (admin, file) = (zk.admin.clone(), file.clone());
         tokio::task::spawn_blocking(move || {
             let admin: Vec<&str> = admin.iter().map(String::as_str).collect();
             run(&[&["backup"], &admin[..], &[&file]].concat())
@@ -130,7 +128,7 @@ async fn a_backup_during_writes_is_consistent() {
     }
     assert_eq!(backup.await.unwrap().0, Some(0));
 
-    let other_home = Home::new();
+    let other_home = TestDir::new();
     let mut other = AdminServer::start(&other_home);
     let (code, output) = other.run_admin("restore", &[&file]);
     assert_eq!(code, Some(0), "{output}");
@@ -140,15 +138,15 @@ async fn a_backup_during_writes_is_consistent() {
         .collect();
     numbers.sort_unstable();
     let first = numbers[0];
-    let row: Vec<u64> = (first..first + 10).collect();
-    assert_eq!(numbers, row);
-    one.server.stop();
+    let consecutive: Vec<u64> = (first..first + 10).collect();
+    assert_eq!(numbers, consecutive);
+    zk.server.stop();
     other.server.stop();
 }
 
 #[test]
 fn an_invalid_backup_changes_nothing() {
-    let home = Home::new();
+    let home = TestDir::new();
     let mut server = AdminServer::start(&home);
     server.shell(&["create", "/a", "one"]);
     let file = home.path().join("backup.viv");
@@ -157,7 +155,7 @@ fn an_invalid_backup_changes_nothing() {
     let whole = fs::read(&file).unwrap();
     let mut damaged = whole.clone();
     damaged[whole.len() / 2] ^= 1;
-    // Longer than the first 64 KiB, by which the server refuses a foreign file.
+    // The server detects the file type from the first 64 KiB, so this file is rejected in mid-upload.
     let foreign = vec![b'x'; 4 << 20];
     for (bytes, why) in [
         (&whole[..whole.len() - 1], "damaged"),
@@ -184,7 +182,7 @@ fn an_invalid_backup_changes_nothing() {
 
 #[test]
 fn a_server_that_dies_after_the_upload_may_have_restored_a_part() {
-    let home = Home::new();
+    let home = TestDir::new();
     let file = home.path().join("backup.viv");
     fs::write(&file, "contents").unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -206,29 +204,29 @@ fn a_server_that_dies_after_the_upload_may_have_restored_a_part() {
 
 #[test]
 fn a_dry_run_and_a_copy_leave_the_live_data_alone_and_everything_is_audited() {
-    let home = Home::new();
+    let home = TestDir::new();
     let audit = home.path().join("audit.log");
     let settings = format!("audit.enable=true\naudit.file={}\n", audit.display());
-    let mut one = AdminServer::start_with(&home, &settings);
+    let mut zk = AdminServer::start_with(&home, &settings);
     for path in ["/app", "/app/a", "/app/b"] {
-        one.shell(&["create", path, "old"]);
+        zk.shell(&["create", path, "old"]);
     }
     let file = text(&home.path().join("backup.viv"));
-    assert_eq!(one.run_admin("backup", &[&file]).0, Some(0));
-    one.shell(&["deleteall", "/app"]);
-    one.shell(&["create", "/app", "new"]);
+    assert_eq!(zk.run_admin("backup", &[&file]).0, Some(0));
+    zk.shell(&["deleteall", "/app"]);
+    zk.shell(&["create", "/app", "new"]);
     for path in ["/app/x", "/app/y", "/z"] {
-        one.shell(&["create", path, "new"]);
+        zk.shell(&["create", path, "new"]);
     }
     let zxid = || {
-        let status = run(&["status", "-s", &one.server.address(), "--json"]).1;
+        let status = run(&["status", "-s", &zk.server.address(), "--json"]).1;
         serde_json::from_str::<Value>(&status).unwrap()[0]["zxid"].to_string()
     };
     let before = zxid();
-    let (code, output) = one.run_admin("restore", &[&file, "--dry-run"]);
+    let (code, output) = zk.run_admin("restore", &[&file, "--dry-run"]);
     let counts = "2 znodes would be created, 1 changed and 3 deleted\n";
     assert_eq!((code, &*output), (Some(0), counts));
-    let output = one
+    let output = zk
         .run_admin("restore", &[&file, "--dry-run", "--json", "--path", "/app"])
         .1;
     let counts: Value = serde_json::from_str(&output).unwrap();
@@ -238,20 +236,20 @@ fn a_dry_run_and_a_copy_leave_the_live_data_alone_and_everything_is_audited() {
     );
     assert_eq!(zxid(), before);
 
-    let (code, output) = one.run_admin("restore", &[&file, "--path", "/app", "--to", "/copy"]);
+    let (code, output) = zk.run_admin("restore", &[&file, "--path", "/app", "--to", "/copy"]);
     assert_eq!(code, Some(0), "{output}");
-    assert_eq!(one.shell(&["ls", "/copy"]), "[a, b]\n");
-    assert_eq!(one.shell(&["ls", "/app"]), "[x, y]\n");
-    let (code, output) = one.run_admin("restore", &[&file, "--path", "/app", "--to", "/"]);
+    assert_eq!(zk.shell(&["ls", "/copy"]), "[a, b]\n");
+    assert_eq!(zk.shell(&["ls", "/app"]), "[x, y]\n");
+    let (code, output) = zk.run_admin("restore", &[&file, "--path", "/app", "--to", "/"]);
     assert!(
         code == Some(1) && output.contains("cannot restore to /"),
         "{output}"
     );
     fs::write(home.path().join("password"), "wrong").unwrap();
-    assert_eq!(one.run_admin("backup", &[&file]).0, Some(1));
+    assert_eq!(zk.run_admin("backup", &[&file]).0, Some(1));
 
-    one.server.stop();
-    let log = one.server.standard_error();
+    zk.server.stop();
+    let log = zk.server.standard_error();
     for line in [
         "backup by super from 127.0.0.1 completed",
         "restore of /copy by super from 127.0.0.1 completed: 3 znodes were created",
@@ -274,14 +272,14 @@ fn a_dry_run_and_a_copy_leave_the_live_data_alone_and_everything_is_audited() {
 fn a_terminal_is_asked_before_deletions_and_sees_progress() {
     use std::process::{Command, Stdio};
 
-    let home = Home::new();
-    let mut one = AdminServer::start(&home);
+    let home = TestDir::new();
+    let mut zk = AdminServer::start(&home);
     let file = text(&home.path().join("backup.viv"));
-    assert_eq!(one.run_admin("backup", &[&file]).0, Some(0));
+    assert_eq!(zk.run_admin("backup", &[&file]).0, Some(0));
     let restore = format!(
         "{} restore {} {file}",
         env!("CARGO_BIN_EXE_vivarium"),
-        one.admin.join(" ")
+        zk.admin.join(" ")
     );
     for (flag, answer, is_asked, left) in [
         ("", "\n", true, "[new, zookeeper]\n"),
@@ -289,7 +287,7 @@ fn a_terminal_is_asked_before_deletions_and_sees_progress() {
         ("", "y\n", true, "[zookeeper]\n"),
         ("--yes", "", false, "[zookeeper]\n"),
     ] {
-        shell(&one.server.address(), &["create", "/new", ""]);
+        shell(&zk.server.address(), &["create", "/new", ""]);
         let mut terminal = Command::new("script")
             .args(["-qc", &format!("{restore} {flag}"), "/dev/null"])
             .stdin(Stdio::piped())
@@ -310,19 +308,19 @@ fn a_terminal_is_asked_before_deletions_and_sees_progress() {
             "{screen}"
         );
         assert!(screen.contains("\ruploading"), "{screen}");
-        assert_eq!(one.shell(&["ls", "/"]), left, "{screen}");
+        assert_eq!(zk.shell(&["ls", "/"]), left, "{screen}");
     }
-    one.server.stop();
+    zk.server.stop();
 }
 
 #[tokio::test]
 async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
-    let home = Home::new();
-    let mut one = AdminServer::start(&home);
-    let (address, acl) = (one.server.address(), Acl::open());
+    let home = TestDir::new();
+    let mut zk = AdminServer::start(&home);
+    let (address, acl) = (zk.server.address(), Acl::open());
     let client = Client::open(&address, ConnectSettings::default());
     let client = client.await.unwrap();
-    // A restore takes the newest znodes first, so /lock comes after the first batch.
+    // A restore writes the newest znodes first, so it reaches /lock only after committing its first batch.
     let mut znodes = vec![("/lock".to_owned(), 0), ("/lock/child".to_owned(), 0)];
     znodes.extend((0..10).map(|number| (format!("/{number}"), 1_000_000)));
     for (path, length) in &znodes {
@@ -333,7 +331,7 @@ async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
             .unwrap();
     }
     let file = text(&home.path().join("backup.viv"));
-    assert_eq!(one.run_admin("backup", &[&file]).0, Some(0));
+    assert_eq!(zk.run_admin("backup", &[&file]).0, Some(0));
     for (path, _) in znodes.iter().rev() {
         client.delete(path, None).await.unwrap();
     }
@@ -341,31 +339,31 @@ async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
         .create("/lock", b"", CreateMode::Ephemeral, &acl)
         .await
         .unwrap();
-    let (code, output) = one.run_admin("restore", &[&file]);
+    let (code, output) = zk.run_admin("restore", &[&file]);
     assert!(
         code == Some(1) && output.contains("partly restored; run the restore again"),
         "{output}"
     );
 
-    one.shell(&["delete", "/lock"]);
-    one.server.kill();
-    let mut one = AdminServer::start(&home);
-    let status = |more: &[&str]| run(&[&["status", "-s", &one.server.address()], more].concat()).1;
+    zk.shell(&["delete", "/lock"]);
+    zk.server.kill();
+    let mut zk = AdminServer::start(&home);
+    let status = |more: &[&str]| run(&[&["status", "-s", &zk.server.address()], more].concat()).1;
     assert!(status(&[]).contains("incomplete restore: / is partly restored"));
     assert_eq!(
-        one.run_admin("restore", &[&file, "--path", "/lock"]).0,
+        zk.run_admin("restore", &[&file, "--path", "/lock"]).0,
         Some(0)
     );
     assert!(status(&["--json"]).contains(r#""incomplete_restores":["/"]"#));
-    assert_eq!(one.run_admin("restore", &[&file]).0, Some(0));
+    assert_eq!(zk.run_admin("restore", &[&file]).0, Some(0));
     assert!(!status(&[]).contains("restore"));
-    assert_eq!(one.shell(&["ls", "/zookeeper"]), "[config, quota]\n");
-    one.server.stop();
+    assert_eq!(zk.shell(&["ls", "/zookeeper"]), "[config, quota]\n");
+    zk.server.stop();
 }
 
 #[test]
 fn an_older_server_is_never_sent_options_that_it_would_ignore() {
-    let home = Home::new();
+    let home = TestDir::new();
     let file = text(&home.path().join("backup.viv"));
     fs::write(&file, "contents").unwrap();
     for option in ["--dry-run", "--to=/copy"] {
@@ -395,7 +393,7 @@ fn an_older_server_is_never_sent_options_that_it_would_ignore() {
 
 #[test]
 fn a_snapshot_of_apaches_is_a_backup_too() {
-    let home = Home::new();
+    let home = TestDir::new();
     let mut server = AdminServer::start(&home);
     let file = home.path().join("snapshot.3");
     fs::write(&file, include_bytes!("data/apache-snapshot.3")).unwrap();
@@ -409,7 +407,7 @@ fn a_snapshot_of_apaches_is_a_backup_too() {
 
 #[test]
 fn only_the_super_user_gets_a_backup() {
-    let home = Home::new();
+    let home = TestDir::new();
     let mut server = AdminServer::start(&home);
     let file = home.path().join("backup.viv");
     fs::write(home.path().join("password"), "wrong").unwrap();
@@ -426,15 +424,15 @@ fn only_the_super_user_gets_a_backup() {
 
 #[test]
 fn the_commands_may_be_below_another_path() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (password, file) = (home.path().join("password"), home.path().join("backup.viv"));
     fs::write(&password, "secret").unwrap();
     let settings = format!("{SETTINGS}admin.commandURL=/ops\n");
-    let mut server = Running::serve(&home.standalone(&settings));
-    let whole = server.logged("admin server: http://");
+    let mut server = Process::serve(&home.standalone(&settings));
+    let whole = server.wait_for_log_suffix("admin server: http://");
     let short = whole.trim_end_matches("/ops");
     let number = short.rsplit(':').next().unwrap();
-    while get(number, "/readyz", "").0 != 200 {}
+    while get_status(number, "/readyz", "") != 200 {}
     let (password, file) = (text(&password), text(&file));
     for command in ["backup", "restore"] {
         let run_admin = |at: &str| run(&[command, "-s", at, "--password-file", &password, &file]);
@@ -449,7 +447,7 @@ fn the_commands_may_be_below_another_path() {
 
 #[test]
 fn an_https_port_rejects_plain_text() {
-    let home = Home::new();
+    let home = TestDir::new();
     let store = |name: &str| {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
         text(&folder.join("../tls/tests/stores").join(name))
@@ -459,14 +457,13 @@ fn an_https_port_rejects_plain_text() {
          ssl.quorum.keyStore.password=changeit\n",
         store("server.jks")
     );
-    let mut server = Running::serve(&home.standalone(&settings));
-    let port = server.logged("admin server: https://127.0.0.1:");
+    let mut server = Process::serve(&home.standalone(&settings));
+    let port = server.wait_for_log_suffix("admin server: https://127.0.0.1:");
     let port = port.trim_end_matches("/commands");
     let (status, _, message) = get(port, "/readyz", "");
     assert_eq!((status, &*message), (400, "this port requires HTTPS\n"));
 
-    let (code, _, error) = shell(&server.address(), &["create", "/app", "one"]);
-    assert_eq!(code, Some(0), "{error}");
+    shell_ok(&server.address(), &["create", "/app", "one"]);
     let password = home.path().join("password");
     // As Windows saves it.
     fs::write(&password, "\u{feff}secret\r\n").unwrap();

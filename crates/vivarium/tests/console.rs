@@ -1,7 +1,7 @@
 //! The web console's files and JSON routes.
 
-use crate::support::http::{get, send_raw};
-use crate::support::{Home, Running, shell};
+use crate::support::http::{get, get_status, send_raw};
+use crate::support::{Process, TestDir, shell_ok};
 use serde_json::Value;
 
 const SETTINGS: &str = "admin.enableServer=true\nadmin.serverPort=0\n\
@@ -9,19 +9,19 @@ const SETTINGS: &str = "admin.enableServer=true\nadmin.serverPort=0\n\
 const SUPER: &str = "Authorization: digest super:secret\r\n";
 
 /// A server that serves clients, and the number of the admin port.
-fn serving(home: &Home) -> (Running, String) {
-    serving_with(home, "")
+fn start_server(home: &TestDir) -> (Process, String) {
+    start_server_with(home, "")
 }
 
-fn serving_with(home: &Home, more: &str) -> (Running, String) {
-    let mut server = Running::serve(&home.standalone(&format!("{SETTINGS}{more}")));
-    let port = server.logged("admin server: http://127.0.0.1:");
+fn start_server_with(home: &TestDir, more: &str) -> (Process, String) {
+    let mut server = Process::serve(&home.standalone(&format!("{SETTINGS}{more}")));
+    let port = server.wait_for_log_suffix("admin server: http://127.0.0.1:");
     let port = port.trim_end_matches("/commands").to_owned();
-    while get(&port, "/readyz", "").0 != 200 {}
+    while get_status(&port, "/readyz", "") != 200 {}
     (server, port)
 }
 
-fn ask(port: &str, path: &str, headers: &str) -> (u16, Value) {
+fn get_json(port: &str, path: &str, headers: &str) -> (u16, Value) {
     let (status, _, body) = get(port, path, headers);
     (status, serde_json::from_str(&body).unwrap())
 }
@@ -36,8 +36,8 @@ fn post(port: &str, path: &str, headers: &str, body: &str) -> u16 {
 
 #[test]
 fn the_page_runs_only_its_own_script() {
-    let home = Home::new();
-    let (mut server, port) = serving(&home);
+    let home = TestDir::new();
+    let (mut server, port) = start_server(&home);
     for (path, kind) in [
         ("/", "text/html"),
         ("/console/script.js", "text/javascript"),
@@ -57,10 +57,10 @@ fn the_page_runs_only_its_own_script() {
 
 #[test]
 fn the_page_finds_the_commands_below_another_path() {
-    let home = Home::new();
+    let home = TestDir::new();
     let settings = format!("{SETTINGS}admin.commandURL=/ops\n");
-    let mut server = Running::serve(&home.standalone(&settings));
-    let port = server.logged("admin server: http://127.0.0.1:");
+    let mut server = Process::serve(&home.standalone(&settings));
+    let port = server.wait_for_log_suffix("admin server: http://127.0.0.1:");
     let port = port.trim_end_matches("/ops");
     let (_, _, page) = get(port, "/", "");
     assert!(page.contains("data-commands=\"/ops\""), "{page}");
@@ -71,17 +71,17 @@ fn the_page_finds_the_commands_below_another_path() {
 
 #[test]
 fn anonymous_users_see_only_world_readable_znodes() {
-    let home = Home::new();
-    let (mut server, port) = serving(&home);
+    let home = TestDir::new();
+    let (mut server, port) = start_server(&home);
     let own = ["create", "/a", "<b>", "world:anyone:cdrwa"];
-    assert_eq!(shell(&server.address(), &own).0, Some(0));
+    shell_ok(&server.address(), &own);
     let secret = ["create", "/a/<script>", "x", "digest:nobody:x:r"];
-    assert_eq!(shell(&server.address(), &secret).0, Some(0));
+    shell_ok(&server.address(), &secret);
 
-    let (status, page) = ask(&port, "/console/children?path=/a", "");
+    let (status, page) = get_json(&port, "/console/children?path=/a", "");
     assert_eq!((status, &page["total"]), (200, &1.into()), "{page}");
     assert_eq!(page["children"][0]["name"], "<script>");
-    let (_, node) = ask(&port, "/console/node?path=/a", "");
+    let (_, node) = get_json(&port, "/console/node?path=/a", "");
     assert_eq!(
         (&node["data"], &node["acl"]),
         (&"PGI+".into(), &"world:anyone:cdrwa".into())
@@ -89,30 +89,30 @@ fn anonymous_users_see_only_world_readable_znodes() {
     assert_eq!(node["is_text"], true);
 
     let path = "/console/node?path=/a/%3Cscript%3E";
-    let (status, refusal) = ask(&port, path, "");
+    let (status, refusal) = get_json(&port, path, "");
     let why = "this znode is not world-readable; sign in to see it";
     assert_eq!((status, &refusal["error"]), (400, &why.into()));
-    let (status, node) = ask(&port, path, SUPER);
+    let (status, node) = get_json(&port, path, SUPER);
     assert_eq!((status, &node["data"]), (200, &"eA==".into()), "{node}");
 
-    // The console itself is a client at this address.
+    // The console connects from this address too, which must not give anonymous users access.
     let local = ["create", "/local", "x", "ip:127.0.0.1:cdrwa"];
-    assert_eq!(shell(&server.address(), &local).0, Some(0));
+    shell_ok(&server.address(), &local);
     for what in ["node", "children", "stat", "list"] {
         let path = format!("/console/{what}?path=/local");
-        assert_eq!(ask(&port, &path, "").0, 400, "{what}");
-        assert_eq!(ask(&port, &path, SUPER).0, 200, "{what}");
+        assert_eq!(get_json(&port, &path, "").0, 400, "{what}");
+        assert_eq!(get_json(&port, &path, SUPER).0, 200, "{what}");
     }
 
-    let (_, ensemble) = ask(&port, "/console/ensemble", "");
+    let (_, ensemble) = get_json(&port, "/console/ensemble", "");
     assert_eq!(ensemble["servers"][0]["role"], "standalone", "{ensemble}");
     server.stop();
 }
 
 #[test]
 fn only_the_super_user_changes_znodes() {
-    let home = Home::new();
-    let (mut server, port) = serving(&home);
+    let home = TestDir::new();
+    let (mut server, port) = start_server(&home);
     let change = |what: &str, rest: &str, headers: &str, body: &str| {
         let path = format!("/console/change?what={what}&path=/a{rest}");
         post(&port, &path, headers, body)
@@ -137,21 +137,21 @@ fn only_the_super_user_changes_znodes() {
     assert_eq!(change("data", "&version=0", SUPER, "one"), 200);
     assert_eq!(change("data", "&version=0", SUPER, "two"), 400);
     assert_eq!(change("acl", "&version=0", SUPER, "world:anyone:r"), 200);
-    let (_, node) = ask(&port, "/console/node?path=/a", "");
+    let (_, node) = get_json(&port, "/console/node?path=/a", "");
     assert_eq!(
         (&node["data"], &node["acl"]),
         (&"b25l".into(), &"world:anyone:r".into())
     );
     assert_eq!(change("delete", "&version=1", SUPER, ""), 200);
-    assert_eq!(ask(&port, "/console/node?path=/a", "").0, 400);
+    assert_eq!(get_json(&port, "/console/node?path=/a", "").0, 400);
     server.stop();
 }
 
 #[test]
 fn listings_are_sorted_and_a_search_hides_protected_subtrees() {
     for settings in ["", "skipACL=yes\n"] {
-        let home = Home::new();
-        let (mut server, port) = serving_with(&home, settings);
+        let home = TestDir::new();
+        let (mut server, port) = start_server_with(&home, settings);
         for path in ["/a", "/a/n10", "/a/n9", "/a/n9/N1", "/a/x", "/a/x/n1"] {
             let create = format!("/console/change?what=create&path={path}");
             assert_eq!(post(&port, &create, SUPER, ""), 200);
@@ -159,7 +159,7 @@ fn listings_are_sorted_and_a_search_hides_protected_subtrees() {
         let protect = "/console/change?what=acl&path=/a/x";
         assert_eq!(post(&port, protect, SUPER, "ip:127.0.0.1:r"), 200);
         let names = |query: &str, headers| {
-            let (_, page) = ask(&port, &format!("/console/list?{query}"), headers);
+            let (_, page) = get_json(&port, &format!("/console/list?{query}"), headers);
             let znodes = page["znodes"].as_array().unwrap().iter();
             let names: Vec<_> = znodes.map(|it| it["name"].as_str().unwrap()).collect();
             names.join(" ")
@@ -168,10 +168,13 @@ fn listings_are_sorted_and_a_search_hides_protected_subtrees() {
         assert_eq!(names("path=/a&after=n9", ""), "n10 x");
         assert_eq!(names("path=/&filter=n1", ""), "a/n9/N1 a/n10");
         assert_eq!(names("path=/a&filter=n1", SUPER), "n9/N1 n10 x/n1");
-        let (_, page) = ask(&port, "/console/list?path=/a", "");
+        let (_, page) = get_json(&port, "/console/list?path=/a", "");
         assert_eq!(page["znodes"][2], serde_json::json!({ "name": "x" }));
-        assert_eq!(ask(&port, "/console/list?path=/a/x&filter=n", "").0, 400);
-        let (status, missing) = ask(&port, "/console/list?path=/b", "");
+        assert_eq!(
+            get_json(&port, "/console/list?path=/a/x&filter=n", "").0,
+            400
+        );
+        let (status, missing) = get_json(&port, "/console/list?path=/b", "");
         assert_eq!((status, &missing["code"]), (400, &(-101).into()));
         server.stop();
     }
@@ -179,32 +182,36 @@ fn listings_are_sorted_and_a_search_hides_protected_subtrees() {
 
 #[test]
 fn znodes_need_a_sign_in_where_clients_must_authenticate() {
-    let home = Home::new();
+    let home = TestDir::new();
     let settings = "enforce.auth.enabled=true\nenforce.auth.schemes=digest\n";
-    let (mut server, port) = serving_with(&home, settings);
+    let (mut server, port) = start_server_with(&home, settings);
     for what in ["node", "children", "stat", "list"] {
         let path = format!("/console/{what}?path=/");
-        assert_eq!(ask(&port, &path, "").0, 400, "{what}");
-        assert_eq!(ask(&port, &path, SUPER).0, 200, "{what}");
+        assert_eq!(get_json(&port, &path, "").0, 400, "{what}");
+        assert_eq!(get_json(&port, &path, SUPER).0, 200, "{what}");
     }
-    assert_eq!(ask(&port, "/console/status", "").0, 200);
+    assert_eq!(get_json(&port, "/console/status", "").0, 200);
     server.stop();
 }
 
 #[test]
 fn only_the_super_user_sees_the_load_and_evicts() {
-    let home = Home::new();
-    let (mut server, port) = serving(&home);
+    let home = TestDir::new();
+    let (mut server, port) = start_server(&home);
     let evict = "/console/evict?session=0x1";
     for (headers, status) in [
         ("", 401),
         ("Authorization: Basic c3VwZXI6c2VjcmV0\r\n", 401),
         ("Authorization: digest super:wrong\r\n", 403),
     ] {
-        assert_eq!(ask(&port, "/console/top", headers).0, status, "{headers}");
+        assert_eq!(
+            get_json(&port, "/console/top", headers).0,
+            status,
+            "{headers}"
+        );
         assert_eq!(post(&port, evict, headers, ""), status, "{headers}");
     }
-    assert_eq!(ask(&port, "/console/top", SUPER).0, 200);
+    assert_eq!(get_json(&port, "/console/top", SUPER).0, 200);
     assert_eq!(post(&port, evict, SUPER, ""), 404);
     assert_eq!(post(&port, "/console/evict?session=x", SUPER, ""), 400);
     server.stop();

@@ -1,7 +1,7 @@
 //! The container's entry point: the contract of the official image and of Bitnami's.
 
 use crate::packaging::script;
-use crate::support::{Home, Running};
+use crate::support::{Process, TestDir};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use vivarium::serve::{Configured, configure_all};
@@ -161,11 +161,11 @@ const BITNAMI: &Rows = &[
 const USERS: &str = "ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=app ZOO_SERVER_PASSWORDS=secret";
 
 /// A container whose directories are in a temporary one.
-struct Container(Home);
+struct Container(TestDir);
 
 impl Container {
     fn new() -> Container {
-        Container(Home::new())
+        Container(TestDir::new())
     }
 
     fn path(&self, name: &str) -> String {
@@ -405,7 +405,7 @@ fn the_users_apply_to_a_mounted_file_and_zk_cli_logs_in() {
     let (directory, mut set) = (container.path(""), variables(USERS));
     set.extend([("ZOO_CONF_DIR", &*directory), ("TMPDIR", &directory)]);
     let (_, flags, _) = container.run(&["printenv", "SERVER_JVMFLAGS"], &set);
-    let mut server = Running::serve_with(&config, &[flags.trim()]);
+    let mut server = Process::serve_with(&config, &[flags.trim()]);
     let command = [
         "-server",
         &server.address(),
@@ -476,7 +476,7 @@ fn a_variable_without_an_effect_is_named() {
 #[test]
 fn the_image_keeps_its_data_where_bitnamis_has_a_volume() {
     for volume in ["bitnami", "bitnami/zookeeper"] {
-        let home = Home::new();
+        let home = TestDir::new();
         let path = |name: &str| home.path().join(name).display().to_string();
         let (conf, bitnami, mounts) = (path("conf"), path("bitnami"), path("mounts"));
         let mounted = format!(
@@ -516,7 +516,7 @@ esac
 
 #[test]
 fn the_image_sets_the_root_acl_however_late_the_ensemble_serves() {
-    let home = Home::new();
+    let home = TestDir::new();
     let program = home.path().join("program");
     fs::write(&program, SLOW_SERVER).unwrap();
     fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
@@ -552,7 +552,7 @@ printf '%s\n' "$2 $(cat "$4") $6" >>closed
 
 #[test]
 fn the_image_sets_the_root_acl_when_sasl_is_required() {
-    let home = Home::new();
+    let home = TestDir::new();
     let program = home.path().join("program");
     fs::write(&program, SASL_ONLY_SERVER).unwrap();
     fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();

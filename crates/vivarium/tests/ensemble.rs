@@ -1,11 +1,11 @@
 //! `vivarium dev`, with `shell` and `status` against it.
 
-use crate::support::{Home, Running, run, shell};
+use crate::support::{Process, TestDir, expect_exit, run, shell, shell_ok};
 use serde_json::Value;
 
-fn dev(home: &Home) -> (Running, String) {
+fn dev(home: &TestDir) -> (Process, String) {
     let data = home.path().display().to_string();
-    let mut dev = Running::start(&[
+    let mut dev = Process::start(&[
         "dev",
         "--servers",
         "3",
@@ -16,13 +16,13 @@ fn dev(home: &Home) -> (Running, String) {
         "--tick-ms",
         "200",
     ]);
-    let servers = dev.wait_for("connect string: ");
+    let servers = dev.wait_for_stdout("connect string: ");
     (dev, servers)
 }
 
 #[test]
 fn an_ensemble_serves_stops_and_has_its_data_when_it_comes_back() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (mut ensemble, servers) = dev(&home);
     assert_eq!(servers.split(',').count(), 3, "{servers}");
     let (first, last) = (
@@ -34,8 +34,8 @@ fn an_ensemble_serves_stops_and_has_its_data_when_it_comes_back() {
         (code, out.as_str(), error.as_str()),
         (Some(0), "", "Created /app\n")
     );
-    assert_eq!(shell(last, &["sync", "/app"]).1, "Sync is OK\n");
-    assert_eq!(shell(last, &["get", "/app"]).1, "hello\n");
+    assert_eq!(shell_ok(last, &["sync", "/app"]), "Sync is OK\n");
+    assert_eq!(shell_ok(last, &["get", "/app"]), "hello\n");
 
     let (code, out, _) = run(&["status", "--server", &servers, "--json"]);
     assert_eq!(code, Some(0));
@@ -57,7 +57,7 @@ fn an_ensemble_serves_stops_and_has_its_data_when_it_comes_back() {
         "{roles:?}"
     );
     assert_eq!(
-        shell(first, &["whoami"]).1,
+        shell_ok(first, &["whoami"]),
         "Auth scheme: User\nip: 127.0.0.1\n"
     );
     ensemble.stop();
@@ -66,26 +66,25 @@ fn an_ensemble_serves_stops_and_has_its_data_when_it_comes_back() {
     assert_eq!(code, Some(1));
     assert_eq!(out.matches("DOWN").count(), 3, "{out}");
     let (mut ensemble, servers) = dev(&home);
-    assert_eq!(shell(&servers, &["get", "/app"]).1, "hello\n");
+    assert_eq!(shell_ok(&servers, &["get", "/app"]), "hello\n");
     ensemble.stop();
 }
 
 #[test]
 fn an_ensemble_keeps_its_size() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (mut ensemble, _) = dev(&home);
     ensemble.stop();
     let data = home.path().display().to_string();
-    let (code, _, error) = run(&["dev", "--servers", "5", "--data-dir", &data]);
-    assert_eq!(code, Some(2), "{error}");
+    let error = expect_exit(2, &["dev", "--servers", "5", "--data-dir", &data]);
     assert!(error.contains("--servers 3"), "{error}");
 }
 
 #[test]
 fn dev_with_tls_prints_a_working_shell_command_and_rejects_plain_text() {
-    let home = Home::new();
+    let home = TestDir::new();
     let data = home.path().display().to_string();
-    let mut dev = Running::start(&[
+    let mut dev = Process::start(&[
         "dev",
         "--tls",
         "--client-port",
@@ -95,8 +94,8 @@ fn dev_with_tls_prints_a_working_shell_command_and_rejects_plain_text() {
         "--tick-ms",
         "200",
     ]);
-    let servers = dev.wait_for("connect string: ");
-    let line = dev.wait_for("shell:");
+    let servers = dev.wait_for_stdout("connect string: ");
+    let line = dev.wait_for_stdout("shell:");
     let (_, command) = line.split_once(" shell ").unwrap();
     let mut words = vec!["shell"];
     words.extend(command.split(' '));

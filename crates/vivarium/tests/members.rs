@@ -1,7 +1,6 @@
 //! Bootstrap and reconfiguration, with real processes.
 
-use crate::support::{Home, Running, free_ports, run, shell};
-use std::fs;
+use crate::support::{Process, TestDir, expect_exit, free_ports, shell, shell_ok};
 
 /// The `server.N` lines of three servers.
 fn server_lines(ports: [u16; 6]) -> String {
@@ -11,9 +10,8 @@ fn server_lines(ports: [u16; 6]) -> String {
 }
 
 /// Writes a server's `myid` and config file, and returns the config file's path.
-fn member(home: &Home, id: usize, more: &str) -> String {
-    fs::create_dir_all(home.data()).unwrap();
-    fs::write(home.data().join("myid"), id.to_string()).unwrap();
+fn member(home: &TestDir, id: usize, more: &str) -> String {
+    home.write_myid(id);
     home.config(&format!(
         "dataDir=DATA\nclientPort=0\nclientPortAddress=127.0.0.1\ntickTime=200\ninitLimit=10\n\
          syncLimit=10\n{more}"
@@ -22,52 +20,47 @@ fn member(home: &Home, id: usize, more: &str) -> String {
 
 #[test]
 fn an_initialised_majority_bootstraps_and_the_last_server_joins() {
-    let homes = [Home::new(), Home::new(), Home::new()];
+    let homes = [TestDir::new(), TestDir::new(), TestDir::new()];
     let lines = server_lines(free_ports());
     let mut ids = 1..;
     let files = homes
         .each_ref()
         .map(|home| member(home, ids.next().unwrap(), &lines));
     // A server that waits for the others has files, but no data.
-    Running::serve(&files[0]).stop();
+    Process::serve(&files[0]).stop();
     for (file, home) in files.iter().zip(&homes).take(2) {
-        let (code, _, stderr) = run(&["init", file]);
-        assert_eq!(code, Some(0), "{stderr}");
+        expect_exit(0, &["init", file]);
         assert!(home.data().join("initialize").exists());
     }
-    let mut first = Running::serve(&files[0]);
-    let mut second = Running::serve(&files[1]);
-    let (code, _, stderr) = shell(&first.address(), &["--wait", "create", "/a", "1"]);
-    assert_eq!(code, Some(0), "{stderr}");
+    let mut first = Process::serve(&files[0]);
+    let mut second = Process::serve(&files[1]);
+    shell_ok(&first.address(), &["--wait", "create", "/a", "1"]);
     second.wait_for_log("serves clients");
     for home in &homes[..2] {
         assert!(!home.data().join("initialize").exists());
     }
-    let mut last = Running::serve(&files[2]);
-    assert_eq!(shell(&last.address(), &["--wait", "get", "/a"]).1, "1\n");
+    let mut last = Process::serve(&files[2]);
+    assert_eq!(shell_ok(&last.address(), &["--wait", "get", "/a"]), "1\n");
     // Once its vote counts, the ensemble keeps its quorum without the first server.
     last.wait_for_log("its vote now counts");
     first.stop();
-    let (code, _, stderr) = run(&["init", &files[0]]);
-    assert_eq!(code, Some(2), "{stderr}");
+    let stderr = expect_exit(2, &["init", &files[0]]);
     assert!(stderr.contains("is not new"), "{stderr}");
-    let (code, _, stderr) = shell(&last.address(), &["--wait", "set", "/a", "2"]);
-    assert_eq!(code, Some(0), "{stderr}");
+    shell_ok(&last.address(), &["--wait", "set", "/a", "2"]);
     second.stop();
     last.stop();
 }
 
 #[test]
 fn a_server_joins_from_a_new_address_although_the_others_have_its_old_one() {
-    let homes = [Home::new(), Home::new(), Home::new()];
+    let homes = [TestDir::new(), TestDir::new(), TestDir::new()];
     let lines = server_lines(free_ports());
     // Nothing listens at the old address.
     let old = lines.replace("server.1=127.0.0.1", "server.1=127.0.0.2");
-    let mut moved = Running::serve(&member(&homes[0], 1, &lines));
+    let mut moved = Process::serve(&member(&homes[0], 1, &lines));
     let others = [2, 3].map(|id| member(&homes[id - 1], id, &old));
-    let mut others = others.each_ref().map(|file| Running::serve(file));
-    let (code, _, stderr) = shell(&moved.address(), &["--wait", "create", "/a", "1"]);
-    assert_eq!(code, Some(0), "{stderr}");
+    let mut others = others.each_ref().map(|file| Process::serve(file));
+    shell_ok(&moved.address(), &["--wait", "create", "/a", "1"]);
     moved.stop();
     for other in &mut others {
         other.stop();
@@ -76,31 +69,30 @@ fn a_server_joins_from_a_new_address_although_the_others_have_its_old_one() {
 
 #[test]
 fn a_reconfiguration_moves_the_client_port() {
-    let home = Home::new();
+    let home = TestDir::new();
     let [quorum, election, next] = free_ports();
     let line = format!("server.1=127.0.0.1:{quorum}:{election}");
     let more = format!(
         "standaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\nsnapCount=2\n{line}\n"
     );
-    let mut server = Running::serve(&member(&home, 1, &more));
+    let mut server = Process::serve(&member(&home, 1, &more));
     let before = server.address();
-    assert_eq!(shell(&before, &["--wait", "create", "/a", "1"]).0, Some(0));
+    shell_ok(&before, &["--wait", "create", "/a", "1"]);
     let line = format!("{line};127.0.0.1:{next}");
-    let (code, _, stderr) = shell(&before, &["reconfig", "-add", &line]);
-    assert_eq!(code, Some(0), "{stderr}");
+    shell_ok(&before, &["reconfig", "-add", &line]);
     let after = format!("127.0.0.1:{next}");
-    assert_eq!(shell(&after, &["--wait", "get", "/a"]).1, "1\n");
+    assert_eq!(shell_ok(&after, &["--wait", "get", "/a"]), "1\n");
     assert_eq!(shell(&before, &["get", "/a"]).0, Some(1));
     server.wait_for_next_log("the members are now");
     // The first snapshot may have been begun before the change.
     for data in ["2", "3"] {
-        assert_eq!(shell(&after, &["set", "/a", data]).0, Some(0));
+        shell_ok(&after, &["set", "/a", data]);
         server.wait_for_next_log("took a snapshot");
     }
     server.stop();
     // Restart from the original config file: containers regenerate it, and it may be read-only.
-    let mut server = Running::serve(&member(&home, 1, &more));
+    let mut server = Process::serve(&member(&home, 1, &more));
     assert_eq!(server.address(), after);
-    assert_eq!(shell(&after, &["--wait", "get", "/a"]).1, "3\n");
+    assert_eq!(shell_ok(&after, &["--wait", "get", "/a"]), "3\n");
     server.stop();
 }

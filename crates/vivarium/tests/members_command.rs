@@ -1,7 +1,7 @@
 //! `vivarium members`, with processes.
 
 use crate::support::members::{Machine, ensemble, line, lines};
-use crate::support::{free_ports, run};
+use crate::support::{expect_exit, free_ports};
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::thread;
@@ -11,14 +11,14 @@ fn roles(machine: &Machine) -> Vec<String> {
     machine.list().into_iter().map(role).collect()
 }
 
-fn observing(line: &str) -> String {
+fn as_observer(line: &str) -> String {
     line.replace(';', ":observer;")
 }
 
 #[test]
 fn the_only_server_that_the_command_knows_may_leave() {
     let mut machines = ensemble(&lines::<3>());
-    // The leader closes its connections at once.
+    // Removing the leader is the hardest case, because it closes its connections at once.
     let leader = machines[0].leader();
     let number = (leader + 1).to_string();
     let (code, _, stderr) = machines[leader].members(&["remove", &number]);
@@ -46,7 +46,7 @@ fn a_command_fails_over_to_other_members() {
         while !adding.is_finished() && machines[1].list().len() < 4 {
             thread::yield_now();
         }
-        machines[0].running.signal("KILL");
+        machines[0].process.signal("KILL");
         (Machine::start(4, &lines), adding.join().unwrap())
     });
     assert_eq!(code, Some(0), "{stderr}");
@@ -56,7 +56,7 @@ fn a_command_fails_over_to_other_members() {
 #[test]
 fn an_observers_replacement_is_an_observer() {
     let [voter, old, new] = lines();
-    let machines = ensemble(&[voter.clone(), observing(&old)]);
+    let machines = ensemble(&[voter.clone(), as_observer(&old)]);
     let _new = Machine::start(3, &[voter, new.clone()]);
     for _ in 0..2 {
         let (code, _, stderr) = machines[0].members(&["replace", "2", &new]);
@@ -68,7 +68,7 @@ fn an_observers_replacement_is_an_observer() {
 #[test]
 fn an_observer_keeps_its_role_when_its_client_port_changes() {
     let [a, b, c, quorum, election, before, after] = free_ports();
-    let observer = observing(&line(2, [quorum, election, before]));
+    let observer = as_observer(&line(2, [quorum, election, before]));
     let machines = ensemble(&[line(1, [a, b, c]), observer]);
     let (code, _, stderr) = machines[0].members(&["add", &line(2, [quorum, election, after])]);
     assert_eq!(code, Some(0), "{stderr}");
@@ -81,15 +81,17 @@ fn a_read_only_server_has_not_caught_up() {
     let [a, b, c, quorum, election] = free_ports();
     let port = read_only.local_addr().unwrap().port();
     thread::spawn(move || {
-        for mut asker in read_only.incoming().flatten() {
-            asker.read_exact(&mut [0; 4]).unwrap();
-            asker.write_all(b"Zxid: 0x0\nMode: read-only\n").unwrap();
+        for mut socket in read_only.incoming().flatten() {
+            socket.read_exact(&mut [0; 4]).unwrap();
+            socket.write_all(b"Zxid: 0x0\nMode: read-only\n").unwrap();
         }
     });
     let machines = ensemble(&[line(1, [a, b, c])]);
     let (new, server) = (line(2, [quorum, election, port]), machines[0].address());
-    let (code, _, stderr) = run(&["members", "add", &new, "--patience", "0", "-s", &server]);
-    assert_eq!(code, Some(1), "{stderr}");
+    let stderr = expect_exit(
+        1,
+        &["members", "add", &new, "--patience", "0", "-s", &server],
+    );
     assert!(stderr.contains("has to catch up"), "{stderr}");
     assert!(stderr.contains("read-only"), "{stderr}");
 }

@@ -1,7 +1,7 @@
 //! Reconfigurations that change the quorum and election ports of running servers.
 
 use crate::support::members::{ensemble, line};
-use crate::support::{free_ports, shell};
+use crate::support::{free_ports, shell_ok};
 use std::net::{Ipv4Addr, TcpStream};
 use std::thread;
 
@@ -20,19 +20,17 @@ fn servers_elect_and_follow_on_reconfigured_ports() {
     }
     let mut machines = ensemble(&before);
     let change = ["reconfig", "-members", &after.join(",")];
-    let (code, _, stderr) = shell(&machines[0].address(), &change);
-    assert_eq!(code, Some(0), "{stderr}");
+    shell_ok(&machines[0].address(), &change);
     for (machine, ports) in machines.iter().zip(ports) {
         // The server applies the reconfiguration before it answers a later write.
         let write = ["--wait", "create", "-s", "/a"];
-        assert_eq!(shell(&machine.address(), &write).0, Some(0));
+        shell_ok(&machine.address(), &write);
         assert_eq!(ports.map(listens), [false, false, true, true, true]);
     }
     let leader = machines[0].leader();
-    machines.remove(leader).running.stop();
+    machines.remove(leader).process.stop();
     for machine in &mut machines {
-        let (code, _, stderr) = shell(&machine.address(), &["--wait", "ls", "/"]);
-        assert_eq!(code, Some(0), "{stderr}");
+        shell_ok(&machine.address(), &["--wait", "ls", "/"]);
     }
 }
 
@@ -48,7 +46,7 @@ fn old_and_new_ports_are_open_while_a_reconfiguration_is_pending() {
     let address = machines[leader].address();
     let settings = vivarium_client::ConnectSettings::default();
     let client = vivarium_client::BlockingClient::open(&address, settings).unwrap();
-    let follower = &machines[1 - leader].running;
+    let follower = &machines[1 - leader].process;
     follower.signal("STOP");
     let open = thread::scope(|scope| {
         let asking = scope.spawn(|| client.wait(client.reconfig(Some(&moved), None, None)));

@@ -1,7 +1,7 @@
 //! The metrics port, with scrapers and misbehaving clients.
 
-use crate::support::http::{connect, get, send_raw};
-use crate::support::{Home, Running, free_ports, shell};
+use crate::support::http::{connect, get, get_status, send_raw};
+use crate::support::{Process, TestDir, free_ports, shell_ok};
 use std::fs;
 use std::io::{Read, Write};
 
@@ -9,27 +9,24 @@ const SETTINGS: &str = "metricsProvider.className=org.apache.zookeeper.metrics.p
     metricsProvider.httpHost=127.0.0.1\nmetricsProvider.httpPort=0";
 
 /// A server with metrics on a free port, and the port.
-fn start(home: &Home) -> (Running, String) {
-    let mut server = Running::serve(&home.standalone(SETTINGS));
+fn start(home: &TestDir) -> (Process, String) {
+    let mut server = Process::serve(&home.standalone(SETTINGS));
     let port = port_of(&mut server);
     (server, port)
 }
 
-fn port_of(server: &mut Running) -> String {
-    let port = server.logged("metrics: http://127.0.0.1:");
+fn port_of(server: &mut Process) -> String {
+    let port = server.wait_for_log_suffix("metrics: http://127.0.0.1:");
     port.trim_end_matches("/metrics").to_owned()
 }
 
 #[test]
 fn a_scrape_shows_what_clients_did() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (mut server, port) = start(&home);
-    assert_eq!(
-        shell(&server.address(), &["create", "/a\"b", "one"]).0,
-        Some(0)
-    );
+    shell_ok(&server.address(), &["create", "/a\"b", "one"]);
     let quota = ["setquota", "-n", "5", "/a\"b"];
-    assert_eq!(shell(&server.address(), &quota).0, Some(0));
+    shell_ok(&server.address(), &quota);
     let (status, head, body) = get(&port, "/metrics", "");
     assert_eq!(status, 200, "{head}");
     assert!(
@@ -57,21 +54,20 @@ fn a_scrape_shows_what_clients_did() {
 
 #[test]
 fn a_read_only_server_does_not_count_as_serving() {
-    let homes = [Home::new(), Home::new()];
+    let homes = [TestDir::new(), TestDir::new()];
     let [a, b, c, d] = free_ports();
     let mut ids = 1..;
     let files = homes.each_ref().map(|home| {
         let id: u32 = ids.next().unwrap();
-        fs::create_dir_all(home.data()).unwrap();
-        fs::write(home.data().join("myid"), id.to_string()).unwrap();
+        home.write_myid(id);
         home.config(&format!(
             "dataDir=DATA\nclientPort=0\nclientPortAddress=127.0.0.1\ntickTime=200\ninitLimit=10\n\
              syncLimit=10\nreadonlymode.enabled=true\nserver.1=127.0.0.1:{a}:{b}\n\
              server.2=127.0.0.1:{c}:{d}\n{SETTINGS}"
         ))
     });
-    let mut server = Running::serve(&files[0]);
-    let mut other = Running::serve(&files[1]);
+    let mut server = Process::serve(&files[0]);
+    let mut other = Process::serve(&files[1]);
     let port = port_of(&mut server);
     server.wait_for_log("serves clients");
     let (_, _, page) = get(&port, "/metrics", "");
@@ -89,9 +85,9 @@ fn a_read_only_server_does_not_count_as_serving() {
 
 #[test]
 fn other_paths_and_methods_are_rejected() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (mut server, port) = start(&home);
-    assert_eq!(get(&port, "/", "").0, 404);
+    assert_eq!(get_status(&port, "/", ""), 404);
     for (request, status) in [
         (
             &b"TRACE /metrics HTTP/1.1\r\nConnection: close\r\n\r\n"[..],
@@ -115,7 +111,7 @@ fn other_paths_and_methods_are_rejected() {
 
 #[test]
 fn pipelined_requests_are_answered_in_order() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (mut server, port) = start(&home);
     let mut stream = connect(&port);
     let request = b"HEAD /metrics HTTP/1.1\r\nHost: h\r\n\r\n";
@@ -137,7 +133,7 @@ fn pipelined_requests_are_answered_in_order() {
 
 #[test]
 fn stalled_connections_do_not_block_a_scraper() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (mut server, port) = start(&home);
     let silent: Vec<_> = (0..200)
         .map(|_| {
@@ -147,38 +143,35 @@ fn stalled_connections_do_not_block_a_scraper() {
             stream
         })
         .collect();
-    assert_eq!(get(&port, "/metrics", "").0, 200);
+    assert_eq!(get_status(&port, "/metrics", ""), 200);
     drop(silent);
     server.stop();
 }
 
 #[test]
 fn a_port_that_is_taken_is_logged_and_the_server_serves() {
-    let home = Home::new();
+    let home = TestDir::new();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
     let file = home.standalone(&format!(
         "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n\
          metricsProvider.httpHost=127.0.0.1\nmetricsProvider.httpPort={port}"
     ));
-    let mut server = Running::serve(&file);
+    let mut server = Process::serve(&file);
     server.wait_for_log(&format!("metrics: cannot listen on port {port}"));
-    assert_eq!(
-        shell(&server.address(), &["create", "/a", "one"]).0,
-        Some(0)
-    );
+    shell_ok(&server.address(), &["create", "/a", "one"]);
     drop(taken);
     server.wait_for_log("metrics: http://127.0.0.1:");
-    assert_eq!(get(&port, "/metrics", "").0, 200);
+    assert_eq!(get_status(&port, "/metrics", ""), 200);
     server.stop();
 }
 
 #[test]
 fn the_expiry_of_a_certificate_follows_reloads_but_never_to_an_expired_one() {
-    let home = Home::new();
+    let home = TestDir::new();
     let authority = vivarium::certs::Authority::open(home.path()).unwrap();
     let own = authority.issue(&["localhost"], 10).unwrap();
-    let mut server = Running::serve(&home.standalone(&format!(
+    let mut server = Process::serve(&home.standalone(&format!(
         "{SETTINGS}\nclient.portUnification=true\nssl.clientAuth=none\nssl.keyStore.location={}",
         own.display()
     )));

@@ -1,6 +1,6 @@
 //! The packaging scripts, run with the built binary.
 
-use crate::support::{Home, Running, free_ports};
+use crate::support::{Process, TestDir, free_ports};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
@@ -29,7 +29,7 @@ pub(crate) fn script(
 
 #[test]
 fn zk_server_starts_shows_and_stops_a_server() {
-    let home = Home::new();
+    let home = TestDir::new();
     let [port] = free_ports();
     home.config(&format!(
         "dataDir=DATA\nclientPort={port}\nclientPortAddress=127.0.0.1\ntickTime=500\n"
@@ -66,17 +66,17 @@ fn zk_server_starts_shows_and_stops_a_server() {
     assert_eq!((code, &*out), (0, "Stopping zookeeper ... STOPPED\n"));
 }
 
-/// The certificate names neither this machine nor its address.
+/// The status check succeeds although the certificate is for another host.
 #[test]
 fn zk_server_shows_a_tls_only_server() {
-    let home = Home::new();
+    let home = TestDir::new();
     let store = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/tests/stores/zk9.pem");
     let [port] = free_ports();
     let settings = format!(
         "dataDir=DATA\nsecureClientPort={port}\nsecureClientPortAddress=127.0.0.1\n\
          ssl.clientAuth=none\nssl.keyStore.location={store}\n"
     );
-    let mut server = Running::start(&["serve", &home.config(&settings)]);
+    let mut server = Process::start(&["serve", &home.config(&settings)]);
     server.wait_for_log("serves clients");
     fs::write(home.data().join("myid"), "1").unwrap();
     let directory = home.path().display().to_string();
@@ -108,10 +108,9 @@ fn zk_server_shows_a_tls_only_server() {
 
 #[test]
 fn a_server_without_a_quorum_is_live_and_not_ready() {
-    let home = Home::new();
+    let home = TestDir::new();
     let [port, a, b, c, d] = free_ports();
-    fs::create_dir_all(home.data()).unwrap();
-    fs::write(home.data().join("myid"), "1").unwrap();
+    home.write_myid(1);
     let config = home.config(&format!(
         "dataDir=DATA\ninitLimit=5\nsyncLimit=5\npreAllocSize=64\nserver.1=127.0.0.1:{a}:{b};127.0.0.1:{port}\nserver.2=127.0.0.1:{c}:{d}\n"
     ));
@@ -123,7 +122,7 @@ fn a_server_without_a_quorum_is_live_and_not_ready() {
         ("ZOO_HC_TIMEOUT", "9"),
     ];
     let live = |variables: &[_]| script("container/healthcheck.sh", &[], variables).0;
-    let mut server = Running::start(&["serve", &config]);
+    let mut server = Process::start(&["serve", &config]);
     server.wait_for_log(&format!("port {port}"));
     assert_eq!([live(&by_file), live(&by_port)], [0, 0]);
     let (code, _, stderr) = script("bin/zkServer.sh", &["status"], &by_file);
@@ -149,7 +148,7 @@ fn the_manifest_uses_the_image_that_the_dockerfile_says_to_build() {
 
 #[test]
 fn zk_server_stop_does_not_wait_for_a_zombie() {
-    let home = Home::new();
+    let home = TestDir::new();
     home.config("dataDir=DATA\n");
     fs::create_dir_all(home.data()).unwrap();
     // The child stays a zombie until the script has finished.
@@ -181,7 +180,7 @@ fn zk_server_finds_the_configuration_of_the_image() {
 /// Apache's server accepts its JAAS file only as a flag, and the scripts that set it may use bash syntax.
 #[test]
 fn flags_in_the_scripts_beside_the_configuration_reach_the_server() {
-    let home = Home::new();
+    let home = TestDir::new();
     home.config("dataDir=DATA\nclientPort=0\n");
     let (directory, data) = (home.path().display().to_string(), home.data());
     let variables = [
@@ -206,7 +205,7 @@ fn flags_in_the_scripts_beside_the_configuration_reach_the_server() {
 
 #[test]
 fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (run, bin) = (home.path().join("run"), home.path().join("bin"));
     fs::create_dir(&run).unwrap();
     fs::create_dir(&bin).unwrap();
@@ -222,7 +221,7 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
         ("PATH", path.as_str()),
         ("VIVARIUM_RUN", run.to_str().unwrap()),
     ];
-    let last_asked = |action: &str, before: &str| {
+    let last_call = |action: &str, before: &str| {
         for (name, arguments) in [
             ("preinst", [action, before]),
             ("postinst", ["configure", before]),
@@ -230,18 +229,18 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
             let (code, _, stderr) = script(&format!("deb/{name}"), &arguments, &variables);
             assert_eq!(code, 0, "{name}: {stderr}");
         }
-        let asked = fs::read_to_string(run.join("systemctl")).unwrap();
-        asked.lines().last().unwrap().to_owned()
+        let calls = fs::read_to_string(run.join("systemctl")).unwrap();
+        calls.lines().last().unwrap().to_owned()
     };
     fs::create_dir_all(run.join("systemd/system")).unwrap();
-    last_asked("install", "");
-    let asked = fs::read_to_string(run.join("systemctl")).unwrap();
-    assert_eq!(asked, "daemon-reload\n");
+    last_call("install", "");
+    let calls = fs::read_to_string(run.join("systemctl")).unwrap();
+    assert_eq!(calls, "daemon-reload\n");
     for (action, before, last) in [
         ("upgrade", "0.1.0", "try-restart vivarium.service"),
         ("install", "0.1.0", "start vivarium.service"),
         ("upgrade", "0.1.0", "try-restart vivarium.service"),
     ] {
-        assert_eq!(last_asked(action, before), last, "{action} {before}");
+        assert_eq!(last_call(action, before), last, "{action} {before}");
     }
 }

@@ -1,6 +1,6 @@
 //! Replays the recordings of `serve --record`.
 
-use crate::support::{Home, Running, free_ports, shell};
+use crate::support::{Process, TestDir, free_ports, shell_ok};
 use recording::{Ending, ReadError, ReplayError, Replayed, replay, runs};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,16 +9,16 @@ use vivarium_client::{Acl, Auth, Client, ConnectSettings, CreateMode, Perms};
 #[tokio::test]
 async fn every_run_of_an_ensemble_with_a_killed_server_replays_without_a_difference() {
     let ports = free_ports::<6>();
-    let homes = [Home::new(), Home::new(), Home::new()];
+    let homes = [TestDir::new(), TestDir::new(), TestDir::new()];
     let configs: Vec<String> = (1..=3)
         .map(|id| member(&homes[id - 1], id, ports))
         .collect();
-    let mut servers: Vec<Running> = homes
+    let mut servers: Vec<Process> = homes
         .iter()
         .zip(&configs)
         .map(|(home, config)| serve(home, config))
         .collect();
-    let all: Vec<String> = servers.iter().map(Running::address).collect();
+    let all: Vec<String> = servers.iter().map(Process::address).collect();
     let client = Client::start(&all.join(","), ConnectSettings::default()).unwrap();
     traffic(&client, "/before").await;
     for victim in 0..3 {
@@ -31,7 +31,7 @@ async fn every_run_of_an_ensemble_with_a_killed_server_replays_without_a_differe
         again.close().await;
     }
     drop(client);
-    servers.iter_mut().for_each(Running::stop);
+    servers.iter_mut().for_each(Process::stop);
     for home in &homes {
         let [killed, stopped] = replayed(home).try_into().unwrap();
         assert_eq!(killed.ending, Ending::CutOff);
@@ -43,7 +43,7 @@ async fn every_run_of_an_ensemble_with_a_killed_server_replays_without_a_differe
 
 #[tokio::test]
 async fn a_flipped_byte_in_a_recording_is_found_wherever_it_is() {
-    let home = Home::new();
+    let home = TestDir::new();
     let mut server = serve(&home, &home.standalone(""));
     let client = Client::open(&server.address(), ConnectSettings::default())
         .await
@@ -70,7 +70,7 @@ async fn a_flipped_byte_in_a_recording_is_found_wherever_it_is() {
 
 #[tokio::test]
 async fn authentication_replays_without_recorded_passwords() {
-    let home = Home::new();
+    let home = TestDir::new();
     let users = home.path().join("users");
     fs::write(&users, "bob:first-secret\n").unwrap();
     let mut server = serve(
@@ -105,15 +105,15 @@ async fn authentication_replays_without_recorded_passwords() {
 
 #[test]
 fn a_server_that_cannot_record_says_so_and_serves() {
-    let home = Home::new();
+    let home = TestDir::new();
     let config = home.standalone("");
     let file = home.path().join("a-file");
     fs::write(&file, b"").unwrap();
     let directory = file.join("below").display().to_string();
-    let mut server = Running::start(&["serve", &config, "--record", &directory]);
-    let port = server.wait_for("client port: ");
+    let mut server = Process::start(&["serve", &config, "--record", &directory]);
+    let port = server.wait_for_stdout("client port: ");
     let address = format!("127.0.0.1:{port}");
-    assert_eq!(shell(&address, &["create", "/a", "x"]).0, Some(0));
+    shell_ok(&address, &["create", "/a", "x"]);
     server.stop();
     let stderr = server.standard_error();
     assert_eq!(
@@ -125,12 +125,12 @@ fn a_server_that_cannot_record_says_so_and_serves() {
 
 #[tokio::test]
 async fn a_recording_that_is_full_ends_and_the_server_goes_on() {
-    let home = Home::new();
+    let home = TestDir::new();
     let directory = recordings(&home).display().to_string();
     let config = home.standalone("");
     let record = ["--record", &directory, "--record-mib-max", "1"];
-    let mut server = Running::start(&[&["serve", config.as_str()][..], &record].concat());
-    let address = format!("127.0.0.1:{}", server.wait_for("client port: "));
+    let mut server = Process::start(&[&["serve", config.as_str()][..], &record].concat());
+    let address = format!("127.0.0.1:{}", server.wait_for_stdout("client port: "));
     let client = Client::open(&address, ConnectSettings::default())
         .await
         .unwrap();
@@ -152,18 +152,18 @@ async fn a_recording_that_is_full_ends_and_the_server_goes_on() {
     assert_eq!(run.ending, Ending::Full);
 }
 
-fn serve(home: &Home, config: &str) -> Running {
-    Running::serve_with(
+fn serve(home: &TestDir, config: &str) -> Process {
+    Process::serve_with(
         config,
         &["--record", &recordings(home).display().to_string()],
     )
 }
 
-fn recordings(home: &Home) -> PathBuf {
+fn recordings(home: &TestDir) -> PathBuf {
     home.path().join("recordings")
 }
 
-fn replayed(home: &Home) -> Vec<Replayed> {
+fn replayed(home: &TestDir) -> Vec<Replayed> {
     let runs = runs(&recordings(home)).unwrap();
     let replay_one = |run: &PathBuf| {
         let replayed = replay(run).unwrap();
@@ -175,7 +175,7 @@ fn replayed(home: &Home) -> Vec<Replayed> {
 }
 
 /// Waits until the recording of run number `run` is long enough to replay.
-fn wait_for_bytes(home: &Home, run: u32) {
+fn wait_for_bytes(home: &TestDir, run: u32) {
     let part = recordings(home).join(format!("run-{run:06}/part-000001"));
     while length(&part) < 16 * 1024 {
         std::thread::yield_now();
@@ -186,9 +186,8 @@ fn length(file: &Path) -> u64 {
     fs::metadata(file).map_or(0, |metadata| metadata.len())
 }
 
-fn member(home: &Home, id: usize, ports: [u16; 6]) -> String {
-    fs::create_dir_all(home.data()).unwrap();
-    fs::write(home.data().join("myid"), id.to_string()).unwrap();
+fn member(home: &TestDir, id: usize, ports: [u16; 6]) -> String {
+    home.write_myid(id);
     let servers: String = (0..3)
         .map(|n| {
             let (quorum, election) = (ports[2 * n], ports[2 * n + 1]);

@@ -1,13 +1,13 @@
 //! `vivarium serve` as a process: configuration errors, exit codes and signals.
 
-use crate::support::{Home, Running, free_ports, run, shell};
+use crate::support::{Process, TestDir, expect_exit, free_ports, run, shell, shell_ok};
 use std::fs;
 use std::net::TcpListener;
 use std::time::Duration;
 
 #[test]
 fn a_config_error_is_one_line_and_exit_code_2() {
-    let home = Home::new();
+    let home = TestDir::new();
     let three = "dataDir=DATA\nclientPort=0\ninitLimit=5\nsyncLimit=5\n\
         server.1=127.0.0.1:1:2\nserver.2=127.0.0.1:3:4\nserver.3=127.0.0.1:5:6\n";
     for (file, message) in [
@@ -27,8 +27,7 @@ fn a_config_error_is_one_line_and_exit_code_2() {
         ),
         ("dataDir=\\u12", "line 1: \\u must be followed by"),
     ] {
-        let (code, _, error) = run(&["serve", &home.config(file)]);
-        assert_eq!(code, Some(2), "{error}");
+        let error = expect_exit(2, &["serve", &home.config(file)]);
         assert!(error.contains(message), "{error} should say {message}");
         assert_eq!(error.lines().count(), 1, "{error}");
     }
@@ -45,43 +44,38 @@ fn a_config_error_is_one_line_and_exit_code_2() {
 
 #[test]
 fn a_port_in_use_is_named() {
-    let home = Home::new();
+    let home = TestDir::new();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
     let file = format!("dataDir=DATA\nclientPort={port}\nclientPortAddress=127.0.0.1\n");
-    let (code, _, error) = run(&["serve", &home.config(&file)]);
-    assert_eq!(code, Some(1), "{error}");
+    let error = expect_exit(1, &["serve", &home.config(&file)]);
     assert!(
         error.contains(&format!("port {port} is in use by another process")),
         "{error}"
     );
     let [election, a, b] = free_ports();
-    fs::create_dir_all(home.data()).unwrap();
-    fs::write(home.data().join("myid"), "1").unwrap();
+    home.write_myid(1);
     let file = format!(
         "dataDir=DATA\nclientPort=0\ninitLimit=5\nsyncLimit=5\n\
          server.1=127.0.0.1:{election}:{port}\nserver.2=127.0.0.1:{a}:{b}\n"
     );
-    let (code, _, error) = run(&["serve", &home.config(&file)]);
-    assert_eq!(code, Some(14), "{error}");
+    let error = expect_exit(14, &["serve", &home.config(&file)]);
     assert!(error.contains("the election port"), "{error}");
 }
 
 #[test]
 fn a_data_directory_that_another_server_uses_or_apache_filled_is_refused() {
-    let home = Home::new();
-    let mut first = Running::serve(&home.standalone(""));
-    let (code, _, error) = run(&["serve", &home.standalone("")]);
-    assert_eq!(code, Some(3), "{error}");
+    let home = TestDir::new();
+    let mut first = Process::serve(&home.standalone(""));
+    let error = expect_exit(3, &["serve", &home.standalone("")]);
     assert!(error.contains("is in use by another server"), "{error}");
     first.stop();
 
-    let other = Home::new();
+    let other = TestDir::new();
     let version_2 = other.data().join("version-2");
     fs::create_dir_all(&version_2).unwrap();
     fs::write(version_2.join("log.1"), b"ZKLG").unwrap();
-    let (code, _, error) = run(&["serve", &other.standalone("")]);
-    assert_eq!(code, Some(3), "{error}");
+    let error = expect_exit(3, &["serve", &other.standalone("")]);
     assert!(error.contains("contains Apache ZooKeeper data"), "{error}");
     let command = format!(
         "vivarium import {0} --to {0}-vivarium",
@@ -92,20 +86,20 @@ fn a_data_directory_that_another_server_uses_or_apache_filled_is_refused() {
 
 #[test]
 fn a_server_waits_for_the_directory_of_one_that_is_ending() {
-    let home = Home::new();
-    let mut first = Running::serve(&home.standalone(""));
-    let mut second = Running::start(&["serve", &home.standalone("")]);
+    let home = TestDir::new();
+    let mut first = Process::serve(&home.standalone(""));
+    let mut second = Process::start(&["serve", &home.standalone("")]);
     second.wait_for_log("another server uses");
     first.stop();
-    second.wait_for("client port: ");
+    second.wait_for_stdout("client port: ");
     second.stop();
 }
 
 #[test]
 fn the_first_line_names_version_configuration_and_data_directory() {
-    let home = Home::new();
+    let home = TestDir::new();
     let file = home.standalone("sslQuorum=true");
-    let mut server = Running::serve(&file);
+    let mut server = Process::serve(&file);
     server.stop();
     let lines = server.standard_error();
     let first = lines.lines().next().unwrap();
@@ -117,9 +111,9 @@ fn the_first_line_names_version_configuration_and_data_directory() {
 
 #[test]
 fn every_key_without_effect_is_one_line_on_standard_error() {
-    let home = Home::new();
+    let home = TestDir::new();
     let file = home.standalone("sslQuorum=true\nnio.numWorkerThreads=4\n");
-    let mut server = Running::serve(&file);
+    let mut server = Process::serve(&file);
     server.stop();
     let lines = server.standard_error();
     let about = |level: &str, key: &str| {
@@ -138,35 +132,32 @@ fn every_key_without_effect_is_one_line_on_standard_error() {
 
 #[test]
 fn acknowledged_writes_survive_a_stop_and_a_kill() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone(""));
-    assert_eq!(
-        shell(&server.address(), &["create", "/a", "one"]).0,
-        Some(0)
-    );
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(""));
+    shell_ok(&server.address(), &["create", "/a", "one"]);
     server.stop();
-    let mut server = Running::serve(&home.standalone(""));
-    assert_eq!(shell(&server.address(), &["get", "/a"]).1, "one\n");
-    assert_eq!(shell(&server.address(), &["set", "/a", "two"]).0, Some(0));
+    let mut server = Process::serve(&home.standalone(""));
+    assert_eq!(shell_ok(&server.address(), &["get", "/a"]), "one\n");
+    shell_ok(&server.address(), &["set", "/a", "two"]);
     server.kill();
-    let mut server = Running::serve(&home.standalone(""));
-    assert_eq!(shell(&server.address(), &["get", "/a"]).1, "two\n");
+    let mut server = Process::serve(&home.standalone(""));
+    assert_eq!(shell_ok(&server.address(), &["get", "/a"]), "two\n");
     server.stop();
 }
 
 #[test]
 fn sigquit_does_not_stop_the_server() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone(""));
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(""));
     server.signal("QUIT");
     server.wait_for_log("goes on after SIGQUIT");
-    assert_eq!(shell(&server.address(), &["create", "/a", "1"]).0, Some(0));
+    shell_ok(&server.address(), &["create", "/a", "1"]);
     server.stop();
 }
 
 #[test]
 fn apaches_form_with_a_port_and_a_directory_works_and_defines_too() {
-    let home = Home::new();
+    let home = TestDir::new();
     let data = home.data().display().to_string();
     let arguments = [
         "serve",
@@ -176,8 +167,8 @@ fn apaches_form_with_a_port_and_a_directory_works_and_defines_too() {
         "7",
         "-Dzookeeper.4lw.commands.whitelist=conf",
     ];
-    let mut server = Running::start(&arguments);
-    let port = server.wait_for("client port: ");
+    let mut server = Process::start(&arguments);
+    let port = server.wait_for_stdout("client port: ");
     let server_name = format!("127.0.0.1:{port}");
     let conf = loop {
         let answer = vivarium::four_letter::ask(&server_name, "conf", Duration::from_secs(5));
@@ -195,8 +186,8 @@ fn apaches_form_with_a_port_and_a_directory_works_and_defines_too() {
 
 #[test]
 fn a_damaged_log_is_refused_with_the_file_and_exit_code_10() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone("preAllocSize=1024"));
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone("preAllocSize=1024"));
     for node in 0..20 {
         shell(
             &server.address(),
@@ -218,8 +209,7 @@ fn a_damaged_log_is_refused_with_the_file_and_exit_code_10() {
     }
     assert_eq!(damaged, 1);
     for _ in 0..2 {
-        let (code, _, error) = run(&["serve", &home.standalone("preAllocSize=1024")]);
-        assert_eq!(code, Some(10), "{error}");
+        let error = expect_exit(10, &["serve", &home.standalone("preAllocSize=1024")]);
         assert!(error.contains("is damaged"), "{error}");
         assert!(error.contains("from a backup"), "{error}");
     }
@@ -227,12 +217,11 @@ fn a_damaged_log_is_refused_with_the_file_and_exit_code_10() {
 
 #[test]
 fn refound_turns_a_standalone_server_into_an_ensemble() {
-    let homes = [Home::new(), Home::new(), Home::new()];
-    let mut alone = Running::serve(&homes[0].standalone(""));
-    assert_eq!(shell(&alone.address(), &["create", "/a", "1"]).0, Some(0));
+    let homes = [TestDir::new(), TestDir::new(), TestDir::new()];
+    let mut alone = Process::serve(&homes[0].standalone(""));
+    shell_ok(&alone.address(), &["create", "/a", "1"]);
     alone.stop();
-    let (code, _, error) = run(&["refound", &homes[0].standalone("")]);
-    assert_eq!(code, Some(2), "{error}");
+    expect_exit(2, &["refound", &homes[0].standalone("")]);
 
     let ports: [u16; 6] = free_ports();
     let lines = ports.chunks(2).zip(1..).map(|(ports, id)| {
@@ -245,8 +234,7 @@ fn refound_turns_a_standalone_server_into_an_ensemble() {
     let mut id = 0;
     let files = homes.each_ref().map(|home| {
         id += 1;
-        fs::create_dir_all(home.data()).unwrap();
-        fs::write(home.data().join("myid"), id.to_string()).unwrap();
+        home.write_myid(id);
         home.config(&format!(
             "dataDir=DATA\nclientPort=0\nclientPortAddress=127.0.0.1\ntickTime=500\n\
              initLimit=20\nsyncLimit=10\n{lines}"
@@ -255,16 +243,14 @@ fn refound_turns_a_standalone_server_into_an_ensemble() {
     let voter = fs::read_to_string(&files[0]).unwrap();
     let observer = voter.replace("\nserver.2=", ":observer\nserver.2=");
     fs::write(&files[0], observer).unwrap();
-    let (code, _, error) = run(&["refound", &files[0]]);
-    assert_eq!(code, Some(2), "{error}");
+    let error = expect_exit(2, &["refound", &files[0]]);
     assert!(error.contains("make it a voter"), "{error}");
     fs::write(&files[0], voter).unwrap();
-    let (code, _, stderr) = run(&["refound", &files[0]]);
-    assert_eq!(code, Some(0), "{stderr}");
+    let stderr = expect_exit(0, &["refound", &files[0]]);
     assert!(stderr.contains("of the servers 2, 3"), "{stderr}");
-    let mut servers = files.each_ref().map(|file| Running::serve(file));
+    let mut servers = files.each_ref().map(|file| Process::serve(file));
     for server in &servers {
-        assert_eq!(shell(&server.address(), &["get", "/a"]).1, "1\n");
+        assert_eq!(shell_ok(&server.address(), &["get", "/a"]), "1\n");
     }
     for server in &mut servers {
         server.stop();
@@ -273,8 +259,8 @@ fn refound_turns_a_standalone_server_into_an_ensemble() {
 
 #[test]
 fn the_json_log_has_one_object_per_line() {
-    let home = Home::new();
-    let mut server = Running::serve_with(&home.standalone(""), &["--log-format", "json"]);
+    let home = TestDir::new();
+    let mut server = Process::serve_with(&home.standalone(""), &["--log-format", "json"]);
     server.stop();
     let lines = server.standard_error();
     for line in lines.lines() {
@@ -290,8 +276,8 @@ fn the_json_log_has_one_object_per_line() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_server_asks_for_no_huge_pages() {
-    let home = Home::new();
-    let server = Running::serve(&home.standalone(""));
+    let home = TestDir::new();
+    let server = Process::serve(&home.standalone(""));
     let maps = fs::read_to_string(format!("/proc/{}/smaps", server.pid())).unwrap();
     let flags = maps
         .lines()

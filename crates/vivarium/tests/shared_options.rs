@@ -1,8 +1,8 @@
 //! The options that all commands share, and the files that are generated from the command line.
 
-use crate::support::http::get;
+use crate::support::http::get_status;
 use crate::support::members::{ensemble, lines};
-use crate::support::{Home, Running, run};
+use crate::support::{Process, TestDir, run};
 use serde_json::{Value, json};
 use std::fs;
 use std::process::Command;
@@ -27,12 +27,12 @@ fn output(variable: &str, arguments: &[&str]) -> Result<Value, String> {
 
 #[test]
 fn credentials_come_from_a_flag_a_file_or_the_environment() {
-    let home = Home::new();
-    let mut server = Running::serve(&home.standalone(SETTINGS));
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(SETTINGS));
     let admin = server
-        .logged("admin server: http://")
+        .wait_for_log_suffix("admin server: http://")
         .replace("/commands", "");
-    while get(admin.rsplit(':').next().unwrap(), "/readyz", "").0 != 200 {}
+    while get_status(admin.rsplit(':').next().unwrap(), "/readyz", "") != 200 {}
     let client = server.address();
     let [file, backup] =
         ["auth", "backup.viv"].map(|name| home.path().join(name).display().to_string());
@@ -100,7 +100,7 @@ fn completions_and_man_pages_know_the_shared_options() {
         assert!(code == Some(0) && script.contains("auth-file"), "{shell}");
     }
     assert!(run(&["man"]).1.contains(".TH vivarium 1"));
-    let home = Home::new();
+    let home = TestDir::new();
     assert_eq!(run(&["man", &home.path().display().to_string()]).0, Some(0));
     let page = fs::read_to_string(home.path().join("vivarium-members-list.1")).unwrap();
     assert!(page.contains(r"auth\-file"), "{page}");

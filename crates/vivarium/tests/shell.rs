@@ -1,13 +1,13 @@
 //! Shell commands against a standalone server.
 
-use crate::support::{Home, Running, shell};
+use crate::support::{Process, TestDir, shell, shell_ok};
 use serde_json::Value;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
 struct Fixture {
-    _home: Home,
-    server: Running,
+    _home: TestDir,
+    server: Process,
 }
 
 impl Fixture {
@@ -17,8 +17,8 @@ impl Fixture {
 
     /// A server with more lines in its configuration.
     fn with(more: &str) -> Fixture {
-        let home = Home::new();
-        let server = Running::serve(&home.standalone(more));
+        let home = TestDir::new();
+        let server = Process::serve(&home.standalone(more));
         Fixture {
             _home: home,
             server,
@@ -27,9 +27,7 @@ impl Fixture {
 
     /// Runs a command that succeeds, and returns the standard output.
     fn ok(&self, command: &[&str]) -> String {
-        let (code, out, error) = shell(&self.server.address(), command);
-        assert_eq!(code, Some(0), "{command:?}: {error}");
-        out
+        shell_ok(&self.server.address(), command)
     }
 
     /// Runs a command that fails, and returns the exit code and the error message.
@@ -325,15 +323,15 @@ fn a_chroot_that_does_not_exist_is_named() {
     assert_eq!(code, Some(1));
     assert!(error.contains("/app, the chroot"), "{error}");
     zk.ok(&["create", "/app"]);
-    assert_eq!(shell(&chroot, &["create", "/a"]).0, Some(0));
-    assert_eq!(shell(&chroot, &["setquota", "-n", "1", "/a"]).0, Some(0));
+    shell_ok(&chroot, &["create", "/a"]);
+    shell_ok(&chroot, &["setquota", "-n", "1", "/a"]);
     let listed = zk.ok(&["listquota", "/app/a"]);
     assert!(
         listed.contains("count=1"),
         "a quota belongs to the whole tree: {listed}"
     );
-    assert_eq!(shell(&chroot, &["config"]).0, Some(0));
-    assert_eq!(shell(&chroot, &["deleteall", "/", "--yes"]).0, Some(0));
+    shell_ok(&chroot, &["config"]);
+    shell_ok(&chroot, &["deleteall", "/", "--yes"]);
     assert_eq!(zk.ok(&["ls", "/"]), "[zookeeper]\n");
 }
 
@@ -350,7 +348,7 @@ fn nodes_with_a_time_to_live_need_a_setting() {
 
 #[test]
 fn a_user_authenticates_with_sasl() {
-    let home = Home::new();
+    let home = TestDir::new();
     let file = |name: &str, text: &str| {
         let file = home.path().join(name);
         std::fs::write(&file, text).unwrap();

@@ -1,6 +1,6 @@
 //! An ensemble for the tests of other languages.
 
-use crate::support::shell;
+use crate::support::shell_ok;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
@@ -17,7 +17,7 @@ fn a_testbed_runs_commands_until_its_input_ends() {
     let mut answers = answers.lines().map(Result::unwrap);
     let first = answers.next().unwrap();
     let servers = first.strip_prefix("connect string: ").unwrap();
-    assert_eq!(shell(servers, &["create", "/app", "hello"]).0, Some(0));
+    shell_ok(servers, &["create", "/app", "hello"]);
     let mut ask = |command: &str| {
         writeln!(commands, "{command}").unwrap();
         answers.next().unwrap()
@@ -26,7 +26,7 @@ fn a_testbed_runs_commands_until_its_input_ends() {
     assert_eq!(ask(&format!("kill {leader}")), "ok");
     assert_eq!(ask("serving"), "ok");
     assert_ne!(ask("leader"), leader);
-    assert_eq!(shell(servers, &["get", "/app"]).1, "hello\n");
+    assert_eq!(shell_ok(servers, &["get", "/app"]), "hello\n");
     assert_eq!(ask(&format!("restart {leader}")), "ok");
     assert_eq!(
         ask("pause 4"),

@@ -1,6 +1,6 @@
 //! `shell`, `status`, `members` and `migrate` over TLS, and their TLS error messages.
 
-use crate::support::{Home, Running, free_ports, run};
+use crate::support::{Process, TestDir, free_ports, run};
 use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
@@ -13,25 +13,25 @@ fn store(name: &str) -> String {
     folder.join(name).display().to_string()
 }
 
-/// Starts a TLS-only server with the key store `own`.
-fn serve(home: &Home, own: &str) -> Running {
-    serve_with(home, own, "")
+/// Starts a TLS-only server with the key store `key_store`.
+fn serve(home: &TestDir, key_store: &str) -> Process {
+    serve_with(home, key_store, "")
 }
 
 /// The same with more settings.
-fn serve_with(home: &Home, own: &str, more: &str) -> Running {
-    Running::serve(&home.config(&format!(
+fn serve_with(home: &TestDir, key_store: &str, more: &str) -> Process {
+    Process::serve(&home.config(&format!(
         "dataDir=DATA\nsecureClientPort=0\nsecureClientPortAddress=127.0.0.1\n\
          ssl.keyStore.location={}\nssl.keyStore.password=changeit\n\
          ssl.trustStore.location={}\nssl.trustStore.password=changeit\n{more}",
-        store(own),
+        store(key_store),
         store("trust.jks")
     )))
 }
 
 #[test]
 fn commands_connect_by_tls_with_options_or_with_the_settings_of_java() {
-    let home = Home::new();
+    let home = TestDir::new();
     let mut server = serve(&home, "server.jks");
     let java = home.path().join("client.properties");
     let settings = format!(
@@ -70,7 +70,7 @@ fn commands_connect_by_tls_with_options_or_with_the_settings_of_java() {
 
 #[test]
 fn the_tls_port_stays_when_a_reconfiguration_adds_a_plaintext_port() {
-    let home = Home::new();
+    let home = TestDir::new();
     let [quorum, election, other] = free_ports();
     let line = format!("server.1=127.0.0.1:{quorum}:{election}");
     let more = format!(
@@ -98,12 +98,12 @@ fn the_tls_port_stays_when_a_reconfiguration_adds_a_plaintext_port() {
 
 #[test]
 fn a_tls_only_server_can_be_reconfigured_and_restarted() {
-    let home = Home::new();
+    let home = TestDir::new();
     let [port, quorum, election] = free_ports();
-    let (own, trusted) = (store("server.jks"), store("trust.jks"));
+    let (key_store, trusted) = (store("server.jks"), store("trust.jks"));
     let file = home.config(&format!(
         "dataDir=DATA\nsecureClientPort={port}\nsecureClientPortAddress=127.0.0.1\n\
-         ssl.keyStore.location={own}\nssl.keyStore.password=changeit\n\
+         ssl.keyStore.location={key_store}\nssl.keyStore.password=changeit\n\
          ssl.trustStore.location={trusted}\nssl.trustStore.password=changeit\n\
          tickTime=200\ninitLimit=10\nsyncLimit=10\nstandaloneEnabled=false\nreconfigEnabled=true\n\
          skipACL=yes\nserver.1=127.0.0.1:{quorum}:{election}\n"
@@ -115,7 +115,7 @@ fn a_tls_only_server_can_be_reconfigured_and_restarted() {
     ];
     let members = |command: &[&str]| run(&[&["members"], command, &options].concat());
 
-    let mut server = Running::start(&["serve", &file]);
+    let mut server = Process::start(&["serve", &file]);
     server.wait_for_log("serves clients");
     let line = format!("1=127.0.0.1:{quorum}:{election};{port}");
     let (code, _, output) = members(&["add", &line]);
@@ -125,7 +125,7 @@ fn a_tls_only_server_can_be_reconfigured_and_restarted() {
     let written = fs::read_to_string(&file).unwrap();
     assert!(written.contains("dynamicConfigFile="), "{written}");
 
-    let mut server = Running::start(&["serve", &file]);
+    let mut server = Process::start(&["serve", &file]);
     server.wait_for_log("serves clients");
     let (code, out, output) = members(&["list"]);
     assert_eq!(code, Some(0), "{output}");
@@ -140,9 +140,9 @@ fn every_tls_failure_has_a_clear_message() {
     let [authority, unknown_ca, expired, zk9] =
         ["authority.pem", "odd.pem", "expired.pem", "zk9.pem"].map(store);
     let trusting = |ca| [&known[..], &["--ca", ca]].concat();
-    let homes = [(); 4].map(|()| Home::new());
+    let homes = [(); 4].map(|()| TestDir::new());
     let secure = serve(&homes[0], "server.jks");
-    let plain = Running::serve(&homes[1].standalone(""));
+    let plain = Process::serve(&homes[1].standalone(""));
     let old = serve(&homes[2], "expired.pem");
     let misnamed = serve(&homes[3], "zk9.pem");
     for (server, options, message) in [
@@ -189,11 +189,11 @@ fn every_tls_failure_has_a_clear_message() {
     }
 }
 
-async fn connect(server: &Running) -> Client {
+async fn connect(server: &Process) -> Client {
     let mut tls = TlsOptions::default();
-    let mut own = Store::new(store("client.p12"));
-    own.password = Password::Given("changeit".to_owned());
-    tls.key_store = Some(own);
+    let mut key_store = Store::new(store("client.p12"));
+    key_store.password = Password::Given("changeit".to_owned());
+    tls.key_store = Some(key_store);
     tls.trust_store = Some(Store::new(store("authority.pem")));
     let mut settings = ConnectSettings::default();
     settings.tls = Some(Tls::new(tls).unwrap());
@@ -205,10 +205,10 @@ async fn connect(server: &Running) -> Client {
 
 #[tokio::test]
 async fn the_admin_port_lists_tls_clients_separately() {
-    let home = Home::new();
+    let home = TestDir::new();
     let settings = "admin.enableServer=true\nadmin.serverPort=0\n";
     let mut server = serve_with(&home, "server.jks", settings);
-    let port = server.logged("admin server: http://127.0.0.1:");
+    let port = server.wait_for_log_suffix("admin server: http://127.0.0.1:");
     let port = port.trim_end_matches("/commands");
     let client = connect(&server).await;
     for command in ["connections", "stats"] {
@@ -225,7 +225,7 @@ async fn the_admin_port_lists_tls_clients_separately() {
 #[tokio::test]
 async fn stalled_and_malformed_handshakes_do_not_affect_other_clients() {
     rlimit::increase_nofile_limit(u64::MAX).unwrap();
-    let home = Home::new();
+    let home = TestDir::new();
     let mut server = serve(&home, "server.jks");
     let before = connect(&server).await;
     let acl = Acl::open();
@@ -261,7 +261,7 @@ async fn stalled_and_malformed_handshakes_do_not_affect_other_clients() {
 
 #[test]
 fn certs_never_writes_one_certificate_over_another() {
-    let home = Home::new();
+    let home = TestDir::new();
     let folder = home.path().join("certs").display().to_string();
     for names in [&["zk1", "--client", "zk1"][..], &["client"], &["authority"]] {
         let (code, _, error) = run(&[&["certs", &folder], names].concat());

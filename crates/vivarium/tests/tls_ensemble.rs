@@ -1,7 +1,7 @@
 //! Three servers that change to TLS among themselves, and then to certificates of another authority, while a
 //! client keeps its session.
 
-use crate::support::{Home, Running, free_ports};
+use crate::support::{Process, TestDir, free_ports};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -9,8 +9,8 @@ use vivarium::certs::Authority;
 use vivarium_client::{Acl, BlockingClient, ConnectSettings, ConnectionState, CreateMode};
 
 struct Ensemble {
-    homes: [Home; 3],
-    servers: Vec<Running>,
+    homes: [TestDir; 3],
+    servers: Vec<Process>,
     clients: [u16; 3],
     peers: [u16; 6],
 }
@@ -18,7 +18,7 @@ struct Ensemble {
 impl Ensemble {
     fn start() -> Ensemble {
         let [a, b, c, peers @ ..] = free_ports::<9>();
-        let homes = [(); 3].map(|()| Home::new());
+        let homes = [(); 3].map(|()| TestDir::new());
         let mut ensemble = Ensemble {
             homes,
             servers: Vec::new(),
@@ -29,7 +29,7 @@ impl Ensemble {
             fs::create_dir_all(ensemble.homes[index].data()).unwrap();
             let myid = ensemble.homes[index].data().join("myid");
             fs::write(myid, (index + 1).to_string()).unwrap();
-            let server = Running::start(&["serve", &ensemble.config(index, "")]);
+            let server = Process::start(&["serve", &ensemble.config(index, "")]);
             ensemble.servers.push(server);
         }
         for server in &mut ensemble.servers {
@@ -54,7 +54,7 @@ impl Ensemble {
             self.servers[index].stop();
             let more = more(self.homes[index].path());
             let config = self.config(index, &more);
-            self.servers[index] = Running::start(&["serve", &config]);
+            self.servers[index] = Process::start(&["serve", &config]);
             self.servers[index].wait_for_log("serves clients");
         }
     }
@@ -129,9 +129,8 @@ fn by_default_only_a_server_certificate_for_a_members_host_joins() {
     let authority = Authority::open(folder.path()).unwrap();
     let [a, b, c, d] = free_ports::<4>();
     let start = |id: u8, own: &Path| {
-        let home = Home::new();
-        fs::create_dir_all(home.data()).unwrap();
-        fs::write(home.data().join("myid"), id.to_string()).unwrap();
+        let home = TestDir::new();
+        home.write_myid(id);
         let config = home.config(&format!(
             "dataDir=DATA\nclientPort=0\nclientPortAddress=127.0.0.1\ntickTime=200\ninitLimit=50\nsyncLimit=20\n\
              server.1=127.0.0.1:{a}:{b}\nserver.2=127.0.0.1:{c}:{d}\nsslQuorum=true\n\
@@ -139,7 +138,7 @@ fn by_default_only_a_server_certificate_for_a_members_host_joins() {
             own.display(),
             authority.certificate_path().display()
         ));
-        (Running::start(&["serve", &config]), home)
+        (Process::start(&["serve", &config]), home)
     };
     let member = authority.issue(&["127.0.0.1"], 1).unwrap();
     let (mut first, _home) = start(1, &member);

@@ -1,18 +1,16 @@
 //! `status`, `members list` and `top` with one address, on an ensemble that accepts only TLS.
 
-use crate::support::{Home, Running, free_ports, run};
+use crate::support::{Process, TestDir, free_ports, run};
 use serde_json::{Value, json};
-use std::fs;
 use std::path::Path;
 
 const SUPER: [&str; 2] = ["--auth", "digest:super:secret"];
 
 /// No `server.N` line has a client port, as in the manual's first `zoo.cfg`.
-fn start(id: usize, ports: [u16; 9], certificates: &Path) -> (Running, Home) {
+fn start(id: usize, ports: [u16; 9], certificates: &Path) -> (Process, TestDir) {
     let [_, _, _, a, b, c, d, e, f] = ports;
-    let (home, certificates) = (Home::new(), certificates.display());
-    fs::create_dir_all(home.data()).unwrap();
-    fs::write(home.data().join("myid"), id.to_string()).unwrap();
+    let (home, certificates) = (TestDir::new(), certificates.display());
+    home.write_myid(id);
     let file = home.config(&format!(
         "dataDir=DATA\ntickTime=200\ninitLimit=50\nsyncLimit=20\nmaxSessionTimeout=30000\n\
          secureClientPort={}\nsecureClientPortAddress=127.0.0.1\nssl.clientAuth=none\n\
@@ -21,12 +19,12 @@ fn start(id: usize, ports: [u16; 9], certificates: &Path) -> (Running, Home) {
          server.1=127.0.0.1:{a}:{b}\nserver.2=127.0.0.1:{c}:{d}\nserver.3=127.0.0.1:{e}:{f}\n",
         ports[id - 1]
     ));
-    (Running::start(&["serve", &file]), home)
+    (Process::start(&["serve", &file]), home)
 }
 
 #[test]
 fn one_address_shows_the_whole_ensemble_and_evicts_a_session_anywhere() {
-    let (ports, certificates) = (free_ports::<9>(), Home::new());
+    let (ports, certificates) = (free_ports::<9>(), TestDir::new());
     let directory = certificates.path().display().to_string();
     assert_eq!(run(&["certs", &directory, "127.0.0.1"]).0, Some(0));
     let mut servers = [1, 2, 3].map(|id| start(id, ports, certificates.path()));
@@ -50,8 +48,8 @@ fn one_address_shows_the_whole_ensemble_and_evicts_a_session_anywhere() {
     };
 
     let watching = ["top", "-s", &address(2), "--ca", &authority, "--json"];
-    let mut victim = Running::start(&[&watching[..], &SUPER].concat());
-    victim.wait_for("{");
+    let mut victim = Process::start(&[&watching[..], &SUPER].concat());
+    victim.wait_for_stdout("{");
     let (code, listed, error) = ask(&["members", "list"]);
     assert_eq!(code, Some(0), "{error}");
     let mut modes = column(&listed, "mode");

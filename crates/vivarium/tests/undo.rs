@@ -1,7 +1,7 @@
 //! Backups of a past moment, from the directories of a stopped server.
 
 use crate::backup::{AdminServer, text};
-use crate::support::{Home, free_ports, run};
+use crate::support::{TestDir, free_ports, run};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
@@ -23,7 +23,7 @@ fn the_drill_of_the_manual_undoes_a_deleteall() {
         text(program.parent().unwrap()),
         env::var("PATH").unwrap()
     );
-    let home = Home::new();
+    let home = TestDir::new();
     let output = Command::new("sh")
         .args(["-ec", &format!("trap 'kill $! || true' EXIT\n{drill}")])
         .env("PATH", path)
@@ -49,18 +49,18 @@ fn files(directories: [&Path; 2]) -> BTreeMap<PathBuf, (u32, Vec<u8>)> {
 
 #[test]
 fn any_kept_moment_can_be_backed_up_and_the_directories_stay_as_they_are() {
-    let home = Home::new();
+    let home = TestDir::new();
     let (data, logs) = (home.data(), home.path().join("logs"));
-    let mut one = AdminServer::start_with(&home, &format!("dataLogDir={}", text(&logs)));
+    let mut zk = AdminServer::start_with(&home, &format!("dataLogDir={}", text(&logs)));
     let file = text(&home.path().join("undo.viv"));
-    one.shell(&["create", "/application", ""]);
-    one.shell(&["create", "/app", ""]);
+    zk.shell(&["create", "/application", ""]);
+    zk.shell(&["create", "/app", ""]);
     for child in ["/app/a", "/app/b", "/app/c"] {
         // Each of these backups writes a snapshot.
-        assert_eq!(one.run_admin("backup", &[&file]).0, Some(0));
-        one.shell(&["create", child, ""]);
+        assert_eq!(zk.run_admin("backup", &[&file]).0, Some(0));
+        zk.shell(&["create", child, ""]);
     }
-    one.shell(&["deleteall", "/app"]);
+    zk.shell(&["deleteall", "/app"]);
     let (data_dir, log_dir) = (text(&data), text(&logs));
     let backup =
         |more: &[&str]| run(&[&["backup", "--json", "--from", &data_dir, &file], more].concat());
@@ -69,7 +69,7 @@ fn any_kept_moment_can_be_backed_up_and_the_directories_stay_as_they_are() {
         code == Some(1) && error.contains("stop that server first"),
         "{error}"
     );
-    one.server.kill();
+    zk.server.kill();
 
     fs::remove_file(data.join("vivarium-1/lock")).unwrap();
     for path in files([&data, &logs]).keys() {

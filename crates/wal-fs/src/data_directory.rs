@@ -127,7 +127,7 @@ impl DataDirectories {
         })
     }
 
-    /// The directory of the log and the promise.
+    /// The directory of the log and its metadata.
     pub fn log(&self) -> &Path {
         &self.log
     }
@@ -140,21 +140,24 @@ impl DataDirectories {
 
 /// The subdirectory of `configured`, in canonical form: two names of one directory become equal.
 fn prepare(configured: &Path, when_missing: WhenMissing) -> Result<PathBuf, DirectoryError> {
-    let ours = configured.join(DataDirectories::SUBDIRECTORY);
+    let subdirectory = configured.join(DataDirectories::SUBDIRECTORY);
     let unusable = |source| DirectoryError::Unusable {
         path: configured.to_path_buf(),
         source,
     };
-    if !ours.exists() {
+    if !subdirectory.exists() {
         refuse_apache_data(&configured.join("version-2"))?;
         // The mount point of an unmounted disk is an empty directory.
         if when_missing == WhenMissing::Refuse {
-            return Err(DirectoryError::Missing(ours));
+            return Err(DirectoryError::Missing(subdirectory));
         }
-        let new: Vec<&Path> = ours.ancestors().take_while(|path| !path.exists()).collect();
+        let new: Vec<&Path> = subdirectory
+            .ancestors()
+            .take_while(|path| !path.exists())
+            .collect();
         let mut builder = DirBuilder::new();
         builder.recursive(true).mode(DIRECTORY_MODE);
-        builder.create(&ours).map_err(unusable)?;
+        builder.create(&subdirectory).map_err(unusable)?;
         for parent in new.iter().filter_map(|path| path.parent()) {
             let parent = if parent.as_os_str().is_empty() {
                 Path::new(".")
@@ -165,25 +168,28 @@ fn prepare(configured: &Path, when_missing: WhenMissing) -> Result<PathBuf, Dire
             parent.sync_all().map_err(unusable)?;
         }
     }
-    deny_others(&ours);
-    let files = fs::read_dir(&ours).into_iter().flatten().flatten();
+    deny_others(&subdirectory);
+    let files = fs::read_dir(&subdirectory).into_iter().flatten().flatten();
     files.for_each(|file| deny_others(&file.path()));
-    ours.canonicalize().map_err(unusable)
+    subdirectory.canonicalize().map_err(unusable)
 }
 
 /// The directory with a server's files: the subdirectory of `given`, or `given` itself.
 fn locate(given: &Path) -> Result<PathBuf, DirectoryError> {
-    let ours = given.join(DataDirectories::SUBDIRECTORY);
-    if ["identity", "log-identity"].map(|name| given.join(name).exists()) != [false; 2] {
+    let subdirectory = given.join(DataDirectories::SUBDIRECTORY);
+    if given.join("identity").exists() || given.join("log-identity").exists() {
         return Ok(given.to_path_buf());
     }
-    match fs::metadata(&ours) {
-        Ok(_) => Ok(ours),
+    match fs::metadata(&subdirectory) {
+        Ok(_) => Ok(subdirectory),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             refuse_apache_data(&given.join("version-2"))?;
-            Err(DirectoryError::Missing(ours))
+            Err(DirectoryError::Missing(subdirectory))
         }
-        Err(source) => Err(DirectoryError::Unusable { path: ours, source }),
+        Err(source) => Err(DirectoryError::Unusable {
+            path: subdirectory,
+            source,
+        }),
     }
 }
 
@@ -316,8 +322,8 @@ mod tests {
             wal::Disk::run(&mut disk, &op).unwrap();
         }
         drop(disk);
-        let ours = data.join(DataDirectories::SUBDIRECTORY);
-        let paths = ["", "log", "snapshot", "lock"].map(|name| ours.join(name));
+        let subdirectory = data.join(DataDirectories::SUBDIRECTORY);
+        let paths = ["", "log", "snapshot", "lock"].map(|name| subdirectory.join(name));
         assert_eq!(others(&data), 0);
         for path in &paths {
             assert_eq!(others(path), 0, "{}", path.display());

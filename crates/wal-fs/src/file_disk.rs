@@ -1,4 +1,4 @@
-//! A disk made of files in two directories.
+//! Implements the log's [`Disk`] trait with real files in the log and snapshot directories.
 
 use crate::allocation::SyncSizes;
 use crate::data_directory::{DataDirectories, FILE_MODE};
@@ -17,7 +17,7 @@ use std::time::Duration;
 use std::{panic, thread};
 use wal::{Directory, Disk, DiskOp, File, FreeSpace};
 
-/// Runs [`DiskOp`]s on the files of one server. Clones share the open files: each lane has a clone.
+/// Runs [`DiskOp`]s on the files of one server. Clones share the open files: each disk thread has a clone.
 #[derive(Clone, Debug)]
 pub struct FileDisk {
     shared: Arc<Shared>,
@@ -97,7 +97,11 @@ impl FileDisk {
         }
     }
 
-    fn fail(&self, action: &'static str, file: &File) -> impl FnOnce(io::Error) -> DiskError {
+    fn error_context(
+        &self,
+        action: &'static str,
+        file: &File,
+    ) -> impl FnOnce(io::Error) -> DiskError {
         let path = self.path(file);
         move |source| DiskError {
             action,
@@ -340,7 +344,7 @@ impl Disk for FileDisk {
         match op {
             DiskOp::Allocate { file, bytes } => {
                 self.allocate(file, *bytes)
-                    .map_err(self.fail("allocate", file))?;
+                    .map_err(self.error_context("allocate", file))?;
                 return Ok(self.free_space(file.directory));
             }
             DiskOp::Write {
@@ -349,20 +353,24 @@ impl Disk for FileDisk {
                 bytes,
             } => {
                 self.write(file, *offset, bytes)
-                    .map_err(self.fail("write to", file))?;
+                    .map_err(self.error_context("write to", file))?;
             }
-            DiskOp::Sync { file } => self.sync(file).map_err(self.fail("sync", file))?,
+            DiskOp::Sync { file } => self.sync(file).map_err(self.error_context("sync", file))?,
             DiskOp::Truncate { file, bytes } => {
                 self.truncate(file, *bytes)
-                    .map_err(self.fail("truncate", file))?;
+                    .map_err(self.error_context("truncate", file))?;
             }
             DiskOp::Recycle { from, to } => {
-                self.recycle(from, to).map_err(self.fail("rename", from))?;
+                self.recycle(from, to)
+                    .map_err(self.error_context("rename", from))?;
             }
             DiskOp::Rename { from, to } => {
-                self.rename(from, to).map_err(self.fail("rename", from))?;
+                self.rename(from, to)
+                    .map_err(self.error_context("rename", from))?;
             }
-            DiskOp::Remove { file } => self.remove(file).map_err(self.fail("remove", file))?,
+            DiskOp::Remove { file } => self
+                .remove(file)
+                .map_err(self.error_context("remove", file))?,
             DiskOp::SyncDirectory { directory } => {
                 let path = self.directory(*directory);
                 self.sync_directory(path).map_err(|source| {
@@ -382,7 +390,7 @@ impl Disk for FileDisk {
             } => {
                 return self
                     .read(file, *offset, *bytes_max)
-                    .map_err(self.fail("read", file));
+                    .map_err(self.error_context("read", file));
             }
         }
         Ok(Vec::new())
@@ -398,6 +406,7 @@ impl Disk for FileDisk {
         other: impl FnOnce(&mut Self) -> B + Send,
     ) -> (A, B) {
         let mut disk = self.clone();
+        // A failed spawn drops its closure, so `other` is kept outside it and can still run on this thread.
         let other = Mutex::new(Some(other));
         let run_other = |disk: &mut Self| {
             let mut other = other.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! Waiting for something that the system does not announce, such as a lock or a free file descriptor.
+//! Polling for resources that have no readiness notification, such as a file lock or a free file descriptor.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Runs disk tasks on the calling thread, and reports their results.
+//! Runs the tasks of one *lane* (an ordered disk queue) on the calling thread, and reports their results.
 
 use crate::file_disk::DiskError;
 use std::mem;
@@ -8,8 +8,8 @@ use wal::{Directory, Disk, DiskOp, DiskTask, FreeSpace, Lane, TaskId};
 /// The result of a disk task.
 #[derive(Debug)]
 pub enum DiskReport {
-    /// A task that has an ID is done. With the ID [`FreeSpace::TASK`], this precedes every [`DiskReport::Full`] and
-    /// holds the free space.
+    /// A task that has an ID is done. Before each [`DiskReport::Full`], the runner also sends this report with the
+    /// reserved ID [`FreeSpace::TASK`] and the encoded free space.
     Done {
         /// The task.
         id: TaskId,
@@ -60,6 +60,8 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
     /// Runs a task once. Without `may_retry`, a full disk is a failure.
     pub fn run(&mut self, task: DiskTask, may_retry: bool) -> Attempt {
         match (self.disk.run(&task.op), space_needed(&task.op)) {
+            // A failed background verification read must not stop the server. An empty result marks the file as
+            // corrupt.
             (Err(_), _) if task.is_scrub() => self.complete(task, Ok(Vec::new())),
             (Err(error), Some(needed)) if may_retry && error.is_lack_of_space() => {
                 self.report_full(&task, needed, error);
@@ -69,6 +71,7 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
         }
     }
 
+    /// Reports a task's result. A write's buffer goes back to the log with a later report that has no data.
     pub(crate) fn complete(
         &mut self,
         task: DiskTask,
@@ -113,8 +116,8 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
     }
 }
 
-/// The most space that an operation takes, if it may be retried. A sync may not: a failed sync may have dropped pages,
-/// and a second one would not write them.
+/// The most space that an operation needs, or `None` if it must not be retried. For example, a failed sync may have
+/// dropped dirty pages, which a second sync would not write.
 fn space_needed(op: &DiskOp) -> Option<u64> {
     match op {
         DiskOp::Allocate { bytes, .. } => Some(*bytes),

@@ -1,4 +1,4 @@
-//! One thread per lane of a disk, each running its tasks in order.
+//! Runs one thread per *lane*, which is an ordered queue of disk tasks: one for log writes, two for background work.
 
 use crate::file_disk::FileDisk;
 use crate::runner::{Attempt, DiskReport, SPACE_RETRY_INTERVAL, TaskRunner};
@@ -141,6 +141,11 @@ mod tests {
     use crate::data_directory::{DataDirectories, WhenMissing};
     use wal::{DiskOp, File, FreeSpace, TaskId};
 
+    fn log_file(name: &str) -> File {
+        let (directory, name) = (Directory::Log, name.to_owned());
+        File { directory, name }
+    }
+
     #[test]
     fn a_file_that_the_scrub_cannot_read_is_corrupt_and_stops_nothing() {
         let home = tempfile::tempdir().unwrap();
@@ -188,14 +193,7 @@ mod tests {
         let (reports, reported) = mpsc::channel();
         let report = move |report| reports.send(report).unwrap();
         let threads = DiskThreads::start(&FileDisk::new(directories), report).unwrap();
-        let file = File {
-            directory: Directory::Log,
-            name: "segment".to_owned(),
-        };
-        let missing = File {
-            directory: Directory::Log,
-            name: "missing".to_owned(),
-        };
+        let (file, missing) = (log_file("segment"), log_file("missing"));
         let bytes = b"abc".to_vec();
         let push = |id, op| {
             let lane = Lane::Log;
@@ -247,10 +245,6 @@ mod tests {
         let (reports, reported) = mpsc::channel();
         let report = move |report| drop(reports.send(report));
         let threads = DiskThreads::start(&FileDisk::new(directories), report).unwrap();
-        let file = |name: &str| File {
-            directory: Directory::Log,
-            name: name.to_owned(),
-        };
         for (lane, name) in [
             (Lane::Background(Directory::Log), "segment"),
             (Lane::Log, "other"),
@@ -258,7 +252,7 @@ mod tests {
             let path = directory.join(name);
             std::os::unix::fs::symlink("/dev/full", &path).unwrap();
             let op = DiskOp::Allocate {
-                file: file(name),
+                file: log_file(name),
                 bytes: 10,
             };
             let id = Some(TaskId(1));
@@ -280,7 +274,9 @@ mod tests {
             }
             let old = directory.join("old");
             std::fs::write(&old, b"old").unwrap();
-            let op = DiskOp::Remove { file: file("old") };
+            let op = DiskOp::Remove {
+                file: log_file("old"),
+            };
             threads.push(DiskTask { lane, op, id: None });
             let removed = reported.iter().take(8).any(|_| !old.exists());
             assert_eq!(removed, lane != Lane::Log, "the log keeps its order");

@@ -47,7 +47,7 @@ impl Wal {
     /// On any other misuse.
     #[deprecated(note = "use `try_begin_snapshot`, which reports misuse as an error")]
     pub fn begin_snapshot(&mut self, meta: SnapshotMeta) {
-        or_panic(self.begin_own(meta));
+        or_panic(self.begin_local(meta));
     }
 
     /// Like [`Wal::try_snapshot_chunk`].

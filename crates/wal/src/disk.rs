@@ -1,4 +1,4 @@
-//! Disk operations as plain data, which a shell or the simulator runs.
+//! Disk operations as plain data. The log does no I/O itself: its caller runs them on real or simulated files.
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -8,7 +8,7 @@ use core::fmt;
 /// Which of the two directories a file lives in. They may be the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Directory {
-    /// Log segments and the promise.
+    /// Log segments and metadata, such as the *promise* (the accepted epoch).
     Log,
     /// Snapshots.
     Data,
@@ -143,7 +143,7 @@ pub enum Lane {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskId(pub u64);
 
-/// The bit that is set in the IDs of a scrub's reads.
+/// The bit that is set in the task IDs of the *scrub*, which rereads files in the background to detect corruption.
 pub(crate) const SCRUB_TASK: u64 = 1 << 62;
 
 /// One operation for a lane. A failed one is not reported back: the server stops, and recovery
@@ -173,12 +173,12 @@ impl DiskTask {
             DiskOp::Rename { from, to } | DiskOp::Recycle { from, to } => {
                 from != file && to != file
             }
-            DiskOp::Allocate { file: one, .. }
-            | DiskOp::Write { file: one, .. }
-            | DiskOp::Sync { file: one }
-            | DiskOp::Truncate { file: one, .. }
-            | DiskOp::Remove { file: one }
-            | DiskOp::Read { file: one, .. } => one != file,
+            DiskOp::Allocate { file: used, .. }
+            | DiskOp::Write { file: used, .. }
+            | DiskOp::Sync { file: used }
+            | DiskOp::Truncate { file: used, .. }
+            | DiskOp::Remove { file: used }
+            | DiskOp::Read { file: used, .. } => used != file,
             DiskOp::SyncDirectory { .. } => true,
         };
         if self.lane == Lane::Log {
@@ -223,7 +223,7 @@ impl DiskTask {
     }
 }
 
-/// A disk with blocking operations, used by recovery and by a shell's lanes.
+/// A disk with blocking operations, used by recovery and by the threads that run the lanes.
 pub trait Disk {
     /// Why an operation failed.
     type Error: Send;

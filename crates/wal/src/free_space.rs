@@ -1,4 +1,4 @@
-//! The free space of a volume, as a disk reports it.
+//! The free space of a volume, as reported by the code that runs the log's disk queues (*lanes*).
 
 use crate::{Directory, TaskId};
 use alloc::vec::Vec;

@@ -15,7 +15,7 @@ pub enum Misuse {
         /// The end of the log, queued requests included.
         last: Zxid,
     },
-    /// The record's or the snapshot's chain is not that of this log.
+    /// The record's or snapshot's chain (the hash of all history up to it) does not match this log.
     #[error("the chain at {0} belongs to another history; take it from this log's records")]
     OtherHistory(Zxid),
     /// The log has no such record, or not yet.
@@ -35,7 +35,7 @@ pub enum Misuse {
     /// No snapshot was begun, or an install has abandoned it.
     #[error("no snapshot is open; begin one first")]
     NoSnapshotOpen,
-    /// Only an empty log can be given a base.
+    /// Only an empty log can be given a base, which is an imported snapshot to start from.
     #[error("the log is not empty, so it cannot be given a base")]
     LogNotEmpty,
     /// The task is not under way.

@@ -1,4 +1,5 @@
-//! Tickets of requests, their results, and the configuration of a log.
+//! The log's configuration, and the results of its asynchronous requests. A request *settles* when it completes. A
+//! *staged* snapshot is one that was received from the leader and is not yet installed.
 
 use alloc::vec::Vec;
 use zk_types::{ServerId, SnapshotId, SnapshotMeta};

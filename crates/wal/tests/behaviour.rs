@@ -1,4 +1,5 @@
-//! Example-based tests of batching, segment reuse, promises and snapshot installs.
+//! Example-based tests of batching, segment reuse, *promises* (writes of the accepted epoch) and snapshot installs. A
+//! request *settles* when it is durable. A leader's snapshot is *staged* in a file before it is installed.
 
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{
@@ -26,17 +27,22 @@ struct ManualLog {
 
 impl ManualLog {
     fn new() -> Self {
+        let mut log = ManualLog::without_segment();
+        log.run_all();
+        log
+    }
+
+    /// A log that has not yet preallocated its first segment.
+    fn without_segment() -> Self {
         let mut disk = MemDisk::default();
         let (wal, _, _) = recover(&config(), &mut disk);
-        let mut log = ManualLog {
+        ManualLog {
             wal,
             disk,
             chain: Chain::default(),
             zxid: Zxid::ZERO,
             tasks: VecDeque::new(),
-        };
-        log.run_all();
-        log
+        }
     }
 
     fn append(&mut self, ticket: u64, length: usize) {
@@ -183,16 +189,7 @@ fn a_record_longer_than_a_segment_gets_one_of_its_own_size() {
 
 #[test]
 fn an_append_waits_for_the_next_segment_rather_than_grow_this_one() {
-    let mut disk = MemDisk::default();
-    let (wal, _, _) = recover(&config(), &mut disk);
-    let (chain, zxid, tasks) = (Chain::default(), Zxid::ZERO, VecDeque::new());
-    let mut log = ManualLog {
-        wal,
-        disk,
-        chain,
-        zxid,
-        tasks,
-    };
+    let mut log = ManualLog::without_segment();
     log.append(1, 0);
     let waits = |log: &ManualLog| {
         assert!(!log.wal.waits_for(Directory::Data));

@@ -1,4 +1,6 @@
-//! Recovery reports corruption, never returns a corrupt record, and never mistakes it for a torn write.
+//! Recovery reports corruption, never returns a corrupt record, and never mistakes it for a torn write. The *promise*
+//! holds the accepted epoch and the voter state, or `Standing`: `Member` normally, `Damaged` after losing records, and
+//! `Amnesiac` after losing the promise itself. The *base* is the snapshot that recovery loads.
 #![cfg_attr(mutants, allow(dead_code, reason = "the test of mutants calls them"))]
 
 use crate::support::disk::{Crash, MemDisk};
@@ -46,7 +48,7 @@ fn log_files(disk: &MemDisk) -> Vec<File> {
         .collect()
 }
 
-fn small_file(name: &str) -> File {
+fn metadata_file(name: &str) -> File {
     File {
         directory: Directory::Log,
         name: name.into(),
@@ -63,13 +65,8 @@ fn flipped(disk: &MemDisk, file: &File, at: usize) -> MemDisk {
 
 /// Whether the recovered records are a prefix of the history.
 fn is_prefix(state: &State, recovered: &Recovered) -> bool {
-    let base = recovered
-        .base
-        .as_ref()
-        .map_or(zk_types::Zxid::ZERO, |(id, _)| id.zxid);
-    let last = recovered.records.last().map_or(base, |record| record.zxid);
     let mut shorter = state.clone();
-    shorter.truncate(last);
+    shorter.truncate(tail(recovered));
     shorter.matches(recovered)
 }
 
@@ -83,7 +80,7 @@ fn tail(recovered: &Recovered) -> zk_types::Zxid {
         .unwrap_or(zk_types::Zxid::ZERO)
 }
 
-fn is_reported(recovered: &Recovered) -> bool {
+fn reports_damage(recovered: &Recovered) -> bool {
     recovered
         .findings
         .iter()
@@ -178,12 +175,13 @@ pub(crate) fn fake_frame_headers_do_not_hide_damage() {
     for body in [long.clone(), before, between, long, after.clone(), after] {
         harness.append_durably(Epoch(1), body);
     }
-    let is_in = |file: &File| harness.disk.contents(file).unwrap()[5_000..].contains(&255);
+    let has_fake_headers =
+        |file: &File| harness.disk.contents(file).unwrap()[5_000..].contains(&255);
     let mut logs = log_files(&harness.disk);
-    logs.retain(is_in);
+    logs.retain(has_fake_headers);
     let log = logs.last().unwrap();
     let (_, recovered, _) = recover(&harness.config, &mut flipped(&harness.disk, log, 5_000));
-    assert!(is_reported(&recovered), "{:?}", recovered.findings);
+    assert!(reports_damage(&recovered), "{:?}", recovered.findings);
     assert_eq!(recovered.promise.standing, Standing::Damaged);
 }
 
@@ -206,7 +204,7 @@ pub(crate) fn a_bit_flip_before_the_last_record_is_reported() {
             let lost_records = tail(&recovered) < before_last;
             assert_eq!(
                 lost_records,
-                is_reported(&recovered),
+                reports_damage(&recovered),
                 "{file:?} byte {at}: {:?}",
                 recovered.findings
             );
@@ -250,7 +248,10 @@ pub(crate) fn corruption_in_the_last_batch_is_detected_after_a_restart() {
             let (_, recovered, _) =
                 recover(&harness.config, &mut flipped(&harness.disk, &file, at));
             assert!(is_prefix(&state, &recovered), "{file:?} byte {at}");
-            assert_eq!(tail(&recovered) < state.tail().0, is_reported(&recovered));
+            assert_eq!(
+                tail(&recovered) < state.tail().0,
+                reports_damage(&recovered)
+            );
         }
     }
 }
@@ -404,14 +405,14 @@ pub(crate) fn a_bit_flip_in_a_small_file_is_repaired() {
             .chain(4096..4096 + used)
             .chain((used..8192).step_by(97))
         {
-            let mut disk = flipped(&harness.disk, &small_file(name), at);
+            let mut disk = flipped(&harness.disk, &metadata_file(name), at);
             let (_, recovered, _) = recover(&harness.config, &mut disk);
             assert!(harness.model.last().matches(&recovered), "{name} byte {at}");
             assert_eq!(recovered.promise, member(3), "{name} byte {at}");
             if !recovered.findings.is_empty() {
                 let offset = if at < 4096 { 0 } else { 4096 };
                 let expected = Finding::CopyRepaired {
-                    file: small_file(name),
+                    file: metadata_file(name),
                     offset,
                 };
                 assert_eq!(recovered.findings, [expected], "{name} byte {at}");
@@ -419,7 +420,7 @@ pub(crate) fn a_bit_flip_in_a_small_file_is_repaired() {
                 let other = (at + 4096) % 8192;
                 let (_, again, _) = recover(
                     &harness.config,
-                    &mut flipped(&disk, &small_file(name), other),
+                    &mut flipped(&disk, &metadata_file(name), other),
                 );
                 assert_eq!(again.promise, member(3));
             }
@@ -430,7 +431,7 @@ pub(crate) fn a_bit_flip_in_a_small_file_is_repaired() {
 #[cfg_attr(not(mutants), test)]
 pub(crate) fn a_lost_promise_makes_the_server_amnesiac_across_restarts() {
     let mut harness = durable_log(1);
-    harness.disk.lose(&small_file("promise"));
+    harness.disk.lose(&metadata_file("promise"));
     for _ in 0..2 {
         let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
         assert_eq!(recovered.promise.standing, Standing::Amnesiac);
@@ -440,7 +441,9 @@ pub(crate) fn a_lost_promise_makes_the_server_amnesiac_across_restarts() {
             "the log is still of use"
         );
     }
-    harness.disk.replace(&small_file("promise"), vec![0; 8192]);
+    harness
+        .disk
+        .replace(&metadata_file("promise"), vec![0; 8192]);
     let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
     assert_eq!(recovered.promise.standing, Standing::Amnesiac);
     assert!(recovered.findings.contains(&Finding::PromiseLost));
@@ -451,12 +454,12 @@ pub(crate) fn a_promise_older_than_the_log_counts_as_lost() {
     let mut harness = durable_log(0);
     let promise = harness
         .disk
-        .contents(&small_file("promise"))
+        .contents(&metadata_file("promise"))
         .unwrap()
         .to_vec();
     harness.promise(4);
     harness.append_durably(Epoch(4), RecordBody::Marker);
-    harness.disk.replace(&small_file("promise"), promise);
+    harness.disk.replace(&metadata_file("promise"), promise);
     let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
     assert_eq!(recovered.promise.standing, Standing::Amnesiac);
     assert_eq!(recovered.promise.accepted, Epoch(4));
@@ -473,7 +476,7 @@ pub(crate) fn a_lost_segment_is_damage_wherever_it_was() {
         let (_, recovered, _) = recover(&harness.config, &mut disk);
         assert!(is_prefix(harness.model.last(), &recovered), "{file:?}");
         assert_eq!(recovered.promise.standing, Standing::Damaged, "{file:?}");
-        assert!(is_reported(&recovered), "{file:?}");
+        assert!(reports_damage(&recovered), "{file:?}");
         // The damage is reported once, but the voter state persists.
         let (_, again, _) = recover(&harness.config, &mut disk);
         assert_eq!(again.promise, recovered.promise);
@@ -495,9 +498,9 @@ pub(crate) fn a_segment_that_was_cut_short_is_damage() {
                 "{file:?} {length}"
             );
             let whole = tail(&recovered) == harness.model.last().tail().0;
-            assert!(whole || is_reported(&recovered), "{file:?} {length}");
+            assert!(whole || reports_damage(&recovered), "{file:?} {length}");
             let (_, again, _) = recover(&harness.config, &mut disk);
-            assert!(!is_reported(&again), "{file:?} {length}: reported twice");
+            assert!(!reports_damage(&again), "{file:?} {length}: reported twice");
         }
     }
 }
@@ -506,7 +509,7 @@ pub(crate) fn a_segment_that_was_cut_short_is_damage() {
 pub(crate) fn without_a_manifest_no_record_is_trusted_but_snapshots_are() {
     let mut harness = durable_log(2);
     let (newest, _) = harness.wal.newest_snapshot().unwrap();
-    harness.disk.lose(&small_file("manifest"));
+    harness.disk.lose(&metadata_file("manifest"));
     let (_, recovered, sink) = recover(&harness.config, &mut harness.disk);
     assert_eq!(recovered.base.as_ref().map(|(id, _)| *id), Some(newest));
     assert!(recovered.records.is_empty() && sink.contents().is_some());
@@ -518,7 +521,7 @@ pub(crate) fn without_a_manifest_no_record_is_trusted_but_snapshots_are() {
 pub(crate) fn without_a_manifest_no_generation_is_reused_even_if_recovery_crashes() {
     let mut harness = durable_log(2);
     let used = log_files(&harness.disk).pop().unwrap();
-    harness.disk.lose(&small_file("manifest"));
+    harness.disk.lose(&metadata_file("manifest"));
     for ops in 0.. {
         let mut disk = harness.disk.clone();
         disk.ops_left = Some(ops);

@@ -4,7 +4,7 @@ use crate::scrub::run;
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, ME, recover};
 use crate::support::model::txn;
-use crate::truncation::{installing, queued, z};
+use crate::truncation::{installing, queued_log, z};
 use wal::{
     Directory, File, Misuse, RecoveryError, Repair, Settled, TaskId, Ticket, Unread, Wal, WalConfig,
 };
@@ -35,7 +35,7 @@ fn no_snapshot_begins_at_any_step_of_an_install() {
 
 #[test]
 fn a_snapshot_needs_written_records_and_blocks_their_truncation() {
-    let mut harness = queued();
+    let mut harness = queued_log();
     let (third, fourth) = (meta(&harness, z(1, 3)), meta(&harness, z(1, 4)));
     let wal = &mut harness.wal;
     assert_eq!(wal.try_snapshot_chunk(b"x"), Err(Misuse::NoSnapshotOpen));
@@ -62,7 +62,7 @@ fn a_snapshot_needs_written_records_and_blocks_their_truncation() {
 
 #[test]
 fn an_out_of_order_record_or_task_changes_nothing() {
-    let mut harness = queued();
+    let mut harness = queued_log();
     harness.run_all();
     let mut append = |zxid| {
         let record = Record::new(Chain(7), zxid, Zxid::ZERO, txn(1, 1));
@@ -114,7 +114,7 @@ fn errors_name_no_settings_of_a_zookeeper_server() {
 #[test]
 #[expect(deprecated, reason = "it tests the adapter")]
 fn the_deprecated_truncate_accepts_a_cut_below_an_unfinished_snapshot() {
-    let mut harness = queued();
+    let mut harness = queued_log();
     harness.run_all();
     let meta = meta(&harness, z(1, 3));
     harness.wal.begin_snapshot(meta);
@@ -139,7 +139,7 @@ fn the_deprecated_functions_work_and_panic_on_misuse() {
     };
     assert_eq!(config.repair, Repair::Peers);
     let (mut wal, _) = Wal::recover(config, &mut MemDisk::default(), 1, &mut Unread).unwrap();
-    let marker = queued().model.last().records[0].clone();
+    let marker = queued_log().model.last().records[0].clone();
     wal.append(Ticket(1), marker);
     wal.truncate(Ticket(2), z(1, 0));
     wal.finish_snapshot();

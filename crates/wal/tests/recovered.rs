@@ -1,4 +1,5 @@
-//! Recovery's commit point, the files that it keeps, and the cases in which it refuses to repair.
+//! Tests recovery's commit point, the files that it keeps, and when it refuses to repair. The files `promise` (accepted
+//! epoch and voter state) and `manifest` (valid files) each hold two copies, 4096 bytes apart.
 
 use crate::scrub::run;
 use crate::support::disk::{Crash, MemDisk, Stopped};
@@ -143,7 +144,7 @@ fn bytes_since_the_snapshot_include_queued_and_durable_records() {
 /// A power loss during the removal of obsolete segments may leave any subset of them.
 #[test]
 fn a_leftover_obsolete_segment_is_not_damage() {
-    let mut outlived = 0;
+    let mut leftovers_tested = 0;
     for last in 1..=40 {
         let mut harness = Harness::without_crash_checks(11);
         harness.begin_epoch();
@@ -162,10 +163,10 @@ fn a_leftover_obsolete_segment_is_not_damage() {
             let (_, recovered, _) = recover(&harness.config, &mut disk);
             assert!(harness.model.last().matches(&recovered), "{file:?}, {last}");
             assert!(recovered.findings.is_empty(), "{:?}", recovered.findings);
-            outlived += 1;
+            leftovers_tested += 1;
         }
     }
-    assert!(outlived > 40, "{outlived}");
+    assert!(leftovers_tested > 40, "{leftovers_tested}");
 }
 
 /// A crash may leave frames in the segment without a header.
@@ -175,12 +176,8 @@ fn a_preallocated_segment_gets_a_new_generation_after_a_restart() {
     let prepared = harness.disk.files().into_iter().rfind(is_segment).unwrap();
     harness.restart(Crash::PowerLost);
     harness.run_all();
-    let segments: Vec<File> = harness
-        .disk
-        .files()
-        .into_iter()
-        .filter(is_segment)
-        .collect();
+    let mut segments = harness.disk.files();
+    segments.retain(is_segment);
     assert!(
         segments.len() > 1 && !segments.contains(&prepared),
         "{segments:?}"
@@ -362,12 +359,8 @@ fn a_segment_with_only_a_header_is_dropped() {
 fn a_segment_header_reveals_missing_earlier_records() {
     let (mut harness, last) = rolled(Newest::Before);
     tear(&mut harness, &last);
-    let segments: Vec<File> = harness
-        .disk
-        .files()
-        .into_iter()
-        .filter(is_segment)
-        .collect();
+    let mut segments = harness.disk.files();
+    segments.retain(is_segment);
     let at = segments.iter().position(|file| *file == last).unwrap();
     let before = &segments[at - 1];
     let bytes = harness.disk.contents(before).unwrap();

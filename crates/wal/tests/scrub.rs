@@ -1,18 +1,19 @@
-//! The scrub finds corruption in every byte that recovery needs, and a snapshot makes up for it.
+//! The *scrub* rereads files in the background. It must find corruption in every byte that recovery needs, and a new
+//! snapshot must make the corrupt file unnecessary.
 
 use crate::support::disk::MemDisk;
 use crate::support::harness::{Harness, config, recover};
 use crate::support::model::txn;
-use crate::truncation::{queued, z};
+use crate::truncation::{queued_log, z};
 use wal::{Disk, File, Repair, Scrubbed, Settled, Ticket, Wal, WalConfig, snapshot_file};
 use zk_types::{Epoch, Zxid};
 
-/// The last record of [`filled`].
+/// The last record of [`log_with_snapshots`].
 pub(crate) const LAST: Zxid = Zxid(1 << 32 | 16);
 
 /// Two snapshots, and a log of two segments.
-pub(crate) fn filled() -> Harness {
-    let mut harness = queued();
+pub(crate) fn log_with_snapshots() -> Harness {
+    let mut harness = queued_log();
     for fill in 0..12 {
         harness.append(Epoch(1), txn(if fill == 5 { 1_000 } else { 320 }, fill));
     }
@@ -36,7 +37,7 @@ pub(crate) fn run(wal: &mut Wal, disk: &mut MemDisk) {
 }
 
 /// The files that one pass reports.
-fn pass(wal: &mut Wal, disk: &mut MemDisk, applied: Zxid) -> Vec<File> {
+fn scrub_pass(wal: &mut Wal, disk: &mut MemDisk, applied: Zxid) -> Vec<File> {
     let mut corrupt = Vec::new();
     loop {
         wal.scrub(applied);
@@ -79,14 +80,14 @@ fn snapshot(wal: &mut Wal, disk: &mut MemDisk, harness: &Harness, zxid: Zxid) {
 
 #[test]
 fn a_flipped_bit_is_reported_once_and_a_server_without_peers_starts_after_a_snapshot() {
-    let harness = filled();
+    let harness = log_with_snapshots();
     let files = used_files(&harness.disk);
     assert_eq!(files.len(), 4);
     assert_eq!(
-        pass(&mut harness.wal.clone(), &mut harness.disk.clone(), LAST),
+        scrub_pass(&mut harness.wal.clone(), &mut harness.disk.clone(), LAST),
         []
     );
-    let alone = WalConfig {
+    let standalone = WalConfig {
         repair: Repair::Nobody,
         ..config()
     };
@@ -95,18 +96,18 @@ fn a_flipped_bit_is_reported_once_and_a_server_without_peers_starts_after_a_snap
             let (wal, disk) = (&mut harness.wal.clone(), &mut harness.disk.clone());
             flip(disk, &file, offset);
             assert_eq!(
-                pass(wal, disk, LAST),
+                scrub_pass(wal, disk, LAST),
                 std::slice::from_ref(&file),
                 "{offset}"
             );
-            assert_eq!(pass(wal, disk, LAST), []);
+            assert_eq!(scrub_pass(wal, disk, LAST), []);
             snapshot(wal, disk, &harness, LAST);
             let next = harness.model.last().next(Epoch(1), txn(20, 1));
             wal.try_append(Ticket(0), next.clone()).unwrap();
             run(wal, disk);
-            assert_eq!(pass(wal, disk, next.zxid), []);
+            assert_eq!(scrub_pass(wal, disk, next.zxid), []);
             assert_eq!(
-                recover(&alone, disk).1.records,
+                recover(&standalone, disk).1.records,
                 [next],
                 "{file} at {offset}"
             );
@@ -116,24 +117,24 @@ fn a_flipped_bit_is_reported_once_and_a_server_without_peers_starts_after_a_snap
 
 #[test]
 fn a_missing_file_is_reported_and_a_record_that_is_not_applied_waits() {
-    let harness = filled();
+    let harness = log_with_snapshots();
     for (file, _) in used_files(&harness.disk) {
         let (wal, disk) = (&mut harness.wal.clone(), &mut harness.disk.clone());
         disk.lose(&file);
-        assert_eq!(pass(wal, disk, LAST), [file]);
+        assert_eq!(scrub_pass(wal, disk, LAST), [file]);
     }
     let Harness {
         mut wal, mut disk, ..
     } = harness;
     let (current, length) = used_files(&disk).swap_remove(1);
     flip(&mut disk, &current, length - 1);
-    assert_eq!(pass(&mut wal, &mut disk, z(1, 15)), []);
-    assert_eq!(pass(&mut wal, &mut disk, LAST), [current]);
+    assert_eq!(scrub_pass(&mut wal, &mut disk, z(1, 15)), []);
+    assert_eq!(scrub_pass(&mut wal, &mut disk, LAST), [current]);
 }
 
 #[test]
 pub(crate) fn a_corrupt_snapshot_is_not_read_until_it_is_written_again() {
-    let harness = filled();
+    let harness = log_with_snapshots();
     let (wal, disk) = (&mut harness.wal.clone(), &mut harness.disk.clone());
     snapshot(wal, disk, &harness, LAST);
     let (id, _) = wal.newest_snapshot().unwrap();
@@ -146,9 +147,9 @@ pub(crate) fn a_corrupt_snapshot_is_not_read_until_it_is_written_again() {
         }
     };
     flip(disk, &snapshot_file(id), 20);
-    assert_eq!(pass(wal, disk, LAST), [snapshot_file(id)]);
+    assert_eq!(scrub_pass(wal, disk, LAST), [snapshot_file(id)]);
     assert_eq!(read(wal, disk), 0);
     snapshot(wal, disk, &harness, LAST);
     assert_eq!(read(wal, disk), 9);
-    assert_eq!(pass(wal, disk, LAST), []);
+    assert_eq!(scrub_pass(wal, disk, LAST), []);
 }

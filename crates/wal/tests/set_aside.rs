@@ -1,9 +1,9 @@
-//! Files that are set aside survive a crash at any step.
+//! `Wal::set_aside` empties the log and keeps its files under a name prefix. They must survive a crash at any step.
 
-use crate::scrub::{LAST, filled, run, used_files};
+use crate::scrub::{LAST, log_with_snapshots, run, used_files};
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, config, recover};
-use crate::truncation::queued;
+use crate::truncation::queued_log;
 use wal::{Disk, File, Settled, Ticket};
 
 /// The files with a prefix, as a directory of their own.
@@ -28,7 +28,7 @@ fn after_any_crash_the_whole_history_is_in_the_log_or_set_aside() {
         mut disk,
         mut rng,
         ..
-    } = filled();
+    } = log_with_snapshots();
     let files = used_files(&disk).len();
     let prefix = wal.set_aside(Ticket(99));
     wal.flush();
@@ -71,9 +71,9 @@ fn the_log_starts_over_with_its_promise_and_never_touches_the_files_again() {
         mut disk,
         model,
         ..
-    } = filled();
+    } = log_with_snapshots();
     let first = wal.set_aside(Ticket(0));
-    let records = queued().model.last().records.clone();
+    let records = queued_log().model.last().records.clone();
     for round in 0..3 {
         for record in &records {
             wal.try_append(Ticket(0), record.clone()).unwrap();

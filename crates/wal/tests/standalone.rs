@@ -1,4 +1,4 @@
-//! Directories that no other server relies on.
+//! `Wal::claim` gives directories to another server ID, but only if they are unused or a standalone server's.
 
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, ME, config, recover};
@@ -10,6 +10,12 @@ use zk_types::{Epoch, RecordBody, ServerId};
 const OTHER: ServerId = ServerId(9);
 const CRASHES: [Crash; 3] = [Crash::PowerLost, Crash::ProcessKilled, Crash::Torn];
 
+#[derive(Clone, Copy)]
+enum Mode {
+    Standalone,
+    Ensemble,
+}
+
 fn other() -> WalConfig {
     WalConfig {
         me: OTHER,
@@ -18,9 +24,9 @@ fn other() -> WalConfig {
 }
 
 /// A disk with an epoch marker and this many transactions.
-fn written(is_standalone: bool, transactions: usize) -> MemDisk {
+fn written(mode: Mode, transactions: usize) -> MemDisk {
     let mut harness = Harness::new(1);
-    if is_standalone {
+    if let Mode::Standalone = mode {
         harness.wal.run_standalone();
     }
     harness.promise(1);
@@ -50,7 +56,9 @@ fn interrupted(disk: &MemDisk, run: impl Fn(&mut MemDisk) -> bool) -> Vec<MemDis
 
 #[test]
 fn claiming_standalone_data_survives_a_crash_at_any_step() {
-    for mut disk in interrupted(&written(true, 2), |disk| Wal::claim(disk, OTHER).is_ok()) {
+    for mut disk in interrupted(&written(Mode::Standalone, 2), |disk| {
+        Wal::claim(disk, OTHER).is_ok()
+    }) {
         assert_eq!(Wal::claim(&mut disk, OTHER), Ok(true));
         let (_, recovered, _) = recover(&other(), &mut disk);
         assert_eq!(
@@ -70,7 +78,7 @@ fn unused_directories_can_be_claimed_by_another_id() {
 
 #[test]
 pub(crate) fn the_data_of_a_member_keeps_its_id() {
-    let mut disk = written(false, 0);
+    let mut disk = written(Mode::Ensemble, 0);
     assert_eq!(Wal::claim(&mut disk, OTHER), Ok(false));
     let refused = Wal::recover(other(), &mut disk, 1, &mut Sink::default()).err();
     assert_eq!(
@@ -84,7 +92,7 @@ pub(crate) fn the_data_of_a_member_keeps_its_id() {
 
 #[test]
 fn a_discarded_log_is_whole_or_empty_after_a_crash() {
-    let mut disk = written(true, 2);
+    let mut disk = written(Mode::Standalone, 2);
     let before = recover(&config(), &mut disk).1;
     let discard = |disk: &mut MemDisk| Wal::discard_log(disk, before.identity).is_ok();
     let mut lengths = Vec::new();
@@ -102,7 +110,13 @@ fn a_discarded_log_is_whole_or_empty_after_a_crash() {
 
 #[test]
 fn a_standalone_server_without_a_transaction_is_new() {
-    assert_eq!(Wal::is_new(&mut written(true, 0), OTHER), Ok(true));
-    assert_eq!(Wal::is_new(&mut written(true, 1), ME), Ok(false));
-    assert_eq!(Wal::is_new(&mut written(false, 0), ME), Ok(false));
+    assert_eq!(
+        Wal::is_new(&mut written(Mode::Standalone, 0), OTHER),
+        Ok(true)
+    );
+    assert_eq!(
+        Wal::is_new(&mut written(Mode::Standalone, 1), ME),
+        Ok(false)
+    );
+    assert_eq!(Wal::is_new(&mut written(Mode::Ensemble, 0), ME), Ok(false));
 }

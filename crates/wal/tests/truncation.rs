@@ -11,7 +11,7 @@ pub(crate) fn z(epoch: u32, counter: u32) -> Zxid {
 }
 
 /// A marker and four records, requested but not written.
-pub(crate) fn queued() -> Harness {
+pub(crate) fn queued_log() -> Harness {
     let mut harness = Harness::without_crash_checks(9);
     harness.promise(1);
     harness.append(Epoch(1), RecordBody::Marker);
@@ -21,9 +21,9 @@ pub(crate) fn queued() -> Harness {
     harness
 }
 
-/// Like [`queued`], followed by the install of a leader's snapshot at epoch 2, counter 2.
+/// Like [`queued_log`], followed by the install of a leader's snapshot at epoch 2, counter 2.
 pub(crate) fn installing() -> Harness {
-    let mut harness = queued();
+    let mut harness = queued_log();
     let mut leader = State::empty();
     for (epoch, body) in [
         (1, RecordBody::Marker),
@@ -47,7 +47,7 @@ fn assert_not_in_log(mut harness: Harness, to: Zxid) {
 
 #[test]
 fn queued_records_can_be_truncated_repeatedly() {
-    let mut harness = queued();
+    let mut harness = queued_log();
     for to in [z(1, 3), z(1, 3), z(1, 1)] {
         harness.truncate(to);
     }
@@ -61,7 +61,7 @@ fn queued_records_can_be_truncated_repeatedly() {
 
 #[test]
 fn truncating_to_an_already_truncated_record_fails() {
-    let mut harness = queued();
+    let mut harness = queued_log();
     harness.truncate(z(1, 2));
     assert_not_in_log(harness, z(1, 3));
 }

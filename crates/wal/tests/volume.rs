@@ -21,8 +21,9 @@ const CHUNK_BYTES: u64 = 4 * KIB;
 #[derive(Clone)]
 struct Volumes {
     disk: MemDisk,
-    /// The capacities of the log's and the snapshots' volumes. `None` means that they share the first.
-    bytes: (u64, Option<u64>),
+    log_capacity: u64,
+    /// `None` if the snapshots share the log's volume.
+    data_capacity: Option<u64>,
     /// Bytes that other programs use on each volume.
     foreign: u64,
     /// Whether overwriting a preallocated segment needs new space, as on btrfs.
@@ -34,11 +35,11 @@ struct Full;
 
 impl Volumes {
     fn free(&mut self, directory: Directory) -> FreeSpace {
-        let (volume, capacity) = match (directory, self.bytes) {
-            (Directory::Log, (bytes, _)) | (Directory::Data, (bytes, None)) => (1, bytes),
-            (Directory::Data, (_, Some(bytes))) => (2, bytes),
+        let (volume, capacity) = match (directory, self.data_capacity) {
+            (Directory::Log, _) | (Directory::Data, None) => (1, self.log_capacity),
+            (Directory::Data, Some(bytes)) => (2, bytes),
         };
-        let is_here = |file: &File| self.bytes.1.is_none() || file.directory == directory;
+        let is_here = |file: &File| self.data_capacity.is_none() || file.directory == directory;
         let files = self.disk.list().unwrap().into_iter();
         let used: u64 = files
             .filter(|(file, _)| is_here(file))
@@ -114,7 +115,8 @@ impl Server {
     fn new(log_capacity: u64, data_capacity: Option<u64>, state_bytes: u64) -> Self {
         let mut disk = Volumes {
             disk: MemDisk::default(),
-            bytes: (log_capacity, data_capacity),
+            log_capacity,
+            data_capacity,
             foreign: 0,
             is_copy_on_write: false,
         };
@@ -174,10 +176,10 @@ impl Server {
 
     /// Does one replica step, and runs one operation per lane. Returns whether there was progress.
     fn step(&mut self) -> bool {
-        let is_due = self
+        let needs_snapshot = self
             .wal
             .make_room(self.applied.zxid, self.state_bytes + KIB);
-        if is_due && self.unwritten.is_none() {
+        if needs_snapshot && self.unwritten.is_none() {
             self.wal
                 .try_begin_snapshot(SnapshotMeta {
                     zxid: self.applied.zxid,
@@ -210,13 +212,14 @@ impl Server {
             .fold(false, BitOr::bitor)
     }
 
+    /// Runs the next task of a disk queue, or on a full disk a removal that may overtake it. Returns true on progress.
     fn run(&mut self, lane: Lane) -> bool {
         let waiting = self.lanes.get_mut(&lane).unwrap();
         let Some(task) = waiting.pop_front() else {
             return false;
         };
         match self.disk.run(&task.op) {
-            Ok(answer) => self.done(&task, answer),
+            Ok(answer) => self.complete(&task, answer),
             Err(Full) => {
                 let overtaking = DiskTask::take_one_that_may_pass(&task.op, waiting);
                 waiting.push_front(task);
@@ -234,13 +237,13 @@ impl Server {
                     return format!("{before:?}") != format!("{:?}", self.wal);
                 };
                 let answer = self.disk.run(&overtaking.op).unwrap();
-                self.done(&overtaking, answer);
+                self.complete(&overtaking, answer);
             }
         }
         true
     }
 
-    fn done(&mut self, task: &DiskTask, answer: Vec<u8>) {
+    fn complete(&mut self, task: &DiskTask, answer: Vec<u8>) {
         if let Some(id) = task.id {
             self.wal.try_on_done(id, answer).unwrap();
         }
@@ -257,10 +260,10 @@ impl Server {
 
     /// Writes until a new segment begins, and five records more: by then the log has prepared the next segment.
     fn roll_segment(&mut self) {
-        let mut logs = self.files().1;
+        let mut logs = self.segment_files();
         let began = (0..1_000).any(|_| {
             assert!(self.append());
-            self.files().1 > replace(&mut logs, self.files().1)
+            self.segment_files() > replace(&mut logs, self.segment_files())
         });
         assert!(began, "{:?}", self.disk.disk.files());
         for _ in 0..5 {
@@ -268,11 +271,14 @@ impl Server {
         }
     }
 
-    /// The numbers of snapshots and of segments.
-    fn files(&self) -> (usize, usize) {
+    fn snapshot_files(&self) -> usize {
+        self.disk.disk.snapshots().len()
+    }
+
+    fn segment_files(&self) -> usize {
         let files = self.disk.disk.files();
         let logs = files.iter().filter(|file| file.name.starts_with("log."));
-        (self.disk.disk.snapshots().len(), logs.count())
+        logs.count()
     }
 }
 
@@ -314,7 +320,7 @@ fn older_snapshots_stay_while_there_is_room() {
     let mut most = 0;
     for _ in 0..3_000 {
         assert!(server.append());
-        most = most.max(server.files().0);
+        most = most.max(server.snapshot_files());
     }
     assert!(most > 1, "{most}");
 }
@@ -328,7 +334,11 @@ fn a_full_volume_keeps_only_the_newest_snapshot_and_resumes_when_freed() {
     server.disk.foreign = 1_000 * KIB;
     let written = (0..1_000).take_while(|_| server.append()).count();
     assert!(written < 1_000, "the volume is full");
-    assert!(server.files().0 <= 1, "{:?}", server.disk.disk.files());
+    assert!(
+        server.snapshot_files() <= 1,
+        "{:?}",
+        server.disk.disk.files()
+    );
     server.disk.foreign = 0;
     assert!(
         server.run_until_settled(),
@@ -347,12 +357,12 @@ fn a_full_volume_keeps_only_the_newest_snapshot_and_resumes_when_freed() {
 #[test]
 fn an_older_snapshot_makes_room_for_a_record_that_waits_for_space() {
     let mut server = Server::new(1_000 * KIB, None, 10 * KIB);
-    server.append_until(|server| server.files().0 == 2);
+    server.append_until(|server| server.snapshot_files() == 2);
     server.roll_segment();
     server.disk.is_copy_on_write = true;
     server.append_until(|server| {
         server.disk.foreign += server.disk.free(Directory::Log).bytes;
-        server.files().0 == 1
+        server.snapshot_files() == 1
     });
 }
 
@@ -368,7 +378,7 @@ pub(crate) fn a_crash_on_a_full_volume_leaves_the_snapshot_that_the_manifest_nam
     });
     assert!(is_full, "the log takes records without any space");
     // The second snapshot is complete, but its manifest is queued after the blocked record.
-    assert_eq!(server.files().0, 2, "{:?}", server.disk.disk.files());
+    assert_eq!(server.snapshot_files(), 2, "{:?}", server.disk.disk.files());
     let mut disk = server.disk.clone();
     disk.foreign = 0;
     disk.disk = disk.disk.crash(Crash::PowerLost, &mut Rng::new(1), None);

@@ -55,26 +55,26 @@ impl Names {
                 .extend((self.short.len()..=bytes).map(Slots::new));
             self.short[bytes].add(path.as_bytes())
         } else if let Some(slot) = self.long_free.pop() {
-            self.long[index(slot)] = Box::from(path);
+            self.long[to_usize(slot)] = Box::from(path);
             slot
         } else {
             self.long.push(Box::from(path));
-            number(self.long.len() - 1)
+            to_u32(self.long.len() - 1)
         };
         Name {
             slot,
-            bytes: number(bytes),
+            bytes: to_u32(bytes),
         }
     }
 
     pub(crate) fn bytes(&self, name: Name) -> &[u8] {
-        let bytes = index(name.bytes);
+        let bytes = to_usize(name.bytes);
         if bytes == 0 {
             &[]
         } else if bytes <= SHORT_BYTES_MAX {
             self.short[bytes].paths.row(name.slot)
         } else {
-            self.long[index(name.slot)].as_bytes()
+            self.long[to_usize(name.slot)].as_bytes()
         }
     }
 
@@ -84,7 +84,7 @@ impl Names {
 
     /// Removes a path. The last path of a length frees the array.
     pub(crate) fn remove(&mut self, name: Name) {
-        let bytes = index(name.bytes);
+        let bytes = to_usize(name.bytes);
         if bytes == 0 {
             return;
         }
@@ -92,7 +92,7 @@ impl Names {
             self.short[bytes].remove(name.slot, bytes);
             return;
         }
-        self.long[index(name.slot)] = Box::from("");
+        self.long[to_usize(name.slot)] = Box::from("");
         self.long_free.push(name.slot);
         if self.long_free.len() == self.long.len() {
             self.long = Vec::new();
@@ -119,17 +119,17 @@ impl Slots {
 
     fn remove(&mut self, slot: u32, path_bytes: usize) {
         self.free.push(slot);
-        if self.free.len() == index(self.paths.rows()) {
+        if self.free.len() == to_usize(self.paths.rows()) {
             *self = Slots::new(path_bytes);
         }
     }
 }
 
-fn number(count: usize) -> u32 {
+fn to_u32(count: usize) -> u32 {
     u32::try_from(count).expect("fewer paths than 2^32, none of which is that long")
 }
 
-fn index(number: u32) -> usize {
+fn to_usize(number: u32) -> usize {
     usize::try_from(number).expect("the address space holds every path")
 }
 

@@ -15,8 +15,8 @@ pub(crate) struct PathId(u32);
 /// Hash table of paths. The hash has a secret key, because clients choose the paths.
 #[derive(Clone, Debug)]
 pub(crate) struct Paths<W> {
-    key: [u64; 2],
-    /// [`PARTS`] tables, or none before the first path.
+    hash_key: [u64; 2],
+    /// [`SHARDS`] tables, or none before the first path.
     index: Vec<HashTable<Indexed>>,
     len: usize,
     names: Names,
@@ -42,9 +42,9 @@ struct Entry<W> {
 }
 
 impl<W: Copy + Ord> Paths<W> {
-    pub(crate) fn new(key: [u64; 2]) -> Self {
+    pub(crate) fn new(hash_key: [u64; 2]) -> Self {
         Paths {
-            key,
+            hash_key,
             index: Vec::new(),
             len: 0,
             names: Names::new(),
@@ -101,8 +101,8 @@ impl<W: Copy + Ord> Paths<W> {
             None => PathId(self.entries.push([entry])),
         };
         self.len += 1;
-        self.index.resize_with(PARTS, HashTable::new);
-        self.index[part(hash)].insert_unique(spread(hash), Indexed { hash, id }, |other| {
+        self.index.resize_with(SHARDS, HashTable::new);
+        self.index[shard(hash)].insert_unique(spread(hash), Indexed { hash, id }, |other| {
             spread(other.hash)
         });
         id
@@ -118,15 +118,15 @@ impl<W: Copy + Ord> Paths<W> {
         let hash = self.hash(self.names.bytes(name));
         self.bytes -= self.names.bytes(name).len();
         self.names.remove(name);
-        self.index[part(hash)]
+        self.index[shard(hash)]
             .find_entry(spread(hash), |other| other.id == id)
             .expect("a watched path is in the index")
             .remove();
         self.free.push(id);
         self.len -= 1;
         // A small table keeps its memory, or every single watch would allocate the index again.
-        if self.len == 0 && self.free.len() > PARTS {
-            *self = Paths::new(self.key);
+        if self.len == 0 && self.free.len() > SHARDS {
+            *self = Paths::new(self.hash_key);
         }
     }
 
@@ -162,7 +162,7 @@ impl<W: Copy + Ord> Paths<W> {
 
     fn find_hashed(&self, path: &str, hash: u32) -> Option<PathId> {
         self.index
-            .get(part(hash))?
+            .get(shard(hash))?
             .find(spread(hash), |other| {
                 other.hash == hash && self.names.bytes(self.entry(other.id).name) == path.as_bytes()
             })
@@ -177,14 +177,14 @@ impl<W: Copy + Ord> Paths<W> {
     }
 
     fn hasher(&self) -> SipHasher13 {
-        SipHasher13::new_with_keys(self.key[0], self.key[1])
+        SipHasher13::new_with_keys(self.hash_key[0], self.hash_key[1])
     }
 }
 
 const ROOT: &str = "/";
 
 /// The index is split into tables that grow independently, so that growth never takes long.
-const PARTS: usize = 128;
+const SHARDS: usize = 128;
 
 #[expect(
     clippy::cast_possible_truncation,
@@ -194,12 +194,12 @@ fn low_half(hash: u64) -> u32 {
     hash as u32
 }
 
-/// The table uses both halves of a 64-bit hash.
+/// Expands a stored hash to 64 bits, because `HashTable` uses both the high and the low bits.
 fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-/// Chosen by bits that the table itself does not use.
-fn part(hash: u32) -> usize {
-    usize::from(spread(hash).to_be_bytes()[1]) % PARTS
+/// Selects a shard by hash bits that `HashTable` itself does not use.
+fn shard(hash: u32) -> usize {
+    usize::from(spread(hash).to_be_bytes()[1]) % SHARDS
 }

@@ -23,7 +23,7 @@ pub struct WatchTable<W> {
     /// Number of recursive watches; without any, triggers skip the ancestors.
     pub(crate) recursive: usize,
     /// The watchers notified of the current event. Reused to avoid allocation.
-    pub(crate) told: Vec<W>,
+    pub(crate) notified: Vec<W>,
 }
 
 impl<W: Copy + Ord> WatchTable<W> {
@@ -35,7 +35,7 @@ impl<W: Copy + Ord> WatchTable<W> {
             closed: BTreeSet::new(),
             watches: 0,
             recursive: 0,
-            told: Vec::new(),
+            notified: Vec::new(),
         }
     }
 

@@ -39,8 +39,8 @@ impl<W: Copy + Ord> WatchTable<W> {
         self.paths
             .watchers(id)
             .collect(Modes::CHILD_TABLE, &mut child_watchers);
-        self.select(&mut child_watchers);
-        child_watchers.retain(|watcher| self.told.binary_search(watcher).is_err());
+        self.dedup_and_drop_closed(&mut child_watchers);
+        child_watchers.retain(|watcher| self.notified.binary_search(watcher).is_err());
         self.consume(
             id,
             mutant!("child-watch-left-on-delete", Modes::STANDARD, Modes::NONE),
@@ -60,51 +60,53 @@ impl<W: Copy + Ord> WatchTable<W> {
         let Some(id) = self.paths.find(path) else {
             return;
         };
-        let mut told = mem::take(&mut self.told);
-        told.clear();
+        let mut notified = mem::take(&mut self.notified);
+        notified.clear();
         self.paths
             .watchers(id)
-            .collect(Modes::CHILD_TABLE, &mut told);
-        self.select(&mut told);
+            .collect(Modes::CHILD_TABLE, &mut notified);
+        self.dedup_and_drop_closed(&mut notified);
         self.consume(
             id,
             mutant!("watch-left-armed", Modes::STANDARD_CHILD, Modes::NONE),
         );
-        for &watcher in &told {
+        for &watcher in &notified {
             out(watcher, EventKind::ChildrenChanged, path);
         }
-        self.told = told;
+        self.notified = notified;
     }
 
-    /// Stores the receivers of the event in `self.told`.
+    /// Stores the receivers of the event in `self.notified`.
     fn node_event(&mut self, path: &str, kind: EventKind, out: Out<'_, W>) {
-        let mut told = mem::take(&mut self.told);
-        told.clear();
+        let mut notified = mem::take(&mut self.notified);
+        notified.clear();
         if self.recursive > 0 {
             for id in self.paths.ancestors(path) {
                 if mutant!("recursive-misses-root", true, self.paths.path(id) != "/") {
-                    self.paths.watchers(id).collect(Modes::RECURSIVE, &mut told);
+                    self.paths
+                        .watchers(id)
+                        .collect(Modes::RECURSIVE, &mut notified);
                 }
             }
         }
         if let Some(id) = self.paths.find(path) {
             self.paths
                 .watchers(id)
-                .collect(Modes::DATA_TABLE, &mut told);
+                .collect(Modes::DATA_TABLE, &mut notified);
             self.consume(
                 id,
                 mutant!("watch-left-armed", Modes::STANDARD_DATA, Modes::NONE),
             );
         }
-        self.select(&mut told);
-        for &watcher in &told {
+        self.dedup_and_drop_closed(&mut notified);
+        for &watcher in &notified {
             out(watcher, kind, path);
         }
-        self.told = told;
+        self.notified = notified;
     }
 
     /// An open watcher receives one event, however many of its watches match.
-    fn select(&self, watchers: &mut Vec<W>) {
+    fn dedup_and_drop_closed(&self, watchers: &mut Vec<W>) {
         watchers.sort_unstable();
         mutant!("event-per-mode", watchers.dedup(), ());
         if self.has_closed() {

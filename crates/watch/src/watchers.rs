@@ -1,5 +1,5 @@
-//! The watchers of one path. One watcher takes two words, a few are a list, many are a set per
-//! mode, so that a trigger visits matching watchers only.
+//! The watchers of one path, each with its watch modes. A single watcher is stored inline, and a few in a sorted list.
+//! Many are stored in one set per mode, so that an event visits only the matching watchers.
 
 use crate::modes::Modes;
 use alloc::boxed::Box;
@@ -46,12 +46,12 @@ impl<W: Copy + Ord> Watchers<W> {
     pub(crate) fn add(&mut self, watcher: W, modes: Modes) {
         match self {
             Watchers::None => *self = Watchers::One(watcher, modes),
-            Watchers::One(only, own) => {
+            Watchers::One(only, held) => {
                 if *only == watcher {
-                    *own = own.union(modes);
+                    *held = held.union(modes);
                 } else {
                     let mut few = Few(Vec::with_capacity(2));
-                    few.0.push((*only, *own));
+                    few.0.push((*only, *held));
                     few.add(watcher, modes);
                     *self = Watchers::Few(Box::new(few));
                 }
@@ -70,9 +70,9 @@ impl<W: Copy + Ord> Watchers<W> {
     pub(crate) fn remove(&mut self, watcher: W, modes: Modes) {
         match self {
             Watchers::None => {}
-            Watchers::One(only, own) => {
+            Watchers::One(only, held) => {
                 if *only == watcher {
-                    *own = own.without(modes);
+                    *held = held.without(modes);
                 }
             }
             Watchers::Few(few) => {
@@ -92,8 +92,8 @@ impl<W: Copy + Ord> Watchers<W> {
     pub(crate) fn collect(&self, modes: Modes, into: &mut Vec<W>) {
         match self {
             Watchers::None => {}
-            Watchers::One(only, own) => {
-                if own.intersects(modes) {
+            Watchers::One(only, held) => {
+                if held.intersects(modes) {
                     into.push(*only);
                 }
             }
@@ -101,7 +101,7 @@ impl<W: Copy + Ord> Watchers<W> {
                 into.extend(
                     few.0
                         .iter()
-                        .filter(|(_, own)| own.intersects(modes))
+                        .filter(|(_, held)| held.intersects(modes))
                         .map(|&(w, _)| w),
                 );
             }
@@ -119,8 +119,8 @@ impl<W: Copy + Ord> Watchers<W> {
     pub(crate) fn has_any(&self, modes: Modes) -> bool {
         match self {
             Watchers::None => false,
-            Watchers::One(_, own) => own.intersects(modes),
-            Watchers::Few(few) => few.0.iter().any(|(_, own)| own.intersects(modes)),
+            Watchers::One(_, held) => held.intersects(modes),
+            Watchers::Few(few) => few.0.iter().any(|(_, held)| held.intersects(modes)),
             Watchers::Many(many) => Modes::EACH
                 .into_iter()
                 .zip(&many.0)
@@ -128,25 +128,25 @@ impl<W: Copy + Ord> Watchers<W> {
         }
     }
 
-    /// Removes `modes` from all watchers. Calls `lost` with the watcher, the removed modes and the
+    /// Removes `modes` from all watchers. Calls `on_removed` with the watcher, the removed modes and the
     /// remaining modes.
-    pub(crate) fn strip(&mut self, modes: Modes, mut lost: impl FnMut(W, Modes, Modes)) {
+    pub(crate) fn strip(&mut self, modes: Modes, mut on_removed: impl FnMut(W, Modes, Modes)) {
         match self {
             Watchers::None => {}
-            Watchers::One(only, own) => {
-                if own.intersects(modes) {
-                    lost(*only, own.intersection(modes), own.without(modes));
-                    *own = own.without(modes);
+            Watchers::One(only, held) => {
+                if held.intersects(modes) {
+                    on_removed(*only, held.intersection(modes), held.without(modes));
+                    *held = held.without(modes);
                 }
             }
-            Watchers::Few(few) => few.0.retain_mut(|(watcher, own)| {
-                if own.intersects(modes) {
-                    lost(*watcher, own.intersection(modes), own.without(modes));
-                    *own = own.without(modes);
+            Watchers::Few(few) => few.0.retain_mut(|(watcher, held)| {
+                if held.intersects(modes) {
+                    on_removed(*watcher, held.intersection(modes), held.without(modes));
+                    *held = held.without(modes);
                 }
-                !own.is_empty()
+                !held.is_empty()
             }),
-            Watchers::Many(many) => many.strip(modes, lost),
+            Watchers::Many(many) => many.strip(modes, on_removed),
         }
         self.shrink();
     }
@@ -246,11 +246,11 @@ impl<W: Copy + Ord> Many<W> {
         }
     }
 
-    fn strip(&mut self, modes: Modes, mut lost: impl FnMut(W, Modes, Modes)) {
+    fn strip(&mut self, modes: Modes, mut on_removed: impl FnMut(W, Modes, Modes)) {
         for at in 0..self.0.len() {
             if Modes::EACH[at].intersects(modes) {
                 for watcher in mem::take(&mut self.0[at]) {
-                    lost(watcher, Modes::EACH[at], self.modes_of(watcher));
+                    on_removed(watcher, Modes::EACH[at], self.modes_of(watcher));
                 }
             }
         }
@@ -272,22 +272,11 @@ mod tests {
         let mut watchers = Watchers::None;
         for watcher in 0..20u64 {
             watchers.add(watcher, Modes::STANDARD_DATA);
-            let form = match watchers {
-                Watchers::None => 0,
-                Watchers::One(..) => 1,
-                Watchers::Few(_) => 2,
-                Watchers::Many(_) => 3,
-            };
-            assert_eq!(
-                form,
-                if watcher == 0 {
-                    1
-                } else if watcher < 8 {
-                    2
-                } else {
-                    3
-                }
-            );
+            match watcher {
+                0 => assert!(matches!(watchers, Watchers::One(..))),
+                1..8 => assert!(matches!(watchers, Watchers::Few(_))),
+                _ => assert!(matches!(watchers, Watchers::Many(_))),
+            }
         }
         for watcher in 0..17 {
             watchers.remove(watcher, Modes::ALL);

@@ -1,7 +1,7 @@
-//! The body of a configuration record: the members of the ensemble from the record on.
+//! Encodes a configuration record: the log record that changes the ensemble's members.
 //!
-//! The length of the text (four bytes, big-endian), the members as text, and what the layer above adds.
-//! See `docs/formats/record-payload.md`.
+//! Its body is a length (four bytes, big-endian), that many bytes of member list as text, and an application payload. See
+//! `docs/formats/record-payload.md`.
 
 use alloc::format;
 use alloc::string::ToString;

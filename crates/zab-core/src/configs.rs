@@ -12,25 +12,25 @@ use zk_types::{Membership, Record, RecordBody, ServerId, Zxid, mutant};
 /// The members in force, and the proposed members.
 #[derive(Clone, Debug)]
 pub(crate) struct Configs {
-    current: Listed,
+    current: Config,
     /// The proposed members. At most one change is uncommitted: a leader proposes the next change after the commit of
     /// this one.
-    pending: Option<Listed>,
+    pending: Option<Config>,
     /// The config file's members. During bootstrap they override any members in the log.
-    founding: Option<Listed>,
+    bootstrap: Option<Config>,
     rule: QuorumRule,
-    /// The servers of the configuration file, observers too. One of them may lead when all members that the log names are gone.
+    /// All servers in the config file, including observers. One may lead after every member in the log has been replaced.
     listed: BTreeSet<ServerId>,
     /// Counts membership changes, so that callers can detect them.
     changes: u64,
     /// A standalone server ignores configuration records.
-    is_alone: bool,
+    is_standalone: bool,
 }
 
 /// One configuration: a member list and its quorum rule.
 #[derive(Clone, Debug)]
-struct Listed {
-    /// The first record with these members; zero for those of a configuration file.
+struct Config {
+    /// The zxid of the record that introduced these members; zero if they come from the config file.
     at: Zxid,
     /// Empty if only the quorum rule was configured.
     members: Membership,
@@ -45,7 +45,7 @@ impl Configs {
             .iter()
             .chain(members.iter().map(|(id, _)| id))
             .collect();
-        let current = Listed {
+        let current = Config {
             at: Zxid::ZERO,
             members,
             rule: rule.clone(),
@@ -53,18 +53,18 @@ impl Configs {
         Configs {
             current,
             pending: None,
-            founding: None,
+            bootstrap: None,
             listed,
             rule,
             changes: 0,
-            is_alone: false,
+            is_standalone: false,
         }
     }
 
     /// The membership of a standalone server. Its log may come from an ensemble, whose other members are ignored.
-    pub(crate) fn alone(me: ServerId) -> Self {
+    pub(crate) fn standalone(me: ServerId) -> Self {
         Configs {
-            is_alone: true,
+            is_standalone: true,
             ..Configs::new(QuorumRule::majority([me]), Membership::default())
         }
     }
@@ -72,20 +72,20 @@ impl Configs {
     /// Overrides the log's members until this server joins an ensemble: they are incomplete, or belong to an earlier ensemble.
     pub(crate) fn begin_bootstrap(&mut self, rule: QuorumRule, members: Membership) {
         let at = Zxid::ZERO;
-        self.founding = Some(Listed { at, members, rule });
+        self.bootstrap = Some(Config { at, members, rule });
         self.update_rule();
     }
 
     /// Ends the bootstrap: the log determines the members from now on.
-    pub(crate) fn join(&mut self) {
-        if self.founding.take().is_some() {
+    pub(crate) fn end_bootstrap(&mut self) {
+        if self.bootstrap.take().is_some() {
             self.update_rule();
         }
     }
 
     /// Whether the members in force are those of the configuration file, whatever the log says.
     pub(crate) fn is_founding(&self) -> bool {
-        self.founding.is_some()
+        self.bootstrap.is_some()
     }
 
     /// The quorum rule, which is a joint rule during a reconfiguration.
@@ -95,19 +95,19 @@ impl Configs {
 
     /// The members in force.
     pub(crate) fn members(&self) -> &Membership {
-        let current = self.founding.as_ref().unwrap_or(&self.current);
+        let current = self.bootstrap.as_ref().unwrap_or(&self.current);
         &current.members
     }
 
     /// Whether these servers are a quorum of the members in force, whatever is proposed.
     pub(crate) fn is_quorum_in_force(&self, set: ServerSet) -> bool {
-        let current = self.founding.as_ref().unwrap_or(&self.current);
+        let current = self.bootstrap.as_ref().unwrap_or(&self.current);
         current.rule.is_quorum(set)
     }
 
     /// The members that are proposed and not committed.
     pub(crate) fn pending(&self) -> Option<&Membership> {
-        let pending = self.pending.as_ref().filter(|_| self.founding.is_none());
+        let pending = self.pending.as_ref().filter(|_| self.bootstrap.is_none());
         pending.map(|pending| &pending.members)
     }
 
@@ -119,12 +119,12 @@ impl Configs {
         self.changes
     }
 
-    /// Whether a record of the log names members.
+    /// Whether the log has a configuration record.
     pub(crate) fn is_logged(&self) -> bool {
         self.current.at > Zxid::ZERO || self.pending.is_some()
     }
 
-    /// The first record of the members in force; zero where no record names them.
+    /// The zxid of the record that introduced the current members; zero if they come from the config file.
     pub(crate) fn at(&self) -> Zxid {
         self.current.at
     }
@@ -132,17 +132,17 @@ impl Configs {
     /// Whether this server is bootstrapping and its log's latest members precede `marker`, and so belong to an earlier ensemble.
     pub(crate) fn is_from_earlier_ensemble(&self, marker: Zxid) -> bool {
         let at = self.latest().at;
-        self.founding.is_some() && at > Zxid::ZERO && at < marker
+        self.bootstrap.is_some() && at > Zxid::ZERO && at < marker
     }
 
-    /// The last members that the log names, in force or not.
-    fn latest(&self) -> &Listed {
+    /// The newest configuration in the log, whether committed or pending.
+    fn latest(&self) -> &Config {
         self.pending.as_ref().unwrap_or(&self.current)
     }
 
     /// Processes an appended record. Returns whether it is a configuration record.
     pub(crate) fn on_append(&mut self, record: &Record) -> bool {
-        if self.is_alone {
+        if self.is_standalone {
             return false;
         }
         // A synchronising learner receives the records after a reconfiguration before it receives any `COMMIT`.
@@ -169,7 +169,7 @@ impl Configs {
             return;
         }
         let rule = QuorumRule::from(&members);
-        let next = Listed { at, members, rule };
+        let next = Config { at, members, rule };
         if mutant!("proposed-members-in-force", false, true) {
             self.current = next;
         } else {
@@ -194,11 +194,11 @@ impl Configs {
         }
     }
 
-    /// Restarts from a snapshot that replaces the log. `stated` holds the snapshot's members, if it has any.
-    pub(crate) fn restart(&mut self, stated: Option<Membership>) {
-        if let Some(members) = stated {
+    /// Restarts from a snapshot that replaces the log. `from_snapshot` holds the snapshot's members, if it has any.
+    pub(crate) fn restart(&mut self, from_snapshot: Option<Membership>) {
+        if let Some(members) = from_snapshot {
             let (at, rule) = (Zxid(members.version()), QuorumRule::from(&members));
-            self.current = Listed { at, members, rule };
+            self.current = Config { at, members, rule };
         }
         self.pending = None;
         self.update_rule();
@@ -212,8 +212,8 @@ impl Configs {
 
     fn update_rule(&mut self) {
         self.changes += 1;
-        self.rule = match (&self.founding, &self.pending) {
-            (Some(founding), _) => founding.rule.clone(),
+        self.rule = match (&self.bootstrap, &self.pending) {
+            (Some(bootstrap), _) => bootstrap.rule.clone(),
             (None, None) => self.current.rule.clone(),
             (None, Some(next)) => mutant!(
                 "joint-rule-forgotten",
@@ -225,7 +225,7 @@ impl Configs {
 
     /// The highest zxid that a quorum has acknowledged. From a pending configuration record on, both quorums are needed.
     pub(crate) fn reached(&self, acked: &mut [(Zxid, ServerId)]) -> Option<Zxid> {
-        let Some(next) = self.pending.as_ref().filter(|_| self.founding.is_none()) else {
+        let Some(next) = self.pending.as_ref().filter(|_| self.bootstrap.is_none()) else {
             return reached_by_quorum(&self.rule, acked);
         };
         let old = reached_by_quorum(&self.current.rule, acked)?;
@@ -302,7 +302,7 @@ mod tests {
         let mut configs = three_voters();
         configs.begin_bootstrap(configs.rule().clone(), configs.members().clone());
         configs.append(z(5), members(&[1], z(5).0));
-        configs.join();
+        configs.end_bootstrap();
         assert_eq!(configs.members(), three_voters().members());
         assert_eq!(configs.pending(), Some(&members(&[1], z(5).0)));
         configs.truncate(z(4));
@@ -349,7 +349,7 @@ mod tests {
         assert!(configs.on_append(&Record::new(Chain::default(), z(9), z(8), body)));
         assert!(!configs.is_from_earlier_ensemble(z(8)));
         assert_eq!(configs.members(), &two);
-        configs.join();
+        configs.end_bootstrap();
         assert!(configs.pending().is_none());
         assert_eq!(configs.members(), &members(&[1, 2], z(9).0));
     }

@@ -1,4 +1,5 @@
-//! State shared by all roles: settings, store, timers and outputs.
+//! State shared by all roles: settings, store, timers and outputs. The *promise* is ZooKeeper's `acceptedEpoch`. The *standing*,
+//! or voter state, says whether a disk may count in quorums; `standing.rs` explains it and the disk *marks*.
 
 use crate::configs::Configs;
 use crate::disk_watch::DiskWatch;
@@ -32,9 +33,9 @@ pub(crate) struct Context {
     /// The highest accepted epoch that any learner reported. A new epoch must exceed it.
     pub(crate) epoch_floor: Epoch,
     /// Looking voters to notify once the epoch is established.
-    askers: ServerSet,
+    to_notify: ServerSet,
     links_dialled: u64,
-    /// See [`crate::io::Input::VotersHinted`].
+    /// Voters that a peer reported from a newer configuration than this server's.
     pub(crate) hinted: BTreeSet<ServerId>,
     pub(crate) marks: Marks,
     pub(crate) disk_watch: DiskWatch,
@@ -114,7 +115,7 @@ impl Context {
             role: Role::Looking,
             round: 0,
             epoch_floor: Epoch(0),
-            askers: ServerSet::EMPTY,
+            to_notify: ServerSet::EMPTY,
             links_dialled: 0,
             hinted: BTreeSet::new(),
             marks: Marks::default(),
@@ -138,8 +139,7 @@ impl Context {
         self.store.configs().rule()
     }
 
-    /// Whether a server votes. Servers without a vote are in no quorum, and learn only what is
-    /// committed.
+    /// Whether `server` is a voter. Other servers count in no quorum, and receive only committed records.
     pub(crate) fn votes(&self, server: ServerId) -> bool {
         self.voters().contains(server)
     }
@@ -198,7 +198,7 @@ impl Context {
         self.settings.tick * count
     }
 
-    /// `pause` and up to a quarter more, so that servers do not keep in step.
+    /// Adds up to 25% of random jitter to `pause`.
     pub(crate) fn jittered(&mut self, pause: Duration) -> Duration {
         let quarter = u64::try_from(pause.as_micros() / 4).unwrap_or(u64::MAX);
         pause + Duration::from_micros(self.rng.next_u64() % quarter.saturating_add(1))
@@ -245,6 +245,7 @@ impl Context {
         self.outbox.push_back(Output::Note(note));
     }
 
+    /// Reports a protocol violation. `what` is the message's name.
     pub(crate) fn illegal(&mut self, from: ServerId, what: &'static str) {
         self.note(Note::IllegalMessage { from, what });
     }
@@ -284,7 +285,7 @@ impl Context {
         zk_types::mutant!("removed-leader-goes-on", may, true)
     }
 
-    /// The vote for this server.
+    /// This server's vote for itself; `None` if it may not vote.
     pub(crate) fn own_vote(&self) -> Option<Vote> {
         let epoch = zk_types::mutant!(
             "vote-by-the-promised-epoch",
@@ -297,7 +298,8 @@ impl Context {
             false
         );
         let (epoch, zxid) = if self.passed_over.is_some() || self.is_remote {
-            // Servers that missed the cutover of a migration join only when a vote shows that a server has data.
+            // Rank last. An imported log still shows as zxid 1, because servers that missed a migration's cutover join only when
+            // a vote shows that some server has data.
             let has_imported =
                 self.standing() == Standing::Fresh && !self.store.log.last().is_marker();
             let shows_data =
@@ -396,29 +398,29 @@ impl Context {
         match notification.state {
             PeerState::Looking => {
                 // Drop former voters: a `ServerSet` holds only a few ids above 255.
-                self.askers = self.askers.intersection(self.voters());
-                self.askers.insert(from);
+                self.to_notify = self.to_notify.intersection(self.voters());
+                self.to_notify.insert(from);
                 self.notify(from, Some(vote), state);
             }
-            PeerState::Following | PeerState::Leading => self.askers.remove(from),
+            PeerState::Following | PeerState::Leading => self.to_notify.remove(from),
         }
     }
 
     pub(crate) fn stopped_asking(&mut self, server: ServerId) {
-        self.askers.remove(server);
+        self.to_notify.remove(server);
     }
 
     /// Notifies servers that asked for a leader before the epoch was established.
     pub(crate) fn notify_askers(&mut self, vote: Vote, state: PeerState) {
-        let askers = core::mem::take(&mut self.askers);
-        for server in askers.iter() {
+        let to_notify = core::mem::take(&mut self.to_notify);
+        for server in to_notify.iter() {
             self.notify(server, Some(vote), state);
         }
     }
 
     pub(crate) fn begin_role(&mut self) {
         self.timers.clear_all();
-        self.askers = ServerSet::EMPTY;
+        self.to_notify = ServerSet::EMPTY;
     }
 
     pub(crate) fn set_timer(&mut self, timer: Timer, at: Instant) {

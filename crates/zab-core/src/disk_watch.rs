@@ -14,7 +14,8 @@ pub(crate) struct DiskWatch {
     pub(crate) awaited: Zxid,
     since: Instant,
     /// The commit point being timed, and when it was sampled.
-    committed: (Zxid, Instant),
+    commit_point: Zxid,
+    commit_sampled_at: Instant,
 }
 
 impl DiskWatch {
@@ -29,10 +30,11 @@ impl DiskWatch {
     /// Takes a sample. Returns whether the disk is much slower than those of a quorum. The time counts from the commit,
     /// because where all disks are slow, a write has long been waiting when it is committed.
     pub(crate) fn lags(&mut self, store: &Store, now: Instant) -> bool {
-        if store.durable() >= self.committed.0 {
-            self.committed = (store.committed(), now);
+        // Start timing the current commit point once the previous sample is durable.
+        if store.durable() >= self.commit_point {
+            (self.commit_point, self.commit_sampled_at) = (store.committed(), now);
         }
-        now.since(self.committed.1) > LAG_MIN && store.is_behind_commit()
+        now.since(self.commit_sampled_at) > LAG_MIN && store.is_behind_commit()
     }
 
     /// Takes a sample. Returns whether the disk lags so far that delivery waits for it.
@@ -43,6 +45,6 @@ impl DiskWatch {
     /// Forgets the samples of an earlier role, whose records may be truncated.
     pub(crate) fn restart(&mut self, now: Instant) {
         (self.awaited, self.since) = (Zxid::ZERO, now);
-        self.committed = (Zxid::ZERO, now);
+        (self.commit_point, self.commit_sampled_at) = (Zxid::ZERO, now);
     }
 }

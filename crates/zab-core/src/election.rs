@@ -14,19 +14,20 @@ use zk_types::{ServerId, Standing, mutant};
 pub(crate) struct Election {
     me: ServerId,
     voters: ServerSet,
+    /// This server's voter state, which decides whose votes count; see `standing.rs`.
     standing: Standing,
     round: u64,
-    /// This server's vote for itself; `None` if the server may not propose.
+    /// This server's vote for itself; `None` if it may not be a candidate.
     own: Option<Vote>,
     vote: Option<Vote>,
     /// Votes of this round.
     tally: BTreeMap<ServerId, Vote>,
     /// The last notification of each server that is following or leading, in any round.
-    settled: BTreeMap<ServerId, Settled>,
+    settled: BTreeMap<ServerId, PeerDecision>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Settled {
+struct PeerDecision {
     vote: Vote,
     round: u64,
     state: PeerState,
@@ -45,7 +46,7 @@ pub(crate) enum Recipients {
 pub(crate) enum Verdict {
     /// No quorum agrees.
     Open,
-    /// A quorum agrees; a better vote may still come.
+    /// A quorum agrees, but the server waits `finalize_wait` for a better vote.
     Leaning(Vote),
     /// Decided, in this round.
     Decided {
@@ -106,7 +107,7 @@ impl Election {
         match received.state {
             PeerState::Looking => self.on_looking(from, received.round, vote),
             PeerState::Following | PeerState::Leading => {
-                let settled = Settled {
+                let settled = PeerDecision {
                     vote,
                     round: received.round,
                     state: received.state,
@@ -182,7 +183,7 @@ impl Election {
 
     /// Evaluates the votes, without waiting for those of `unreachable`.
     pub(crate) fn verdict(&self, quorum: &impl Quorum, unreachable: ServerSet) -> Verdict {
-        if let Some(verdict) = self.settled_verdict(quorum) {
+        if let Some(verdict) = self.find_existing_leader(quorum) {
             return verdict;
         }
         let Some(vote) = self.vote else {
@@ -201,22 +202,24 @@ impl Election {
         };
         if !quorum.is_quorum(support) {
             // The leader's own notification is enough: it has seen a quorum of votes.
-            let led = self.settled.get(&vote.leader).is_some_and(|received| {
+            let is_leading = self.settled.get(&vote.leader).is_some_and(|received| {
                 received.state == PeerState::Leading
                     && (received.round, received.vote) == (self.round, vote)
             });
-            return if led { decided } else { Verdict::Open };
+            return if is_leading { decided } else { Verdict::Open };
         }
-        let is_followed = self
+        let has_follower = self
             .settled
             .iter()
             .any(|(server, settled)| settled.round == self.round && support.contains(*server));
-        let agrees = support.contains(vote.leader);
-        if is_followed && self.is_leading(vote.leader) {
+        let candidate_agrees = support.contains(vote.leader);
+        // A quorum agrees. Decide at once if the candidate already leads, or if no reachable voter is left to object. Followers
+        // alone prove nothing, because their leader may have crashed.
+        if has_follower && self.is_leading(vote.leader) {
             decided
-        } else if is_followed && !agrees {
+        } else if has_follower && !candidate_agrees {
             Verdict::Open
-        } else if agrees
+        } else if candidate_agrees
             && self
                 .voters
                 .iter()
@@ -241,9 +244,9 @@ impl Election {
 
     /// Finds an existing leader: one that reports `Leading`, and on whose id and epoch a quorum agrees. The rounds and zxids of
     /// those votes may differ.
-    fn settled_verdict(&self, quorum: &impl Quorum) -> Option<Verdict> {
+    fn find_existing_leader(&self, quorum: &impl Quorum) -> Option<Verdict> {
         self.settled.iter().find_map(|(server, received)| {
-            let Settled { vote, round, state } = received;
+            let PeerDecision { vote, round, state } = received;
             if *state != PeerState::Leading || vote.leader != *server {
                 return None;
             }
@@ -264,7 +267,7 @@ impl Election {
 
     /// The best vote among servers that claim to lead.
     pub(crate) fn best_claimed_leader(&self, out_of_reach: ServerSet) -> Option<Vote> {
-        let leads = |(server, received): (&ServerId, &Settled)| {
+        let leads = |(server, received): (&ServerId, &PeerDecision)| {
             let leads = received.state == PeerState::Leading && received.vote.leader == *server;
             (leads && !out_of_reach.contains(*server)).then_some(received.vote)
         };

@@ -1,4 +1,5 @@
-//! The whole contract of [`crate::Zab`]: inputs, outputs, peer messages and notes for operators. Each type can grow.
+//! The inputs and outputs of [`crate::Zab`]. A *link* is a connection on the quorum port, a *ticket* matches a disk request to
+//! its completion, and the *promise* is ZooKeeper's `acceptedEpoch`.
 
 use crate::interface::{CloseReason, DiskMark, LinkId, Role, SyncTag, Ticket};
 use crate::message::Notification;
@@ -11,7 +12,7 @@ pub use crate::message::Message;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Input {
-    /// Another server's handshake reported its disk mark. Precedes [`Input::Connected`].
+    /// A peer's handshake reported whether its disk is marked as new. Pass this before [`Input::Connected`].
     DiskMarked {
         /// The other server.
         server: ServerId,
@@ -26,7 +27,7 @@ pub enum Input {
         peer: ServerId,
     },
     /// The learner that dialled this link understands [`Message::Heartbeat`]. Directly follows [`Input::Connected`].
-    /// While a learner without this follows, only [`crate::Settings::sync_limit`] detects a silent leader.
+    /// As long as any learner lacks this ability, only [`crate::Settings::sync_limit`] detects a silent leader.
     ReadsHeartbeats {
         /// The link.
         link: LinkId,
@@ -80,7 +81,7 @@ pub enum Input {
         /// Opaque; stored in the [`crate::ConfigRecord`].
         payload: Bytes,
     },
-    /// A client of this server wants to see everything finished before now.
+    /// Requests a `sync`: waits until this server has delivered everything that was committed before now.
     Sync {
         /// Comes back with [`Output::SyncDone`].
         tag: SyncTag,
@@ -160,7 +161,7 @@ pub enum Input {
 #[must_use]
 #[non_exhaustive]
 pub enum Output {
-    /// The members changed. Precedes the other outputs of the same input, which may address new members.
+    /// The members changed. This comes before the same input's other outputs, which may address new members.
     Members {
         /// The members in force.
         members: Membership,

@@ -1,4 +1,5 @@
-//! The in-memory log: a window of the newest records, and the last zxid of each epoch.
+//! The in-memory log: a window of the newest records, and the last zxid of each epoch. Each record carries a *chain*: a running
+//! hash of the history up to it.
 //!
 //! A record is added as soon as its write is issued. Records trimmed from the window stay on disk, but a learner that needs them
 //! is sent a snapshot.
@@ -23,7 +24,7 @@ pub(crate) enum AppendError {
     /// The chain belongs to another history.
     Chain,
     /// Its fields contradict each other.
-    Form,
+    Malformed,
 }
 
 #[derive(Clone, Debug)]
@@ -55,7 +56,7 @@ impl Log {
         let mut log = Log::new(base);
         let mut last = log.start;
         for record in &records {
-            log.enter(last, record);
+            log.account_for(last, record);
             last = record.zxid;
         }
         // Reuse the allocation: a log may have a million records.
@@ -92,7 +93,7 @@ impl Log {
 
     /// Whether a record may be pushed.
     pub(crate) fn check(&self, record: &Record) -> Result<(), AppendError> {
-        check_place(self.last(), record)?;
+        check_successor(self.last(), record)?;
         if record.continues(self.last_chain()) {
             Ok(())
         } else {
@@ -105,14 +106,18 @@ impl Log {
     /// # Panics
     /// When the record cannot follow the last one.
     pub(crate) fn push(&mut self, record: Record) {
-        self.enter(self.last(), &record);
+        self.account_for(self.last(), &record);
         self.records.push_back(record);
     }
 
-    /// Counts a record that comes after `last`.
-    fn enter(&mut self, last: Zxid, record: &Record) {
+    /// Validates a record that follows `last`, and adds it to the segments and the byte count.
+    fn account_for(&mut self, last: Zxid, record: &Record) {
         let zxid = record.zxid;
-        assert_eq!(check_place(last, record), Ok(()), "{zxid:?} after {last:?}");
+        assert_eq!(
+            check_successor(last, record),
+            Ok(()),
+            "{zxid:?} after {last:?}"
+        );
         self.segments.push(zxid);
         self.bytes += cost(record);
     }
@@ -211,10 +216,10 @@ impl Log {
     }
 }
 
-fn check_place(last: Zxid, record: &Record) -> Result<(), AppendError> {
+fn check_successor(last: Zxid, record: &Record) -> Result<(), AppendError> {
     let is_marker_body = matches!(record.body, RecordBody::Marker);
     if is_marker_body != record.zxid.is_marker() || record.committed_upto >= record.zxid {
-        Err(AppendError::Form)
+        Err(AppendError::Malformed)
     } else if !last.is_followed_by(record.zxid) {
         Err(AppendError::Zxid)
     } else {
@@ -268,7 +273,7 @@ mod tests {
         let foreign = next(&log_of(&[z(1, 0)]), z(1, 2));
         assert_eq!(log.check(&foreign), Err(AppendError::Chain));
         let ahead = Record::new(log.last_chain(), z(2, 0), z(2, 0), RecordBody::Marker);
-        assert_eq!(log.check(&ahead), Err(AppendError::Form));
+        assert_eq!(log.check(&ahead), Err(AppendError::Malformed));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Messages between servers. Source: `zab.md` §5, with ZooKeeper's names.
+//! Messages between servers, with ZooKeeper's names. Each description starts with the sender. Source: `zab.md` §5.
 
 use serde::{Deserialize, Serialize};
 use zk_types::{
@@ -46,7 +46,7 @@ pub struct Notification {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Message {
-    /// Learner, first on the link.
+    /// Learner: the first message on a connection.
     FollowerInfo {
         /// The highest epoch it has promised.
         accepted: Epoch,
@@ -66,7 +66,7 @@ pub enum Message {
         base: Zxid,
         /// Its commit point, below which it must not truncate.
         committed: Zxid,
-        /// Whether the learner gave its promise for the epoch to this leader now.
+        /// Whether the learner has just accepted this epoch for the first time, and so counts towards the leader's quorum.
         counted: bool,
         /// A snapshot it holds part of: which, and how many bytes.
         staged: Option<(SnapshotId, u64)>,
@@ -92,7 +92,7 @@ pub enum Message {
         /// Where the chunk starts.
         offset: u64,
     },
-    /// Leader: a chunk. Empty: the file is gone, ask again with `SnapDone`.
+    /// Leader: a snapshot chunk. It is empty if the file is gone; the learner then replies with `SnapDone`.
     SnapChunk {
         /// The file.
         id: SnapshotId,
@@ -104,7 +104,7 @@ pub enum Message {
         /// Hash of the bytes.
         checksum: u64,
     },
-    /// Learner: the snapshot is installed (or was refused); this is what I have now, plan again.
+    /// Learner: the snapshot transfer has succeeded or failed, and synchronisation restarts from this position.
     SnapDone {
         /// The last zxid of each epoch in its history.
         segments: EpochSegments,
@@ -128,11 +128,11 @@ pub enum Message {
         /// The last committed record.
         zxid: Zxid,
     },
-    /// Leader: the plan is complete; acknowledge when all records are durable.
+    /// Leader: all missing records have been sent; acknowledge once they are durable.
     NewLeader {
         /// The epoch.
         epoch: Epoch,
-        /// The last record of the plan, the epoch's marker or later.
+        /// The last of those records. It belongs to this epoch.
         target: Zxid,
     },
     /// Leader: the epoch is established; apply through here and serve.

@@ -45,16 +45,16 @@ pub struct QuorumRule {
     voters: ServerSet,
     /// The voters whose vote counts: all voters with a weight above 0.
     electors: ServerSet,
-    decides: Decides,
+    kind: RuleKind,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Decides {
+enum RuleKind {
     Majority(Majority),
     /// More than half of the groups, each by more than half of its weight.
     Groups(Vec<Group>),
     /// A quorum of both rules.
-    Both(Box<(QuorumRule, QuorumRule)>),
+    Joint(Box<(QuorumRule, QuorumRule)>),
 }
 
 /// Servers with a weight whose votes are counted together.
@@ -73,7 +73,7 @@ impl QuorumRule {
         QuorumRule {
             voters,
             electors: voters,
-            decides: Decides::Majority(Majority::new(voters)),
+            kind: RuleKind::Majority(Majority::new(voters)),
         }
     }
 
@@ -83,7 +83,7 @@ impl QuorumRule {
         QuorumRule {
             voters: old.voters.union(new.voters),
             electors: old.electors.union(new.electors),
-            decides: Decides::Both(Box::new((old, new))),
+            kind: RuleKind::Joint(Box::new((old, new))),
         }
     }
 
@@ -92,7 +92,7 @@ impl QuorumRule {
         self.voters
     }
 
-    /// The voters that can lead: no server is elected whose own vote has no weight.
+    /// The voters that can be elected: those with a weight above 0.
     pub fn electors(&self) -> ServerSet {
         self.electors
     }
@@ -122,29 +122,29 @@ impl From<&Membership> for QuorumRule {
                 .filter(has_weight)
                 .map(|(id, _)| id)
                 .collect(),
-            decides: Decides::Groups(groups.into_values().collect()),
+            kind: RuleKind::Groups(groups.into_values().collect()),
         }
     }
 }
 
 impl Group {
     fn agrees(&self, set: ServerSet) -> bool {
-        let weight = |server: &&(ServerId, u32)| u64::from(server.1);
-        let all: u64 = self.weights.iter().map(|server| weight(&server)).sum();
+        let weight = |(_, weight): &(ServerId, u32)| u64::from(*weight);
+        let total: u64 = self.weights.iter().map(weight).sum();
         let present = self.weights.iter().filter(|(id, _)| set.contains(*id));
-        2 * present.map(|server| weight(&server)).sum::<u64>() > all
+        2 * present.map(weight).sum::<u64>() > total
     }
 }
 
 impl Quorum for QuorumRule {
     fn is_quorum(&self, set: ServerSet) -> bool {
-        match &self.decides {
-            Decides::Majority(majority) => majority.is_quorum(set),
-            Decides::Groups(groups) => {
+        match &self.kind {
+            RuleKind::Majority(majority) => majority.is_quorum(set),
+            RuleKind::Groups(groups) => {
                 let agree = groups.iter().filter(|group| group.agrees(set)).count();
                 2 * agree + mutant!("half-of-the-groups-decide", 0, 1) > groups.len()
             }
-            Decides::Both(rules) => {
+            RuleKind::Joint(rules) => {
                 let (old, new) = &**rules;
                 old.is_quorum(set) && new.is_quorum(set)
             }
@@ -223,10 +223,10 @@ mod tests {
             7,
             "group.1=1:2:3\ngroup.2=4:5:6\ngroup.3=7\nweight.1=2\nweight.7=0",
         );
-        let decides = |ids: &[u64]| rule.is_quorum(ids.iter().copied().map(ServerId).collect());
+        let is_quorum = |ids: &[u64]| rule.is_quorum(ids.iter().copied().map(ServerId).collect());
         // The third group has no weight, so both others have to agree.
         for quorum in [&[1, 2, 4, 5][..], &[1, 3, 5, 6], &[1, 2, 3, 4, 5, 6]] {
-            assert!(decides(quorum), "{quorum:?}");
+            assert!(is_quorum(quorum), "{quorum:?}");
         }
         for too_few in [
             &[1, 2, 3, 7][..],
@@ -234,7 +234,7 @@ mod tests {
             &[2, 3, 4, 5, 7],
             &[1, 2, 4, 7],
         ] {
-            assert!(!decides(too_few), "{too_few:?}");
+            assert!(!is_quorum(too_few), "{too_few:?}");
         }
         let without_weight = rule
             .voters()

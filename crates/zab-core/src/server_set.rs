@@ -27,7 +27,7 @@ impl ServerSet {
     /// # Panics
     /// When [`ServerSet::LARGE_IDS_MAX`] others with ids above 255 are members.
     pub fn insert(&mut self, server: ServerId) {
-        if let Some((word, bit)) = place(server) {
+        if let Some((word, bit)) = word_and_bit(server) {
             self.small[word] |= bit;
         } else if !self.contains(server) {
             let free = self.large.iter().position(|id| *id == 0);
@@ -39,7 +39,7 @@ impl ServerSet {
 
     /// Removes a server, if present.
     pub fn remove(&mut self, server: ServerId) {
-        if let Some((word, bit)) = place(server) {
+        if let Some((word, bit)) = word_and_bit(server) {
             self.small[word] &= !bit;
         } else if let Some(index) = self.large.iter().position(|id| *id == server.0) {
             self.large[index] = 0;
@@ -49,7 +49,7 @@ impl ServerSet {
 
     /// Whether the set contains `server`.
     pub fn contains(&self, server: ServerId) -> bool {
-        match place(server) {
+        match word_and_bit(server) {
             Some((word, bit)) => self.small[word] & bit != 0,
             None => self.large.contains(&server.0),
         }
@@ -113,7 +113,7 @@ impl fmt::Debug for ServerSet {
     }
 }
 
-fn place(server: ServerId) -> Option<(usize, u64)> {
+fn word_and_bit(server: ServerId) -> Option<(usize, u64)> {
     let word = usize::try_from(server.0 / 64)
         .ok()
         .filter(|word| *word < 4)?;

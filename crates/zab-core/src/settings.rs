@@ -47,7 +47,7 @@ pub struct Settings {
     pub tick: Duration,
     /// The timeout of discovery and of synchronisation, in ticks.
     pub init_limit: u32,
-    /// Ticks that a peer may stay silent afterwards.
+    /// The ticks that a peer may stay silent after synchronisation (`syncLimit`).
     pub sync_limit: u32,
     /// While this server leads, its followers replace it after this much silence, if a quorum of them agrees. With `None`, less
     /// than a millisecond, or at least `sync_limit` ticks, only `sync_limit` applies.
@@ -66,9 +66,8 @@ pub struct Settings {
     pub pinned_bytes_max: usize,
     /// Bytes of one chunk of a snapshot transfer.
     pub chunk_bytes: u32,
-    /// Bytes a learner may be sent ahead of what it acknowledged; live records wait beyond that,
-    /// and are taken from the window as acknowledgements come. A learner whose next record left the
-    /// window is dropped.
+    /// The most unacknowledged bytes in flight to one learner. Further records wait in the in-memory log, and the learner is
+    /// dropped if its next record is evicted from there.
     pub learner_backlog_bytes_max: usize,
     /// The last counter of an epoch; `u32::MAX - 65_536` except where a test shortens it.
     pub counter_max: u32,

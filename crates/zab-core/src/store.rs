@@ -1,4 +1,5 @@
-//! This server's log, promise, commit point and snapshots, and how much of them is durable.
+//! This server's log, promise, commit point and snapshots, and how much of them is durable. The *promise* is ZooKeeper's
+//! `acceptedEpoch`, the *window* is the part of the log in memory, and a *ticket* matches a write to its completion.
 //!
 //! The store outlives every role. It is ahead of the disk only by writes that are queued in order. Only a crash can lose those,
 //! and a crash discards the store too. Source: `zab.md` §3.
@@ -47,6 +48,7 @@ pub(crate) struct Staged {
 pub(crate) struct Store {
     pub(crate) log: Log,
     configs: Configs,
+    /// The newest snapshot's zxid. The log cannot be truncated below it.
     base: Zxid,
     committed: Zxid,
     delivered: Zxid,
@@ -60,7 +62,7 @@ pub(crate) struct Store {
     pub(crate) waits_for_space: bool,
     log_writes: VecDeque<(Ticket, LogWrite)>,
     /// The number of truncations in `log_writes`.
-    cuts_under_way: usize,
+    pending_truncations: usize,
     promise: Promise,
     promise_durable: Promise,
     promise_writes: VecDeque<(Ticket, Promise)>,
@@ -71,10 +73,10 @@ pub(crate) struct Store {
     pub(crate) staging: usize,
     /// Ascending by zxid.
     snapshots: Vec<(SnapshotId, SnapshotMeta)>,
-    tickets: u64,
+    last_ticket: u64,
     window_bytes_max: usize,
     pub(crate) pinned_bytes_max: usize,
-    /// Later records are kept for a learner with a snapshot under way.
+    /// Records after this zxid stay in memory, because a learner still needs them.
     pin: Option<Zxid>,
 }
 
@@ -104,7 +106,7 @@ impl Store {
             is_space_short: false,
             waits_for_space: false,
             log_writes: VecDeque::new(),
-            cuts_under_way: 0,
+            pending_truncations: 0,
             promise: recovered.promise,
             promise_durable: recovered.promise,
             promise_writes: VecDeque::new(),
@@ -113,7 +115,7 @@ impl Store {
             staged: None,
             staging: 0,
             snapshots: recovered.base.into_iter().collect(),
-            tickets: 0,
+            last_ticket: 0,
             window_bytes_max,
             pinned_bytes_max: usize::MAX,
             pin: None,
@@ -161,7 +163,7 @@ impl Store {
         self.log_writes.is_empty()
     }
 
-    /// Whether the log is being replaced, by a snapshot or by nothing.
+    /// Whether the log is being replaced by a snapshot, or discarded.
     pub(crate) fn is_installing(&self) -> bool {
         self.install.is_some() || self.setting_aside.is_some()
     }
@@ -175,8 +177,8 @@ impl Store {
     }
 
     pub(crate) fn next_ticket(&mut self) -> Ticket {
-        self.tickets += 1;
-        Ticket(self.tickets)
+        self.last_ticket += 1;
+        Ticket(self.last_ticket)
     }
 
     /// Builds the log's next record.
@@ -209,7 +211,7 @@ impl Store {
         if mutant!("truncate-forgotten", true, false) {
             let ticket = self.next_ticket();
             self.log_writes.push_back((ticket, LogWrite::Truncate(to)));
-            self.cuts_under_way += 1;
+            self.pending_truncations += 1;
             outbox.push_back(Output::Truncate { ticket, to });
         }
     }
@@ -222,7 +224,7 @@ impl Store {
         );
         let ticket = self.next_ticket();
         if promise.standing != Standing::Fresh {
-            self.configs.join();
+            self.configs.end_bootstrap();
         }
         self.promise = promise;
         self.promise_writes.push_back((ticket, promise));
@@ -242,48 +244,32 @@ impl Store {
     /// # Panics
     /// When the ticket was never given out.
     pub(crate) fn on_persisted(&mut self, ticket: Ticket) {
-        assert!(ticket.0 <= self.tickets, "{ticket:?} was given out");
-        if self
-            .promise_writes
-            .iter()
-            .any(|(asked, _)| *asked == ticket)
-        {
-            while self
-                .promise_writes
-                .front()
-                .is_some_and(|(asked, _)| *asked <= ticket)
+        assert!(ticket.0 <= self.last_ticket, "{ticket:?} was given out");
+        if self.promise_writes.iter().any(|(id, _)| *id == ticket) {
+            while let Some((_, promise)) = self.promise_writes.pop_front_if(|(id, _)| *id <= ticket)
             {
-                let (_, promise) = self
-                    .promise_writes
-                    .pop_front()
-                    .expect("the queue is not empty");
                 self.promise_durable = promise;
             }
         } else {
             let was_durable = self.durable;
-            while self
-                .log_writes
-                .front()
-                .is_some_and(|(asked, _)| *asked <= ticket)
-            {
-                let (_, write) = self.log_writes.pop_front().expect("the queue is not empty");
+            while let Some((_, write)) = self.log_writes.pop_front_if(|(id, _)| *id <= ticket) {
                 match write {
                     LogWrite::Append(zxid) => self.durable = zxid,
                     LogWrite::Truncate(zxid) => {
                         self.durable = zxid;
-                        self.cuts_under_way -= 1;
+                        self.pending_truncations -= 1;
                     }
                 }
             }
-            if self.cuts_under_way > 0 {
-                self.durable = self.durable_after_cuts();
+            if self.pending_truncations > 0 {
+                self.durable = self.durable_after_truncations();
             }
             self.ahead_bytes -= self.bytes_between(was_durable, self.durable.min(self.delivered));
         }
     }
 
     /// The last durable record that survives all pending truncations.
-    fn durable_after_cuts(&self) -> Zxid {
+    fn durable_after_truncations(&self) -> Zxid {
         self.log_writes
             .iter()
             .fold(self.durable, |durable, (_, write)| match write {
@@ -367,8 +353,8 @@ impl Store {
         let newest = self.snapshots.last();
         let newest = newest.map_or(0, |(id, _)| usize::try_from(id.bytes).unwrap_or(usize::MAX));
         let newest = newest.min(PINNED_BYTES_MAX);
-        let useful = self.window_bytes_max.saturating_mul(PIN_FACTOR).max(newest);
-        self.log.trim(done, useful.min(self.pinned_bytes_max));
+        let pin_limit = self.window_bytes_max.saturating_mul(PIN_FACTOR).max(newest);
+        self.log.trim(done, pin_limit.min(self.pinned_bytes_max));
     }
 
     /// Remembers a snapshot of the applied state.
@@ -441,8 +427,8 @@ impl Store {
     /// # Panics
     /// When no such install is under way.
     pub(crate) fn on_installed(&mut self, ticket: Ticket, members: Option<Membership>) {
-        let (asked, id, meta) = self.install.take().expect("an install is under way");
-        assert_eq!(asked, ticket, "one install at a time");
+        let (expected, id, meta) = self.install.take().expect("an install is under way");
+        assert_eq!(expected, ticket, "one install at a time");
         self.log.restart(&meta);
         self.configs.restart(members);
         self.base = meta.zxid;
@@ -455,10 +441,11 @@ impl Store {
     /// # Panics
     /// When no such install is under way.
     pub(crate) fn on_install_failed(&mut self, ticket: Ticket) {
-        let (asked, _, _) = self.install.take().expect("an install is under way");
-        assert_eq!(asked, ticket, "one install at a time");
+        let (expected, _, _) = self.install.take().expect("an install is under way");
+        assert_eq!(expected, ticket, "one install at a time");
     }
 
+    /// Asks the caller to discard the log and snapshots, because the applied state has diverged.
     pub(crate) fn set_aside(&mut self, outbox: &mut Outbox) {
         let ticket = self.next_ticket();
         self.setting_aside = Some(ticket);

@@ -1,4 +1,4 @@
-//! All deadlines of a machine by name. Source: `zab.md` §10.
+//! The protocol's timers. Each description starts with the role that uses the timer. Source: `zab.md` §10.
 
 use zk_types::Instant;
 
@@ -19,7 +19,7 @@ pub(crate) enum Timer {
     Prepare,
     /// Leader and observer master: ping, and look after learners and the quorum.
     Pulse,
-    /// Leader: a new epoch is planned for a voter that is locked out.
+    /// Leader: start a new epoch, because a learner has accepted a later one and cannot follow this one.
     Renew,
     /// Observer master: the pause between two rounds of records is over.
     Feed,
@@ -40,7 +40,6 @@ const ALL: [Timer; 10] = [
     Timer::Heartbeat,
 ];
 
-/// The table of deadlines.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timers {
     due: [Option<Instant>; ALL.len()],

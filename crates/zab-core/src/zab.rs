@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use zk_types::{Instant, Membership, ServerId, Zxid};
 
 /// Reserved capacity for outputs.
-const OUTBOX_KEPT: usize = 1_024;
+const OUTBOX_CAPACITY: usize = 1_024;
 
 /// One server's part in the protocol: give the machine an input, then drain its outputs.
 #[derive(Clone, Debug)]
@@ -28,7 +28,7 @@ pub struct Zab {
     pub(crate) cx: Context,
     pub(crate) role: RoleState,
     /// The number of membership changes at the last [`Output::Members`].
-    members_shown: u64,
+    reported_changes: u64,
     /// Only the deprecated API uses this.
     pub(crate) expected_members: Option<Membership>,
 }
@@ -37,7 +37,7 @@ pub struct Zab {
 #[derive(Clone, Debug)]
 pub(crate) enum RoleState {
     Looking(Looking),
-    /// Looks for a leader without a vote.
+    /// A non-voter that asks the voters for their leader.
     Seeking(Seeking),
     Leading(Leader),
     Following(Follower),
@@ -84,8 +84,8 @@ impl Zab {
     /// Returns the next action for the caller to perform.
     pub fn poll(&mut self) -> Option<Output> {
         let configs = self.cx.store.configs();
-        if self.members_shown != configs.changes() {
-            self.members_shown = configs.changes();
+        if self.reported_changes != configs.changes() {
+            self.reported_changes = configs.changes();
             return Some(Output::Members {
                 members: configs.members().clone(),
                 pending: configs.pending().cloned(),
@@ -94,7 +94,7 @@ impl Zab {
         let output = self.cx.outbox.pop_front();
         if output.is_none() {
             // Release the capacity used at startup, when the whole log is delivered at once.
-            self.cx.outbox.shrink_to(OUTBOX_KEPT);
+            self.cx.outbox.shrink_to(OUTBOX_CAPACITY);
         }
         output
     }
@@ -234,7 +234,7 @@ impl Zab {
                     if self.cx.disk_watch.lags(&self.cx.store, now) {
                         self.cx.on_disk_stalled();
                     }
-                    let (role, next) = look(&mut self.cx, now, unreachable);
+                    let (role, next) = start_looking(&mut self.cx, now, unreachable);
                     self.role = role;
                     next
                 }
@@ -256,7 +256,7 @@ impl Zab {
                     } else {
                         Vec::new()
                     };
-                    let asked = match &mut self.role {
+                    let open_link = match &mut self.role {
                         RoleState::Looking(looking) => {
                             looking.take_link_to(&self.cx, now, vote.leader)
                         }
@@ -268,7 +268,7 @@ impl Zab {
                     self.cx.note(Note::Elected {
                         leader: vote.leader,
                     });
-                    let mut follower = Follower::start(&mut self.cx, now, vote, asked);
+                    let mut follower = Follower::start(&mut self.cx, now, vote, open_link);
                     follower.keep_observers(&mut self.cx, now, waiting);
                     self.role = RoleState::Following(follower);
                     return;
@@ -306,7 +306,7 @@ impl Zab {
 }
 
 /// The role of a server that looks for a leader.
-fn look(cx: &mut Context, now: Instant, unreachable: ServerSet) -> (RoleState, Next) {
+fn start_looking(cx: &mut Context, now: Instant, unreachable: ServerSet) -> (RoleState, Next) {
     if cx.votes(cx.me) {
         let (looking, next) = Looking::start(cx, now, unreachable);
         (RoleState::Looking(looking), next)

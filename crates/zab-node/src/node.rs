@@ -29,15 +29,15 @@ use zk_types::{Instant, Membership, Record, RecordBody, ServerId};
 /// Pass each event to [`Node::step`], and [`Input::BatchEnd`] when no more are waiting. Then carry out what
 /// [`Node::poll`] returns, and sleep until the next event or [`Node::next_deadline`].
 pub struct Node<M: StateMachine> {
-    /// `members` follows [`Output::Members`].
+    /// Its `members` field is updated with each [`Output::Members`].
     settings: Settings,
     now: Instant,
     zab: Zab,
     role: Role,
     store: Store,
     links: Links,
-    /// Newer voters than the log has, from a peer.
-    hint: Option<Membership>,
+    /// Voters that a peer reported from a newer configuration than the log's.
+    hinted_voters: Option<Membership>,
     state: State<M>,
     loader: StateLoader<M>,
     requests: Requests,
@@ -94,7 +94,7 @@ impl<M: StateMachine> Node<M> {
             role: Role::Looking,
             store,
             links,
-            hint: None,
+            hinted_voters: None,
             state,
             loader,
             requests: Requests::default(),
@@ -145,7 +145,7 @@ impl<M: StateMachine> Node<M> {
             }
             Input::BatchEnd => self.end_batch(),
         }
-        self.settle();
+        self.run_until_idle();
     }
 
     /// Returns the next output.
@@ -195,14 +195,14 @@ impl<M: StateMachine> Node<M> {
     }
 
     /// Lets the parts react to each other until no effect is left.
-    fn settle(&mut self) {
+    fn run_until_idle(&mut self) {
         while !self.is_stopped {
             while let Some(effect) = self.links.poll_effect() {
-                self.on_links(effect);
+                self.on_link_effect(effect);
             }
             self.store.settle(self.now, &self.loader);
             while let Some(effect) = self.store.poll_effect() {
-                self.on_store(effect);
+                self.on_store_effect(effect);
             }
             if self.finish_readiness_check() {
                 continue;
@@ -319,7 +319,7 @@ impl<M: StateMachine> Node<M> {
         self.outputs.push_back(Output::Stop(error));
     }
 
-    fn on_links(&mut self, effect: links::Effect) {
+    fn on_link_effect(&mut self, effect: links::Effect) {
         match effect {
             links::Effect::Dial { link, to, port } => self.dial(link, to, port),
             links::Effect::Send { link, bytes } => {
@@ -327,7 +327,7 @@ impl<M: StateMachine> Node<M> {
             }
             links::Effect::Close { link } => self.outputs.push_back(Output::Close { link }),
             links::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
-            links::Effect::Hint(voters) => self.hint = voters,
+            links::Effect::Hint(voters) => self.hinted_voters = voters,
             links::Effect::Rejected { why, .. } => self.notify(Notice::PeerRejected(why)),
             links::Effect::MembersDiffer { server } => self.notify(Notice::MembersDiffer(server)),
         }
@@ -336,7 +336,7 @@ impl<M: StateMachine> Node<M> {
     /// Dials the address in the newest list that has one.
     fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
         let lists = [
-            self.hint.as_ref(),
+            self.hinted_voters.as_ref(),
             self.zab.pending_members(),
             Some(self.zab.members()),
         ];
@@ -353,7 +353,7 @@ impl<M: StateMachine> Node<M> {
         self.outputs.push_back(Output::Dial { link, to, address });
     }
 
-    fn on_store(&mut self, effect: store::Effect) {
+    fn on_store_effect(&mut self, effect: store::Effect) {
         match effect {
             store::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
             store::Effect::Installed => {

@@ -1,4 +1,4 @@
-//! When a leader may propose new members.
+//! Checks that enough of the new voters are running and synchronised before a leader proposes a reconfiguration.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -17,7 +17,7 @@ pub fn has_synced_quorum(
         let member = current.get(id);
         member.is_some_and(|member| member.role == PeerRole::Participant)
     };
-    // A voter that lost its promises follows, but does not count yet.
+    // A voter that lost its disk may be synchronised, but does not count until the leader readmits it.
     let counts = |learner: &&LearnerSummary| {
         learner.state == LearnerState::Synced && (learner.counted || !votes(learner.server))
     };
@@ -103,6 +103,7 @@ impl<R> ReadinessChecks<R> {
                     .synced_learners(0)
                     .iter()
                     .any(|learner| learner.server == check.via);
+            // Round 0 selects every synchronised learner. If even those are no quorum, waiting cannot help.
             has_quorum(check.round) || !has_quorum(0) || !is_connected || check.deadline <= now
         })?;
         self.0.remove(&from)

@@ -20,7 +20,7 @@ use core::time::Duration;
 use installing::Staged;
 use scrubbing::Scrubbing;
 use set_aside::SetAside;
-use snapshots::{BASE, PROMISE, Taking};
+use snapshots::{BASE_TICKET, PROMISE_TICKET, SnapshotState};
 use wal::{
     Disk, DiskOp, DiskTask, File, FreeSpace, Recovered, RecoveryError, Settled, TaskId,
     Ticket as WalTicket, Wal, WalConfig,
@@ -44,8 +44,8 @@ pub struct Store {
     applied: SnapshotMeta,
     is_serving: bool,
     records_since_snapshot: u32,
-    taking: Taking,
-    /// The log's size when the snapshot began, plus half of what the snapshot has written.
+    snapshot: SnapshotState,
+    /// The log size that the running snapshot's progress allows; see [`SnapshotPolicy::log_lead_bytes`].
     paced_log_bytes: u64,
     /// When a learner was last sent part of a snapshot.
     sent_at: Option<Instant>,
@@ -81,12 +81,12 @@ pub enum Effect {
         /// The history that it covers.
         meta: SnapshotMeta,
     },
-    /// The log and the snapshots were set aside: replace the state with the initial one.
+    /// The state had diverged, so the log and snapshots were renamed out of the way. Reset the state to the initial one.
     SetAside {
         /// The prefix added to their file names.
         prefix: String,
     },
-    /// The scrub found a corrupt file. A snapshot follows, after which a start does not need the file.
+    /// The background scrub found a corrupt file. A new snapshot follows, so that recovery will not need that file.
     Corrupt(File),
 }
 
@@ -114,7 +114,7 @@ impl Store {
             applied,
             is_serving: false,
             records_since_snapshot: 0,
-            taking: Taking::No,
+            snapshot: SnapshotState::Idle,
             paced_log_bytes: 0,
             sent_at: None,
             staged: None,
@@ -191,8 +191,8 @@ impl Store {
                 .try_truncate(WalTicket(ticket.0), to)
                 .expect(CONTRACT),
             ZabOutput::TakeSnapshot => {
-                if self.taking == Taking::No {
-                    self.taking = Taking::Wanted;
+                if self.snapshot == SnapshotState::Idle {
+                    self.snapshot = SnapshotState::Requested;
                 }
             }
             ZabOutput::ReadSnapshot {
@@ -265,8 +265,9 @@ impl Store {
     pub fn settle(&mut self, now: Instant, loader: &dyn Loader) {
         while let Some(settled) = self.wal.poll_settled() {
             let input = match settled {
-                Settled::Written(PROMISE) => continue,
-                Settled::Installed(BASE) => {
+                // These two writes come from `begin_base`, so the protocol is not waiting for them.
+                Settled::Written(PROMISE_TICKET) => continue,
+                Settled::Installed(BASE_TICKET) => {
                     self.on_base_written();
                     continue;
                 }
@@ -304,7 +305,7 @@ impl Store {
             };
             self.effects.push_back(Effect::Zab(input));
         }
-        self.settle_scrub(now);
+        self.poll_scrub(now);
     }
 
     /// The next effect.

@@ -1,6 +1,6 @@
 //! The handshake: the first frame in both directions, without a header.
 
-use crate::frame::sized;
+use crate::frame::length_prefixed;
 use alloc::vec::Vec;
 use core::fmt;
 use jute::{DecodeError, Reader, Writer};
@@ -46,9 +46,9 @@ impl<'a> ConnectRequest<'a> {
 
     /// Appends the request as a whole frame.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        sized(out, |out| {
+        length_prefixed(out, |out| {
             let mut writer = Writer::new(out);
-            writer.int(0);
+            writer.int(0); // protocolVersion
             writer.long(self.last_zxid_seen.0.cast_signed());
             writer.int(self.timeout_ms);
             writer.long(self.session.0);
@@ -134,9 +134,9 @@ impl<'a> ConnectResponse<'a> {
 
     /// Appends the response as a whole frame.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        sized(out, |out| {
+        length_prefixed(out, |out| {
             let mut writer = Writer::new(out);
-            writer.int(0);
+            writer.int(0); // protocolVersion
             writer.int(self.timeout_ms);
             writer.long(self.session.0);
             writer.buffer(Some(self.password));

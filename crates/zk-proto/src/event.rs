@@ -1,6 +1,7 @@
 //! Watch events, watcher types and watch modes.
 
-use crate::frame::sized;
+use crate::frame::length_prefixed;
+use crate::records::invalid_value;
 use crate::{ReplyHeader, Xid};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -117,14 +118,8 @@ impl<'a> WatcherEvent<'a> {
         let kind = reader.int("type")?;
         let state = reader.int("state")?;
         Ok(WatcherEvent {
-            kind: EventKind::from_code(kind).ok_or(DecodeError::Value {
-                field: "type",
-                value: kind.into(),
-            })?,
-            state: KeeperState::from_code(state).ok_or(DecodeError::Value {
-                field: "state",
-                value: state.into(),
-            })?,
+            kind: EventKind::from_code(kind).ok_or(invalid_value("type", kind))?,
+            state: KeeperState::from_code(state).ok_or(invalid_value("state", state))?,
             path: reader
                 .ustring("path")?
                 .ok_or(DecodeError::Null { field: "path" })?,
@@ -134,7 +129,7 @@ impl<'a> WatcherEvent<'a> {
     /// Appends the event as a frame. `zxid` is that of the triggering transaction, or [`ReplyHeader::NO_ZXID`] for an
     /// event that `setWatches` synthesizes.
     pub fn encode(&self, zxid: Zxid, out: &mut Vec<u8>) {
-        sized(out, |out| {
+        length_prefixed(out, |out| {
             let mut writer = Writer::new(out);
             ReplyHeader {
                 xid: Xid::NOTIFICATION,

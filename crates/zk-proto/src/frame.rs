@@ -36,8 +36,9 @@ pub enum Incoming<'f> {
 /// Source: `client-protocol.md` §1.1 and §12.1.
 #[derive(Debug, Clone)]
 pub struct FrameDecoder {
-    gathered: Vec<u8>,
-    lent: Lent,
+    buffer: Vec<u8>,
+    /// Whether `buffer` holds a complete frame that was already returned.
+    is_consumed: bool,
     state: State,
     limit: usize,
 }
@@ -55,8 +56,8 @@ impl FrameDecoder {
 
     fn new(state: State, limit: usize) -> Self {
         FrameDecoder {
-            gathered: Vec::new(),
-            lent: Lent::No,
+            buffer: Vec::new(),
+            is_consumed: false,
             state,
             limit,
         }
@@ -76,12 +77,12 @@ impl FrameDecoder {
         &'f mut self,
         bytes: &mut &'b [u8],
     ) -> Result<Option<Incoming<'f>>, FrameError> {
-        self.drop_lent();
+        self.release();
         if self.state == State::Ended {
             *bytes = &[];
             return Ok(None);
         }
-        if self.gathered.is_empty()
+        if self.buffer.is_empty()
             && let Some((word, rest)) = bytes.split_first_chunk::<4>()
             && let Head::Frame(length) = self.head(*word)?
             && let Some((frame, rest)) = rest.split_at_checked(length)
@@ -90,26 +91,32 @@ impl FrameDecoder {
             self.state = State::Frames;
             return Ok(Some(Incoming::Frame(frame)));
         }
-        self.gather(bytes)
+        self.decode_buffered(bytes)
     }
 
     /// Releases the buffer of the last frame. [`FrameDecoder::next`] also does, but a client may stay idle for a long
     /// time.
     pub fn release(&mut self) {
-        self.drop_lent();
+        if core::mem::take(&mut self.is_consumed) {
+            self.buffer.clear();
+            if self.buffer.capacity() > KEPT_BYTES_MAX {
+                self.buffer = Vec::new();
+            }
+        }
     }
 
     /// How many bytes of an incomplete frame are held.
     pub fn held(&self) -> usize {
-        match self.lent {
-            Lent::No => self.gathered.len(),
-            Lent::Yes => 0,
+        if self.is_consumed {
+            0
+        } else {
+            self.buffer.len()
         }
     }
 
     /// The four-letter word whose argument has not arrived yet, if any.
     pub fn word_without_argument(&self) -> Option<FourLetterWord> {
-        let word = self.gathered.first_chunk().copied();
+        let word = self.buffer.first_chunk().copied();
         word.filter(|_| self.state == State::First)
             .and_then(FourLetterWord::from_bytes)
     }
@@ -117,7 +124,7 @@ impl FrameDecoder {
     /// Peeks at the complete frames in the next input, `bytes`. Yields nothing if the decoder holds a partial length
     /// prefix.
     pub fn look_ahead<'b>(&self, bytes: &'b [u8]) -> impl Iterator<Item = &'b [u8]> + use<'b> {
-        let missing = match (self.held(), self.gathered.first_chunk()) {
+        let missing = match (self.held(), self.buffer.first_chunk()) {
             (0, _) => Some(0),
             (held, Some(word)) => (HEAD_BYTES + length_of(*word)).checked_sub(held),
             (_, None) => None,
@@ -131,9 +138,9 @@ impl FrameDecoder {
         })
     }
 
-    fn gather(&mut self, bytes: &mut &[u8]) -> Result<Option<Incoming<'_>>, FrameError> {
+    fn decode_buffered(&mut self, bytes: &mut &[u8]) -> Result<Option<Incoming<'_>>, FrameError> {
         let Some(word) = self
-            .gather_upto(HEAD_BYTES, bytes)
+            .fill_buffer(HEAD_BYTES, bytes)
             .first_chunk::<4>()
             .copied()
         else {
@@ -141,8 +148,8 @@ impl FrameDecoder {
         };
         match self.head(word)? {
             Head::Word(FourLetterWord::Stmk { mask: _ }) => {
-                let gathered = self.gather_upto(HEAD_BYTES + MASK_BYTES, bytes);
-                let Some(mask) = gathered[HEAD_BYTES..].first_chunk::<8>() else {
+                let buffer = self.fill_buffer(HEAD_BYTES + MASK_BYTES, bytes);
+                let Some(mask) = buffer[HEAD_BYTES..].first_chunk::<8>() else {
                     return Ok(None);
                 };
                 let mask = i64::from_be_bytes(*mask);
@@ -151,23 +158,23 @@ impl FrameDecoder {
             Head::Word(word) => Ok(Some(self.end_with(word, bytes))),
             Head::Frame(length) => {
                 let whole = HEAD_BYTES + length;
-                if self.gather_upto(whole, bytes).len() < whole {
+                if self.fill_buffer(whole, bytes).len() < whole {
                     return Ok(None);
                 }
-                self.lent = Lent::Yes;
+                self.is_consumed = true;
                 self.state = State::Frames;
-                Ok(Some(Incoming::Frame(&self.gathered[HEAD_BYTES..])))
+                Ok(Some(Incoming::Frame(&self.buffer[HEAD_BYTES..])))
             }
         }
     }
 
     /// Moves bytes into the buffer until it holds `wanted`, or there are no more.
-    fn gather_upto(&mut self, wanted: usize, bytes: &mut &[u8]) -> &[u8] {
-        let missing = wanted.saturating_sub(self.gathered.len()).min(bytes.len());
+    fn fill_buffer(&mut self, wanted: usize, bytes: &mut &[u8]) -> &[u8] {
+        let missing = wanted.saturating_sub(self.buffer.len()).min(bytes.len());
         let (taken, rest) = bytes.split_at(missing);
-        self.gathered.extend_from_slice(taken);
+        self.buffer.extend_from_slice(taken);
         *bytes = rest;
-        &self.gathered
+        &self.buffer
     }
 
     fn head(&mut self, word: [u8; 4]) -> Result<Head, FrameError> {
@@ -191,26 +198,10 @@ impl FrameDecoder {
 
     fn end_with(&mut self, word: FourLetterWord, bytes: &mut &[u8]) -> Incoming<'static> {
         self.state = State::Ended;
-        self.gathered = Vec::new();
+        self.buffer = Vec::new();
         *bytes = &[];
         Incoming::Word(word)
     }
-
-    fn drop_lent(&mut self) {
-        match self.lent {
-            Lent::No => {}
-            Lent::Yes if self.gathered.capacity() > KEPT_BYTES_MAX => self.gathered = Vec::new(),
-            Lent::Yes => self.gathered.clear(),
-        }
-        self.lent = Lent::No;
-    }
-}
-
-/// Whether the buffer holds a frame that was handed out.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Lent {
-    No,
-    Yes,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -241,7 +232,7 @@ fn length_of(word: [u8; 4]) -> usize {
 }
 
 /// Appends a length, and the bytes that `fill` appends: a frame, or a buffer inside one.
-pub(crate) fn sized(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
+pub(crate) fn length_prefixed(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
     let start = out.len();
     if out.capacity() == 0 {
         out.reserve(USUAL_BYTES);

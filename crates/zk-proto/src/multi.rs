@@ -4,7 +4,9 @@
 
 use crate::OpCode;
 use crate::keeper::{KeeperRead, KeeperResult};
-use crate::records::{read_stat, read_string, read_strings, write_stat, write_strings};
+use crate::records::{
+    invalid_value, read_stat, read_string, read_strings, write_stat, write_strings,
+};
 use crate::request::{encode_op, opcode_of};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -130,10 +132,7 @@ pub enum OpResult<'a> {
 pub(crate) fn decode_multi<'a>(reader: &mut Reader<'a>) -> Result<Vec<Op<'a>>, DecodeError> {
     let mut ops = Vec::new();
     while let Some(code) = read_header(reader)? {
-        let unknown = DecodeError::Value {
-            field: "type",
-            value: code.into(),
-        };
+        let unknown = invalid_value("type", code);
         let opcode = OpCode::from_code(code).filter(|opcode| MULTI_OPCODES.contains(opcode));
         let op = crate::request::read_op(opcode.ok_or(unknown)?, reader)?;
         let has_path = match &op {
@@ -181,10 +180,7 @@ fn normalise_create(mut create: CreateOp<'_>) -> Result<CreateOp<'_>, DecodeErro
             | CreateCall::IfNotExists,
             flags,
         ) => {
-            return Err(DecodeError::Value {
-                field: "flags",
-                value: flags.into(),
-            });
+            return Err(invalid_value("flags", flags));
         }
     }
     Ok(create)
@@ -209,19 +205,10 @@ pub(crate) fn decode_multi_read<'a>(
     let mut ops = Vec::new();
     while let Some(code) = read_header(reader)? {
         if ops.len() == READS_MAX {
-            return Err(DecodeError::Value {
-                field: "done",
-                value: 0,
-            });
+            return Err(invalid_value("done", 0));
         }
         let opcode = OpCode::from_code(code).filter(|opcode| MULTI_READ_OPCODES.contains(opcode));
-        let op = read_part(
-            opcode.ok_or(DecodeError::Value {
-                field: "type",
-                value: code.into(),
-            })?,
-            reader,
-        )?;
+        let op = read_part(opcode.ok_or(invalid_value("type", code))?, reader)?;
         if let ReadOp::GetData { path: None, .. } | ReadOp::GetChildren { path: None, .. } = &op {
             return Err(DecodeError::Null { field: "path" });
         }
@@ -368,10 +355,7 @@ pub(crate) fn decode_results<'a>(
             },
             Some(opcode) => OpResult::Keeper(KeeperResult::read(opcode, reader)?),
             None => {
-                return Err(DecodeError::Value {
-                    field: "type",
-                    value: code.into(),
-                });
+                return Err(invalid_value("type", code));
             }
         });
     }
@@ -392,10 +376,7 @@ fn read_result_header(reader: &mut Reader<'_>) -> Result<Option<(i32, i32)>, Dec
 }
 
 fn error_of(err: i32) -> Result<ErrorCode, DecodeError> {
-    ErrorCode::from_code(err).ok_or(DecodeError::Value {
-        field: "err",
-        value: err.into(),
-    })
+    ErrorCode::from_code(err).ok_or(invalid_value("err", err))
 }
 
 fn write_header(out: &mut Vec<u8>, opcode: OpCode, err: i32) {

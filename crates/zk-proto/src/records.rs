@@ -1,10 +1,15 @@
-//! Parts of records: Stat and ACLs.
+//! Encodes and decodes the fields that many records share: zxids, strings, Stats and ACLs.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
 use zk_types::{Acl, Perms, RawAcl, SessionId, Stat, WallTime, Zxid};
+
+pub(crate) fn invalid_value(field: &'static str, value: impl Into<i64>) -> DecodeError {
+    let value = value.into();
+    DecodeError::Value { field, value }
+}
 
 pub(crate) fn read_zxid(reader: &mut Reader<'_>, field: &'static str) -> Result<Zxid, DecodeError> {
     Ok(Zxid(reader.long(field)?.cast_unsigned()))

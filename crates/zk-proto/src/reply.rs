@@ -21,7 +21,7 @@
 //! | whoAmI | [`who_am_i`] |
 //! | sasl | [`sasl`], [`sasl_refused`] |
 
-use crate::frame::{patch, sized};
+use crate::frame::{length_prefixed, patch};
 use crate::keeper::ChildrenDetails;
 use crate::multi::{OpResult, encode_results};
 use crate::pages::ChildrenPage;
@@ -33,7 +33,7 @@ use zk_types::{Acl, ErrorCode, RawPath, Stat, Zxid};
 
 /// A failure: a header and nothing else.
 pub fn error(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, code: ErrorCode) {
-    sized(out, |out| {
+    length_prefixed(out, |out| {
         ReplyHeader {
             xid,
             zxid,
@@ -178,7 +178,7 @@ pub fn sasl(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, token: Option<&[u8]>) {
 
 /// A failed SASL exchange: an error, followed by a null token.
 pub fn sasl_refused(out: &mut Vec<u8>, xid: Xid, code: ErrorCode) {
-    sized(out, |out| {
+    length_prefixed(out, |out| {
         let zxid = Zxid::ZERO;
         let err = code.code();
         ReplyHeader { xid, zxid, err }.write(&mut Writer::new(out));
@@ -219,7 +219,7 @@ impl<N: AsRef<str>> Extend<N> for NameList<'_> {
 }
 
 fn success(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, body: impl FnOnce(&mut Vec<u8>)) {
-    sized(out, |out| {
+    length_prefixed(out, |out| {
         ReplyHeader { xid, zxid, err: 0 }.write(&mut Writer::new(out));
         body(out);
     });

@@ -9,7 +9,7 @@ pub use op::{decode_op, encode_op, opcode_of};
 use crate::keeper::KeeperRead;
 use crate::multi::{ReadOp, decode_multi_read};
 use crate::pages::PageRequest;
-use crate::records::read_strings;
+use crate::records::{invalid_value, read_strings};
 use crate::{AddWatchMode, OpCode, WatcherType};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -338,23 +338,14 @@ fn path_kind<'a>(reader: &mut Reader<'a>) -> Result<(RawPath<'a>, WatcherType), 
     let path = path_of(reader)?;
     let kind = reader.int("type")?;
     let known = WatcherType::from_code(kind);
-    Ok((
-        path,
-        known.ok_or(DecodeError::Value {
-            field: "type",
-            value: kind.into(),
-        })?,
-    ))
+    Ok((path, known.ok_or(invalid_value("type", kind))?))
 }
 
 fn decode_add_watch<'a>(reader: &mut Reader<'a>) -> Result<Request<'a>, DecodeError> {
     let path = path_of(reader)?;
     let mode = reader.int("mode")?;
     let known = AddWatchMode::from_code(mode);
-    let mode = known.ok_or(DecodeError::Value {
-        field: "mode",
-        value: mode.into(),
-    })?;
+    let mode = known.ok_or(invalid_value("mode", mode))?;
     Ok(Request::AddWatch { path, mode })
 }
 

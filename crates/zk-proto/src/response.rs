@@ -4,7 +4,7 @@ use crate::OpCode;
 use crate::keeper::ChildrenDetails;
 use crate::multi::{OpResult, decode_results};
 use crate::pages::ChildrenPage;
-use crate::records::{read_acl, read_stat, read_string, read_strings};
+use crate::records::{invalid_value, read_acl, read_stat, read_string, read_strings};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use jute::{DecodeError, Reader};
@@ -129,10 +129,7 @@ impl<'a> Response<'a> {
             | OpCode::Notification
             | OpCode::Check
             | OpCode::DeleteContainer => {
-                return Err(DecodeError::Value {
-                    field: "type",
-                    value: opcode.code().into(),
-                });
+                return Err(invalid_value("type", opcode.code()));
             }
         })
     }

@@ -8,9 +8,9 @@
 //! Source: `operations.md` §5.2.
 
 use crate::OpCode;
-use crate::frame::sized;
+use crate::frame::length_prefixed;
 use crate::keeper;
-use crate::records::{read_acl, read_string, read_strings, read_zxid, write_acl};
+use crate::records::{invalid_value, read_acl, read_string, read_strings, read_zxid, write_acl};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -171,7 +171,7 @@ fn write_multi(session: SessionId, txns: &[Txn], out: &mut Vec<u8>) {
         );
         assert!(!nested, "{opcode:?} may not stand in a multi");
         Writer::new(out).int(opcode.code());
-        sized(out, |out| write_record(session, txn, out));
+        length_prefixed(out, |out| write_record(session, txn, out));
     }
 }
 
@@ -237,10 +237,7 @@ pub(crate) fn read_create(
             let parent_cversion = reader.int("parentCVersion")?;
             let ttl_ms = reader.long("ttl")?;
             if !(1..=TTL_MS_MAX).contains(&ttl_ms) {
-                return Err(DecodeError::Value {
-                    field: "ttl",
-                    value: ttl_ms,
-                });
+                return Err(invalid_value("ttl", ttl_ms));
             }
             (NodeKind::Ttl(ttl_ms), parent_cversion)
         }

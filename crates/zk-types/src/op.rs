@@ -21,13 +21,13 @@ pub struct RawAcl<'a> {
 /// Which opcode asked for a creation; it decides the node's kind and the form of the reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CreateCall {
-    /// Opcode 1.
+    /// `create`, which returns the path.
     Create,
-    /// Opcode 15.
+    /// `create2`, which also returns the Stat.
     Create2,
-    /// Opcode 19.
+    /// `createContainer`.
     Container,
-    /// Opcode 21.
+    /// `createTTL`.
     Ttl,
     /// ClickHouse Keeper's opcode 502, which succeeds if the node exists.
     IfNotExists,

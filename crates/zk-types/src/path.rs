@@ -64,7 +64,8 @@ impl ZnodePath {
         if text.ends_with('/') {
             return Err(PathError::TrailingSlash);
         }
-        // Nearly all paths are plain. Blocks of a fixed length are checked in a few vector instructions.
+        // Fast path for plain ASCII: fixed-length blocks compile to a few vector instructions. Each block has 16 bytes
+        // plus the preceding one, so that every adjacent pair is checked.
         let bytes = text.as_bytes();
         let is_all_plain = match bytes.last_chunk::<17>() {
             Some(last) => bytes

@@ -169,14 +169,8 @@ impl EpochSegments {
 
     /// The last zxid that both histories hold.
     pub fn common(&self, other: &EpochSegments) -> Zxid {
-        let mut common = Zxid::ZERO;
-        for mine in self.0.iter().rev() {
-            if let Some(theirs) = other.last_of(mine.epoch()) {
-                common = (*mine).min(theirs);
-                break;
-            }
-        }
-        common
+        let shared = |mine: &Zxid| Some(other.last_of(mine.epoch())?.min(*mine));
+        self.0.iter().rev().find_map(shared).unwrap_or(Zxid::ZERO)
     }
 }
 

@@ -22,7 +22,7 @@ pub struct AccessList(Arc<Contents>);
 struct Contents {
     entries: Box<[Acl]>,
     /// The permissions of `world:anyone`.
-    everybody: Perms,
+    world: Perms,
     /// The union of the permissions of all `sasl` entries.
     sasl: Perms,
     /// The `ip` entries.
@@ -39,7 +39,7 @@ impl AccessList {
     pub fn permits(&self, config: &TreeConfig, needed: Perms, identities: &[Identity]) -> bool {
         let list = &*self.0;
         config.skip_acl
-            || list.everybody.intersects(needed)
+            || list.world.intersects(needed)
             || list.entries.is_empty()
             || identities.iter().any(|identity| {
                 identity.scheme == "super" || list.granted(config, identity).intersects(needed)
@@ -72,12 +72,12 @@ impl Contents {
     fn grants_to(&self, scheme: &str, id: &str) -> Perms {
         let found = self
             .grants
-            .binary_search_by(|(at, _)| name(&self.entries[*at]).cmp(&(scheme, id)));
+            .binary_search_by(|(at, _)| identity_of(&self.entries[*at]).cmp(&(scheme, id)));
         found.map_or(NO_PERMS, |at| self.grants[at].1)
     }
 }
 
-fn name(entry: &Acl) -> (&str, &str) {
+fn identity_of(entry: &Acl) -> (&str, &str) {
     (&entry.scheme, &entry.id)
 }
 
@@ -85,14 +85,14 @@ impl From<&[Acl]> for AccessList {
     fn from(entries: &[Acl]) -> Self {
         let mut list = Contents {
             entries: entries.to_owned().into(),
-            everybody: NO_PERMS,
+            world: NO_PERMS,
             sasl: NO_PERMS,
             ranges: Vec::new(),
             grants: Vec::new(),
         };
         for (at, entry) in entries.iter().enumerate() {
             match entry.scheme.as_str() {
-                "world" if entry.id == "anyone" => list.everybody = list.everybody | entry.perms,
+                "world" if entry.id == "anyone" => list.world = list.world | entry.perms,
                 "world" => {}
                 "ip" => list
                     .ranges
@@ -106,9 +106,9 @@ impl From<&[Acl]> for AccessList {
             }
         }
         list.grants
-            .sort_by(|(a, _), (b, _)| name(&entries[*a]).cmp(&name(&entries[*b])));
+            .sort_by(|(a, _), (b, _)| identity_of(&entries[*a]).cmp(&identity_of(&entries[*b])));
         list.grants.dedup_by(|(at, perms), (before, all)| {
-            let is_same = name(&entries[*at]) == name(&entries[*before]);
+            let is_same = identity_of(&entries[*at]) == identity_of(&entries[*before]);
             if is_same {
                 *all = *all | *perms;
             }

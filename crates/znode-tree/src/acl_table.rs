@@ -22,8 +22,8 @@ pub(crate) struct AclTable {
 #[derive(Clone, Debug)]
 struct Entry {
     acl: AccessList,
-    users: u64,
-    /// The users that are live nodes. The others belong to a snapshot or a loader, and differ between servers.
+    references: u64,
+    /// How many references belong to live nodes. The rest belong to a snapshot or a loader, and differ between servers.
     nodes: u32,
 }
 
@@ -37,7 +37,7 @@ impl AclTable {
         let acl = AccessList::from(acl);
         let entry = Entry {
             acl: acl.clone(),
-            users: 1,
+            references: 1,
             nodes: 0,
         };
         let id = match self.free.pop() {
@@ -54,19 +54,18 @@ impl AclTable {
         id
     }
 
-    /// Increments the reference count.
     pub(crate) fn retain(&mut self, id: AclId) {
-        self.entry_mut(id).users += 1;
+        self.entry_mut(id).references += 1;
     }
 
     /// Releases a reference to `id`; the last release frees the list.
     pub(crate) fn release(&mut self, id: AclId) {
         let entry = self.entry_mut(id);
-        entry.users = entry
-            .users
+        entry.references = entry
+            .references
             .checked_sub(1)
             .expect("a list is released by its users only");
-        if entry.users == 0 {
+        if entry.references == 0 {
             let empty = AccessList::from(&[][..]);
             let acl = core::mem::replace(&mut entry.acl, empty);
             self.ids.remove(&acl);

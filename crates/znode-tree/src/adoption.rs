@@ -1,4 +1,4 @@
-//! Builds a tree from Apache ZooKeeper's files: a snapshot, then the log after it.
+//! Imports (*adopts*) a tree from Apache ZooKeeper's files: a snapshot, then the log after it.
 //!
 //! Apache's snapshots are fuzzy, so a node may already reflect transactions that are replayed later. Source:
 //! `operations.md` §3.4; Apache `DataTree.java`, `processTxn` and `deserialize`.
@@ -23,9 +23,9 @@ use zk_types::{
 pub struct Adoption {
     tree: Tree,
     /// Nodes whose ACL is missing from the snapshot, and must come from the log.
-    unlisted: BTreeSet<Box<str>>,
+    missing_acls: BTreeSet<Box<str>>,
     /// Whether there was no snapshot, and the log has every transaction.
-    is_from_log_alone: bool,
+    is_log_only: bool,
 }
 
 /// Why an imported node or transaction is inconsistent with the tree.
@@ -63,8 +63,8 @@ impl Adoption {
     pub fn new(config: TreeConfig) -> Adoption {
         Adoption {
             tree: Tree::without_nodes(config),
-            unlisted: BTreeSet::new(),
-            is_from_log_alone: false,
+            missing_acls: BTreeSet::new(),
+            is_log_only: false,
         }
     }
 
@@ -72,8 +72,8 @@ impl Adoption {
     pub fn without_snapshot(config: TreeConfig) -> Adoption {
         Adoption {
             tree: Tree::new(config),
-            unlisted: BTreeSet::new(),
-            is_from_log_alone: true,
+            missing_acls: BTreeSet::new(),
+            is_log_only: true,
         }
     }
 
@@ -112,7 +112,7 @@ impl Adoption {
             }
         };
         if acl.is_none() {
-            self.unlisted.insert(path.into());
+            self.missing_acls.insert(path.into());
         }
         let acl = self.tree.acls.intern(acl.unwrap_or_default());
         let node = Node {
@@ -153,7 +153,7 @@ impl Adoption {
                 }
                 self.apply(header, txn);
                 if let Txn::SetAcl { .. } = txn {
-                    self.unlisted.remove(path);
+                    self.missing_acls.remove(path);
                 }
             }
             Txn::CloseSession { paths } => {
@@ -195,7 +195,7 @@ impl Adoption {
         if self.tree.nodes.slots() == 0 {
             return Err(Misfit::NoRoot);
         }
-        if let Some(path) = self.unlisted.pop_first() {
+        if let Some(path) = self.missing_acls.pop_first() {
             return Err(Misfit::AccessList(path.into()));
         }
         let owners: Vec<SessionId> = self.tree.ephemerals.keys().copied().collect();
@@ -241,8 +241,8 @@ impl Adoption {
         let Some(parent) = self.tree.find(parent_path) else {
             return self.skip_missing(path);
         };
-        let counted = self.tree.nodes[parent].cversion.saturating_add(1);
-        if self.is_from_log_alone && create.parent_cversion > counted {
+        let expected = self.tree.nodes[parent].cversion.saturating_add(1);
+        if self.is_log_only && create.parent_cversion > expected {
             return Err(Misfit::Late(parent_path.into()));
         }
         let Some(index) = self.tree.find(path) else {
@@ -251,7 +251,8 @@ impl Adoption {
             self.raise_pzxid(parent_path, parent, before);
             return Ok(());
         };
-        if self.tree.nodes[index].czxid == header.zxid && self.unlisted.remove(path) {
+        // The snapshot already has the node. Fill in its ACL if that was missing, and bring its parent up to date.
+        if self.tree.nodes[index].czxid == header.zxid && self.missing_acls.remove(path) {
             let version = self.tree.nodes[index].aversion;
             let set_acl = Txn::SetAcl {
                 path: create.path.clone(),
@@ -260,14 +261,14 @@ impl Adoption {
             };
             self.apply(header, &set_acl);
         }
-        let known = self.tree.nodes[parent].cversion;
-        let stated = match create.parent_cversion {
-            -1 => known.saturating_add(1),
-            stated => stated,
+        let current = self.tree.nodes[parent].cversion;
+        let logged = match create.parent_cversion {
+            -1 => current.saturating_add(1),
+            logged => logged,
         };
-        if stated > known {
+        if logged > current {
             self.tree
-                .alter(parent_path, parent, |node| node.cversion = stated);
+                .alter(parent_path, parent, |node| node.cversion = logged);
             self.raise_pzxid(parent_path, parent, header.zxid);
         }
         Ok(())
@@ -284,20 +285,20 @@ impl Adoption {
             return;
         };
         let before = self.tree.nodes[parent].pzxid;
-        if let Some(top) = self.tree.find(path) {
-            let mut at = top;
+        if let Some(root) = self.tree.find(path) {
+            let mut at = root;
             loop {
                 while self.tree.nodes[at].first_child != NO_NODE {
                     at = self.tree.nodes[at].first_child;
                 }
-                let above = self.tree.nodes[at].parent;
+                let up = self.tree.nodes[at].parent;
                 let path = self.tree.path_of(at).into_boxed_str();
-                self.unlisted.remove(&path);
+                self.missing_acls.remove(&path);
                 self.apply(header, &Txn::Delete { path });
-                if at == top {
+                if at == root {
                     break;
                 }
-                at = above;
+                at = up;
             }
         }
         self.raise_pzxid(parent_path, parent, before.max(header.zxid));
@@ -325,7 +326,7 @@ impl Adoption {
 
     /// Skips a change to a missing node, which a fuzzy snapshot may already show as deleted.
     fn skip_missing(&self, path: &str) -> Result<(), Misfit> {
-        if self.is_from_log_alone {
+        if self.is_log_only {
             Err(Misfit::Change(path.into()))
         } else {
             Ok(())
@@ -353,20 +354,20 @@ impl Adoption {
     /// Counts the nodes and bytes under each quota, as Apache does at a start.
     fn count_quotas(&mut self) {
         self.tree.quotas = Quotas::default();
-        let top = self.tree.find("/zookeeper/quota");
-        let top = top.expect("it was added where it was missing");
+        let root = self.tree.find("/zookeeper/quota");
+        let root = root.expect("it was added where it was missing");
         let mut paths = Vec::new();
-        let mut at = self.tree.nodes[top].first_child;
+        let mut at = self.tree.nodes[root].first_child;
         while at != NO_NODE {
             if self.tree.nodes[at].first_child == NO_NODE {
                 paths.push((self.tree.path_of(at), self.tree.nodes[at].data_length()));
             }
-            at = self.tree.next_in_preorder(at, top);
+            at = self.tree.next_in_preorder(at, root);
         }
         // `zookeeper_limits` sorts before `zookeeper_stats`, and activates the quota.
         paths.sort_unstable();
         for (path, length) in paths {
-            self.tree.count_created(&path, length);
+            self.tree.quota_on_create(&path, length);
         }
         self.tree.take_quotas_passed();
     }

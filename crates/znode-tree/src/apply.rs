@@ -113,7 +113,7 @@ impl Tree {
         });
         // Read the stat first: it must describe the client's data, which quota accounting may overwrite.
         let stat = self.nodes[index].stat();
-        self.count_created(&txn.path, txn.data.as_ref().map_or(0, |data| data.len()));
+        self.quota_on_create(&txn.path, txn.data.as_ref().map_or(0, |data| data.len()));
         self.notify(changed, ChangeKind::Created, &txn.path, index);
         self.notify(changed, ChangeKind::ChildrenChanged, parent_path, parent);
         Applied::Created {
@@ -133,7 +133,7 @@ impl Tree {
         self.alter(parent_path, parent, |node| {
             node.pzxid = zk_types::mutant!("deletion-keeps-the-pzxid", header.zxid, node.pzxid);
         });
-        self.count_deleted(path, data_length);
+        self.quota_on_delete(path, data_length);
         self.notify(changed, ChangeKind::ChildrenChanged, parent_path, parent);
     }
 
@@ -156,7 +156,7 @@ impl Tree {
         let stat = self.nodes[index].stat();
         let after = self.nodes[index].data_length();
         self.resize_data(before, after);
-        self.count_change(path, Usage::of_change(before, after));
+        self.quota_on_change(path, Usage::of_change(before, after));
         self.notify(changed, ChangeKind::DataChanged, path, index);
         stat
     }

@@ -12,13 +12,13 @@ use crc32fast::Hasher;
 /// A tree's digest. [`Digest::value`] includes the nodes whose hashing is deferred.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Digest {
-    summed: u64,
+    total: u64,
     /// Hash of each node, 0 until the hash is computed. Chunks never move.
-    sums: Vec<Vec<u32>>,
+    hashes: Vec<Vec<u32>>,
     /// Serialized nodes that are still to be hashed.
-    layouts: Vec<u8>,
+    buffer: Vec<u8>,
     /// The end of each serialized node, and its index: [`NO_NODE`] after a further change.
-    waiting: Vec<(usize, NodeIndex)>,
+    deferred: Vec<(usize, NodeIndex)>,
 }
 
 impl Digest {
@@ -32,7 +32,7 @@ impl Digest {
         let path = if path == b"/" { &[] } else { path };
         let data = node.data.as_deref().unwrap_or_default();
         if path.len() + data.len() > COPIED_BYTES_MAX {
-            let mut fixed = [0; FIXED_BYTES];
+            let mut fixed = [0; STAT_BYTES];
             serialize_stat(node, &mut fixed);
             let mut hasher = Hasher::new();
             for part in [path, data, &fixed] {
@@ -40,14 +40,14 @@ impl Digest {
             }
             return self.store_hash(index, hasher.finalize());
         }
-        self.layouts.extend_from_slice(path);
-        self.layouts.extend_from_slice(data);
-        let start = self.layouts.len();
-        self.layouts.extend_from_slice(&[0; FIXED_BYTES]);
-        serialize_stat(node, &mut self.layouts[start..]);
-        self.waiting.push((start + FIXED_BYTES, index));
-        if self.waiting.len() == WAITING_MAX {
-            self.hash_waiting();
+        self.buffer.extend_from_slice(path);
+        self.buffer.extend_from_slice(data);
+        let start = self.buffer.len();
+        self.buffer.extend_from_slice(&[0; STAT_BYTES]);
+        serialize_stat(node, &mut self.buffer[start..]);
+        self.deferred.push((start + STAT_BYTES, index));
+        if self.deferred.len() == DEFERRED_MAX {
+            self.hash_deferred();
         }
     }
 
@@ -55,61 +55,61 @@ impl Digest {
     pub(crate) fn subtract(&mut self, index: NodeIndex) {
         let (chunk, offset) = locate(index);
         let sum = self
-            .sums
+            .hashes
             .get_mut(chunk)
-            .map_or(0, |sums| mem::take(&mut sums[offset]));
-        self.summed = self.summed.wrapping_sub(sum.into());
+            .map_or(0, |hashes| mem::take(&mut hashes[offset]));
+        self.total = self.total.wrapping_sub(sum.into());
         if sum == 0 {
-            let mut waiting = self.waiting.iter_mut().rev();
-            if let Some((_, queued)) = waiting.find(|(_, queued)| *queued == index) {
+            let mut deferred = self.deferred.iter_mut().rev();
+            if let Some((_, queued)) = deferred.find(|(_, queued)| *queued == index) {
                 *queued = NO_NODE;
             }
         }
     }
 
     pub(crate) fn value(&self) -> u64 {
-        let sums = hashes_of(&self.layouts, &self.waiting).map(|(_, sum)| u64::from(sum));
-        sums.fold(self.summed, u64::wrapping_add)
+        let hashes = hashes_of(&self.buffer, &self.deferred).map(|(_, sum)| u64::from(sum));
+        hashes.fold(self.total, u64::wrapping_add)
     }
 
     /// Adds the hash of a node that has none.
     #[inline]
     fn store_hash(&mut self, index: NodeIndex, sum: u32) {
         let (chunk, offset) = locate(index);
-        if chunk >= self.sums.len() {
-            self.sums
+        if chunk >= self.hashes.len() {
+            self.hashes
                 .resize_with(chunk + 1, || alloc::vec![0; CHUNK_NODES]);
         }
-        self.sums[chunk][offset] = sum;
-        self.summed = self.summed.wrapping_add(sum.into());
+        self.hashes[chunk][offset] = sum;
+        self.total = self.total.wrapping_add(sum.into());
     }
 
-    fn hash_waiting(&mut self) {
-        let (mut layouts, mut waiting) =
-            (mem::take(&mut self.layouts), mem::take(&mut self.waiting));
-        for (index, sum) in hashes_of(&layouts, &waiting) {
+    fn hash_deferred(&mut self) {
+        let (mut buffer, mut deferred) =
+            (mem::take(&mut self.buffer), mem::take(&mut self.deferred));
+        for (index, sum) in hashes_of(&buffer, &deferred) {
             self.store_hash(index, sum);
         }
-        layouts.clear();
-        waiting.clear();
+        buffer.clear();
+        deferred.clear();
         // Reuse the allocations.
-        (self.layouts, self.waiting) = (layouts, waiting);
+        (self.buffer, self.deferred) = (buffer, deferred);
     }
 }
 
 /// Hashes of the nodes that are still to be hashed.
 fn hashes_of(
-    layouts: &[u8],
-    waiting: &[(usize, NodeIndex)],
+    buffer: &[u8],
+    deferred: &[(usize, NodeIndex)],
 ) -> impl Iterator<Item = (NodeIndex, u32)> {
     // Cloning a hasher avoids repeating the CPU feature detection.
     let fresh = Hasher::new();
     let mut start = 0;
-    waiting.iter().filter_map(move |&(end, index)| {
-        let layout = &layouts[mem::replace(&mut start, end)..end];
+    deferred.iter().filter_map(move |&(end, index)| {
+        let serialized = &buffer[mem::replace(&mut start, end)..end];
         (index != NO_NODE).then(|| {
             let mut hasher = fresh.clone();
-            hasher.update(layout);
+            hasher.update(serialized);
             (index, hasher.finalize())
         })
     })
@@ -136,10 +136,10 @@ fn serialize_stat(node: &Node, out: &mut [u8]) {
     owner.copy_from_slice(&node.owner.to_be_bytes());
 }
 
-const FIXED_BYTES: usize = 60;
+const STAT_BYTES: usize = 60;
 /// Larger nodes are hashed at once instead of being copied.
 const COPIED_BYTES_MAX: usize = 1_024;
-const WAITING_MAX: usize = 32;
+const DEFERRED_MAX: usize = 32;
 
 #[cfg(test)]
 mod tests {
@@ -192,7 +192,7 @@ mod tests {
     fn the_digest_always_equals_the_sum_of_the_node_hashes() {
         let mut digest = Digest::default();
         let mut counted = BTreeMap::new();
-        for turn in 0..10 * WAITING_MAX {
+        for turn in 0..10 * DEFERRED_MAX {
             let index = NodeIndex::try_from(turn * 7 % 50 * CHUNK_NODES / 25).expect("a few");
             if counted.remove(&index).is_some() {
                 digest.subtract(index);

@@ -16,20 +16,20 @@ impl Tree {
         let (index, parent) = (self.nodes.next_index(), node.parent);
         self.note_created(index);
         if parent != NO_NODE {
-            self.preserve(parent);
-            self.reapable.leave(parent, &self.nodes[parent]);
+            self.save_for_snapshot(parent);
+            self.reapable.remove(parent, &self.nodes[parent]);
             self.link_new(index, &mut node);
         }
         self.index.insert(node.path_hash, index);
         self.nodes.insert(node);
-        self.count(path.as_bytes(), index);
+        self.add_to_totals(path.as_bytes(), index);
         self.index_by_kind(index);
         index
     }
 
     /// Adds a node to the digest and the counters.
     #[inline]
-    pub(crate) fn count(&mut self, path: &[u8], index: NodeIndex) {
+    pub(crate) fn add_to_totals(&mut self, path: &[u8], index: NodeIndex) {
         let node = &self.nodes[index];
         self.digest.add(path, index, node);
         self.node_count += 1;
@@ -49,18 +49,18 @@ impl Tree {
                 owned.path_bytes += path_bytes;
                 self.ephemeral_count += 1;
             }
-            NodeKind::Container | NodeKind::Ttl(_) => self.reapable.enter(index, node),
+            NodeKind::Container | NodeKind::Ttl(_) => self.reapable.insert(index, node),
         }
     }
 
     /// Changes fields of a node, but not its links, name or kind.
     pub(crate) fn alter(&mut self, path: &str, index: NodeIndex, change: impl FnOnce(&mut Node)) {
-        self.preserve(index);
+        self.save_for_snapshot(index);
         let node = &mut self.nodes[index];
         self.digest.subtract(index);
-        self.reapable.leave(index, node);
+        self.reapable.remove(index, node);
         change(node);
-        self.reapable.enter(index, node);
+        self.reapable.insert(index, node);
         self.digest.add(path.as_bytes(), index, node);
     }
 
@@ -70,13 +70,13 @@ impl Tree {
             self.nodes[index].children, 0,
             "only a childless node is deleted"
         );
-        self.preserve(index);
+        self.save_for_snapshot(index);
         let parent = self.nodes[index].parent;
-        self.preserve(parent);
-        self.reapable.leave(index, &self.nodes[index]);
-        self.reapable.leave(parent, &self.nodes[parent]);
+        self.save_for_snapshot(parent);
+        self.reapable.remove(index, &self.nodes[index]);
+        self.reapable.remove(parent, &self.nodes[parent]);
         self.unlink(index);
-        self.reapable.enter(parent, &self.nodes[parent]);
+        self.reapable.insert(parent, &self.nodes[parent]);
         self.index.remove(self.nodes[index].path_hash, index);
         let node = self.nodes.remove(index);
         self.digest.subtract(index);

@@ -78,21 +78,21 @@ impl Limits {
                 _ => {}
             }
         }
-        let either =
+        let effective =
             |hard: Option<i64>, soft: Option<i64>| hard.map(Limit::Hard).or(soft.map(Limit::Soft));
         Limits {
-            count: either(hard_count, count),
-            bytes: either(hard_bytes, bytes),
+            count: effective(hard_count, count),
+            bytes: effective(hard_bytes, bytes),
         }
     }
 
-    /// Appends to `passed` each limit that `after` exceeds and `before` did not.
-    pub(crate) fn note_passed(
+    /// Appends to `exceeded` each limit that `after` exceeds and `before` did not.
+    pub(crate) fn collect_exceeded(
         self,
         path: &str,
         before: Usage,
         after: Usage,
-        passed: &mut Vec<QuotaPassed>,
+        exceeded: &mut Vec<QuotaPassed>,
     ) {
         let measures = [
             (Measure::Count, self.count, before.count, after.count),
@@ -101,7 +101,7 @@ impl Limits {
         for (measure, limit, before, after) in measures {
             let Some(limit) = limit else { continue };
             if before <= limit.value() && after > limit.value() {
-                passed.push(QuotaPassed {
+                exceeded.push(QuotaPassed {
                     path: Box::from(path),
                     measure,
                     limit,
@@ -149,18 +149,18 @@ mod tests {
     fn a_limit_is_reported_only_when_usage_rises_above_it() {
         let limits = Limits::parse(b"count=2,bytes=10");
         let usage = |count, bytes| Usage { count, bytes };
-        let passed = |before, after| {
-            let mut passed = Vec::new();
-            limits.note_passed("/q", before, after, &mut passed);
-            let passed = passed.into_iter();
-            passed
+        let exceeded = |before, after| {
+            let mut exceeded = Vec::new();
+            limits.collect_exceeded("/q", before, after, &mut exceeded);
+            let exceeded = exceeded.into_iter();
+            exceeded
                 .map(|one| (one.measure, one.used))
                 .collect::<Vec<_>>()
         };
-        assert_eq!(passed(usage(1, 0), usage(2, 10)), []);
+        assert_eq!(exceeded(usage(1, 0), usage(2, 10)), []);
         let both = [(Measure::Count, 3), (Measure::Bytes, 11)];
-        assert_eq!(passed(usage(2, 10), usage(3, 11)), both);
-        assert_eq!(passed(usage(3, 11), usage(4, 12)), []);
-        assert_eq!(passed(usage(4, 12), usage(3, 11)), []);
+        assert_eq!(exceeded(usage(2, 10), usage(3, 11)), both);
+        assert_eq!(exceeded(usage(3, 11), usage(4, 12)), []);
+        assert_eq!(exceeded(usage(4, 12), usage(3, 11)), []);
     }
 }

@@ -42,14 +42,14 @@ impl<'t> Child<'t> {
 pub struct Reader<'a> {
     tree: &'a Tree,
     identities: &'a [Identity],
-    verdicts: BTreeMap<AclId, bool>,
+    readable_acls: BTreeMap<AclId, bool>,
 }
 
 impl Reader<'_> {
     /// Whether the caller has READ on a child of a node of the same tree.
     pub fn may_read(&mut self, child: Child<'_>) -> bool {
         let id = child.node.acl;
-        *self.verdicts.entry(id).or_insert_with(|| {
+        *self.readable_acls.entry(id).or_insert_with(|| {
             let acl = self.tree.acls.get(id);
             self.tree.permits(acl, Perms::READ, self.identities)
         })
@@ -119,10 +119,10 @@ impl Tree {
         let index = self.readable(path, identities)?;
         let node = &self.nodes[index];
         let mut first = node.first_child;
-        let mut below = Zxid(u64::MAX);
+        let mut older_than = Zxid(u64::MAX);
         if let Some(before) = before {
             first = self.child_to_begin_at(path, index, before);
-            below = before.zxid;
+            older_than = before.zxid;
         }
         let mut page = Page {
             names: Vec::new(),
@@ -131,28 +131,28 @@ impl Tree {
             looked_at: 0,
         };
         let mut bytes = 0;
-        let mut latest = below;
+        let mut previous = older_than;
         // The page's length and last czxid at the previous transaction boundary.
-        let mut fitting = (0, below);
+        let (mut kept_names, mut kept_czxid) = (0, older_than);
         for child in self.siblings_from(first) {
             page.looked_at += 1;
             let child = &self.nodes[child];
-            if child.czxid >= below {
+            if child.czxid >= older_than {
                 continue;
             }
-            if child.czxid != latest {
+            if child.czxid != previous {
                 if page.names.len() >= names_max.max(1) || bytes >= PAGE_BYTES {
-                    page.next = Some(latest);
+                    page.next = Some(previous);
                     break;
                 }
-                fitting = (page.names.len(), latest);
-                latest = child.czxid;
+                (kept_names, kept_czxid) = (page.names.len(), previous);
+                previous = child.czxid;
             }
             bytes += NAME_LENGTH_BYTES + child.name.as_bytes().len();
             page.names.push(child.name.as_str());
-            if bytes > PAGE_BYTES && fitting.0 > 0 {
-                page.names.truncate(fitting.0);
-                page.next = Some(fitting.1);
+            if bytes > PAGE_BYTES && kept_names > 0 {
+                page.names.truncate(kept_names);
+                page.next = Some(kept_czxid);
                 break;
             }
         }
@@ -193,7 +193,7 @@ impl Tree {
         Reader {
             tree: self,
             identities,
-            verdicts: BTreeMap::new(),
+            readable_acls: BTreeMap::new(),
         }
     }
 
@@ -225,13 +225,9 @@ impl Tree {
         })
     }
 
-    /// Calls `each` with the paths of the next descendants, children before grandchildren, and returns
-    /// how many nodes it looked at: `nodes_max`, and the rest of the last node's transaction. The walk ends
-    /// early when `each` returns false. A node without READ is left out, with
-    /// everything below it.
-    ///
-    /// The tree may change between two calls: a node is listed once if it exists, and may be read,
-    /// from the first call to the last.
+    /// Continues a breadth-first listing, and calls `each` with each path until it returns false. Skips nodes without READ, and
+    /// their subtrees. Stops at the first transaction boundary after `nodes_max` nodes, and returns how many it visited. The tree
+    /// may change between calls: a node that exists and is readable throughout is listed exactly once.
     pub fn go_on_walking(
         &self,
         walk: &mut Walk,
@@ -249,30 +245,30 @@ impl Tree {
             let Ok(index) = self.readable(&parent, identities) else {
                 continue;
             };
-            let (mut first, mut below) = (self.nodes[index].first_child, Zxid(u64::MAX));
+            let (mut first, mut older_than) = (self.nodes[index].first_child, Zxid(u64::MAX));
             if let Some((zxid, name)) = &before {
                 let before = Before { zxid: *zxid, name };
                 first = self.child_to_begin_at(&parent, index, before);
-                below = *zxid;
+                older_than = *zxid;
             }
             let mut path = String::from(if index == ROOT { "" } else { &parent });
             path.push('/');
             let parent_bytes = path.len();
-            let mut latest: Option<&Node> = None;
+            let mut previous: Option<&Node> = None;
             for child in self.siblings_from(first) {
                 let node = &self.nodes[child];
                 if looked_at >= nodes_max
-                    && let Some(latest) = latest.filter(|latest| latest.czxid != node.czxid)
+                    && let Some(previous) = previous.filter(|previous| previous.czxid != node.czxid)
                 {
-                    walk.before = Some((latest.czxid, String::from(latest.name.as_str())));
+                    walk.before = Some((previous.czxid, String::from(previous.name.as_str())));
                     walk.parents.push_front(parent);
                     return looked_at;
                 }
                 looked_at += 1;
-                if node.czxid >= below {
+                if node.czxid >= older_than {
                     continue;
                 }
-                latest = Some(node);
+                previous = Some(node);
                 if !reader.may_read(Child { node }) {
                     continue;
                 }

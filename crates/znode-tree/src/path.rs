@@ -16,10 +16,10 @@ pub(crate) fn or_root(path: &str) -> &str {
     if path.is_empty() { "/" } else { path }
 }
 
-/// Whether `path` is `top` or one of its descendants.
-pub fn is_within(path: &str, top: &str) -> bool {
-    let rest = path.strip_prefix(top);
-    rest.is_some_and(|rest| top == "/" || rest.is_empty() || rest.starts_with('/'))
+/// Whether `path` is `root` or one of its descendants.
+pub fn is_within(path: &str, root: &str) -> bool {
+    let rest = path.strip_prefix(root);
+    rest.is_some_and(|rest| root == "/" || rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Where `path` ends up when the subtree `from`, which contains it, moves to `to`.

@@ -1,4 +1,4 @@
-//! A hash index from paths to nodes, sharded into parts that grow independently.
+//! A hash index from paths to nodes, split into shards that grow independently.
 //!
 //! Rehashing a single table of a million nodes would stall writes for too long.
 
@@ -7,19 +7,19 @@ use alloc::vec::Vec;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
-/// A power of two, 512 at most. A part of a tree of ten million nodes grows in a few milliseconds.
-const PARTS: usize = 256;
+/// A power of two, 512 at most. With ten million nodes, rehashing one shard takes a few milliseconds.
+const SHARDS: usize = 256;
 
 #[derive(Clone, Debug)]
 pub(crate) struct PathIndex {
     /// Entries store their hash, so that rehashing does not incur a cache miss per node.
-    parts: Vec<HashTable<(u32, NodeIndex)>>,
+    shards: Vec<HashTable<(u32, NodeIndex)>>,
 }
 
 impl PathIndex {
     pub(crate) fn new() -> PathIndex {
         PathIndex {
-            parts: alloc::vec![HashTable::new(); PARTS],
+            shards: alloc::vec![HashTable::new(); SHARDS],
         }
     }
 
@@ -28,12 +28,12 @@ impl PathIndex {
         nodes: impl ExactSizeIterator<Item = (u32, NodeIndex)>,
         has_same_path: impl Fn(NodeIndex, NodeIndex) -> bool,
     ) -> Option<PathIndex> {
-        // A part fits the cache of a core and the whole index does not, so the parts are filled one by one.
-        let share = nodes.len() / PARTS;
+        // One shard fits in the CPU cache and the whole index does not, so the shards are filled one by one.
+        let share = nodes.len() / SHARDS;
         let list = |_| Vec::with_capacity(share + share / 8);
-        let mut lists: Vec<Vec<(u32, NodeIndex)>> = (0..PARTS).map(list).collect();
+        let mut lists: Vec<Vec<(u32, NodeIndex)>> = (0..SHARDS).map(list).collect();
         for (hash, index) in nodes {
-            lists[part(spread(hash))].push((hash, index));
+            lists[shard(spread(hash))].push((hash, index));
         }
         let table = |nodes: Vec<(u32, NodeIndex)>| {
             let mut table = HashTable::with_capacity(nodes.len() + nodes.len() / 4);
@@ -46,8 +46,8 @@ impl PathIndex {
             }
             Some(table)
         };
-        let parts = lists.into_iter().map(table).collect::<Option<_>>()?;
-        Some(PathIndex { parts })
+        let shards = lists.into_iter().map(table).collect::<Option<_>>()?;
+        Some(PathIndex { shards })
     }
 
     /// The node with this hash for which `is_match` returns true.
@@ -57,20 +57,20 @@ impl PathIndex {
         mut is_match: impl FnMut(NodeIndex) -> bool,
     ) -> Option<NodeIndex> {
         let spread = spread(hash);
-        let part = &self.parts[part(spread)];
-        let found = part.find(spread, |&(stored, index)| stored == hash && is_match(index));
+        let shard = &self.shards[shard(spread)];
+        let found = shard.find(spread, |&(stored, index)| stored == hash && is_match(index));
         found.map(|&(_, index)| index)
     }
 
     /// A node with this hash, without comparing paths. It may be a collision.
-    pub(crate) fn likely(&self, hash: u32) -> Option<NodeIndex> {
+    pub(crate) fn candidate(&self, hash: u32) -> Option<NodeIndex> {
         self.find(hash, |_| true)
     }
 
     pub(crate) fn insert(&mut self, hash: u32, index: NodeIndex) {
         let spread = spread(hash);
-        let part = &mut self.parts[part(spread)];
-        part.insert_unique(spread, (hash, index), |&(hash, _)| self::spread(hash));
+        let shard = &mut self.shards[shard(spread)];
+        shard.insert_unique(spread, (hash, index), |&(hash, _)| self::spread(hash));
     }
 
     /// Removes a node.
@@ -79,7 +79,7 @@ impl PathIndex {
     /// When it is not there.
     pub(crate) fn remove(&mut self, hash: u32, index: NodeIndex) {
         let hash = spread(hash);
-        self.parts[part(hash)]
+        self.shards[shard(hash)]
             .find_entry(hash, |&(_, other)| other == index)
             .expect("every node is in the index")
             .remove();
@@ -91,9 +91,9 @@ pub(crate) fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-/// Selects the part from bits that neither the bucket nor the tag uses.
-fn part(spread: u64) -> usize {
-    usize::try_from((spread >> 48) & 0x1ff).expect("nine bits fit") % PARTS
+/// Selects the shard from bits that neither the bucket nor the tag uses.
+fn shard(spread: u64) -> usize {
+    usize::try_from((spread >> 48) & 0x1ff).expect("nine bits fit") % SHARDS
 }
 
 #[cfg(test)]
@@ -107,8 +107,8 @@ mod tests {
         for node in 0..100_000 {
             index.insert(hash_of(node), node);
         }
-        for part in &index.parts {
-            assert!((250..600).contains(&part.len()), "{}", part.len());
+        for shard in &index.shards {
+            assert!((250..600).contains(&shard.len()), "{}", shard.len());
         }
         for node in 0..100_000 {
             assert_eq!(index.find(hash_of(node), |it| it == node), Some(node));

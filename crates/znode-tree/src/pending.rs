@@ -27,9 +27,9 @@ use zk_types::{NodeKind, SessionId, Stat, WallTime, Zxid};
 /// steps down.
 #[derive(Clone, Debug, Default)]
 pub struct Pending {
-    /// The number of the last note of each node, by the hash of its path.
+    /// The sequence number of each node's newest note, keyed by the hash of its path.
     nodes: HashTable<u64>,
-    ordered: Ordered,
+    sorted: SortedPaths,
     notes: Notes,
     /// Paths of ephemeral nodes by session, in the order of creation, including deleted ones.
     created: BTreeMap<SessionId, VecDeque<Arc<str>>>,
@@ -38,17 +38,17 @@ pub struct Pending {
     /// Changes of usage by quota.
     usage: BTreeMap<Arc<str>, Usage>,
     memory: Memory,
-    looked_at: LookedAt,
+    visits: VisitCount,
 }
 
 /// Counts node visits by requests whose cost is not bounded by their size, such as recursive deletes.
 #[derive(Clone, Copy, Default)]
-struct LookedAt(usize);
+struct VisitCount(usize);
 
-impl fmt::Debug for LookedAt {
+impl fmt::Debug for VisitCount {
     /// Omits the count, which is not a pending change.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("LookedAt")
+        f.write_str("VisitCount")
     }
 }
 
@@ -58,9 +58,9 @@ const VISITS_MAX: usize = 1 << 21;
 /// The sorted paths of pending nodes. Most leaders never need them, so they are built on the first subtree query and
 /// dropped when nothing is pending.
 #[derive(Clone, Default)]
-struct Ordered(Option<BTreeSet<SmolStr>>);
+struct SortedPaths(Option<BTreeSet<SmolStr>>);
 
-impl Ordered {
+impl SortedPaths {
     fn forget(&mut self, path: &str) {
         if let Some(paths) = &mut self.0 {
             paths.remove(path);
@@ -68,10 +68,10 @@ impl Ordered {
     }
 }
 
-impl fmt::Debug for Ordered {
+impl fmt::Debug for SortedPaths {
     /// Omits the paths, which only duplicate the notes.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Ordered")
+        f.write_str("SortedPaths")
     }
 }
 
@@ -126,9 +126,9 @@ struct Notes {
 #[derive(Clone, Debug)]
 enum Note {
     Node(NodeNote),
-    Created(SessionId),
+    EphemeralCreated(SessionId),
     Closing(SessionId),
-    Used(Arc<str>, Usage),
+    QuotaUsage(Arc<str>, Usage),
     /// The tree's memory changes by this many bytes.
     Grown(i64),
     /// The number of nodes with this ACL changes.
@@ -162,9 +162,9 @@ impl Notes {
         let index = usize::try_from(number - self.first).expect("it is in the list");
         match &self.list[index].1 {
             Note::Node(note) => note,
-            Note::Created(_)
+            Note::EphemeralCreated(_)
             | Note::Closing(_)
-            | Note::Used(..)
+            | Note::QuotaUsage(..)
             | Note::Grown(_)
             | Note::AclNodes(..) => {
                 unreachable!("only notes of nodes are looked for")
@@ -192,7 +192,7 @@ impl Pending {
         while let Some((number, note)) = self.notes.pop_first(upto) {
             match note {
                 Note::Node(note) => self.settle_node(number, &note),
-                Note::Created(session) => {
+                Note::EphemeralCreated(session) => {
                     let created = self.created.get_mut(&session).expect("it was noted");
                     created.pop_front();
                     if created.is_empty() {
@@ -200,13 +200,13 @@ impl Pending {
                     }
                 }
                 Note::Closing(session) => self.forget_closing(session),
-                Note::Used(quota, usage) => self.forget_usage(quota, usage),
+                Note::QuotaUsage(quota, usage) => self.forget_usage(quota, usage),
                 Note::Grown(bytes) => self.memory.growth -= bytes,
                 Note::AclNodes(acl, nodes) => self.memory.add_acl_nodes(acl, -nodes),
             }
         }
         if self.is_empty() {
-            self.ordered.0 = None;
+            self.sorted.0 = None;
         }
     }
 
@@ -221,23 +221,23 @@ impl Pending {
         };
         if let Ok(entry) = self.nodes.find_entry(spread(note.hash), is_latest) {
             entry.remove();
-            self.ordered.forget(&note.path);
+            self.sorted.forget(&note.path);
         }
     }
 
     /// Resets the budget that limits how many nodes expensive requests may visit. Call this every second.
     pub fn renew_effort(&mut self) {
-        self.looked_at.0 = 0;
+        self.visits.0 = 0;
     }
 
     /// Whether the budget allows this many visits. The first request after a reset is always allowed.
     pub(crate) fn may_visit(&self, nodes: usize) -> bool {
-        self.looked_at.0 == 0 || self.looked_at.0 + nodes <= VISITS_MAX
+        self.visits.0 == 0 || self.visits.0 + nodes <= VISITS_MAX
     }
 
     /// Charges node visits to the budget.
     pub(crate) fn charge_visits(&mut self, nodes: usize) {
-        self.looked_at.0 += nodes;
+        self.visits.0 += nodes;
     }
 
     /// Forgets everything.
@@ -271,13 +271,13 @@ impl Pending {
 
     /// The changed or deleted paths that begin with `prefix`, in order. The first call sorts all pending paths.
     pub(crate) fn changed_below(&mut self, prefix: &str) -> impl Iterator<Item = &SmolStr> {
-        let ordered = self.ordered.0.get_or_insert_with(|| {
+        let sorted = self.sorted.0.get_or_insert_with(|| {
             self.nodes
                 .iter()
                 .map(|&last| self.notes.node(last).path.clone())
                 .collect()
         });
-        ordered
+        sorted
             .range::<str, _>((Bound::Included(prefix), Bound::Unbounded))
             .take_while(move |path| path.starts_with(prefix))
     }
@@ -307,8 +307,8 @@ impl Pending {
             Entry::Vacant(entry) => {
                 entry.insert(number);
                 let path = SmolStr::new(path);
-                if let Some(ordered) = &mut self.ordered.0 {
-                    ordered.insert(path.clone());
+                if let Some(sorted) = &mut self.sorted.0 {
+                    sorted.insert(path.clone());
                 }
                 (path, None)
             }
@@ -328,7 +328,9 @@ impl Pending {
             .entry(session)
             .or_default()
             .push_back(Arc::from(path));
-        self.notes.list.push_back((zxid, Note::Created(session)));
+        self.notes
+            .list
+            .push_back((zxid, Note::EphemeralCreated(session)));
     }
 
     /// Paths of ephemeral nodes that the session creates, some perhaps deleted again or repeated.
@@ -353,7 +355,9 @@ impl Pending {
         let quota: Arc<str> = Arc::from(quota);
         let usage = self.usage.entry(Arc::clone(&quota)).or_default();
         *usage = usage.plus(change);
-        self.notes.list.push_back((zxid, Note::Used(quota, change)));
+        self.notes
+            .list
+            .push_back((zxid, Note::QuotaUsage(quota, change)));
     }
 
     pub(crate) fn usage(&self, quota: &str) -> Usage {
@@ -367,7 +371,7 @@ impl Pending {
             let (_, note) = last.expect("there are more notes than are kept");
             match note {
                 Note::Node(note) => self.undo_node(&note),
-                Note::Created(session) => {
+                Note::EphemeralCreated(session) => {
                     let created = self.created.get_mut(&session).expect("it was noted");
                     created.pop_back();
                     if created.is_empty() {
@@ -375,7 +379,7 @@ impl Pending {
                     }
                 }
                 Note::Closing(session) => self.forget_closing(session),
-                Note::Used(quota, usage) => self.forget_usage(quota, usage),
+                Note::QuotaUsage(quota, usage) => self.forget_usage(quota, usage),
                 Note::Grown(bytes) => self.memory.growth -= bytes,
                 Note::AclNodes(acl, nodes) => self.memory.add_acl_nodes(acl, -nodes),
             }
@@ -393,7 +397,7 @@ impl Pending {
             *entry.get_mut() -= u64::from(distance.get());
         } else {
             entry.remove();
-            self.ordered.forget(&note.path);
+            self.sorted.forget(&note.path);
         }
     }
 

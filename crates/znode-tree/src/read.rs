@@ -48,18 +48,18 @@ impl Tree {
             return Err(ErrorCode::NoAuth);
         }
         let entries = acl.iter();
-        let list = if self.permits(acl, Perms::ADMIN, identities) {
-            AclList {
-                entries,
-                sight: Visibility::Full,
-            }
+        let visibility = if self.permits(acl, Perms::ADMIN, identities) {
+            Visibility::Full
         } else {
+            Visibility::Redacted
+        };
+        Ok((
             AclList {
                 entries,
-                sight: Visibility::Redacted,
-            }
-        };
-        Ok((list, node.stat()))
+                visibility,
+            },
+            node.stat(),
+        ))
     }
 
     /// The names of the node's children, in no particular order, and its metadata.
@@ -170,20 +170,20 @@ impl Tree {
         }
     }
 
-    /// Calls `each` with the descendants of `top`, parents first.
-    pub(crate) fn walk_below(&self, top: NodeIndex, each: &mut dyn FnMut(&Node)) {
-        let mut at = self.nodes[top].first_child;
+    /// Calls `each` with the descendants of `root`, parents first.
+    pub(crate) fn walk_below(&self, root: NodeIndex, each: &mut dyn FnMut(&Node)) {
+        let mut at = self.nodes[root].first_child;
         while at != NO_NODE {
             each(&self.nodes[at]);
-            at = self.next_in_preorder(at, top);
+            at = self.next_in_preorder(at, root);
         }
     }
 
-    pub(crate) fn next_in_preorder(&self, mut at: NodeIndex, top: NodeIndex) -> NodeIndex {
+    pub(crate) fn next_in_preorder(&self, mut at: NodeIndex, root: NodeIndex) -> NodeIndex {
         if self.nodes[at].first_child != NO_NODE {
             return self.nodes[at].first_child;
         }
-        while at != top {
+        while at != root {
             if self.nodes[at].next_sibling != NO_NODE {
                 return self.nodes[at].next_sibling;
             }
@@ -242,7 +242,7 @@ pub struct AclEntry<'t> {
 #[derive(Clone, Debug)]
 pub struct AclList<'t> {
     entries: core::slice::Iter<'t, Acl>,
-    sight: Visibility,
+    visibility: Visibility,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -258,7 +258,7 @@ impl<'t> Iterator for AclList<'t> {
         self.entries.next().map(|entry| AclEntry {
             perms: entry.perms,
             scheme: &entry.scheme,
-            id: match self.sight {
+            id: match self.visibility {
                 Visibility::Full => Cow::Borrowed(entry.id.as_str()),
                 Visibility::Redacted => redacted_id(entry),
             },

@@ -38,7 +38,7 @@ pub struct RestoreCounts {
 pub struct Restoration {
     backup: Tree,
     /// The subtree's path in the backup. `target` is its path in the live tree.
-    top: String,
+    root: String,
     target: String,
     /// The subtree of the backup that is not restored.
     skipped: &'static str,
@@ -46,9 +46,10 @@ pub struct Restoration {
     pinned: BTreeSet<Box<str>>,
     counts: RestoreCounts,
     /// See [`Restoration::position`].
-    position: (usize, usize),
-    /// How many children of a node are left out, if any are.
-    left_out: BTreeMap<NodeIndex, u32>,
+    nodes_done: usize,
+    nodes_total: usize,
+    /// For each backup node, the number of its children that are not restored, unless that is zero.
+    omitted_children: BTreeMap<NodeIndex, u32>,
     phase: Phase,
     steps: Vec<RestoreStep>,
     bytes: usize,
@@ -56,49 +57,54 @@ pub struct Restoration {
 
 #[derive(Clone, Debug)]
 enum Phase {
-    /// Looks for nodes that the backup lacks. Their parents come first.
-    Surplus(Option<Walk>, Vec<Box<str>>),
+    /// Walks the live tree, and collects the paths that the backup lacks, parents first.
+    FindExtra(Option<Walk>, Vec<Box<str>>),
     /// Deletes these nodes, the last one first.
-    Deletions(Vec<Box<str>>),
+    DeleteExtra(Vec<Box<str>>),
     /// Compares the next node of the backup.
-    Nodes(NodeIndex),
-    Over,
+    Compare(NodeIndex),
+    Done,
 }
 
 impl Restoration {
-    /// Starts to restore the subtree at `top`.
+    /// Starts to restore the subtree at `root`.
     ///
     /// # Errors
     /// `NoNode` when the backup has no such node, or the node is ephemeral.
-    pub fn new(backup: Tree, top: &str) -> Result<Restoration, ErrorCode> {
-        let index = backup.find(top).ok_or(ErrorCode::NoNode)?;
-        if is_ephemeral(&backup.nodes[index]) || is_within(top, MARKERS) {
+    pub fn new(backup: Tree, root: &str) -> Result<Restoration, ErrorCode> {
+        let index = backup.find(root).ok_or(ErrorCode::NoNode)?;
+        if is_ephemeral(&backup.nodes[index]) || is_within(root, MARKERS) {
             return Err(ErrorCode::NoNode);
         }
-        let mut left_out = BTreeMap::new();
+        let mut omitted_children = BTreeMap::new();
         for session in backup.sessions_with_ephemerals() {
             backup.ephemerals_of(session, "", &mut |path| {
                 let owned = backup.find(path).expect("it is listed");
-                *left_out.entry(backup.nodes[owned].parent).or_default() += 1;
+                *omitted_children
+                    .entry(backup.nodes[owned].parent)
+                    .or_default() += 1;
             });
         }
         if let Some(markers) = backup.find(MARKERS)
             && !is_ephemeral(&backup.nodes[markers])
         {
-            *left_out.entry(backup.nodes[markers].parent).or_default() += 1;
+            *omitted_children
+                .entry(backup.nodes[markers].parent)
+                .or_default() += 1;
         }
         let mut nodes = 1;
         backup.walk_below(index, &mut |_| nodes += 1);
         Ok(Restoration {
             backup,
-            top: String::from(top),
-            target: String::from(top),
+            root: String::from(root),
+            target: String::from(root),
             skipped: MARKERS,
             pinned: BTreeSet::new(),
             counts: RestoreCounts::default(),
-            position: (0, nodes),
-            left_out,
-            phase: Phase::Surplus(None, Vec::new()),
+            nodes_done: 0,
+            nodes_total: nodes,
+            omitted_children,
+            phase: Phase::FindExtra(None, Vec::new()),
             steps: Vec::new(),
             bytes: 0,
         })
@@ -113,9 +119,9 @@ impl Restoration {
         if ZnodePath::validate(target).is_err() || target == "/" || is_within(target, SYSTEM) {
             return Err(ErrorCode::BadArguments);
         }
-        if self.top == "/" && self.skipped != SYSTEM {
+        if self.root == "/" && self.skipped != SYSTEM {
             self.skipped = SYSTEM;
-            *self.left_out.entry(ROOT).or_default() += 1;
+            *self.omitted_children.entry(ROOT).or_default() += 1;
         }
         self.target = String::from(target);
         Ok(self)
@@ -128,12 +134,12 @@ impl Restoration {
 
     /// How many nodes are done, and of how many. The total grows as nodes to delete are found.
     pub fn position(&self) -> (usize, usize) {
-        self.position
+        (self.nodes_done, self.nodes_total)
     }
 
     /// Whether every step was found.
     pub fn is_over(&self) -> bool {
-        matches!(self.phase, Phase::Over)
+        matches!(self.phase, Phase::Done)
     }
 
     /// Bytes of the steps that were found and not taken; see [`RestoreStep::bytes`].
@@ -152,7 +158,7 @@ impl Restoration {
     pub fn look(&mut self, live: &Tree, nodes_max: usize) {
         let bytes_max = self.bytes.saturating_add(BATCH_BYTES);
         match &mut self.phase {
-            Phase::Surplus(walk, surplus) => {
+            Phase::FindExtra(walk, extra) => {
                 let superuser = [Identity {
                     scheme: String::from("super"),
                     id: String::new(),
@@ -163,7 +169,7 @@ impl Restoration {
                 if let Ok(mut cursor) = cursor {
                     let backup = &self.backup;
                     live.go_on_walking(&mut cursor, &superuser, nodes_max, &mut |path| {
-                        let source = moved(path, &self.target, &self.top);
+                        let source = moved(path, &self.target, &self.root);
                         let found = backup.find(&source);
                         let is_restored = found.is_some_and(|at| !is_ephemeral(&backup.nodes[at]))
                             && !is_within(&source, self.skipped);
@@ -173,8 +179,8 @@ impl Restoration {
                         {
                             pin_ancestors(path, &mut self.pinned);
                         } else if !is_restored && !is_within(path, MARKERS) {
-                            surplus.push(Box::from(path));
-                            self.position.1 += 1;
+                            extra.push(Box::from(path));
+                            self.nodes_total += 1;
                         }
                         true
                     });
@@ -183,51 +189,51 @@ impl Restoration {
                         return;
                     }
                 }
-                let surplus = core::mem::take(surplus);
-                self.phase = Phase::Deletions(surplus);
+                let extra = core::mem::take(extra);
+                self.phase = Phase::DeleteExtra(extra);
             }
-            Phase::Deletions(surplus) => {
-                let mut surplus = core::mem::take(surplus);
+            Phase::DeleteExtra(extra) => {
+                let mut extra = core::mem::take(extra);
                 for _ in 0..nodes_max {
-                    let Some(path) = surplus.pop() else { break };
+                    let Some(path) = extra.pop() else { break };
                     // A pinned node still gets its step, because the session may end first.
                     self.counts.deleted += usize::from(!self.pinned.contains(&path));
-                    self.position.0 += 1;
+                    self.nodes_done += 1;
                     self.push(RestoreStep::Delete(path));
                     if self.bytes >= bytes_max {
                         break;
                     }
                 }
-                if !surplus.is_empty() {
-                    self.phase = Phase::Deletions(surplus);
+                if !extra.is_empty() {
+                    self.phase = Phase::DeleteExtra(extra);
                     return;
                 }
-                if self.top == self.target {
-                    self.put_ancestors(live);
+                if self.root == self.target {
+                    self.restore_ancestors(live);
                 } else {
                     self.create_ancestors(live);
                 }
-                let top = self.backup.find(&self.top).expect("checked in new");
-                self.phase = Phase::Nodes(top);
+                let root = self.backup.find(&self.root).expect("checked in new");
+                self.phase = Phase::Compare(root);
             }
-            Phase::Nodes(at) => {
-                let top = self.backup.find(&self.top).expect("checked in new");
+            Phase::Compare(at) => {
+                let root = self.backup.find(&self.root).expect("checked in new");
                 let mut at = *at;
                 for _ in 0..nodes_max {
-                    self.put(live, at);
-                    self.position.0 += 1;
-                    at = self.backup.next_in_preorder(at, top);
+                    self.restore_node(live, at);
+                    self.nodes_done += 1;
+                    at = self.backup.next_in_preorder(at, root);
                     if at == NO_NODE {
-                        self.phase = Phase::Over;
+                        self.phase = Phase::Done;
                         return;
                     }
                     if self.bytes >= bytes_max {
                         break;
                     }
                 }
-                self.phase = Phase::Nodes(at);
+                self.phase = Phase::Compare(at);
             }
-            Phase::Over => {}
+            Phase::Done => {}
         }
     }
 
@@ -237,9 +243,9 @@ impl Restoration {
     }
 
     /// Restores the subtree's missing ancestors.
-    fn put_ancestors(&mut self, live: &Tree) {
+    fn restore_ancestors(&mut self, live: &Tree) {
         let mut missing = Vec::new();
-        let mut path = &*self.top;
+        let mut path = &*self.root;
         while let Some((parent, _)) = split(path) {
             path = or_root(parent);
             if live.find(path).is_some() {
@@ -251,8 +257,8 @@ impl Restoration {
             // Only one child is restored. The others must still count, or their sequential names would be reused.
             let others = self.backup.nodes[at].children.saturating_sub(1);
             let others = zk_types::mutant!("restore-reuses-sequential-names", others, 0);
-            self.left_out.insert(at, others);
-            self.put(live, at);
+            self.omitted_children.insert(at, others);
+            self.restore_node(live, at);
         }
     }
 
@@ -271,17 +277,17 @@ impl Restoration {
     }
 
     /// Adds the step for a node that differs.
-    fn put(&mut self, live: &Tree, at: NodeIndex) {
+    fn restore_node(&mut self, live: &Tree, at: NodeIndex) {
         let node = &self.backup.nodes[at];
         let source = self.backup.path_of(at);
-        let path = moved(&source, &self.top, &self.target);
+        let path = moved(&source, &self.root, &self.target);
         if is_ephemeral(node) || is_within(&source, self.skipped) || path == CONFIG {
             return;
         }
         let acl = self.backup.acls.get(node.acl);
         let present = live.find(&path).map(|at| &live.nodes[at]);
-        // Each child that the restore creates raises the counter by itself. At least this many are missing.
-        let wanted = node.children - self.left_out.get(&at).copied().unwrap_or(0);
+        // Each child that the restore creates increments the sequence counter, so start lower by the number of missing children.
+        let wanted = node.children - self.omitted_children.get(&at).copied().unwrap_or(0);
         let missing = wanted.saturating_sub(present.map_or(0, |present| present.children));
         let missing = i32::try_from(missing).unwrap_or(i32::MAX);
         let created = node.cversion.wrapping_sub(missing);

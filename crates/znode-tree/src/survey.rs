@@ -9,7 +9,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use zk_types::SessionId;
 
-/// Samples by count, and as many by size.
+/// The number of samples taken by node count, and again by data size.
 const SAMPLES: u64 = 4_096;
 
 /// An estimate from fewer samples is noise.
@@ -27,23 +27,23 @@ const SAMPLE_COST: usize = 32;
 pub struct Survey {
     next: NodeIndex,
     end: NodeIndex,
-    nodes: Strata,
-    bytes: Strata,
+    nodes: Sampler,
+    bytes: Sampler,
     /// The samples by count and by size in each subtree.
     samples: BTreeMap<String, (u64, u64)>,
 }
 
-/// Takes one sample from each stretch of `width` units. Its place varies, because nodes are often created in a cycle.
+/// Stratified sampling: one sample per `width` units, at a varying offset, because nodes are often created in a cycle.
 #[derive(Clone, Copy, Debug)]
-struct Strata {
+struct Sampler {
     width: u64,
     position: u64,
     taken: u64,
 }
 
-impl Strata {
-    fn new(width: u64) -> Strata {
-        Strata {
+impl Sampler {
+    fn new(width: u64) -> Sampler {
+        Sampler {
             width: width.max(1),
             position: 0,
             taken: 0,
@@ -54,8 +54,8 @@ impl Strata {
     fn advance(&mut self, units: u64) -> u64 {
         self.position += units;
         let stratum = self.position / self.width;
-        let place = (stratum.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16) % self.width;
-        let taken = stratum + u64::from(self.position % self.width > place);
+        let offset = (stratum.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16) % self.width;
+        let taken = stratum + u64::from(self.position % self.width > offset);
         taken - core::mem::replace(&mut self.taken, taken)
     }
 }
@@ -95,8 +95,8 @@ impl Tree {
             // The root is not a subtree.
             next: 1,
             end: self.nodes.slots(),
-            nodes: Strata::new(nodes),
-            bytes: Strata::new(if nodes > 1 { bytes } else { 1 }),
+            nodes: Sampler::new(nodes),
+            bytes: Sampler::new(if nodes > 1 { bytes } else { 1 }),
             samples: BTreeMap::new(),
         }
     }

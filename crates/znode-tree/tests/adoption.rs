@@ -23,14 +23,14 @@ fn is_apache(op: &Op<'_>) -> bool {
 /// A server and its log.
 struct Writer {
     server: Server,
-    left: VecDeque<(i64, Op<'static>)>,
+    remaining: VecDeque<(i64, Op<'static>)>,
     log: Vec<(TxnHeader, Txn)>,
 }
 
 impl Writer {
     fn write(&mut self, count: usize) {
         for _ in 0..count {
-            let Some((session, op)) = self.left.pop_front() else {
+            let Some((session, op)) = self.remaining.pop_front() else {
                 return;
             };
             let identities = superuser();
@@ -82,7 +82,7 @@ proptest! {
         let config = TreeConfig { extended_types: true, ..TreeConfig::new([5, 6]) };
         let mut writer = Writer {
             server: Server::with(config.clone()),
-            left: ops.into(),
+            remaining: ops.into(),
             log: Vec::new(),
         };
         writer.write(before);
@@ -121,7 +121,7 @@ fn header(session: SessionId, zxid: u64) -> TxnHeader {
 }
 
 /// Imports every node of `tree` except `skip`.
-fn adopted(tree: &Tree, skip: &str) -> Adoption {
+fn imported(tree: &Tree, skip: &str) -> Adoption {
     let mut adoption = Adoption::new(TreeConfig::new([1, 2]));
     tree.each_stored(&mut |node| {
         if node.path != skip {
@@ -135,16 +135,16 @@ fn adopted(tree: &Tree, skip: &str) -> Adoption {
 #[test]
 fn ephemerals_of_ended_sessions_are_removed() {
     let mut server = Server::new();
-    server.write(&create("/mine", 1)).unwrap();
+    server.write(&create("/mine", EPHEMERAL)).unwrap();
     server
-        .write_as(&Requester::new(OTHER, &[]), &create("/other", 1))
+        .write_as(&Requester::new(OTHER, &[]), &create("/other", EPHEMERAL))
         .unwrap();
     let finished = |adoption: Adoption| adoption.finish(Zxid(9), |session| session == ME).unwrap();
-    let tree = finished(adopted(&server.tree, ""));
+    let tree = finished(imported(&server.tree, ""));
     assert!(tree.stat("/mine").is_some() && tree.stat("/other").is_none());
     assert_eq!(tree.stat("/").unwrap().pzxid, Zxid(9));
     // Logs before 3.6 do not name the nodes of a closed session.
-    let mut adoption = adopted(&server.tree, "");
+    let mut adoption = imported(&server.tree, "");
     let closed = Txn::CloseSession { paths: Vec::new() };
     adoption.replay(&header(ME, 9), &closed).unwrap();
     assert!(finished(adoption).stat("/mine").is_none());
@@ -162,7 +162,7 @@ fn quotas_are_counted_and_missing_built_in_nodes_are_added() {
         .unwrap();
     server.make("/zookeeper/quota/a/zookeeper_stats");
     let last = server.tree.last_zxid();
-    let adoption = adopted(&server.tree, "/zookeeper/config");
+    let adoption = imported(&server.tree, "/zookeeper/config");
     let mut tree = adoption.finish(last, |_| true).unwrap();
     assert_eq!(dump(&tree), dump(&server.tree));
     assert_eq!(tree.quotas().next(), server.tree.quotas().next());

@@ -1,8 +1,12 @@
-//! Which check of a request comes first, and its exact code: `client-protocol.md` §4.1 and §16.
+//! The order in which a request is validated, and each check's error code: `client-protocol.md` §4.1 and §16.
 
 use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, Op, Perms, RawAcl, SessionId};
 use znode_tree::{EphemeralRight, Refusal, Requester, TreeConfig};
+
+fn all_but(denied: Perms) -> i32 {
+    Perms::ALL.0 & !denied.0
+}
 
 fn no_acl(op: CreateOp<'static>) -> Op<'static> {
     Op::Create(CreateOp {
@@ -14,20 +18,20 @@ fn no_acl(op: CreateOp<'static>) -> Op<'static> {
 #[test]
 fn the_published_vectors_of_create_and_delete_hold() {
     let mut server = Server::new();
-    server.write(&create("/eph", 1)).unwrap();
-    assert_eq!(server.code(&create("/", 0)), ErrorCode::NodeExists);
-    assert_eq!(server.code(&create("a", 0)), ErrorCode::BadArguments);
-    assert_eq!(server.code(&create("a/b", 0)), ErrorCode::NoNode);
-    assert_eq!(server.code(&create("//", 0)), ErrorCode::BadArguments);
-    assert_eq!(
-        server.code(&create("/eph/x", 0)),
-        ErrorCode::NoChildrenForEphemerals
+    server.write(&create("/eph", EPHEMERAL)).unwrap();
+    server.rejects(&create("/", PERSISTENT), ErrorCode::NodeExists);
+    server.rejects(&create("a", PERSISTENT), ErrorCode::BadArguments);
+    server.rejects(&create("a/b", PERSISTENT), ErrorCode::NoNode);
+    server.rejects(&create("//", PERSISTENT), ErrorCode::BadArguments);
+    server.rejects(
+        &create("/eph/x", PERSISTENT),
+        ErrorCode::NoChildrenForEphemerals,
     );
-    assert_eq!(
-        server.code(&no_acl(create_op("/eph/x", 0))),
-        ErrorCode::InvalidAcl
+    server.rejects(
+        &no_acl(create_op("/eph/x", PERSISTENT)),
+        ErrorCode::InvalidAcl,
     );
-    assert_eq!(server.code(&create("/eph/", 0)), ErrorCode::BadArguments);
+    server.rejects(&create("/eph/", PERSISTENT), ErrorCode::BadArguments);
     for path in [
         "/",
         "",
@@ -37,14 +41,10 @@ fn the_published_vectors_of_create_and_delete_hold() {
         "/zookeeper/config",
         "/\0",
     ] {
-        assert_eq!(
-            server.code(&delete(path, -1)),
-            ErrorCode::BadArguments,
-            "{path:?}"
-        );
+        server.rejects(&delete(path, -1), ErrorCode::BadArguments);
     }
-    assert_eq!(server.code(&delete("/a/", -1)), ErrorCode::NoNode);
-    assert_eq!(server.code(&delete("//", -1)), ErrorCode::NoNode);
+    server.rejects(&delete("/a/", -1), ErrorCode::NoNode);
+    server.rejects(&delete("//", -1), ErrorCode::NoNode);
 }
 
 #[test]
@@ -56,34 +56,34 @@ fn a_null_path_is_a_marshalling_error_or_bad_arguments() {
             ..create_op("", flags)
         })
     };
-    assert_eq!(server.code(&creation(0)), ErrorCode::MarshallingError);
-    assert_eq!(server.code(&creation(9)), ErrorCode::BadArguments);
-    assert_eq!(
-        server.code(&Op::Delete {
+    server.rejects(&creation(0), ErrorCode::MarshallingError);
+    server.rejects(&creation(9), ErrorCode::BadArguments);
+    server.rejects(
+        &Op::Delete {
             path: None,
-            version: 0
-        }),
-        ErrorCode::MarshallingError
+            version: 0,
+        },
+        ErrorCode::MarshallingError,
     );
-    assert_eq!(
-        server.code(&Op::DeleteContainer { path: None }),
-        ErrorCode::MarshallingError
+    server.rejects(
+        &Op::DeleteContainer { path: None },
+        ErrorCode::MarshallingError,
     );
-    assert_eq!(
-        server.code(&Op::SetData {
+    server.rejects(
+        &Op::SetData {
             path: None,
             data: None,
-            version: 0
-        }),
-        ErrorCode::BadArguments
+            version: 0,
+        },
+        ErrorCode::BadArguments,
     );
-    assert_eq!(
-        server.code(&Op::SetAcl {
+    server.rejects(
+        &Op::SetAcl {
             path: None,
             acl: open(),
-            version: 0
-        }),
-        ErrorCode::BadArguments
+            version: 0,
+        },
+        ErrorCode::BadArguments,
     );
 }
 
@@ -93,47 +93,37 @@ fn create_checks_flags_then_ttl_support_then_ttl_then_session_then_path() {
     let mut ttl_server = Server::with_ttl_nodes();
     let expired = expired_session(ME);
     for flags in [-1, 7, 99] {
-        assert_eq!(server.code(&create("bad", flags)), ErrorCode::BadArguments);
-        assert_eq!(
-            server.write_as(&expired, &create("bad", flags)),
-            Err(Refusal::Error(ErrorCode::BadArguments))
-        );
+        server.rejects(&create("bad", flags), ErrorCode::BadArguments);
+        server.rejects_as(&expired, &create("bad", flags), ErrorCode::BadArguments);
     }
-    for flags in [5, 6] {
-        assert_eq!(server.code(&create("bad", flags)), ErrorCode::Unimplemented);
-        assert_eq!(
-            server.code(&create_ttl("bad", flags, 0)),
-            ErrorCode::Unimplemented
-        );
-        assert_eq!(
-            ttl_server.code(&create("/t", flags)),
-            ErrorCode::BadArguments
-        );
+    for flags in [TTL, TTL_SEQUENTIAL] {
+        server.rejects(&create("bad", flags), ErrorCode::Unimplemented);
+        server.rejects(&create_ttl("bad", flags, 0), ErrorCode::Unimplemented);
+        ttl_server.rejects(&create("/t", flags), ErrorCode::BadArguments);
         for ttl_ms in [-1, 0, 1 << 40] {
-            assert_eq!(
-                ttl_server.write_as(&expired, &create_ttl("bad", flags, ttl_ms)),
-                Err(Refusal::Error(ErrorCode::BadArguments))
+            ttl_server.rejects_as(
+                &expired,
+                &create_ttl("bad", flags, ttl_ms),
+                ErrorCode::BadArguments,
             );
         }
-        assert_eq!(
-            ttl_server.write_as(&expired, &create_ttl("bad", flags, 1)),
-            Err(Refusal::Error(ErrorCode::SessionExpired))
+        ttl_server.rejects_as(
+            &expired,
+            &create_ttl("bad", flags, 1),
+            ErrorCode::SessionExpired,
         );
     }
     for ttl_ms in [-1, 0, 5] {
-        assert_eq!(
-            ttl_server.code(&create_ttl("/t", 0, ttl_ms)),
-            ErrorCode::BadArguments
+        ttl_server.rejects(
+            &create_ttl("/t", PERSISTENT, ttl_ms),
+            ErrorCode::BadArguments,
         );
     }
     let with_ttl_field = CreateOp {
         ttl_ms: 0,
-        ..create_op("/t", 0)
+        ..create_op("/t", PERSISTENT)
     };
-    assert_eq!(
-        server.code(&Op::Create(with_ttl_field)),
-        ErrorCode::BadArguments
-    );
+    server.rejects(&Op::Create(with_ttl_field), ErrorCode::BadArguments);
 }
 
 #[test]
@@ -143,25 +133,29 @@ fn a_local_session_is_denied_ephemerals_before_the_path_check() {
         ephemerals: EphemeralRight::Denied,
         ..Requester::new(ME, &[])
     };
-    for flags in [1, 3] {
-        assert_eq!(
-            server.write_as(&local, &create("bad", flags)),
-            Err(Refusal::Error(ErrorCode::EphemeralOnLocalSession))
+    for flags in [EPHEMERAL, EPHEMERAL_SEQUENTIAL] {
+        server.rejects_as(
+            &local,
+            &create("bad", flags),
+            ErrorCode::EphemeralOnLocalSession,
         );
         let container = CreateOp {
             call: CreateCall::Container,
             ..create_op("/container", flags)
         };
-        assert_eq!(
-            server.write_as(&local, &Op::Create(container)),
-            Err(Refusal::Error(ErrorCode::EphemeralOnLocalSession))
+        server.rejects_as(
+            &local,
+            &Op::Create(container),
+            ErrorCode::EphemeralOnLocalSession,
         );
     }
-    server.write_as(&local, &create("/fine", 0)).unwrap();
+    server
+        .write_as(&local, &create("/fine", PERSISTENT))
+        .unwrap();
     for session in [SessionId::NONE, SessionId(i64::MIN), SessionId(-1 << 56)] {
         let odd = Requester::new(session, &[]);
         assert_eq!(
-            server.write_as(&odd, &create("/odd", 1)),
+            server.write_as(&odd, &create("/odd", EPHEMERAL)),
             Err(Refusal::Error(ErrorCode::BadArguments)),
             "an owner that would read as another kind of node"
         );
@@ -171,20 +165,20 @@ fn a_local_session_is_denied_ephemerals_before_the_path_check() {
 #[test]
 fn create_checks_acl_then_parent_then_permission_then_path_then_presence() {
     let mut server = Server::new();
-    server.make_with_perms("/shut", Perms::ADMIN.0);
+    server.make_with_perms("/denied", Perms::ADMIN.0);
     server.make_with_perms("/readable", Perms::READ.0);
-    assert_eq!(
-        server.code(&no_acl(create_op("/none/x", 0))),
-        ErrorCode::InvalidAcl
+    server.rejects(
+        &no_acl(create_op("/none/x", PERSISTENT)),
+        ErrorCode::InvalidAcl,
     );
-    assert_eq!(server.code(&create("/none/", 0)), ErrorCode::NoNode);
-    assert_eq!(server.code(&create("/shut/", 0)), ErrorCode::NoAuth);
-    assert_eq!(server.code(&create("/readable/x", 0)), ErrorCode::NoAuth);
-    assert_eq!(server.code(&create("/shut", 0)), ErrorCode::NodeExists);
-    assert_eq!(server.code(&create("/a\u{1}", 0)), ErrorCode::BadArguments);
-    assert_eq!(server.code(&create("/a\0", 0)), ErrorCode::BadArguments);
-    server.write(&create("/eph", 1)).unwrap();
-    assert_eq!(server.code(&create("/eph/..", 0)), ErrorCode::BadArguments);
+    server.rejects(&create("/none/", PERSISTENT), ErrorCode::NoNode);
+    server.rejects(&create("/denied/", PERSISTENT), ErrorCode::NoAuth);
+    server.rejects(&create("/readable/x", PERSISTENT), ErrorCode::NoAuth);
+    server.rejects(&create("/denied", PERSISTENT), ErrorCode::NodeExists);
+    server.rejects(&create("/a\u{1}", PERSISTENT), ErrorCode::BadArguments);
+    server.rejects(&create("/a\0", PERSISTENT), ErrorCode::BadArguments);
+    server.write(&create("/eph", EPHEMERAL)).unwrap();
+    server.rejects(&create("/eph/..", PERSISTENT), ErrorCode::BadArguments);
 }
 
 #[test]
@@ -192,37 +186,34 @@ fn a_sequential_path_is_validated_with_its_suffix() {
     let mut server = Server::new();
     server.make("/a");
     assert_eq!(
-        server.write(&create("/a/", 2)).unwrap().path(),
+        server.write(&create("/a/", SEQUENTIAL)).unwrap().path(),
         "/a/0000000000"
     );
     assert_eq!(
-        server.write(&create("/a/x-", 2)).unwrap().path(),
+        server.write(&create("/a/x-", SEQUENTIAL)).unwrap().path(),
         "/a/x-0000000001"
     );
     assert_eq!(
-        server.write(&create("/a/..", 2)).unwrap().path(),
+        server.write(&create("/a/..", SEQUENTIAL)).unwrap().path(),
         "/a/..0000000002"
     );
-    assert_eq!(server.code(&create("/a//", 2)), ErrorCode::NoNode);
+    server.rejects(&create("/a//", SEQUENTIAL), ErrorCode::NoNode);
 }
 
 #[test]
 fn delete_checks_session_path_parent_permission_node_version_children() {
     let mut server = Server::new();
     let expired = expired_session(ME);
-    assert_eq!(
-        server.write_as(&expired, &delete("/", -1)),
-        Err(Refusal::Error(ErrorCode::SessionExpired))
-    );
+    server.rejects_as(&expired, &delete("/", -1), ErrorCode::SessionExpired);
     server.make("/a");
     server.make("/a/b");
-    server.make_with_perms("/shut", Perms::CREATE.0);
-    assert_eq!(server.code(&delete("/none/x", -1)), ErrorCode::NoNode);
-    assert_eq!(server.code(&delete("/shut/none", -1)), ErrorCode::NoAuth);
-    assert_eq!(server.code(&delete("/none", 5)), ErrorCode::NoNode);
-    assert_eq!(server.code(&delete("/a", 5)), ErrorCode::BadVersion);
-    assert_eq!(server.code(&delete("/a", -2)), ErrorCode::BadVersion);
-    assert_eq!(server.code(&delete("/a", 0)), ErrorCode::NotEmpty);
+    server.make_with_perms("/denied", Perms::CREATE.0);
+    server.rejects(&delete("/none/x", -1), ErrorCode::NoNode);
+    server.rejects(&delete("/denied/none", -1), ErrorCode::NoAuth);
+    server.rejects(&delete("/none", 5), ErrorCode::NoNode);
+    server.rejects(&delete("/a", 5), ErrorCode::BadVersion);
+    server.rejects(&delete("/a", -2), ErrorCode::BadVersion);
+    server.rejects(&delete("/a", 0), ErrorCode::NotEmpty);
     server.write(&delete("/a/b", 0)).unwrap();
     server.write(&delete("/a", -1)).unwrap();
     assert_eq!(server.tree.node_count(), 5);
@@ -231,7 +222,7 @@ fn delete_checks_session_path_parent_permission_node_version_children() {
 #[test]
 fn the_permission_to_delete_is_the_parents() {
     let mut server = Server::new();
-    server.make_with_perms("/all", 31);
+    server.make_with_perms("/all", Perms::ALL.0);
     server.make_with_perms("/all/none", 0);
     server.write(&delete("/all/none", -1)).unwrap();
 }
@@ -240,36 +231,27 @@ fn the_permission_to_delete_is_the_parents() {
 fn set_data_checks_session_path_node_permission_version() {
     let mut server = Server::new();
     let expired = expired_session(ME);
-    assert_eq!(
-        server.write_as(&expired, &set("bad", "", 0)),
-        Err(Refusal::Error(ErrorCode::SessionExpired))
-    );
-    server.make_with_perms("/shut", 29);
+    server.rejects_as(&expired, &set("bad", "", 0), ErrorCode::SessionExpired);
+    server.make_with_perms("/denied", all_but(Perms::WRITE));
     server.make("/a");
-    assert_eq!(server.code(&set("/a/", "", 0)), ErrorCode::BadArguments);
-    assert_eq!(server.code(&set("", "", 0)), ErrorCode::BadArguments);
-    assert_eq!(server.code(&set("/none", "", 0)), ErrorCode::NoNode);
-    assert_eq!(server.code(&set("/shut", "", 5)), ErrorCode::NoAuth);
-    assert_eq!(server.code(&set("/a", "", 5)), ErrorCode::BadVersion);
+    server.rejects(&set("/a/", "", 0), ErrorCode::BadArguments);
+    server.rejects(&set("", "", 0), ErrorCode::BadArguments);
+    server.rejects(&set("/none", "", 0), ErrorCode::NoNode);
+    server.rejects(&set("/denied", "", 5), ErrorCode::NoAuth);
+    server.rejects(&set("/a", "", 5), ErrorCode::BadVersion);
 }
 
 #[test]
 fn set_acl_checks_path_list_node_permission_version() {
     let mut server = Server::new();
     let read = [acl(1, "world", "anyone")];
-    server.make_with_perms("/shut", 15);
+    server.make_with_perms("/denied", all_but(Perms::ADMIN));
     server.make("/a");
-    assert_eq!(
-        server.code(&set_acl("/a/", &[], 0)),
-        ErrorCode::BadArguments
-    );
-    assert_eq!(
-        server.code(&set_acl("/none", &[], 0)),
-        ErrorCode::InvalidAcl
-    );
-    assert_eq!(server.code(&set_acl("/none", &read, 0)), ErrorCode::NoNode);
-    assert_eq!(server.code(&set_acl("/shut", &read, 5)), ErrorCode::NoAuth);
-    assert_eq!(server.code(&set_acl("/a", &read, 5)), ErrorCode::BadVersion);
+    server.rejects(&set_acl("/a/", &[], 0), ErrorCode::BadArguments);
+    server.rejects(&set_acl("/none", &[], 0), ErrorCode::InvalidAcl);
+    server.rejects(&set_acl("/none", &read, 0), ErrorCode::NoNode);
+    server.rejects(&set_acl("/denied", &read, 5), ErrorCode::NoAuth);
+    server.rejects(&set_acl("/a", &read, 5), ErrorCode::BadVersion);
     assert_eq!(
         server
             .write(&set_acl("/a", &read, 0))
@@ -283,7 +265,7 @@ fn set_acl_checks_path_list_node_permission_version() {
 #[test]
 fn check_needs_the_path_the_node_read_and_the_version() {
     let mut server = Server::new();
-    server.make_with_perms("/shut", 30);
+    server.make_with_perms("/denied", all_but(Perms::READ));
     server.make("/a");
     for (op, code) in [
         (check("/a/", 0), ErrorCode::BadArguments),
@@ -295,7 +277,7 @@ fn check_needs_the_path_the_node_read_and_the_version() {
             ErrorCode::BadArguments,
         ),
         (check("/none", 0), ErrorCode::NoNode),
-        (check("/shut", 5), ErrorCode::NoAuth),
+        (check("/denied", 5), ErrorCode::NoAuth),
         (check("/a", 5), ErrorCode::BadVersion),
     ] {
         assert_eq!(
@@ -307,28 +289,22 @@ fn check_needs_the_path_the_node_read_and_the_version() {
     server
         .write(&Op::Multi(vec![check("/a", 0), check("/a", -1)]))
         .unwrap();
-    assert_eq!(server.code(&check("/a", 0)), ErrorCode::Unimplemented);
+    server.rejects(&check("/a", 0), ErrorCode::Unimplemented);
 }
 
 #[test]
 fn delete_container_checks_path_node_children_kind() {
     let mut server = Server::new();
-    server.write(&create("/c", 4)).unwrap();
+    server.write(&create("/c", CONTAINER)).unwrap();
     server.make("/c/x");
     server.make("/plain");
-    server.write(&create("/eph", 1)).unwrap();
-    assert_eq!(server.code(&delete_container("/")), ErrorCode::BadArguments);
-    assert_eq!(server.code(&delete_container("c")), ErrorCode::BadArguments);
-    assert_eq!(server.code(&delete_container("/none")), ErrorCode::NoNode);
-    assert_eq!(server.code(&delete_container("/c")), ErrorCode::NotEmpty);
-    assert_eq!(
-        server.code(&delete_container("/plain")),
-        ErrorCode::BadVersion
-    );
-    assert_eq!(
-        server.code(&delete_container("/eph")),
-        ErrorCode::BadVersion
-    );
+    server.write(&create("/eph", EPHEMERAL)).unwrap();
+    server.rejects(&delete_container("/"), ErrorCode::BadArguments);
+    server.rejects(&delete_container("c"), ErrorCode::BadArguments);
+    server.rejects(&delete_container("/none"), ErrorCode::NoNode);
+    server.rejects(&delete_container("/c"), ErrorCode::NotEmpty);
+    server.rejects(&delete_container("/plain"), ErrorCode::BadVersion);
+    server.rejects(&delete_container("/eph"), ErrorCode::BadVersion);
     server.write(&delete("/c/x", -1)).unwrap();
     server.write(&delete_container("/c")).unwrap();
 }
@@ -336,7 +312,7 @@ fn delete_container_checks_path_node_children_kind() {
 #[test]
 fn the_server_itself_needs_neither_session_nor_permission_to_reap() {
     let mut server = Server::new();
-    server.write(&create("/c", 4)).unwrap();
+    server.write(&create("/c", CONTAINER)).unwrap();
     server
         .write(&set_acl("/", &[acl(1, "world", "anyone")], -1))
         .unwrap();
@@ -373,9 +349,9 @@ fn a_null_acl_list_is_invalid_and_a_null_id_cannot_be_decoded() {
     let mut server = Server::new();
     let null = Op::Create(CreateOp {
         acl: None,
-        ..create_op("/a", 0)
+        ..create_op("/a", PERSISTENT)
     });
-    assert_eq!(server.code(&null), ErrorCode::InvalidAcl);
+    server.rejects(&null, ErrorCode::InvalidAcl);
     let entry = RawAcl {
         perms: Perms::ALL,
         scheme: Some("world".into()),
@@ -383,9 +359,9 @@ fn a_null_acl_list_is_invalid_and_a_null_id_cannot_be_decoded() {
     };
     let null_id = Op::Create(CreateOp {
         acl: Some(vec![entry]),
-        ..create_op("/a", 0)
+        ..create_op("/a", PERSISTENT)
     });
-    assert_eq!(server.code(&null_id), ErrorCode::MarshallingError);
+    server.rejects(&null_id, ErrorCode::MarshallingError);
 }
 
 #[test]
@@ -416,20 +392,20 @@ fn reads_report_an_invalid_path_as_no_node() {
 #[test]
 fn reads_need_their_permission() {
     let mut server = Server::new();
-    server.make_with_perms("/shut", 30);
-    server.make_with_perms("/admin", 16);
-    server.make_with_perms("/blind", 14);
+    server.make_with_perms("/denied", all_but(Perms::READ));
+    server.make_with_perms("/admin", Perms::ADMIN.0);
+    server.make_with_perms("/blind", all_but(Perms::READ | Perms::ADMIN));
     let tree = &server.tree;
-    assert_eq!(tree.exists("/shut", &[]), Err(ErrorCode::NoAuth));
-    assert_eq!(tree.get_data("/shut", &[]).err(), Some(ErrorCode::NoAuth));
-    assert_eq!(tree.children("/shut", &[]).err(), Some(ErrorCode::NoAuth));
+    assert_eq!(tree.exists("/denied", &[]), Err(ErrorCode::NoAuth));
+    assert_eq!(tree.get_data("/denied", &[]).err(), Some(ErrorCode::NoAuth));
+    assert_eq!(tree.children("/denied", &[]).err(), Some(ErrorCode::NoAuth));
     assert_eq!(
-        tree.all_children_number("/shut", &[]),
+        tree.all_children_number("/denied", &[]),
         Err(ErrorCode::NoAuth)
     );
     assert!(tree.get_acl("/admin", &[]).is_ok());
     assert_eq!(tree.get_acl("/blind", &[]).err(), Some(ErrorCode::NoAuth));
-    assert!(tree.exists("/shut", &superuser()).is_ok());
+    assert!(tree.exists("/denied", &superuser()).is_ok());
 }
 
 #[test]
@@ -458,7 +434,7 @@ fn skip_acl_skips_every_check() {
         skip_acl: true,
         ..TreeConfig::new([1, 2])
     });
-    server.make_with_perms("/shut", 0);
-    server.write(&set("/shut", "x", 0)).unwrap();
-    assert!(server.tree.get_data("/shut", &[]).is_ok());
+    server.make_with_perms("/denied", 0);
+    server.write(&set("/denied", "x", 0)).unwrap();
+    assert!(server.tree.get_data("/denied", &[]).is_ok());
 }

@@ -9,9 +9,11 @@ fn closing_a_session_deletes_what_it_owns_and_nothing_else() {
     let mut server = Server::new();
     let other = Requester::new(OTHER, &[]);
     server.make("/p");
-    server.write(&create("/p/mine", 1)).unwrap();
-    server.write(&create("/top", 1)).unwrap();
-    server.write_as(&other, &create("/p/other", 1)).unwrap();
+    server.write(&create("/p/mine", EPHEMERAL)).unwrap();
+    server.write(&create("/top", EPHEMERAL)).unwrap();
+    server
+        .write_as(&other, &create("/p/other", EPHEMERAL))
+        .unwrap();
     assert_eq!(server.stat("/top").ephemeral_owner, ME);
     assert_eq!(server.tree.ephemeral_count(), 3);
     server.changes.clear();
@@ -39,13 +41,13 @@ fn closing_a_session_deletes_what_it_owns_and_nothing_else() {
 fn a_closing_session_takes_its_pending_ephemerals_with_it() {
     let mut server = Server::new();
     let me = Requester::new(ME, &[]);
-    server.write(&create("/applied", 1)).unwrap();
-    server.write(&create("/gone", 1)).unwrap();
-    server.prepare(&me, &create("/pending", 1)).unwrap();
+    server.write(&create("/applied", EPHEMERAL)).unwrap();
+    server.write(&create("/gone", EPHEMERAL)).unwrap();
+    server.prepare(&me, &create("/pending", EPHEMERAL)).unwrap();
     server.prepare(&me, &delete("/gone", -1)).unwrap();
-    server.prepare(&me, &create("/brief", 1)).unwrap();
+    server.prepare(&me, &create("/brief", EPHEMERAL)).unwrap();
     server.prepare(&me, &delete("/brief", -1)).unwrap();
-    server.prepare(&me, &create("/brief", 0)).unwrap();
+    server.prepare(&me, &create("/brief", PERSISTENT)).unwrap();
     server.prepare(&me, &Op::CloseSession).unwrap();
     let (_, txn) = server.queue.last().unwrap();
     assert_eq!(
@@ -55,12 +57,15 @@ fn a_closing_session_takes_its_pending_ephemerals_with_it() {
         }
     );
     assert_eq!(
-        server.prepare(&me, &create("/late", 1)),
+        server.prepare(&me, &create("/late", EPHEMERAL)),
         Err(Refusal::Error(ErrorCode::SessionExpired))
     );
     let failed = server.prepare(
         &me,
-        &Op::Multi(vec![create("/late", 1), create("/later", 1)]),
+        &Op::Multi(vec![
+            create("/late", EPHEMERAL),
+            create("/later", EPHEMERAL),
+        ]),
     );
     let codes = vec![
         Some(ErrorCode::SessionExpired),
@@ -75,13 +80,13 @@ fn a_closing_session_takes_its_pending_ephemerals_with_it() {
 fn a_session_may_be_closed_twice() {
     let mut server = Server::new();
     let me = Requester::new(ME, &[]);
-    server.write(&create("/e", 1)).unwrap();
+    server.write(&create("/e", EPHEMERAL)).unwrap();
     server.prepare(&me, &Op::CloseSession).unwrap();
     server.prepare(&me, &Op::CloseSession).unwrap();
     assert_eq!(server.queue[1].1, Txn::CloseSession { paths: Vec::new() });
     server.apply();
     assert_eq!(
-        server.prepare(&me, &create("/late", 1)),
+        server.prepare(&me, &create("/late", EPHEMERAL)),
         Err(Refusal::Error(ErrorCode::SessionExpired))
     );
     server.apply();
@@ -104,13 +109,13 @@ fn the_total_size_of_ephemeral_paths_per_session_is_limited() {
     let mut server = Server::new();
     let path = |at: usize| format!("/{at}{}", "n".repeat((1 << 20) - 3));
     for at in 10..42 {
-        server.write(&create(&path(at), 1)).unwrap();
+        server.write(&create(&path(at), EPHEMERAL)).unwrap();
     }
     let refused = Err(Refusal::Error(ErrorCode::BadArguments));
-    assert_eq!(server.write(&create("/e", 1)), refused);
-    server.write(&create("/p", 0)).unwrap();
+    assert_eq!(server.write(&create("/e", EPHEMERAL)), refused);
+    server.write(&create("/p", PERSISTENT)).unwrap();
     server.write(&delete(&path(10), -1)).unwrap();
-    server.write(&create("/e", 1)).unwrap();
+    server.write(&create("/e", EPHEMERAL)).unwrap();
     server.write(&Op::CloseSession).unwrap();
     assert_eq!(server.tree.ephemeral_count(), 0);
 }
@@ -120,7 +125,7 @@ fn ephemerals_are_found_by_string_prefix() {
     let mut server = Server::new();
     server.make("/ab");
     for path in ["/a1", "/a2", "/ab/c", "/b"] {
-        server.write(&create(path, 1)).unwrap();
+        server.write(&create(path, EPHEMERAL)).unwrap();
     }
     let found = |prefix: &str| {
         let mut paths = Vec::new();
@@ -150,11 +155,13 @@ fn due(tree: &Tree, now: i64, never_used_ms: Option<i64>) -> Vec<Box<str>> {
 #[test]
 fn containers_and_ttl_nodes_report_no_owner() {
     let mut server = Server::with_ttl_nodes();
-    server.write(&create("/c", 4)).unwrap();
-    server.write(&create_ttl("/t", 5, 100)).unwrap();
+    server.write(&create("/c", CONTAINER)).unwrap();
+    server.write(&create_ttl("/t", TTL, 100)).unwrap();
     for path in ["/c", "/t"] {
         assert_eq!(server.stat(path).ephemeral_owner, SessionId::NONE);
-        server.write(&create(&format!("{path}/e"), 1)).unwrap();
+        server
+            .write(&create(&format!("{path}/e"), EPHEMERAL))
+            .unwrap();
     }
 }
 
@@ -186,7 +193,7 @@ fn create_container_with_the_sequential_flag_appends_a_suffix() {
     let mut server = Server::new();
     let op = CreateOp {
         call: CreateCall::Container,
-        ..create_op("/c-", 2)
+        ..create_op("/c-", SEQUENTIAL)
     };
     let reply = server.write(&Op::Create(op)).unwrap();
     assert_eq!(reply.path(), "/c-0000000000");
@@ -196,8 +203,8 @@ fn create_container_with_the_sequential_flag_appends_a_suffix() {
 #[test]
 fn a_container_is_due_when_its_last_child_is_gone_or_it_never_had_one_for_long() {
     let mut server = Server::new();
-    server.write(&create("/used", 4)).unwrap();
-    server.write(&create("/new", 4)).unwrap();
+    server.write(&create("/used", CONTAINER)).unwrap();
+    server.write(&create("/new", CONTAINER)).unwrap();
     server.make("/used/x");
     assert!(due(&server.tree, 9_000_000, None).is_empty());
     server.write(&delete("/used/x", -1)).unwrap();
@@ -220,9 +227,12 @@ fn a_container_is_due_when_its_last_child_is_gone_or_it_never_had_one_for_long()
 #[test]
 fn a_childless_ttl_node_is_due_once_unmodified_for_its_ttl() {
     let mut server = Server::with_ttl_nodes();
-    server.write(&create_ttl("/t", 5, 100)).unwrap();
+    server.write(&create_ttl("/t", TTL, 100)).unwrap();
     assert_eq!(
-        server.write(&create_ttl("/t-", 6, 100)).unwrap().path(),
+        server
+            .write(&create_ttl("/t-", TTL_SEQUENTIAL, 100))
+            .unwrap()
+            .path(),
         "/t-0000000001"
     );
     assert!(due(&server.tree, 1_100, None).is_empty());
@@ -238,10 +248,10 @@ fn a_childless_ttl_node_is_due_once_unmodified_for_its_ttl() {
 fn a_pending_write_prevents_reaping() {
     let mut server = Server::with_ttl_nodes();
     let me = Requester::new(ME, &[]);
-    server.write(&create("/c", 4)).unwrap();
-    server.write(&create_ttl("/t", 5, 100)).unwrap();
+    server.write(&create("/c", CONTAINER)).unwrap();
+    server.write(&create_ttl("/t", TTL, 100)).unwrap();
     server.now = 5_000;
-    server.prepare(&me, &create("/c/x", 0)).unwrap();
+    server.prepare(&me, &create("/c/x", PERSISTENT)).unwrap();
     server.prepare(&me, &set("/t", "", -1)).unwrap();
     assert_eq!(
         server.prepare(&me, &delete_container("/c")),
@@ -257,12 +267,12 @@ fn a_pending_write_prevents_reaping() {
 fn a_recreated_container_is_not_reaped() {
     let mut server = Server::new();
     let me = Requester::new(ME, &[]);
-    server.write(&create("/c", 4)).unwrap();
+    server.write(&create("/c", CONTAINER)).unwrap();
     server.make("/c/x");
     server.write(&delete("/c/x", -1)).unwrap();
     // The reaper picks the path twice before the first deletion is applied, and a client recreates it in between.
     server.prepare(&me, &delete_container("/c")).unwrap();
-    server.prepare(&me, &create("/c", 4)).unwrap();
+    server.prepare(&me, &create("/c", CONTAINER)).unwrap();
     assert_eq!(
         server.prepare(&me, &delete_container("/c")),
         Err(Refusal::Error(ErrorCode::BadVersion))

@@ -44,19 +44,19 @@ fn above_the_limit_only_growth_is_refused() {
     let if_missing = |path| {
         Op::Create(CreateOp {
             call: CreateCall::IfNotExists,
-            ..create_op(path, 0)
+            ..create_op(path, PERSISTENT)
         })
     };
     for grows in [
-        create("/c", 0),
-        create("/c", 1),
+        create("/c", PERSISTENT),
+        create("/c", EPHEMERAL),
         set("/a", "1234", -1),
         if_missing("/c"),
     ] {
-        assert_eq!(server.code(&grows), FULL);
+        server.rejects(&grows, FULL);
     }
-    assert_eq!(server.code(&create("/a", 0)), ErrorCode::NodeExists);
-    assert_eq!(server.code(&set("/a", "1234", 7)), ErrorCode::BadVersion);
+    server.rejects(&create("/a", PERSISTENT), ErrorCode::NodeExists);
+    server.rejects(&set("/a", "1234", 7), ErrorCode::BadVersion);
     let grows_at_last = Op::Multi(vec![
         check("/a", -1),
         create_with("/c", "1234"),
@@ -100,10 +100,10 @@ fn an_acl_counts_once_while_a_live_znode_has_it() {
     // A snapshot holds on to replaced ACLs, on this server alone.
     server.tree.begin_snapshot();
     leave_room(&mut server, 0);
-    assert_eq!(server.code(&set_acl("/a", &user("bob"), -1)), FULL);
+    server.rejects(&set_acl("/a", &user("bob"), -1), FULL);
     server.write(&set_acl("/b", &Acl::open(), -1)).unwrap();
     server.write(&set_acl("/a", &user("bob"), -1)).unwrap();
-    assert_eq!(server.code(&set_acl("/a", &user("carol"), -1)), FULL);
+    server.rejects(&set_acl("/a", &user("carol"), -1), FULL);
     server.write(&set_acl("/a", &Acl::open(), -1)).unwrap();
     assert_eq!(server.tree.memory_bytes(), empty + 2 * NODE);
 }

@@ -24,7 +24,7 @@ use znode_tree::{ReapLimits, Requester, Tree, TreeConfig};
 enum Step {
     Request(usize, Op<'static>),
     Apply(usize),
-    Reopen(usize),
+    NewSession(usize),
     Wait(i64),
     Reap,
     BeginSnapshot,
@@ -36,7 +36,7 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         20 => (0..3_usize, op()).prop_map(|(client, op)| Step::Request(client, op)),
         3 => (1..8_usize).prop_map(Step::Apply),
-        1 => (0..3_usize).prop_map(Step::Reopen),
+        1 => (0..3_usize).prop_map(Step::NewSession),
         2 => (1..40_i64).prop_map(Step::Wait),
         1 => Just(Step::Reap),
         2 => Just(Step::BeginSnapshot),
@@ -100,7 +100,7 @@ impl Harness {
                     self.apply();
                 }
             }
-            Step::Reopen(client) => self.sessions[client].0 += 16,
+            Step::NewSession(client) => self.sessions[client].0 += 16,
             Step::Wait(ms) => self.server.now += ms,
             Step::Reap => self.reap(),
             Step::BeginSnapshot => {

@@ -20,13 +20,13 @@ fn each_operation_sees_the_ones_before_it() {
     let mut server = Server::new();
     let reply = server
         .write(&multi(vec![
-            create("/m", 0),
-            call(CreateCall::Create2, "/m/c", 0),
+            create("/m", PERSISTENT),
+            call(CreateCall::Create2, "/m/c", PERSISTENT),
             set("/m", "x", 0),
             check("/m", 1),
             delete("/m/c", 0),
-            create("/m/c", 0),
-            create("/m/s", 2),
+            create("/m/c", PERSISTENT),
+            create("/m/s", SEQUENTIAL),
         ]))
         .unwrap();
     let WriteOutcome::Multi(parts) = reply else {
@@ -50,7 +50,7 @@ fn each_operation_sees_the_ones_before_it() {
 fn a_failed_multi_returns_a_code_per_operation() {
     let mut server = Server::new();
     server.make("/a");
-    let ops = vec![create("/b", 0), check("/a", 7), delete("/a", -1)];
+    let ops = vec![create("/b", PERSISTENT), check("/a", 7), delete("/a", -1)];
     let codes = vec![
         None,
         Some(ErrorCode::BadVersion),
@@ -64,17 +64,17 @@ fn a_failed_multi_leaves_nothing_behind() {
     let mut server = Server::new();
     let me = Requester::new(ME, &[]);
     server.make("/p");
-    server.prepare(&me, &create("/p/s", 2)).unwrap();
+    server.prepare(&me, &create("/p/s", SEQUENTIAL)).unwrap();
     let ops = vec![
-        create("/p/s", 2),
-        create("/p/e", 1),
+        create("/p/s", SEQUENTIAL),
+        create("/p/e", EPHEMERAL),
         set("/p", "x", 0),
         delete("/p/s0000000000", -1),
         check("/none", 0),
     ];
     let refused = server.prepare(&me, &multi(ops));
     assert!(matches!(refused, Err(Refusal::Multi(_))), "{refused:?}");
-    server.prepare(&me, &create("/p/s", 2)).unwrap();
+    server.prepare(&me, &create("/p/s", SEQUENTIAL)).unwrap();
     server.prepare(&me, &set("/p", "y", 0)).unwrap();
     server.prepare(&me, &Op::CloseSession).unwrap();
     server.apply_all();
@@ -85,7 +85,7 @@ fn a_failed_multi_leaves_nothing_behind() {
 #[test]
 fn an_ephemeral_created_in_the_same_multi_may_not_have_children() {
     let mut server = Server::new();
-    let ops = vec![create("/e", 1), create("/e/x", 0)];
+    let ops = vec![create("/e", EPHEMERAL), create("/e/x", PERSISTENT)];
     let codes = vec![None, Some(ErrorCode::NoChildrenForEphemerals)];
     assert_eq!(server.write(&multi(ops)), Err(Refusal::Multi(codes)));
 }
@@ -94,10 +94,7 @@ fn an_ephemeral_created_in_the_same_multi_may_not_have_children() {
 fn an_empty_multi_still_checks_the_session() {
     let mut server = Server::new();
     let expired = expired_session(SessionId(9));
-    assert_eq!(
-        server.write_as(&expired, &multi(Vec::new())),
-        Err(Refusal::Error(ErrorCode::SessionExpired))
-    );
+    server.rejects_as(&expired, &multi(Vec::new()), ErrorCode::SessionExpired);
     assert_eq!(
         server.write(&multi(Vec::new())),
         Ok(WriteOutcome::Multi(Vec::new()))
@@ -110,12 +107,12 @@ fn an_undecodable_operation_fails_the_whole_multi() {
     let mut server = Server::new();
     let bad = [
         call(CreateCall::Create, "/x", 9),
-        call(CreateCall::Create, "/x", 5),
-        call(CreateCall::Create2, "/x", 6),
+        call(CreateCall::Create, "/x", TTL),
+        call(CreateCall::Create2, "/x", TTL_SEQUENTIAL),
         call(CreateCall::Container, "/x", -1),
         Op::Create(CreateOp {
             path: None,
-            ..create_op("/x", 0)
+            ..create_op("/x", PERSISTENT)
         }),
         Op::Delete {
             path: None,
@@ -128,8 +125,8 @@ fn an_undecodable_operation_fails_the_whole_multi() {
         delete_container("/c"),
     ];
     for op in bad {
-        let whole = multi(vec![create("/a", 0), op.clone()]);
-        assert_eq!(server.code(&whole), ErrorCode::MarshallingError, "{op:?}");
+        let whole = multi(vec![create("/a", PERSISTENT), op.clone()]);
+        server.rejects(&whole, ErrorCode::MarshallingError);
     }
     assert_eq!(server.names("/"), ["zookeeper"]);
 }
@@ -137,15 +134,12 @@ fn an_undecodable_operation_fails_the_whole_multi() {
 #[test]
 fn a_session_that_moved_fails_the_whole_and_one_that_expired_fails_its_operation() {
     let mut server = Server::new();
-    let ops = multi(vec![create("/a", 0), create("/b", 0)]);
+    let ops = multi(vec![create("/a", PERSISTENT), create("/b", PERSISTENT)]);
     let moved = Requester {
         session_check: Err(ErrorCode::SessionMoved),
         ..Requester::new(ME, &[])
     };
-    assert_eq!(
-        server.write_as(&moved, &ops),
-        Err(Refusal::Error(ErrorCode::SessionMoved))
-    );
+    server.rejects_as(&moved, &ops, ErrorCode::SessionMoved);
     let expired = expired_session(ME);
     let codes = vec![
         Some(ErrorCode::SessionExpired),
@@ -159,11 +153,11 @@ fn a_create_ttl_with_other_flags_is_an_ordinary_creation_inside_a_multi() {
     let mut server = Server::with_ttl_nodes();
     let reply = server
         .write(&multi(vec![
-            create_ttl("/plain", 0, 77),
-            create_ttl("/seq-", 2, -1),
-            create_ttl("/eph", 1, 0),
-            create_ttl("/ttl", 5, 10),
-            create_ttl("/container", 4, -1),
+            create_ttl("/plain", PERSISTENT, 77),
+            create_ttl("/seq-", SEQUENTIAL, -1),
+            create_ttl("/eph", EPHEMERAL, 0),
+            create_ttl("/ttl", TTL, 10),
+            create_ttl("/container", CONTAINER, -1),
         ]))
         .unwrap();
     let WriteOutcome::Multi(parts) = reply else {
@@ -189,7 +183,7 @@ fn a_create_ttl_with_other_flags_is_an_ordinary_creation_inside_a_multi() {
         Err(Refusal::Multi(codes.clone()))
     );
     assert_eq!(
-        server.write(&multi(vec![create_ttl("/x", 5, 0)])),
+        server.write(&multi(vec![create_ttl("/x", TTL, 0)])),
         Err(Refusal::Multi(codes))
     );
 }
@@ -214,12 +208,18 @@ fn the_form_of_a_result_follows_opcode_and_kind() {
             }
         )
     };
-    assert!(!with_stat(call(CreateCall::Create, "/x", 0), false));
-    assert!(!with_stat(call(CreateCall::Create, "/x", 0), true));
-    assert!(!with_stat(call(CreateCall::Create, "/x", 4), false));
-    assert!(with_stat(call(CreateCall::Create, "/x", 4), true));
-    assert!(with_stat(call(CreateCall::Create2, "/x", 0), true));
-    assert!(with_stat(call(CreateCall::Container, "/x", 0), false));
+    assert!(!with_stat(
+        call(CreateCall::Create, "/x", PERSISTENT),
+        false
+    ));
+    assert!(!with_stat(call(CreateCall::Create, "/x", PERSISTENT), true));
+    assert!(!with_stat(call(CreateCall::Create, "/x", CONTAINER), false));
+    assert!(with_stat(call(CreateCall::Create, "/x", CONTAINER), true));
+    assert!(with_stat(call(CreateCall::Create2, "/x", PERSISTENT), true));
+    assert!(with_stat(
+        call(CreateCall::Container, "/x", PERSISTENT),
+        false
+    ));
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn a_wide_subtree_is_not_walked_for_every_removal_of_a_multi() {
                 path: Some("/a".into()),
                 nodes_max: u32::MAX,
             }),
-            create("/a", 0),
+            create("/a", PERSISTENT),
         ];
         let ops: Vec<Op<'static>> = (0..count).flat_map(|_| round.clone()).collect();
         multi(ops)
@@ -252,7 +252,7 @@ fn a_wide_subtree_is_not_walked_for_every_removal_of_a_multi() {
 fn creating_quotas_on_large_subtrees_is_throttled() {
     let mut server = Server::new();
     let toggle_quota = |limits: &str, count: usize| {
-        let pair = [create(limits, 0), delete(limits, -1)];
+        let pair = [create(limits, PERSISTENT), delete(limits, -1)];
         multi(pair.into_iter().cycle().take(2 * count).collect())
     };
     for path in ["/few", "/many"] {
@@ -261,7 +261,9 @@ fn creating_quotas_on_large_subtrees_is_throttled() {
     }
     let paths: Vec<String> = (0..5_000).map(|at| format!("/many/{at}")).collect();
     server
-        .write(&multi(paths.iter().map(|path| create(path, 0)).collect()))
+        .write(&multi(
+            paths.iter().map(|path| create(path, PERSISTENT)).collect(),
+        ))
         .unwrap();
     let few = "/zookeeper/quota/few/zookeeper_limits";
     let many = "/zookeeper/quota/many/zookeeper_limits";
@@ -280,7 +282,7 @@ fn recursive_deletes_are_throttled_after_expensive_rejections() {
     let make = |server: &mut Server, top: &str, count: usize| {
         server.make(top);
         let paths: Vec<String> = (0..count).map(|at| format!("{top}/{at:0>250}")).collect();
-        let creations = paths.iter().map(|path| create(path, 0)).collect();
+        let creations = paths.iter().map(|path| create(path, PERSISTENT)).collect();
         server.write(&multi(creations)).unwrap();
     };
     let remove = |path: &'static str| {

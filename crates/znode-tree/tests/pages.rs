@@ -30,7 +30,7 @@ fn step() -> impl Strategy<Value = Step> {
 struct Listing {
     /// How often each name was listed.
     listed: BTreeMap<String, usize>,
-    end: Option<(Zxid, String)>,
+    cursor: Option<(Zxid, String)>,
     is_over: bool,
     /// How often the recursive walk listed each name.
     walked: BTreeMap<String, usize>,
@@ -51,7 +51,7 @@ impl Listing {
             return;
         }
         let before = self
-            .end
+            .cursor
             .as_ref()
             .map(|(zxid, name)| Before { zxid: *zxid, name });
         let page = tree
@@ -62,7 +62,7 @@ impl Listing {
             *self.listed.entry(name.to_string()).or_default() += 1;
         }
         match page.next {
-            Some(zxid) => self.end = Some((zxid, last.unwrap())),
+            Some(zxid) => self.cursor = Some((zxid, last.unwrap())),
             None => self.is_over = true,
         }
     }
@@ -79,7 +79,7 @@ proptest! {
         server.make("/d");
         let mut made = 0;
         let mut create = |server: &mut Server, count: usize| {
-            let ops = (made..made + count).map(|at| create(&format!("/d/{at}"), 0)).collect();
+            let ops = (made..made + count).map(|at| create(&format!("/d/{at}"), PERSISTENT)).collect();
             made += count;
             server.write(&Op::Multi(ops)).unwrap();
         };
@@ -130,7 +130,7 @@ fn a_page_ends_with_the_last_child_of_a_transaction() {
     let mut server = Server::new();
     server.make("/d");
     server.make("/d/old");
-    let ops = ["/d/a", "/d/b", "/d/c"].map(|path| create(path, 0));
+    let ops = ["/d/a", "/d/b", "/d/c"].map(|path| create(path, PERSISTENT));
     server.write(&Op::Multi(ops.to_vec())).unwrap();
     server.make("/d/new");
     let page = |before, names_max| {
@@ -175,20 +175,20 @@ fn a_page_ends_with_the_last_transaction_that_fits() {
         (40_000..80_000).map(short).collect(),
     ];
     for paths in &transactions {
-        let ops = paths.iter().map(|path| create(path, 0)).collect();
+        let ops = paths.iter().map(|path| create(path, PERSISTENT)).collect();
         server.write(&Op::Multi(ops)).unwrap();
     }
-    let mut end: Option<(Zxid, &str)> = None;
+    let mut cursor: Option<(Zxid, &str)> = None;
     let mut pages = Vec::new();
     loop {
-        let before = end.map(|(zxid, name)| Before { zxid, name });
+        let before = cursor.map(|(zxid, name)| Before { zxid, name });
         let page = server
             .tree
             .children_page("/d", &superuser(), before, usize::MAX)
             .unwrap();
         pages.push((page.names.len(), page.names[page.names.len() - 1]));
         let Some(zxid) = page.next else { break };
-        end = Some((zxid, page.names[page.names.len() - 1]));
+        cursor = Some((zxid, page.names[page.names.len() - 1]));
     }
     let last = format!("{:01000}", 0);
     assert_eq!(

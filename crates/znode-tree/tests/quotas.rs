@@ -70,11 +70,12 @@ fn a_hard_limit_refuses_only_where_quotas_are_enforced() {
             "count=-1,bytes=-1=;byteHardLimit=5;countHardLimit=2",
         );
         server.write(&create_with("/q/a", "12345")).unwrap();
+        // The wrong version shows that the quota is checked first.
         let more = [create_with("/q/b", ""), set("/q/a", "123456", 9)];
         let codes = [ErrorCode::QuotaExceeded, ErrorCode::QuotaExceeded];
         for (op, code) in more.iter().zip(codes) {
             if enforced {
-                assert_eq!(server.code(op), code, "before the version is looked at");
+                server.rejects(op, code);
             } else {
                 assert_ne!(server.write(op), Err(Refusal::Error(code)));
             }
@@ -205,10 +206,7 @@ fn a_quota_without_a_stats_node_is_not_enforced() {
     server.write(&create_with(LIMITS, limits)).unwrap();
     server.write(&create_with("/q/a", "")).unwrap();
     server.write(&create_with(STATS, "")).unwrap();
-    assert_eq!(
-        server.code(&create_with("/q/b", "")),
-        ErrorCode::QuotaExceeded
-    );
+    server.rejects(&create_with("/q/b", ""), ErrorCode::QuotaExceeded);
 }
 
 #[test]

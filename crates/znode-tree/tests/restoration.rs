@@ -5,35 +5,44 @@ use std::collections::BTreeMap;
 use zk_types::{Acl, ErrorCode, Op, TxnHeader, WallTime, Zxid};
 use znode_tree::{Restoration, RestoreStep, Tree};
 
-/// A node's restored fields: data, ACL, `[version, aversion, cversion]` and encoded kind.
-type Restored = (Option<Vec<u8>>, Vec<Acl>, [i32; 3], i64);
+/// The fields of a node that a restore sets.
+#[derive(Clone, Debug, PartialEq)]
+struct Restored {
+    data: Option<Vec<u8>>,
+    acl: Vec<Acl>,
+    version: i32,
+    aversion: i32,
+    cversion: i32,
+    owner: i64,
+}
 
 fn nodes(tree: &Tree) -> BTreeMap<String, Restored> {
     let mut nodes = BTreeMap::new();
     tree.each_stored(&mut |node| {
-        let counts = [node.stat.version, node.stat.aversion, node.stat.cversion];
         // Each server counts the usage of quotas itself.
         let data = node
             .data
             .filter(|_| !node.path.ends_with("zookeeper_stats"));
-        let restored = (
-            data.map(<[u8]>::to_vec),
-            node.acl.to_vec(),
-            counts,
-            node.stat.owner,
-        );
+        let restored = Restored {
+            data: data.map(<[u8]>::to_vec),
+            acl: node.acl.to_vec(),
+            version: node.stat.version,
+            aversion: node.stat.aversion,
+            cversion: node.stat.cversion,
+            owner: node.stat.owner,
+        };
         nodes.insert(node.path.to_owned(), restored);
     });
     nodes
 }
 
 /// Compares a tree with a backup. Nodes that already existed may have a higher `cversion`.
-fn check(tree: &Tree, backup: &BTreeMap<String, Restored>) {
+fn assert_matches_backup(tree: &Tree, backup: &BTreeMap<String, Restored>) {
     let mut restored = nodes(tree);
-    for (path, (_, _, counts, _)) in &mut restored {
-        let known = backup[path].2[2];
-        assert!(counts[2] >= known, "{path}");
-        counts[2] = known;
+    for (path, node) in &mut restored {
+        let expected = backup[path].cversion;
+        assert!(node.cversion >= expected, "{path}");
+        node.cversion = expected;
     }
     assert_eq!(restored, *backup);
 }
@@ -66,20 +75,20 @@ fn populated() -> Server {
     };
     server.write(&acl).unwrap();
     for _ in 0..5 {
-        server.write(&create("/locks/n-", 2)).unwrap();
+        server.write(&create("/locks/n-", SEQUENTIAL)).unwrap();
     }
     for number in 0..4 {
         server
             .write(&delete(&format!("/locks/n-000000000{number}"), -1))
             .unwrap();
     }
-    server.write(&create("/a/owned", 1)).unwrap();
+    server.write(&create("/a/owned", EPHEMERAL)).unwrap();
     server
 }
 
 /// Restores in transactions of at most `steps_max` steps, and returns the number of steps.
-fn restore(server: &mut Server, backup: &Tree, top: &str, steps_max: usize) -> usize {
-    let mut restoration = Restoration::new(backup.clone(), top).unwrap();
+fn restore(server: &mut Server, backup: &Tree, root: &str, steps_max: usize) -> usize {
+    let mut restoration = Restoration::new(backup.clone(), root).unwrap();
     let steps = steps_of(&mut restoration, server);
     for steps in steps.chunks(steps_max) {
         apply(server, steps).unwrap();
@@ -97,8 +106,8 @@ fn steps_of(restoration: &mut Restoration, server: &Server) -> Vec<RestoreStep> 
 }
 
 /// Restores a copy, and returns how many nodes were created, changed and deleted.
-fn copy(server: &mut Server, backup: &Tree, top: &str, target: &str) -> [usize; 3] {
-    let restoration = Restoration::new(backup.clone(), top).unwrap();
+fn copy(server: &mut Server, backup: &Tree, root: &str, target: &str) -> [usize; 3] {
+    let restoration = Restoration::new(backup.clone(), root).unwrap();
     let mut restoration = restoration.to(target).unwrap();
     let steps = steps_of(&mut restoration, server);
     apply(server, &steps).unwrap();
@@ -138,7 +147,7 @@ fn an_empty_tree_becomes_the_backup_without_its_ephemerals() {
             "nothing differs"
         );
         // The next sequential node gets the number that was next when the backup was made.
-        server.write(&create("/locks/n-", 2)).unwrap();
+        server.write(&create("/locks/n-", SEQUENTIAL)).unwrap();
         assert!(server.tree.stat("/locks/n-0000000005").is_some());
     }
 }
@@ -168,7 +177,7 @@ fn changes_since_the_backup_are_reverted() {
     }
     server.write(&delete("/locks/n-0000000004", -1)).unwrap();
     restore(&mut server, &backup, "/", usize::MAX);
-    check(&server.tree, &expected);
+    assert_matches_backup(&server.tree, &expected);
 }
 
 #[test]
@@ -181,9 +190,9 @@ fn a_subtree_is_restored_alone_with_the_nodes_above_it() {
     assert_eq!(restored["/a/b"], nodes(&backup)["/a/b"]);
     assert_eq!(restored["/a/b/c"], nodes(&backup)["/a/b/c"]);
     assert!(restored.contains_key("/other") && !restored.contains_key("/locks"));
-    for top in ["/none", "/a/owned"] {
-        let none = Restoration::new(backup.clone(), top);
-        assert_eq!(none.unwrap_err(), ErrorCode::NoNode, "{top}");
+    for root in ["/none", "/a/owned"] {
+        let none = Restoration::new(backup.clone(), root);
+        assert_eq!(none.unwrap_err(), ErrorCode::NoNode, "{root}");
     }
 }
 
@@ -194,9 +203,9 @@ fn live_ephemerals_and_their_parents_are_kept() {
     for path in ["/new", "/new/one"] {
         server.make(path);
     }
-    server.write(&create("/new/lock", 1)).unwrap();
+    server.write(&create("/new/lock", EPHEMERAL)).unwrap();
     // The backup has a node of that name.
-    server.write(&create("/locks", 1)).unwrap();
+    server.write(&create("/locks", EPHEMERAL)).unwrap();
     let mut restoration = Restoration::new(backup.clone(), "/").unwrap();
     let steps = steps_of(&mut restoration, &server);
     assert_eq!(restoration.counts().deleted, 1, "only /new/one can go");
@@ -230,7 +239,7 @@ fn steps_come_in_pieces_that_fit_into_a_transaction() {
             apply(&mut server, &steps).unwrap();
         }
     }
-    check(&server.tree, &nodes(&backup.tree));
+    assert_matches_backup(&server.tree, &nodes(&backup.tree));
 }
 
 #[test]
@@ -238,11 +247,11 @@ fn a_restored_parent_never_reuses_a_sequential_name() {
     let mut backup = Server::new();
     backup.make("/queue");
     for _ in 0..5 {
-        backup.write(&create("/queue/n-", 2)).unwrap();
+        backup.write(&create("/queue/n-", SEQUENTIAL)).unwrap();
     }
     let mut server = Server::new();
     restore(&mut server, &backup.tree, "/queue/n-0000000003", usize::MAX);
-    server.write(&create("/queue/n-", 2)).unwrap();
+    server.write(&create("/queue/n-", SEQUENTIAL)).unwrap();
     assert_eq!(server.names("/queue"), ["n-0000000003", "n-0000000005"]);
 }
 
@@ -253,10 +262,10 @@ fn a_child_named_restored_does_not_keep_a_counter_from_being_raised() {
         backup.make(path);
         server.make(path);
     }
-    backup.write(&create("/queue/n-", 2)).unwrap();
+    backup.write(&create("/queue/n-", SEQUENTIAL)).unwrap();
     backup.write(&delete("/queue/n-0000000002", -1)).unwrap();
     restore(&mut server, &backup.tree, "/", usize::MAX);
-    server.write(&create("/queue/n-", 2)).unwrap();
+    server.write(&create("/queue/n-", SEQUENTIAL)).unwrap();
     let names = ["n-0000000003", "restored", "restored_"];
     assert_eq!(server.names("/queue"), names);
 }
@@ -271,7 +280,7 @@ fn a_copy_gets_the_counter_of_the_backup_on_both_sides_of_each_overflow() {
         backup.make("/b");
         let mut server = Server::new();
         copy(&mut server, &backup.tree, "/", "/copy");
-        let counter = nodes(&server.tree)["/copy"].2[2];
+        let counter = nodes(&server.tree)["/copy"].cversion;
         assert_eq!(counter, age.wrapping_add(2), "{age}");
     }
 }
@@ -285,7 +294,7 @@ fn an_existing_node_gets_an_overflowed_counter_of_the_backup() {
             let mut backup = Server::new();
             backup.tree.age_root(age);
             copy(&mut server, &backup.tree, "/", "/copy");
-            assert_eq!(nodes(&server.tree)["/copy"].2[2], age);
+            assert_eq!(nodes(&server.tree)["/copy"].cversion, age);
         }
     }
 }
@@ -323,18 +332,18 @@ fn a_copy_changes_nothing_outside_its_path() {
 fn a_marker_stays_until_its_subtree_is_restored_and_is_never_restored_itself() {
     let mut server = populated();
     server.make("/a%2Fb");
-    let of = |server: &Server, top| Restoration::new(server.tree.clone(), top).unwrap();
+    let restore_of = |server: &Server, root| Restoration::new(server.tree.clone(), root).unwrap();
     let marked = |server: &Server| server.tree.incomplete_restores().collect::<Vec<_>>();
-    for top in ["/a/b", "/a%2Fb", "/a/b"] {
-        let steps = of(&server, top).marking();
+    for root in ["/a/b", "/a%2Fb", "/a/b"] {
+        let steps = restore_of(&server, root).marking();
         apply(&mut server, &steps).unwrap();
     }
     let partly_restored = server.tree.clone();
     restore(&mut server, &populated().tree, "/zookeeper", 1);
-    let steps = of(&server, "/a").unmarking(&server.tree);
+    let steps = restore_of(&server, "/a").unmarking(&server.tree);
     apply(&mut server, &steps).unwrap();
     assert_eq!(marked(&server), ["/a%2Fb"]);
-    let steps = of(&server, "/").unmarking(&server.tree);
+    let steps = restore_of(&server, "/").unmarking(&server.tree);
     apply(&mut server, &steps).unwrap();
     restore(&mut server, &partly_restored, "/", 1);
     assert_eq!(server.names("/zookeeper"), ["config", "quota"]);

@@ -178,7 +178,7 @@ fn null_and_empty_data_are_different() {
     let mut server = Server::new();
     let null = Op::Create(CreateOp {
         data: None,
-        ..create_op("/null", 0)
+        ..create_op("/null", PERSISTENT)
     });
     assert_eq!(server.write(&null).unwrap().stat().data_length, 0);
     server.make("/empty");
@@ -223,7 +223,7 @@ fn a_pipelined_acl_of_the_root_is_seen_by_the_next_creation() {
         .prepare(&me, &set_acl("/", &[acl(1, "world", "anyone")], -1))
         .unwrap();
     assert_eq!(
-        server.prepare(&me, &create("/a", 0)),
+        server.prepare(&me, &create("/a", PERSISTENT)),
         Err(Refusal::Error(ErrorCode::NoAuth))
     );
 }
@@ -238,11 +238,14 @@ fn the_counter_of_sequential_names_counts_every_creation_and_no_deletion() {
     server.write(&delete("/p/a", -1)).unwrap();
     assert_eq!(server.stat("/p").cversion, 6);
     assert_eq!(
-        server.write(&create("/p/s-", 2)).unwrap().path(),
+        server.write(&create("/p/s-", SEQUENTIAL)).unwrap().path(),
         "/p/s-0000000005"
     );
     assert_eq!(
-        server.write(&create("/p/t-", 3)).unwrap().path(),
+        server
+            .write(&create("/p/t-", EPHEMERAL_SEQUENTIAL))
+            .unwrap()
+            .path(),
         "/p/t-0000000006"
     );
 }
@@ -251,9 +254,9 @@ fn the_counter_of_sequential_names_counts_every_creation_and_no_deletion() {
 fn pipelined_sequential_creations_see_each_other() {
     let mut server = Server::new();
     let me = Requester::new(ME, &[]);
-    server.prepare(&me, &create("/p", 0)).unwrap();
+    server.prepare(&me, &create("/p", PERSISTENT)).unwrap();
     for _ in 0..3 {
-        server.prepare(&me, &create("/p/s-", 2)).unwrap();
+        server.prepare(&me, &create("/p/s-", SEQUENTIAL)).unwrap();
     }
     for _ in 0..4 {
         server.apply();
@@ -290,12 +293,12 @@ fn the_sequence_counter_wraps_to_negative_numbers() {
         "/p/s--2147483648",
         "/p/s--2147483647",
     ] {
-        let created = server.write(&create("/p/s-", 2)).unwrap();
+        let created = server.write(&create("/p/s-", SEQUENTIAL)).unwrap();
         assert_eq!(created.path(), name);
     }
     server.make("/p/y");
     assert_eq!(
-        server.write(&create("/p/s-", 2)).unwrap().path(),
+        server.write(&create("/p/s-", SEQUENTIAL)).unwrap().path(),
         "/p/s--2147483645"
     );
 }
@@ -339,8 +342,8 @@ fn versions_wrap_around_and_skip_the_number_that_means_any() {
 fn changes_are_reported_in_notification_order() {
     let mut server = Server::new();
     let ops = vec![
-        create("/a", 0),
-        create("/a/b", 0),
+        create("/a", PERSISTENT),
+        create("/a/b", PERSISTENT),
         set("/a/b", "x", 0),
         delete("/a/b", 1),
         check("/a", 0),
@@ -450,7 +453,7 @@ fn a_create_without_parent_cversion_increments_the_counter() {
     server.tree.apply(&header, &txn, &mut |_| {});
     server.next = 2;
     assert_eq!(
-        server.write(&create("/s-", 2)).unwrap().path(),
+        server.write(&create("/s-", SEQUENTIAL)).unwrap().path(),
         "/s-0000000001"
     );
 }
@@ -460,7 +463,7 @@ fn listings_check_the_acl_of_each_child() {
     let mut server = Server::new();
     server.make("/d");
     for at in 0..4 {
-        let mut op = create_op(&format!("/d/{at}"), 0);
+        let mut op = create_op(&format!("/d/{at}"), PERSISTENT);
         if at % 2 == 1 {
             op.acl = raw(&[acl(Perms::READ.0, "digest", "a:b")]);
         }

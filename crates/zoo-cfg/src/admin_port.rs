@@ -47,7 +47,7 @@ impl SuperCertificate {
     fn read(settings: &Settings, port: &TlsOptions) -> Option<SuperCertificate> {
         let subject = settings.get("X509AuthenticationProvider.superUser");
         let (subject, _) = subject.filter(|(subject, _)| !subject.is_empty())?;
-        let get = |key: &str| Some(settings.get(&format!("ssl.{key}"))?.0.to_owned());
+        let get = |key: &str| settings.value(&format!("ssl.{key}")).map(str::to_owned);
         let mut trust = TlsOptions::read(get).ok()?;
         if trust.trust_store.is_none() {
             // Without client TLS, the quorum's CA is the only one that the operator has named.

@@ -18,9 +18,6 @@ use std::collections::{BTreeMap, BTreeSet};
 type Users = BTreeMap<String, Password>;
 
 /// Reads the client authentication settings.
-///
-/// # Errors
-/// For a file that cannot be read, and for rules that no client could satisfy.
 pub(super) fn auth_rules(
     settings: &Settings,
     read: ReadFile<'_>,
@@ -51,7 +48,7 @@ pub(super) fn auth_rules(
     })
 }
 
-/// Schemes that `authProvider.N` asks for.
+/// The optional providers that `authProvider.N` enables.
 #[derive(Default)]
 struct Providers {
     sasl: bool,
@@ -59,13 +56,13 @@ struct Providers {
 }
 
 fn providers(settings: &Settings) -> Result<Providers, ConfigError> {
-    let mut asked = Providers::default();
+    let mut enabled = Providers::default();
     for (number, class, place) in settings.with_prefix("authProvider.") {
         let known = class.strip_prefix("org.apache.zookeeper.server.auth.");
         match known {
-            Some("SASLAuthenticationProvider") => asked.sasl = true,
-            Some("EnsembleAuthenticationProvider") => asked.ensemble = true,
-            // `Settings::resolve` warns about the last two.
+            Some("SASLAuthenticationProvider") => enabled.sasl = true,
+            Some("EnsembleAuthenticationProvider") => enabled.ensemble = true,
+            // These need no enabling. `Settings::resolve` warns that the last one is unsupported.
             Some(
                 "DigestAuthenticationProvider"
                 | "IPAuthenticationProvider"
@@ -83,7 +80,7 @@ fn providers(settings: &Settings) -> Result<Providers, ConfigError> {
             }
         }
     }
-    Ok(asked)
+    Ok(enabled)
 }
 
 fn digest_algorithm(settings: &Settings) -> Result<DigestAlgorithm, ConfigError> {
@@ -126,13 +123,11 @@ fn super_digest(
 /// The length of the shortest supported hash.
 const HASH_BYTES_MIN: usize = 16;
 
-fn ensemble_names(settings: &Settings, asked: bool) -> EnsembleNames {
-    let list = settings
-        .get("ensembleAuthName")
-        .map_or("", |(list, _)| list);
+fn ensemble_names(settings: &Settings, enabled: bool) -> EnsembleNames {
+    let list = settings.value("ensembleAuthName").unwrap_or("");
     let names = list.split(',').map(|name| name.trim().to_owned());
     let names: BTreeSet<String> = names.filter(|name| !name.is_empty()).collect();
-    match (names.is_empty(), asked) {
+    match (names.is_empty(), enabled) {
         (true, false) => EnsembleNames::NotOffered,
         (true, true) => EnsembleNames::Any,
         (false, _) => EnsembleNames::Only(names),
@@ -142,14 +137,14 @@ fn ensemble_names(settings: &Settings, asked: bool) -> EnsembleNames {
 fn sasl_rules(
     settings: &Settings,
     read: ReadFile<'_>,
-    asked: bool,
+    enabled: bool,
     warnings: &mut Vec<Warning>,
 ) -> Result<Option<SaslRules>, ConfigError> {
     let mut users = jaas_users(settings, read, warnings)?;
     users.extend(plain_users(settings, read)?);
     let has_kerberos = KerberosSettings::build(settings, read)?.is_some();
-    let asked = asked || has_kerberos;
-    if users.is_empty() && !asked {
+    let enabled = enabled || has_kerberos;
+    if users.is_empty() && !enabled {
         return Ok(None);
     }
     if users.is_empty() && !has_kerberos {
@@ -173,10 +168,10 @@ fn sasl_rules(
         *known = Password(password.to_owned());
     }
     let is_on = |key| settings.is_on(key) == Some(true);
-    let supers = settings.get("superUser").map(|(id, _)| id);
+    let supers = settings.value("superUser");
     let more = settings.with_prefix("superUser.").map(|(_, id, _)| id);
     let supers = supers.into_iter().chain(more).filter(|id| !id.is_empty());
-    let anybody = settings.get("letAnySaslUserDoX").map(|(id, _)| id);
+    let anybody = settings.value("letAnySaslUserDoX");
     Ok(Some(SaslRules {
         users,
         supers: supers.map(str::to_owned).collect(),
@@ -204,7 +199,7 @@ fn jaas_users(
     };
     let sections = parse_jaas(&text)
         .map_err(|error| config_error(format!("{file} is not a valid JAAS file: {error}")))?;
-    let wanted = settings.get("sasl.serverconfig").map(|(name, _)| name);
+    let wanted = settings.value("sasl.serverconfig");
     let name = wanted.unwrap_or("Server");
     let section = sections.iter().find(|section| section.name == name);
     let Some(section) = section else {
@@ -250,10 +245,10 @@ fn plain_users(settings: &Settings, read: ReadFile<'_>) -> Result<Users, ConfigE
     let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
     lines
         .map(|(index, line)| {
-            // A script whose variable was empty leaves out the password.
-            let is_whole =
+            // Reject an empty password, which a script with an unset variable would produce.
+            let is_complete =
                 |(user, password): &(&str, &str)| !user.is_empty() && !password.is_empty();
-            let user = line.split_once(':').filter(is_whole);
+            let user = line.split_once(':').filter(is_complete);
             let (user, password) = user.ok_or_else(|| {
                 config_error(format!(
                     "{file} line {}: expected `name:password`",
@@ -269,9 +264,7 @@ fn enforced_schemes(settings: &Settings, rules: &AuthRules) -> Result<Vec<String
     let (key, schemes) = if settings.is_on("sessionRequireClientSASLAuth") == Some(true) {
         ("sessionRequireClientSASLAuth", vec!["sasl".to_owned()])
     } else if settings.is_on("enforce.auth.enabled") == Some(true) {
-        let list = settings
-            .get("enforce.auth.schemes")
-            .map_or("", |(list, _)| list);
+        let list = settings.value("enforce.auth.schemes").unwrap_or("");
         let schemes = list.split(',').map(|scheme| scheme.trim().to_owned());
         ("enforce.auth.schemes", schemes.collect())
     } else {

@@ -11,7 +11,8 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use zk_types::{Membership, ServerId};
 
-/// Holds a server's own line while it is not a member. Scripts take a line in the dynamic file as proof of membership.
+/// The key under which a non-member keeps its own `server.N` line in `zoo.cfg`. The line cannot go in the dynamic file,
+/// because scripts treat every server in that file as a member.
 pub(crate) const NON_MEMBER_KEY: &str = "vivarium.nonMember.";
 
 /// Writes the dynamic file for these members, and then points the config file `file` to it.
@@ -21,7 +22,7 @@ pub fn write_members(
     members: &Membership,
     is_member: bool,
 ) -> io::Result<()> {
-    let dynamic = beside(file, &format!(".dynamic.{:x}", members.version()));
+    let dynamic = with_suffix(file, &format!(".dynamic.{:x}", members.version()));
     let dynamic = std::path::absolute(dynamic)?;
     let before = fs::read(file)?;
     let properties = parse_properties(&before).map_err(io::Error::other)?;
@@ -33,19 +34,19 @@ pub fn write_members(
         .iter()
         .any(|property| property.key == "dynamicConfigFile")
     {
-        replace(&beside(file, ".bak"), &before, &permissions)?;
+        replace(&with_suffix(file, ".bak"), &before, &permissions)?;
     }
     let own = members.get(me);
     let has_client_port = own.is_some_and(|own| own.client.is_some());
-    let moves = |property: &&Property| moves(&property.key, has_client_port);
+    let must_move = |property: &&Property| must_move(&property.key, has_client_port);
     let moved: Vec<usize> = properties
         .iter()
-        .filter(moves)
+        .filter(must_move)
         .map(|one| one.line)
         .collect();
     // Convert UTF-16 first, because the appended lines are UTF-8.
     let text = decode(&before).map_or(before, String::into_bytes);
-    let mut after = without(&text, &moved);
+    let mut after = without_properties(&text, &moved);
     if after.last().is_some_and(|byte| *byte != b'\n') {
         after.push(b'\n');
     }
@@ -56,22 +57,22 @@ pub fn write_members(
     replace(file, &after, &permissions)
 }
 
-fn beside(file: &Path, suffix: &str) -> PathBuf {
+fn with_suffix(file: &Path, suffix: &str) -> PathBuf {
     let mut name = file.to_path_buf().into_os_string();
     name.push(suffix);
     PathBuf::from(name)
 }
 
 /// Whether a key must leave the main file: it describes the membership, or may contradict the server's own line.
-fn moves(key: &str, has_client_port: bool) -> bool {
+fn must_move(key: &str, has_client_port: bool) -> bool {
     let of_members = ["server.", "group.", "weight.", NON_MEMBER_KEY];
     of_members.iter().any(|prefix| key.starts_with(prefix))
         || ["dynamicConfigFile", "peerType"].contains(&key)
         || has_client_port && ["clientPort", "clientPortAddress"].contains(&key)
 }
 
-/// A file without the properties that begin in these lines, counted from 1.
-fn without(file: &[u8], moved: &[usize]) -> Vec<u8> {
+/// Removes the properties that start at the line numbers in `moved` (from 1), including their continuation lines.
+fn without_properties(file: &[u8], moved: &[usize]) -> Vec<u8> {
     let mut kept = Vec::new();
     let mut is_moved = false;
     let mut continues = false;
@@ -103,7 +104,7 @@ fn lines(members: &Membership, left_out: Option<ServerId>) -> String {
 
 /// Replaces a file atomically and durably.
 pub fn replace(path: &Path, bytes: &[u8], permissions: &Permissions) -> io::Result<()> {
-    let temporary = beside(path, ".tmp");
+    let temporary = with_suffix(path, ".tmp");
     let mut options = OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     let mut file = options.open(&temporary)?;

@@ -63,7 +63,7 @@ impl PortTls {
         self.accepts == Accepts::Tls
     }
 
-    /// With the certificates of the settings that begin with `prefix`.
+    /// Reads the TLS settings whose keys start with `prefix`.
     pub(super) fn build(
         settings: &Settings,
         prefix: &str,
@@ -95,8 +95,7 @@ impl EncryptionSettings {
         settings: &Settings,
         server: &ServerConfig,
     ) -> Result<EncryptionSettings, ConfigError> {
-        // Without `clientPort` the port may come from a `server.N` line, also where the server stands alone. Otherwise
-        // the only port is `secureClientPort`.
+        // Without `clientPort`, a plaintext port may still come from a `server.N` line, even on a standalone server.
         let address = (server.client_host.clone(), server.client_port);
         let has_plain_port =
             settings.get("clientPort").is_some() || secure_address(settings)? != Some(address);
@@ -107,7 +106,7 @@ impl EncryptionSettings {
         let super_user = settings.get("X509AuthenticationProvider.superUser");
         let mut certificates = CertificateRules::default();
         certificates.offered = offered;
-        // Many certificates have no subject, only alternative names: an empty value must not name all of them.
+        // Ignore an empty value, which would make every certificate without a subject the super user.
         certificates.supers = super_user
             .into_iter()
             .filter(|(name, _)| !name.is_empty())
@@ -120,8 +119,8 @@ impl EncryptionSettings {
         })
     }
 
-    /// The warning about a port that asks clients for certificates and trusts none.
-    pub(crate) fn trusts_no_client(&self) -> Option<Warning> {
+    /// Returns a warning if client certificates are requested but there is no trust store.
+    pub(crate) fn trust_store_warning(&self) -> Option<Warning> {
         let options = &self.clients.as_ref()?.options;
         let is_asked = options.client_auth != ClientAuth::None;
         (is_asked && options.trust_store.is_none()).then(|| {
@@ -132,8 +131,8 @@ impl EncryptionSettings {
         })
     }
 
-    /// The warning about an ensemble whose certificates cannot tell its servers from other holders, unless the operator
-    /// has turned that check off.
+    /// Returns a warning if any server certificate from a trusted CA could join the ensemble, because host names cannot
+    /// be verified. There is no warning if the operator disabled that check.
     pub fn trusts_any_peer(&self, loaded: &Encryption, server: &ServerConfig) -> Option<Warning> {
         let hosts: Vec<String> = server
             .servers

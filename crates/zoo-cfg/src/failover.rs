@@ -8,10 +8,7 @@ const DEFAULT_MS: u32 = 1_000;
 /// A smaller value was probably meant as seconds or ticks, and would cause constant elections.
 const MIN_MS: u32 = 100;
 
-/// The timeout; `None` if it is switched off.
-///
-/// # Errors
-/// For a value that is not a number, or too small.
+/// Returns `None` if the timeout is disabled.
 pub(crate) fn failover_timeout(settings: &Settings) -> Result<Option<Duration>, ConfigError> {
     let expected = "a time of at least 100 milliseconds, or 0 to rely on syncLimit";
     let parse = |text: &str| text.parse().ok().filter(|ms| *ms == 0 || *ms >= MIN_MS);

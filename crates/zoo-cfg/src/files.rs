@@ -1,4 +1,4 @@
-//! Files that settings name, as text.
+//! Reads the text files that settings refer to, such as JAAS and password files.
 
 use super::jaas::parse_jaas;
 use super::settings::{ConfigError, Settings};
@@ -17,7 +17,7 @@ pub(super) fn jaas_text(
     };
     let file = file.trim_start_matches('=');
     let file = file.strip_prefix("file:").unwrap_or(file);
-    // Java reads this file as UTF-8 whatever it holds, so comments may be in any encoding.
+    // Java decodes this file as lossy UTF-8, so invalid bytes are accepted unless they are in an option.
     let lenient = |path: &Path| {
         let bytes = read(path)?;
         let lossy = String::from_utf8_lossy(&bytes).into_owned();

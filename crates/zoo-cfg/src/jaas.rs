@@ -42,10 +42,6 @@ pub(super) struct JaasError {
     pub(super) expected: &'static str,
 }
 
-/// Reads a whole file.
-///
-/// # Errors
-/// For the first syntax error.
 pub(super) fn parse_jaas(text: &str) -> Result<Vec<JaasSection>, JaasError> {
     let mut tokens = Tokens {
         characters: text.chars().peekable(),
@@ -132,13 +128,13 @@ impl Tokens<'_> {
 
     fn next(&mut self) -> Result<Option<Token>, JaasError> {
         loop {
-            let Some(character) = self.step() else {
+            let Some(character) = self.next_char() else {
                 return Ok(None);
             };
             match character {
                 '/' if self.characters.peek() == Some(&'/') => {
                     while self.characters.peek().is_some_and(|next| *next != '\n') {
-                        self.step();
+                        self.next_char();
                     }
                 }
                 '/' if self.characters.peek() == Some(&'*') => self.skip_comment()?,
@@ -146,21 +142,21 @@ impl Tokens<'_> {
                 '"' => return self.quoted().map(|word| Some(Token::Word(word))),
                 '\'' => return Err(self.expected("a value in double quotes")),
                 white if white.is_whitespace() => {}
-                first => return Ok(Some(Token::Word(self.bare(first)))),
+                first => return Ok(Some(Token::Word(self.unquoted_word(first)))),
             }
         }
     }
 
-    fn step(&mut self) -> Option<char> {
+    fn next_char(&mut self) -> Option<char> {
         let character = self.characters.next();
         self.line += usize::from(character == Some('\n'));
         character
     }
 
     fn skip_comment(&mut self) -> Result<(), JaasError> {
-        let mut before = self.step();
+        let mut before = self.next_char();
         loop {
-            let character = self.step();
+            let character = self.next_char();
             match (before, character) {
                 (_, None) => return Err(self.expected("the end of the comment")),
                 (Some('*'), Some('/')) => return Ok(()),
@@ -172,7 +168,7 @@ impl Tokens<'_> {
     fn quoted(&mut self) -> Result<String, JaasError> {
         let mut word = String::new();
         loop {
-            match self.step() {
+            match self.next_char() {
                 Some('"') => return Ok(word),
                 Some('\\') => word.push(self.escaped()?),
                 Some('$') if self.characters.peek() == Some(&'{') => {
@@ -188,7 +184,7 @@ impl Tokens<'_> {
 
     /// Decodes the escape sequence after a backslash.
     fn escaped(&mut self) -> Result<char, JaasError> {
-        let character = match self.step() {
+        let character = match self.next_char() {
             None | Some('\n') => return Err(self.expected("a closing quote")),
             Some(character) => character,
         };
@@ -213,13 +209,13 @@ impl Tokens<'_> {
             let Some(digit) = self.characters.peek().and_then(|next| next.to_digit(8)) else {
                 break;
             };
-            self.step();
+            self.next_char();
             code = code * 8 + digit;
         }
         char::from_u32(code).expect("it is below 256")
     }
 
-    fn bare(&mut self, first: char) -> String {
+    fn unquoted_word(&mut self, first: char) -> String {
         let mut word = String::from(first);
         let is_end = |next: &char| next.is_whitespace() || "{};=\"'".contains(*next);
         while let Some(next) = self.characters.next_if(|next| !is_end(next)) {

@@ -32,8 +32,7 @@ impl KerberosSettings {
         };
         // An unreadable file is reported when the users are read.
         let sections = parse_jaas(&text).unwrap_or_default();
-        let wanted = settings.get("sasl.serverconfig");
-        let wanted = wanted.map_or("Server", |(name, _)| name);
+        let wanted = settings.value("sasl.serverconfig").unwrap_or("Server");
         let section = sections.iter().find(|section| section.name == wanted);
         let own = section.map(|section| KerberosSettings::of_section(section, &file));
         let own = own.transpose()?.flatten();

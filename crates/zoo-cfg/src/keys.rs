@@ -1,4 +1,5 @@
-//! The keys of Apache ZooKeeper, and their effects in this server.
+//! The table of Apache ZooKeeper's config keys: where each may be set ([`Origin`]), how its value is parsed
+//! ([`Reads`]), and whether this server supports it ([`Class`]).
 //!
 //! Source: `operations.md` §2, §8, §9.1 and §10.3.
 
@@ -40,9 +41,9 @@ pub enum Reads {
     Integer,
     /// A number of 64 bits. Any other value counts as the default.
     Long,
-    /// Only `true` is true.
+    /// A boolean that is on only for `true`.
     True,
-    /// Only `yes` is yes.
+    /// A boolean that is on only for `yes`.
     Yes,
 }
 
@@ -71,7 +72,7 @@ pub enum Origin {
 /// The effect of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// The key works.
+    /// The key is supported.
     Works,
     /// The key has no effect and needs none, for this reason.
     NoEffect(&'static str),
@@ -97,9 +98,10 @@ pub enum Class {
     Ignored,
 }
 
-/// Every known key.
+/// Every known key: the supported ones in [`TOPICS`], then the others.
 pub const KEYS: &[KeyGroup] = &{
-    let mut groups = [table::WITHOUT_EFFECT[0]; working_key_count() + table::WITHOUT_EFFECT.len()];
+    let mut groups =
+        [table::WITHOUT_EFFECT[0]; supported_key_count() + table::WITHOUT_EFFECT.len()];
     let mut filled = 0;
     let mut topic = 0;
     while topic < TOPICS.len() {
@@ -124,7 +126,7 @@ pub const KEYS: &[KeyGroup] = &{
     groups
 };
 
-const fn working_key_count() -> usize {
+const fn supported_key_count() -> usize {
     let mut keys = 0;
     let mut topic = 0;
     while topic < TOPICS.len() {
@@ -135,7 +137,7 @@ const fn working_key_count() -> usize {
 }
 
 /// The entry of a key that has an effect.
-pub(super) fn working_key(name: &str) -> Option<&'static Key> {
+pub(super) fn supported_key(name: &str) -> Option<&'static Key> {
     let group = find_key(name)?;
     let mut keys = TOPICS.iter().flat_map(|topic| topic.keys);
     keys.find(|key| group.names == [key.name])

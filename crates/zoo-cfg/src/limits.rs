@@ -4,10 +4,6 @@ use super::settings::{ConfigError, Settings};
 use super::values::millis;
 use replica::{ConnectLimits, LargeRequestLimits, Limits, RandomDrops, WhenStale};
 
-/// Reads the limits from the settings.
-///
-/// # Errors
-/// For a fraction that is not a number.
 pub(super) fn limits(settings: &Settings) -> Result<Limits, ConfigError> {
     let handshake_ms = settings.number("nio.sessionlessCnxnTimeout");
     let stale = settings.is_on("request_stale_latency_check") == Some(true)
@@ -35,22 +31,23 @@ fn connect_limits(settings: &Settings) -> Result<Option<ConnectLimits>, ConfigEr
     let fill = count("connection_throttle_fill_count", 1);
     let weights = Weights::of(settings);
     let limits = ConnectLimits {
-        tokens_max: u64::from(tokens) * weights.opening,
+        tokens_max: u64::from(tokens) * weights.global,
         fill_interval: millis(fill_ms.max(1).into()),
-        fill_tokens: u64::from(fill) * weights.opening,
-        opening_takes: weights.opening,
-        opening_locally_takes: weights.locally,
-        resuming_takes: weights.resuming,
+        fill_tokens: u64::from(fill) * weights.global,
+        opening_takes: weights.global,
+        opening_locally_takes: weights.local,
+        resuming_takes: weights.renew,
         drops: random_drops(settings)?,
     };
     Ok((tokens > 0).then_some(limits))
 }
 
-/// The price of a session in tokens; the size of the bucket is given in new sessions.
+/// The tokens that it costs to open a global or local session, or to renew one. As the bucket's size and fill rate are
+/// configured in global sessions, both are multiplied by `global`.
 struct Weights {
-    opening: u64,
-    locally: u64,
-    resuming: u64,
+    global: u64,
+    local: u64,
+    renew: u64,
 }
 
 impl Weights {
@@ -63,15 +60,15 @@ impl Weights {
         let local = weight("local", 1);
         if settings.is_on("connection_throttle_weight_enabled") == Some(true) {
             Weights {
-                opening: weight("global", 3).max(local),
-                locally: local,
-                resuming: weight("renew", 2).max(local),
+                global: weight("global", 3).max(local),
+                local,
+                renew: weight("renew", 2).max(local),
             }
         } else {
             Weights {
-                opening: 1,
-                locally: 1,
-                resuming: 1,
+                global: 1,
+                local: 1,
+                renew: 1,
             }
         }
     }

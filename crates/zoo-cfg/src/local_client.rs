@@ -11,9 +11,6 @@ use zk_types::is_wildcard_host;
 
 /// The client port as `host:port`, with TLS settings if the server has no plaintext port. The tool then presents the
 /// server's own certificate.
-///
-/// # Errors
-/// When the settings name no client port.
 pub(crate) fn local_client(
     settings: &Settings,
     read: ReadFile<'_>,
@@ -24,7 +21,7 @@ pub(crate) fn local_client(
     let own = if lines.len() < 2 {
         lines.first()
     } else {
-        let data_dir = settings.get("dataDir").map_or("", |(path, _)| path);
+        let data_dir = settings.value("dataDir").unwrap_or("");
         match my_id(Path::new(data_dir), &lines, read) {
             Ok(me) => lines.iter().find(|line| line.id == me),
             // Not every user may read the data directory.
@@ -43,9 +40,9 @@ pub(crate) fn local_client(
     if !is_tls {
         return Ok((server, None));
     }
-    let get = |key: &str| Some(settings.get(&format!("ssl.{key}"))?.0.to_owned());
+    let get = |key: &str| settings.value(&format!("ssl.{key}")).map(str::to_owned);
     let mut tls = TlsOptions::read(get).map_err(|error| config_error(format!("ssl.{error}")))?;
-    // The certificate names the host as other machines know it.
+    // The certificate has the server's public host name, which the local address need not match.
     tls.check_server_name = false;
     if tls.trust_store.is_none() {
         tls.trust_store.clone_from(&tls.key_store);

@@ -1,9 +1,9 @@
-//! The ensemble's members, and this server's ID.
+//! Parses and validates the ensemble's membership (`server.N`, `group.N`, `weight.N`) and this server's `myid`.
 
 use super::keys::find_key;
 use super::properties::{Property, parse_properties};
 use super::settings::{ConfigError, Place, Settings, Warning};
-use super::text::{decode, hint, misunderstanding, trim, visible};
+use super::text::{decode, hint, syntax_hint, trim, visible};
 use super::values::{ReadFile, config_error};
 use replica::{PeerRole, ServerLine, ServerLineError};
 use std::collections::BTreeMap;
@@ -14,22 +14,22 @@ use zk_types::{Member, Membership, ServerId};
 
 /// A `server.N` line.
 #[derive(Clone)]
-pub(super) struct Listed {
+pub(super) struct ServerEntry {
     /// The server with its first address only.
     pub(super) line: ServerLine,
     /// The server with all its addresses.
     pub(super) member: Member,
 }
 
-impl Listed {
-    fn parse(number: &str, text: &str) -> Result<Listed, ServerLineError> {
+impl ServerEntry {
+    fn parse(number: &str, text: &str) -> Result<ServerEntry, ServerLineError> {
         let member = Member::parse(text.trim_end_matches([';', ' ']))?;
-        // The canonical text sorts the addresses, and every server must take the same one for the first.
+        // Sort the addresses, as the canonical form does, so that all servers agree on which is first.
         let mut first = member.clone();
         first.addresses.sort();
         first.addresses.truncate(1);
         let line = ServerLine::parse(number, &first.to_string())?;
-        Ok(Listed { line, member })
+        Ok(ServerEntry { line, member })
     }
 }
 
@@ -37,13 +37,13 @@ impl Listed {
 pub(super) fn server_lines(
     settings: &Settings,
     read: ReadFile<'_>,
-) -> Result<Vec<Listed>, ConfigError> {
+) -> Result<Vec<ServerEntry>, ConfigError> {
     let parse = |(number, value, place): (&str, &str, Place)| {
-        Listed::parse(number, value).map_err(|error| ConfigError::BadValue {
+        ServerEntry::parse(number, value).map_err(|error| ConfigError::BadValue {
             place,
             key: format!("server.{number}"),
             value: visible(value),
-            expected: match misunderstanding(value) {
+            expected: match syntax_hint(value) {
                 None => format!("a server address: {error}"),
                 Some(hint) => format!("a server address; {hint}"),
             },
@@ -101,7 +101,7 @@ pub(super) fn server_lines(
         )));
     }
     let parse = |(number, (value, line)): (String, (String, usize))| {
-        Listed::parse(&number, &value)
+        ServerEntry::parse(&number, &value)
             .map_err(|error| config_error(format!("{file} line {line}: server.{number}: {error}")))
     };
     let mut listed = latest
@@ -116,10 +116,10 @@ pub(super) fn server_lines(
     Ok(listed)
 }
 
-/// The line that a server keeps for itself while the dynamic config file does not list it.
-fn non_members(settings: &Settings) -> Result<Vec<Listed>, ConfigError> {
+/// Parses `vivarium.nonMember.N`, where a server keeps its own line while the dynamic config file omits it.
+fn non_members(settings: &Settings) -> Result<Vec<ServerEntry>, ConfigError> {
     let parse = |(number, value, place): (&str, &str, Place)| {
-        Listed::parse(number, value)
+        ServerEntry::parse(number, value)
             .map_err(|error| config_error(format!("{place}: vivarium.nonMember.{number}: {error}")))
     };
     let lines = settings.with_prefix("vivarium.nonMember.");
@@ -127,7 +127,8 @@ fn non_members(settings: &Settings) -> Result<Vec<Listed>, ConfigError> {
     lines.filter(|_| has_file).map(parse).collect()
 }
 
-/// The members with their addresses, roles, groups and weights; empty for plain voters with one address each.
+/// Returns the full membership. It is empty in the simple case that `ServerConfig` already covers: all servers vote and
+/// have one address, and there are no groups and no version.
 pub(crate) fn listed_members(
     settings: &Settings,
     read: ReadFile<'_>,
@@ -165,7 +166,7 @@ pub(crate) fn listed_members(
     let entries = entries.iter().map(|(key, value)| (&**key, &**value));
     let mut members =
         Membership::of_entries(entries).map_err(|error| config_error(error.to_string()))?;
-    for Listed { line, member } in non_members(settings)? {
+    for ServerEntry { line, member } in non_members(settings)? {
         if members.get(line.id).is_none() {
             let own = Membership::parse(&format!("server.{}={member}", line.id));
             members = members.for_file_of(line.id, &own.expect("a member's text is valid"));
@@ -187,12 +188,12 @@ fn version_of(file: &str) -> Option<&str> {
     u64::from_str_radix(version, 16).ok().map(|_| version)
 }
 
-/// The servers of the ensemble; empty for a single one, which runs standalone unless it may be joined
-/// by others later.
+/// Validates the server list. Returns an empty list if the server runs standalone, as a single server does unless
+/// reconfiguration lets the ensemble grow.
 pub(super) fn ensemble_or_none(
     mut listed: Vec<ServerLine>,
     standalone: Option<bool>,
-    reconfigures: bool,
+    reconfig_enabled: bool,
     warnings: &mut Vec<Warning>,
 ) -> Result<Vec<ServerLine>, ConfigError> {
     listed.sort_by_key(|line| line.id);
@@ -227,7 +228,7 @@ pub(super) fn ensemble_or_none(
             "a standalone server cannot have observers; list more participants, or set \
              standaloneEnabled=false",
         )),
-        1 if observers == 0 && !(standalone == Some(false) && reconfigures) => {
+        1 if observers == 0 && !(standalone == Some(false) && reconfig_enabled) => {
             warnings.push(if standalone == Some(false) {
                 Warning::actionable(
                     "running standalone despite standaloneEnabled=false, because only one server is listed; \

@@ -12,10 +12,7 @@ const BYTES_MIN: u64 = 1 << 20;
 /// With less, the program and its buffers may not fit beside the data.
 const ADVISED_BYTES_MIN: u64 = 128 << 20;
 
-/// The limit in bytes, or `None` if it is switched off or unknown. A line for the log says where it comes from.
-///
-/// # Errors
-/// For a value that is not a size, or too small.
+/// Returns the limit in bytes, or `None` if it is disabled or unknown. Adds a log message that names its source.
 pub(crate) fn memory_limit(
     settings: &Settings,
     read: ReadFile<'_>,
@@ -25,7 +22,7 @@ pub(crate) fn memory_limit(
     let found = settings.parsed(KEY, expected, |text| match text.to_lowercase().as_str() {
         "auto" => Some(system_limit(read)),
         "off" | "0" => Some(None),
-        size => bytes_of(size)
+        size => parse_size(size)
             .filter(|bytes| *bytes >= BYTES_MIN)
             .map(|bytes| Some((bytes, KEY))),
     })?;
@@ -45,7 +42,7 @@ pub(crate) fn memory_limit(
 }
 
 /// A size in lower case. `g` is binary, as in `-Xmx2g`, and so are `gi` and `gib`; `gb` is decimal.
-fn bytes_of(size: &str) -> Option<u64> {
+fn parse_size(size: &str) -> Option<u64> {
     let number = size.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
     let unit = &size[number.len()..];
     let prefix = unit.get(..1).and_then(|prefix| "kmgt".find(prefix));
@@ -70,7 +67,7 @@ fn system_limit(read: ReadFile<'_>) -> Option<(u64, &'static str)> {
         let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
         rest.split_whitespace().next()?.parse::<u64>().ok()
     };
-    // These also count what the allocator and the threads have reserved and do not use.
+    // Use half, because rlimits also count memory that the allocator and the threads reserve but do not use.
     let half_of_rlimit = |name| number_after("/proc/self/limits", name).map(|bytes| bytes / 2);
     let machine = number_after("/proc/meminfo", "MemTotal:").map(|kib| kib.saturating_mul(1024));
     let limits = [

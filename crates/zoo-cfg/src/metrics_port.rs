@@ -31,8 +31,7 @@ impl MetricsPort {
         settings: &Settings,
         warnings: &mut Vec<Warning>,
     ) -> Result<Vec<MetricsPort>, ConfigError> {
-        let class = settings.get("metricsProvider.className");
-        let class = class.map_or("", |(class, _)| class);
+        let class = settings.value("metricsProvider.className").unwrap_or("");
         match class {
             PROMETHEUS => {}
             "" | DEFAULT | NULL => {

@@ -3,10 +3,7 @@
 use super::settings::{ConfigError, Settings};
 use super::values::{config_error, strict_boolean};
 
-/// The quorum addresses of its servers; empty if the key is not set.
-///
-/// # Errors
-/// For an invalid address list, and for settings that conflict with a migration.
+/// The quorum addresses of the Apache servers; empty if the key is not set.
 pub(crate) fn migrate_from(settings: &Settings) -> Result<Vec<(String, u16)>, ConfigError> {
     let expected = "a comma-separated list with host:quorumPort of each server in the old ensemble";
     let servers = settings.parsed("migrate.from", expected, |value| {

@@ -4,9 +4,6 @@ use super::settings::{ConfigError, Settings};
 use super::values::number;
 
 /// The extra port for observers; `None` if they follow the leader directly.
-///
-/// # Errors
-/// For an invalid port.
 pub(crate) fn observer_port(settings: &Settings) -> Result<Option<u16>, ConfigError> {
     let port = number(settings, "observerMasterPort", i64::from(i32::MIN)..=65_535)?;
     let port = port.filter(|port| *port > 0);

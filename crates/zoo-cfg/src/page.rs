@@ -1,4 +1,4 @@
-//! `docs/configuration.md`, written from the table of keys.
+//! Generates `docs/configuration.md` from the table of keys, and tests that the file is up to date.
 #![allow(
     clippy::wildcard_enum_match_arm,
     reason = "each table of the page shows some of the classes"

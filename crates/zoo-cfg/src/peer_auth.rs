@@ -13,21 +13,18 @@ use super::values::{ReadFile, config_error, strict_boolean};
 use replica::auth::{Password, PeerAuthRules};
 
 /// Reads the passwords and keytab locations from the JAAS file.
-///
-/// # Errors
-/// For incomplete or contradictory settings.
 pub(crate) fn peer_auth_rules(
     settings: &Settings,
     read: ReadFile<'_>,
 ) -> Result<(PeerAuthRules, PeerKerberosSettings), ConfigError> {
     let is_on = |key| Ok::<_, ConfigError>(strict_boolean(settings, key)? == Some(true));
     let enabled = is_on("quorum.auth.enableSasl")?;
-    let logs_in = is_on("quorum.auth.learnerRequireSasl")?;
-    let demands = is_on("quorum.auth.serverRequireSasl")?;
+    let learner_sasl = is_on("quorum.auth.learnerRequireSasl")?;
+    let server_sasl = is_on("quorum.auth.serverRequireSasl")?;
     let mut rules = PeerAuthRules::default();
     let mut kerberos = PeerKerberosSettings::default();
     if !enabled {
-        return match logs_in || demands {
+        return match learner_sasl || server_sasl {
             true => Err(config_error(
                 "quorum.auth.learnerRequireSasl and quorum.auth.serverRequireSasl require \
                  quorum.auth.enableSasl=true",
@@ -35,7 +32,7 @@ pub(crate) fn peer_auth_rules(
             false => Ok((rules, kerberos)),
         };
     }
-    if demands && !logs_in {
+    if server_sasl && !learner_sasl {
         return Err(config_error(
             "quorum.auth.serverRequireSasl=true requires quorum.auth.learnerRequireSasl=true; otherwise no \
              server would authenticate",
@@ -49,13 +46,13 @@ pub(crate) fn peer_auth_rules(
     };
     let sections = parse_jaas(&text)
         .map_err(|error| config_error(format!("{file} is not a valid JAAS file: {error}")))?;
-    let name = |key, default| settings.get(key).map_or(default, |(name, _)| name);
+    let name = |key, default| settings.value(key).unwrap_or(default);
     let server = name("quorum.auth.server.saslLoginContext", "QuorumServer");
     let learner = name("quorum.auth.learner.saslLoginContext", "QuorumLearner");
     let section = |name| sections.iter().find(|section| section.name == name);
-    let accepted =
+    let server_section =
         section(server).ok_or_else(|| config_error(format!("{file} has no section `{server}`")))?;
-    rules.users = users_of(accepted);
+    rules.users = users_of(server_section);
     let mut users = rules.users.iter();
     if let Some((user, _)) = users.find(|(_, Password(password))| password.is_empty()) {
         return Err(config_error(format!(
@@ -63,8 +60,8 @@ pub(crate) fn peer_auth_rules(
              ensemble as that user; set a password"
         )));
     }
-    rules.required = demands;
-    if let Some(own) = KerberosSettings::of_section(accepted, &file)? {
+    rules.required = server_sasl;
+    if let Some(own) = KerberosSettings::of_section(server_section, &file)? {
         let realm = realm_of(&own.principal).ok_or_else(|| {
             config_error(format!(
                 "{file}: the `principal` of the section `{server}` has no realm; write {}@REALM",
@@ -74,7 +71,7 @@ pub(crate) fn peer_auth_rules(
         rules.realm = Some(realm.to_owned());
         kerberos.server = Some(own);
     }
-    if logs_in {
+    if learner_sasl {
         let tickets = section(learner).map(|section| TicketSource::of_section(section, &file));
         if let Some(tickets) = tickets.transpose()?.flatten() {
             rules.service = Some(tickets.service(settings)?);
@@ -119,7 +116,7 @@ mod tests {
     const FILE: (&str, &str) = ("java.security.auth.login.config", "/jaas");
     const ENABLED: (&str, &str) = ("quorum.auth.enableSasl", "true");
     const LOGS_IN: (&str, &str) = ("quorum.auth.learnerRequireSasl", "true");
-    const DEMANDS: (&str, &str) = ("quorum.auth.serverRequireSasl", "true");
+    const REQUIRED: (&str, &str) = ("quorum.auth.serverRequireSasl", "true");
     const SERVICE: &str = "quorum.auth.kerberos.servicePrincipal";
 
     fn server(section: &str) -> (&str, &str) {
@@ -136,12 +133,12 @@ mod tests {
         let enabled = build(&[FILE, ENABLED]).unwrap();
         assert_eq!(enabled.users["zk"], Password("s1".to_owned()));
         assert!(enabled.login.is_none() && !enabled.required);
-        let logs_in = build(&[FILE, ENABLED, LOGS_IN]).unwrap();
+        let learner_sasl = build(&[FILE, ENABLED, LOGS_IN]).unwrap();
         assert_eq!(
-            logs_in.login,
+            learner_sasl.login,
             Some(("zk".to_owned(), Password("s1".to_owned())))
         );
-        let all = build(&[FILE, ENABLED, LOGS_IN, DEMANDS, learner("Other")]).unwrap();
+        let all = build(&[FILE, ENABLED, LOGS_IN, REQUIRED, learner("Other")]).unwrap();
         assert!(all.required && all.login.unwrap().1 == Password("s2".to_owned()));
     }
 
@@ -151,7 +148,7 @@ mod tests {
             FILE,
             ENABLED,
             LOGS_IN,
-            DEMANDS,
+            REQUIRED,
             server("Keys"),
             learner("Keys"),
         ];
@@ -190,7 +187,7 @@ mod tests {
         for (lines, why) in [
             (&[FILE, LOGS_IN][..], "quorum.auth.enableSasl=true"),
             (
-                &[FILE, ENABLED, DEMANDS],
+                &[FILE, ENABLED, REQUIRED],
                 "quorum.auth.learnerRequireSasl=true",
             ),
             (&[ENABLED], "needs a JAAS file"),

@@ -63,7 +63,7 @@ impl TicketSource {
     /// The other servers' service principal. Its realm defaults to that of this server's principal.
     pub(super) fn service(&self, settings: &Settings) -> Result<String, ConfigError> {
         let key = "quorum.auth.kerberos.servicePrincipal";
-        let service = settings.get(key).map_or(SERVICE, |(service, _)| service);
+        let service = settings.value(key).unwrap_or(SERVICE);
         if service.contains('@') {
             return Ok(service.to_owned());
         }

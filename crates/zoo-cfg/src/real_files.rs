@@ -7,7 +7,7 @@ use shell_core::Accepts;
 use zk_types::ServerId;
 
 /// Returns the configuration, and the warnings that need the operator's attention.
-fn run(file: &str, files: &[(&str, &str)]) -> (ServerConfig, Vec<String>) {
+fn load(file: &str, files: &[(&str, &str)]) -> (ServerConfig, Vec<String>) {
     let (config, warnings) = build_with(file, files).unwrap();
     let warnings = warnings.into_iter().filter(|warning| warning.matters);
     (config, warnings.map(|Warning { text, .. }| text).collect())
@@ -32,7 +32,7 @@ const ENCRYPTED: &str = "dataDir=/data\n4lw.commands.whitelist=*\nstandaloneEnab
 
 #[test]
 fn an_encrypted_ensemble_uses_tls_without_warnings() {
-    let (config, warnings) = run(ENCRYPTED, &[("/data/myid", "1")]);
+    let (config, warnings) = load(ENCRYPTED, &[("/data/myid", "1")]);
     assert_eq!(config.client_port, 12_181);
     assert_eq!(warnings, [""; 0]);
     let encryption = encryption(ENCRYPTED, &config).unwrap();
@@ -47,7 +47,7 @@ fn an_encrypted_ensemble_uses_tls_without_warnings() {
 fn quorum_hostname_verification_needs_an_explicit_true() {
     let checks = |value: &str| {
         let file = format!("{ENCRYPTED}ssl.quorum.hostnameVerification={value}\n");
-        let (config, _) = run(&file, &[("/data/myid", "1")]);
+        let (config, _) = load(&file, &[("/data/myid", "1")]);
         let peers = encryption(&file, &config).unwrap().peers;
         peers.unwrap().options.check_server_name
     };
@@ -57,7 +57,7 @@ fn quorum_hostname_verification_needs_an_explicit_true() {
 #[test]
 fn a_server_only_for_encrypted_clients_has_one_port() {
     let file = "dataDir=/data\nsecureClientPort=2281\nssl.keyStore.location=/k.jks\n";
-    let (config, _) = run(file, &[]);
+    let (config, _) = load(file, &[]);
     assert_eq!(config.client_port, 2281);
     let clients = encryption(file, &config).unwrap().clients.unwrap();
     assert_eq!(
@@ -71,14 +71,14 @@ fn a_server_only_for_encrypted_clients_has_one_port() {
 fn a_standalone_server_opens_its_listed_port_and_the_secure_port() {
     let file = "dataDir=/data\nsecureClientPort=2281\nssl.keyStore.location=/k.jks\n\
         ssl.trustStore.location=/t.jks\nserver.1=localhost:2888:3888;2181\n";
-    let (config, _) = run(file, &[("/data/myid", "1")]);
+    let (config, _) = load(file, &[("/data/myid", "1")]);
     assert_eq!((config.servers.len(), config.client_port), (0, 2181));
     let clients = encryption(file, &config).unwrap().clients.unwrap();
     assert_eq!(clients.client_port, Accepts::Plain);
     assert_eq!(clients.secure_port, Some((None, 2281)));
 }
 
-/// `reconfig` wants a client port in the line of a new member, and the member keeps that line in its files.
+/// `reconfig` requires a client port in a new member's line, so a TLS-only server lists its secure port there.
 #[test]
 fn a_line_with_the_port_for_tls_opens_none_for_plain_text() {
     for address in ["", "secureClientPortAddress=10.0.0.5\n"] {
@@ -86,7 +86,7 @@ fn a_line_with_the_port_for_tls_opens_none_for_plain_text() {
             "dataDir=/data\nsecureClientPort=2281\n{address}ssl.keyStore.location=/k.jks\n\
              server.1=zk-0:2888:3888:participant;0.0.0.0:2281\n"
         );
-        let (config, _) = run(&file, &[("/data/myid", "1")]);
+        let (config, _) = load(&file, &[("/data/myid", "1")]);
         assert_eq!(config.client_port, 2281);
         let clients = encryption(&file, &config).unwrap().clients.unwrap();
         assert_eq!(
@@ -100,12 +100,12 @@ fn a_line_with_the_port_for_tls_opens_none_for_plain_text() {
 fn system_cas_are_not_trusted_for_clients() {
     let file =
         "dataDir=/data\nclientPort=2181\nsecureClientPort=2281\nssl.keyStore.location=/k.jks\n";
-    let (config, _) = run(file, &[]);
+    let (config, _) = load(file, &[]);
     let warned = |more: &str| {
         let encryption = encryption(&format!("{file}{more}"), &config).unwrap();
         let options = &encryption.clients.as_ref().unwrap().options;
         assert!(!options.trusts_system);
-        encryption.trusts_no_client().map(|warning| warning.text)
+        encryption.trust_store_warning().map(|warning| warning.text)
     };
     assert!(warned("").unwrap().contains("ssl.trustStore.location"));
     assert!(warned("ssl.clientAuth=want\n").is_some());
@@ -116,7 +116,7 @@ fn system_cas_are_not_trusted_for_clients() {
 #[test]
 fn an_empty_name_is_no_super_user() {
     let key = "X509AuthenticationProvider.superUser";
-    let (config, _) = run(ENCRYPTED, &[("/data/myid", "1")]);
+    let (config, _) = load(ENCRYPTED, &[("/data/myid", "1")]);
     for (name, supers) in [("", 0), ("CN=admin", 1)] {
         let encryption = encryption(&format!("{ENCRYPTED}{key}={name}\n"), &config).unwrap();
         assert_eq!(encryption.certificates.supers.len(), supers, "{name}");
@@ -126,7 +126,7 @@ fn an_empty_name_is_no_super_user() {
 #[test]
 fn a_secure_port_of_0_beside_a_plain_port_is_none() {
     let file = "dataDir=/data\nclientPort=2181\nsecureClientPort=0\n";
-    let (config, _) = run(file, &[]);
+    let (config, _) = load(file, &[]);
     assert!(encryption(file, &config).unwrap().clients.is_none());
 }
 
@@ -137,7 +137,7 @@ fn tls_without_a_certificate_never_becomes_plain_text() {
         ("client.portUnification=true", "ssl."),
     ] {
         let file = format!("dataDir=/data\nclientPort=2181\n{line}\n");
-        let (config, _) = run(&file, &[]);
+        let (config, _) = load(&file, &[]);
         let error = encryption(&file, &config).unwrap_err().to_string();
         assert!(
             error.contains(&format!("set {prefix}keyStore.location")),
@@ -149,7 +149,7 @@ fn tls_without_a_certificate_never_becomes_plain_text() {
 #[test]
 fn an_ensemble_that_asks_for_tls_without_a_certificate_does_not_start() {
     let file = ENCRYPTED.replace("ssl.quorum.keyStore.location=/k.p12\n", "");
-    let (config, warnings) = run(&file, &[("/data/myid", "1")]);
+    let (config, warnings) = load(&file, &[("/data/myid", "1")]);
     assert!(
         warnings[0].contains("sslQuorum has no effect"),
         "{warnings:?}"
@@ -176,7 +176,7 @@ fn a_chart_with_explicit_defaults_has_no_warnings() {
          4lw.commands.whitelist=srvr, mntr, ruok\nmaxSessionTimeout=40000\nadmin.serverPort=8080\n\
          admin.enableServer=true\npeerType=participant\n{MEMBERS}"
     );
-    let (config, warnings) = run(&file, &[("/data/myid", "3\n")]);
+    let (config, warnings) = load(&file, &[("/data/myid", "3\n")]);
     assert_eq!(config.replica.me, ServerId(3));
     assert_eq!(warnings, Vec::<String>::new());
 }
@@ -189,7 +189,7 @@ fn a_sasl_chart_gets_a_warning_about_its_nonexistent_key() {
         java.security.auth.login.config=/jaas.conf\n";
     let jaas = "Server {\n    org.apache.zookeeper.server.auth.DigestLoginModule required\n\
         \x20   user_kafka=\"secret\";\n};\nQuorumServer {\n    a.B required\n    user_q=\"x\";\n};\n";
-    let (config, warnings) = run(file, &[("/jaas.conf", jaas)]);
+    let (config, warnings) = load(file, &[("/jaas.conf", jaas)]);
     assert_eq!(config.replica.auth.sasl.unwrap().users.len(), 1);
     assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert!(
@@ -208,7 +208,7 @@ fn the_first_server_starts_from_a_dynamic_config_file() {
         minSessionTimeout=4000\nmaxSessionTimeout=40000\nquorumListenOnAllIPs=false\n\
         dynamicConfigFile=/data/zoo.cfg.dynamic\n";
     let first = "server.1=zk-0.zk-headless.default.svc:2888:3888:participant;2181\n";
-    let (config, warnings) = run(file, &[("/data/zoo.cfg.dynamic", first)]);
+    let (config, warnings) = load(file, &[("/data/zoo.cfg.dynamic", first)]);
     assert_eq!(config.servers.len(), 1, "others will join it");
     assert!(config.replica.skip_acl);
     let about = |what: &str| warnings.iter().filter(|line| line.contains(what)).count();
@@ -225,7 +225,7 @@ fn skip_acl_true_instead_of_yes_keeps_acls_enforced() {
         maxSessionTimeout=60000000\ndataDir=/data\ndataLogDir=/log\npreAllocSize=131072\n\
         leaderServes=yes\nstandaloneEnabled=true\nskipACL=true\n\
         fastleader.maxNotificationInterval=10000\nserver.1=zk-0:2888:3888\n";
-    let (config, warnings) = run(file, &[("/data/myid", "1")]);
+    let (config, warnings) = load(file, &[("/data/myid", "1")]);
     assert!(!config.replica.skip_acl);
     assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert!(
@@ -241,7 +241,7 @@ fn members_are_counted_from_zero_or_from_a_thousand() {
             .map(|id| format!("server.{id}=zk-{id}:2888:3888:participant;0.0.0.0:2181\n"));
         let members: String = members.collect();
         let file = format!("tickTime=2000\ninitLimit=10\nsyncLimit=30\ndataDir=/d\n{members}");
-        let (config, warnings) = run(&file, &[("/d/myid", &format!("{first}\n"))]);
+        let (config, warnings) = load(&file, &[("/d/myid", &format!("{first}\n"))]);
         assert_eq!(config.replica.me, ServerId(first));
         assert_eq!(config.servers.len(), 3);
         assert_eq!(warnings, Vec::<String>::new());
@@ -265,7 +265,7 @@ fn configs_of_bundled_servers_have_no_warnings() {
          autopurge.snapRetainCount=5\nquorum.auth.enableSasl=false\nquorum.cnxn.threads.size=20\n\
          admin.enableServer=false\nleaderServes=yes\n",
     ] {
-        let (config, warnings) = run(file, &[]);
+        let (config, warnings) = load(file, &[]);
         assert!(config.servers.is_empty());
         assert_eq!(warnings, Vec::<String>::new());
     }
@@ -279,7 +279,7 @@ fn a_jaas_file_with_a_keytab_is_accepted() {
         java.security.auth.login.config=/jaas\n";
     let jaas = "Server {\n  com.sun.security.auth.module.Krb5LoginModule required\n  useKeyTab=true\n\
         \x20 keyTab=\"/k\"\n  principal=\"zookeeper/h@R\";\n};\n";
-    assert_eq!(run(file, &[("/jaas", jaas)]).1, Vec::<String>::new());
+    assert_eq!(load(file, &[("/jaas", jaas)]).1, Vec::<String>::new());
 }
 
 /// Obsolete keys, keys found only in guides, and unknown keys.
@@ -288,10 +288,10 @@ fn keys_that_apache_ignores_are_not_errors() {
     let file = "dataDir=/d\nclientPort=2181\nipReachableTimeout=5\ntraceFile=/t\n\
         leader.maxConcurrentSnapshots=5\nleader.maxConcurrentSnapshotTimeout=5\n\
         serverCnxnSocket=x.Y\nfips-mode=true\nmultiAddress.enabled=true\n";
-    assert_eq!(run(file, &[]).1, Vec::<String>::new());
+    assert_eq!(load(file, &[]).1, Vec::<String>::new());
     let odd = "dataDir=/d\nclientPort=2181\nzookeeper.datadir.autocreate=true\nheapSize=1G\n\
         authProvider=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n";
-    let (_, warnings) = run(odd, &[]);
+    let (_, warnings) = load(odd, &[]);
     assert!(warnings[0].contains("write datadir.autocreate"));
     assert!(warnings[1].contains("heapSize has no effect"));
     assert!(warnings[2].contains("authProvider has no effect"));

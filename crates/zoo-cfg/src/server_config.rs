@@ -1,4 +1,4 @@
-//! A server that can be run, built from the settings.
+//! Builds a server's core configuration from the settings, validating them and applying defaults.
 
 use crate::auth::auth_rules;
 use crate::limits::limits;
@@ -6,7 +6,7 @@ use crate::members::{ensemble_or_none, my_id, server_lines};
 use crate::secure_port::secure_address;
 use crate::settings::{ConfigError, Settings, Warning};
 use crate::storage::{segment_bytes, snapshot_log_bytes, snapshots_kept};
-use crate::values::{INT, ReadFile, bound, config_error, millis, number, strict_boolean};
+use crate::values::{INT, ReadFile, config_error, millis, non_negative, number, strict_boolean};
 use replica::{
     Config, FourLetterWords, LocalSessions, PeerRole, ReadOnlyMode, ReaperRules, ReconfigRules,
     ServerLine, SessionRules,
@@ -21,7 +21,7 @@ use zk_types::{ServerId, is_wildcard_host};
 /// The configuration of a server.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
-    /// The configuration of the replica; its facts and its seed are still empty.
+    /// The configuration of the server's state machine. The caller fills in `facts` and `seed`.
     pub replica: Config,
     /// The servers of the ensemble, observers included, each with its first address; empty for a standalone server.
     pub servers: Vec<ServerLine>,
@@ -60,21 +60,16 @@ impl ServerConfig {
         read: ReadFile<'_>,
     ) -> Result<(ServerConfig, Vec<Warning>), ConfigError> {
         let mut warnings = Vec::new();
-        let data_dir = settings
-            .get("dataDir")
-            .map(|(value, _)| PathBuf::from(value));
-        let data_dir = data_dir
-            .filter(|path| !path.as_os_str().is_empty())
-            .ok_or_else(|| {
-                config_error("dataDir is not set; set it to the directory for this server's data")
-            })?;
-        let data_log_dir = settings
-            .get("dataLogDir")
-            .map(|(value, _)| PathBuf::from(value))
-            .filter(|path| !path.as_os_str().is_empty());
-        let data_log_dir = data_log_dir.unwrap_or_else(|| data_dir.clone());
-        let whole = server_lines(settings, read)?;
-        let listed: Vec<ServerLine> = whole.iter().map(|listed| listed.line.clone()).collect();
+        let directory = |key| {
+            let value = settings.value(key).filter(|value| !value.is_empty());
+            value.map(PathBuf::from)
+        };
+        let data_dir = directory("dataDir").ok_or_else(|| {
+            config_error("dataDir is not set; set it to the directory for this server's data")
+        })?;
+        let data_log_dir = directory("dataLogDir").unwrap_or_else(|| data_dir.clone());
+        let entries = server_lines(settings, read)?;
+        let listed: Vec<ServerLine> = entries.iter().map(|listed| listed.line.clone()).collect();
         let standalone = strict_boolean(settings, "standaloneEnabled")?;
         let reconfigures = strict_boolean(settings, "reconfigEnabled")? == Some(true);
         let servers = ensemble_or_none(listed.clone(), standalone, reconfigures, &mut warnings)?;
@@ -96,7 +91,7 @@ impl ServerConfig {
         let voters = servers
             .iter()
             .filter(|line| line.role == PeerRole::Participant);
-        let voters = voters.filter_map(|voter| whole.iter().find(|one| one.line.id == voter.id));
+        let voters = voters.filter_map(|voter| entries.iter().find(|one| one.line.id == voter.id));
         replica.members = voters
             .map(|voter| (voter.line.id, voter.member.to_string()))
             .collect();
@@ -130,6 +125,7 @@ impl ServerConfig {
     }
 }
 
+/// The client port's host and number, from `clientPort`, this server's `server.N` line or `secureClientPort`.
 pub(super) fn client_address(
     settings: &Settings,
     own: Option<&ServerLine>,
@@ -200,8 +196,8 @@ fn replica_config(
             "electionAlg must be 3, the only supported algorithm; remove the line",
         ));
     }
-    let is_listed_here = servers.len() > 1 && settings.get("dynamicConfigFile").is_none();
-    let limit = |key: &str| match (number(settings, key, INT)?, is_listed_here) {
+    let requires_limits = servers.len() > 1 && settings.get("dynamicConfigFile").is_none();
+    let limit = |key: &str| match (number(settings, key, INT)?, requires_limits) {
         (Some(..=0) | None, true) => Err(config_error(format!(
             "{key} is not set to a positive number, which an ensemble requires; 10 is a typical value"
         ))),
@@ -225,7 +221,7 @@ fn replica_config(
         sync_limit: limit("syncLimit")?,
         session_timeout_min,
         session_timeout_max,
-        connections_per_ip_max: bound(settings, "maxClientCnxns")?
+        connections_per_ip_max: non_negative(settings, "maxClientCnxns")?
             .unwrap_or(defaults.connections_per_ip_max),
         connections_max: settings
             .count("maxCnxns")
@@ -316,17 +312,16 @@ fn reconfig_rules(settings: &Settings) -> Result<ReconfigRules, ConfigError> {
 }
 
 fn frame_bytes_max(settings: &Settings, warnings: &mut Vec<Warning>) -> usize {
-    let Some(asked) = settings.number("jute.maxbuffer") else {
-        return 0xf_ffff;
-    };
-    let bytes = if asked > 0 {
-        asked.min(FRAME_BYTES_MAX)
+    let requested = settings.number("jute.maxbuffer");
+    let requested = requested.unwrap_or(FRAME_BYTES_DEFAULT);
+    let bytes = if requested > 0 {
+        requested.min(FRAME_BYTES_MAX)
     } else {
-        0xf_ffff
+        FRAME_BYTES_DEFAULT
     };
-    if bytes != asked {
+    if bytes != requested {
         warnings.push(Warning::actionable(format!(
-            "jute.maxbuffer={asked} is out of range; using {bytes} (the request size limit must be from 1 \
+            "jute.maxbuffer={requested} is out of range; using {bytes} (the request size limit must be from 1 \
              to {FRAME_BYTES_MAX} bytes)"
         )));
     }
@@ -347,5 +342,6 @@ fn four_letter_words(settings: &Settings) -> FourLetterWords {
 
 /// The default of `clientPortListenBacklog`.
 pub const BACKLOG: i64 = 1_024;
+const FRAME_BYTES_DEFAULT: i64 = 0xf_ffff;
 /// The longest request that can be configured: memory has to hold many of them.
 const FRAME_BYTES_MAX: i64 = 256 << 20;

@@ -5,7 +5,7 @@ mod validator;
 use crate::keys::{Origin, find_key};
 use crate::properties::Property;
 use crate::spelling::{misspelling, restricts};
-use crate::text::{misunderstanding, trim, visible};
+use crate::text::{syntax_hint, trim, visible};
 use std::collections::BTreeMap;
 use std::fmt;
 use validator::Validator;
@@ -146,19 +146,19 @@ impl Settings {
         settings.values = std::mem::take(&mut settings.values)
             .into_iter()
             .filter_map(
-                |(key, (value, place))| match validator.value(&key, value, place) {
+                |(key, (value, place))| match validator.check(&key, value, place) {
                     Ok(value) => value.map(|value| Ok((key, (value, place)))),
                     Err(error) => Some(Err(error)),
                 },
             )
             .collect::<Result<_, _>>()?;
         warnings.extend(validator.into_warnings());
-        warnings.extend(settings.tls_without_certificate());
+        warnings.extend(settings.missing_key_store_warning());
         Ok((settings, warnings))
     }
 
-    /// An ensemble refuses to start with such settings. A standalone server has no peers, so it only warns.
-    fn tls_without_certificate(&self) -> Option<Warning> {
+    /// Warns about `sslQuorum` without a key store. An ensemble member later refuses to start; a standalone one runs.
+    fn missing_key_store_warning(&self) -> Option<Warning> {
         let (value, place) = self.get("sslQuorum")?;
         let is_missing = self.get("ssl.quorum.keyStore.location").is_none();
         (value.eq_ignore_ascii_case("true") && is_missing).then(|| {
@@ -173,7 +173,11 @@ impl Settings {
             .insert(key.to_owned(), (value.to_owned(), place));
     }
 
-    /// The value of a key, and its place.
+    pub(crate) fn value(&self, key: &str) -> Option<&str> {
+        self.get(key).map(|(text, _place)| text)
+    }
+
+    /// The value of a key, and where it was set.
     pub fn get(&self, key: &str) -> Option<(&str, Place)> {
         self.values
             .get(key)
@@ -196,11 +200,11 @@ impl Settings {
         match parse(value) {
             Some(parsed) => Ok(Some(parsed)),
             None => {
-                let hint = misunderstanding(value).map(|hint| format!("; {hint}"));
+                let hint = syntax_hint(value).map(|hint| format!("; {hint}"));
                 Err(ConfigError::BadValue {
                     place,
                     key: key.to_owned(),
-                    value: shown(key, value),
+                    value: redacted(key, value),
                     expected: format!("{expected}{}", hint.unwrap_or_default()),
                 })
             }
@@ -209,7 +213,7 @@ impl Settings {
 
     /// The value of a key of [`Reads::Integer`](crate::Reads::Integer) or `Long`.
     pub(super) fn number(&self, key: &str) -> Option<i64> {
-        self.get(key)?.0.parse().ok()
+        self.value(key)?.parse().ok()
     }
 
     /// As [`Settings::number`], clamped to `0..=i32::MAX`.
@@ -220,7 +224,7 @@ impl Settings {
 
     /// The value of a key of [`Reads::True`](crate::Reads::True) or `Yes`.
     pub(super) fn is_on(&self, key: &str) -> Option<bool> {
-        Some(matches!(self.get(key)?.0, "true" | "yes"))
+        Some(matches!(self.value(key)?, "true" | "yes"))
     }
 
     /// The settings that Java has as system properties, without secrets.
@@ -231,7 +235,7 @@ impl Settings {
                 Origin::BareProperty => key.clone(),
                 Origin::File => return None,
             };
-            Some((name, shown(key, value)))
+            Some((name, redacted(key, value)))
         });
         properties.collect()
     }
@@ -248,7 +252,7 @@ impl Settings {
 }
 
 /// The text of a value for the log; secrets are left out.
-pub(crate) fn shown(key: &str, value: &str) -> String {
+pub(crate) fn redacted(key: &str, value: &str) -> String {
     let key = key.to_lowercase();
     let is_secret = ["pass", "superdigest"]
         .iter()
@@ -264,10 +268,10 @@ pub(crate) fn shown(key: &str, value: &str) -> String {
 struct Ignored {
     /// The setting and where it is, such as `line 3: tickTiem`.
     subject: String,
-    why: Why,
+    why: IgnoreReason,
 }
 
-enum Why {
+enum IgnoreReason {
     /// There is no such key.
     Unknown { key: String },
     /// The key exists, but is not read from there.
@@ -280,18 +284,18 @@ impl Ignored {
     /// The warning about the setting, or an error if ignoring it would weaken security.
     fn warning(self, value: &str, settings: &Settings) -> Result<Warning, ConfigError> {
         let (meant, is_security, text) = match self.why {
-            Why::Unknown { key } => match misspelling(&key) {
+            IgnoreReason::Unknown { key } => match misspelling(&key) {
                 Some(found) => {
                     let text = format!("unknown key; did you mean `{}`?", found.meant);
                     (found.meant, found.is_security, text)
                 }
                 None => (key, false, "unknown key".to_owned()),
             },
-            Why::Misplaced { key, remedy } => {
+            IgnoreReason::Misplaced { key, remedy } => {
                 let is_security = restricts(&key, value);
                 (key, is_security, remedy)
             }
-            Why::JavaOnly => {
+            IgnoreReason::JavaOnly => {
                 let text = format!("{} has no effect: it applies only to Java", self.subject);
                 return Ok(Warning::note(text));
             }
@@ -313,12 +317,12 @@ impl Ignored {
 /// Why a line of the file is not read; `None` if it is.
 fn ignored_line(key: &str, place: Place) -> Option<Ignored> {
     let why = match key.strip_prefix("zookeeper.") {
-        Some(bare) if is_known(bare) => Why::Misplaced {
+        Some(bare) if is_known(bare) => IgnoreReason::Misplaced {
             key: bare.to_owned(),
             remedy: format!("keys in this file have no `zookeeper.` prefix; write {bare}"),
         },
         _ if is_known(key) => return None,
-        bare => Why::Unknown {
+        bare => IgnoreReason::Unknown {
             key: bare.unwrap_or(key).to_owned(),
         },
     };
@@ -326,12 +330,12 @@ fn ignored_line(key: &str, place: Place) -> Option<Ignored> {
     Some(Ignored { subject, why })
 }
 
-/// The key that a `-D` flag sets. Flags that only configure Apache's logging are ignored without a reason.
+/// The key that a `-D` flag sets, or why the flag is ignored. `Err(None)` silently ignores Apache's logging flags.
 fn key_of(name: &str) -> Result<&str, Option<Ignored>> {
     let bare = name.strip_prefix("zookeeper.");
     let key = bare.unwrap_or(name);
     let origin = find_key(key).filter(|_| is_known(key));
-    let misplaced = |remedy| Why::Misplaced {
+    let misplaced = |remedy| IgnoreReason::Misplaced {
         key: key.to_owned(),
         remedy,
     };
@@ -341,8 +345,8 @@ fn key_of(name: &str) -> Result<&str, Option<Ignored>> {
         (_, Some(Origin::File)) => misplaced(format!("set {key} in the config file instead")),
         (Some(_), Some(Origin::BareProperty)) => misplaced(format!("write -D{key}")),
         (None, Some(Origin::Property)) => misplaced(format!("write -Dzookeeper.{key}")),
-        (None, None) if !key.starts_with("java.security.auth.") => Why::JavaOnly,
-        (_, None) => Why::Unknown {
+        (None, None) if !key.starts_with("java.security.auth.") => IgnoreReason::JavaOnly,
+        (_, None) => IgnoreReason::Unknown {
             key: key.to_owned(),
         },
     };

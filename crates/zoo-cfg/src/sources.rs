@@ -8,8 +8,8 @@ use crate::memory::memory_limit;
 use crate::migration::migrate_from;
 use crate::observer_port::observer_port;
 use crate::peer_auth::peer_auth_rules;
-use crate::settings::shown;
-use crate::text::misunderstood_path;
+use crate::settings::redacted;
+use crate::text::path_syntax_hint;
 use crate::values::strict_boolean;
 use crate::{
     AdminPort, AuditSettings, Class, ConfigError, Define, EncryptionSettings, KerberosSettings,
@@ -33,7 +33,7 @@ use zk_types::Membership;
 pub struct Configured {
     /// The core settings: directories, addresses and the replica's configuration.
     pub server: ServerConfig,
-    /// The members with their roles, groups and weights; empty if a majority of them all decides.
+    /// The members with their roles, groups and weights; empty for plain voters with one address each.
     pub members: Membership,
     /// Which ports speak TLS.
     pub encryption: EncryptionSettings,
@@ -108,7 +108,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     let (defines, mut warnings) = defines(given)?;
     let (name, properties) = properties(arguments)?;
     if let [file] = arguments {
-        warnings.extend(unread_scripts(Path::new(file), &defines));
+        warnings.extend(env_script_warnings(Path::new(file), &defines));
     }
     let invalid = |source| LoadError::Config(name.clone(), source);
     let (mut settings, more) = Settings::resolve(&properties, &defines).map_err(invalid)?;
@@ -124,7 +124,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         listed_members(&settings, &read, &mut warnings).map_err(invalid)?
     };
     let encryption = EncryptionSettings::build(&settings, &server).map_err(invalid)?;
-    warnings.extend(encryption.trusts_no_client());
+    warnings.extend(encryption.trust_store_warning());
     let (peer_auth, peer_kerberos) = peer_auth_rules(&settings, &read).map_err(invalid)?;
     let migrate_from = migrate_from(&settings).map_err(invalid)?;
     let observer_port = observer_port(&settings).map_err(invalid)?;
@@ -136,7 +136,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     let metrics = MetricsPort::build(&settings, &mut warnings).map_err(invalid)?;
     let admin = AdminPort::build(&settings, &mut warnings).map_err(invalid)?;
     let file = properties.into_iter().map(|Property { key, value, .. }| {
-        let value = shown(&key, &value);
+        let value = redacted(&key, &value);
         (key, value)
     });
     Ok(Configured {
@@ -213,8 +213,8 @@ fn check_directories(settings: &mut Settings, holds_data: &dyn Fn(&Path) -> bool
         };
         let value = value.to_owned();
         let path = Path::new(&value);
-        let name = shown(key, &value);
-        if let Some(why) = misunderstood_path(&value) {
+        let name = redacted(key, &value);
+        if let Some(why) = path_syntax_hint(&value) {
             warnings.push(Warning::actionable(format!(
                 "{place}: {key} is read literally as the directory `{name}`: {why}"
             )));
@@ -238,7 +238,7 @@ fn check_directories(settings: &mut Settings, holds_data: &dyn Fn(&Path) -> bool
     warnings
 }
 
-/// The properties of the file, or those of the arguments in its place.
+/// Reads the config file, or converts `PORT DATADIR ...` to properties. Also returns the source's name for errors.
 fn properties(arguments: &[String]) -> Result<(String, Vec<Property>), LoadError> {
     if let [port, data_dir, rest @ ..] = arguments {
         if port.parse::<u16>().is_err() {
@@ -298,15 +298,15 @@ fn defines(given: &[String]) -> Result<(Vec<Define>, Vec<Warning>), LoadError> {
     Ok((defines, warnings))
 }
 
-/// Warnings about flags in the scripts beside the configuration file that Apache's `zkServer.sh` runs first. Without
-/// these flags clients may not have to authenticate.
-fn unread_scripts(configuration: &Path, defines: &[Define]) -> Vec<Warning> {
+/// Warns about `-D` flags in `zookeeper-env.sh` and `java.env` that did not reach this process. The binary does not
+/// source these scripts as `zkServer.sh` does, and a lost flag could turn authentication off.
+fn env_script_warnings(configuration: &Path, defines: &[Define]) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for name in ["zookeeper-env.sh", "java.env"] {
         let script = configuration.with_file_name(name);
         let text = fs::read(&script).unwrap_or_default();
         let text = String::from_utf8_lossy(&text);
-        let flags: Vec<&str> = unread_flags(&text, defines).into_iter().collect();
+        let flags: Vec<&str> = missing_flags(&text, defines).into_iter().collect();
         if !flags.is_empty() {
             warnings.push(Warning::actionable(format!(
                 "{} is only read by zkServer.sh, so its flags {} have no effect; set the keys in {}, or put \
@@ -320,8 +320,8 @@ fn unread_scripts(configuration: &Path, defines: &[Define]) -> Vec<Warning> {
     warnings
 }
 
-/// The names of the flags `-D` in a script that have an effect here and are not among `defines`.
-fn unread_flags<'t>(script: &'t str, defines: &[Define]) -> BTreeSet<&'t str> {
+/// The names of the supported `-D` flags in a script that are missing from `defines`.
+fn missing_flags<'t>(script: &'t str, defines: &[Define]) -> BTreeSet<&'t str> {
     let has_effect = |name: &str| {
         let (key, origin) = match name.strip_prefix("zookeeper.") {
             Some(key) => (key, Origin::Property),
@@ -388,7 +388,7 @@ mod tests {
             export SERVER_JVMFLAGS=\"$SERVER_JVMFLAGS -Xmx1g -Djava.security.auth.login.config=/jaas\n\
             -Dzookeeper.sessionRequireClientSASLAuth=true\"\n\
             JVMFLAGS='-Dzookeeper.log.dir=/log -Djute.maxbuffer=9 -Dzookeeper.tickTime=1'\n";
-        let unread = unread_flags(script, &[parse_define("jute.maxbuffer=9")]);
+        let unread = missing_flags(script, &[parse_define("jute.maxbuffer=9")]);
         let expected = [
             "java.security.auth.login.config",
             "zookeeper.sessionRequireClientSASLAuth",

@@ -1,20 +1,20 @@
-//! The log and old snapshots: how much is kept.
+//! The settings for log size and snapshot retention.
 
 use super::settings::{ConfigError, Settings, Warning};
-use super::values::bound;
+use super::values::non_negative;
 use wal::WalConfig;
 
 pub(super) fn snapshot_log_bytes(settings: &Settings, warnings: &mut Vec<Warning>) -> u64 {
     let kib_max = LOG_BYTES_MAX >> 10;
-    let Some(asked) = settings.number("snapSizeLimitInKb") else {
+    let Some(requested) = settings.number("snapSizeLimitInKb") else {
         return LOG_BYTES_MAX;
     };
-    let kib = u64::try_from(asked).ok().filter(|kib| *kib > 0);
+    let kib = u64::try_from(requested).ok().filter(|kib| *kib > 0);
     match kib.filter(|kib| *kib <= kib_max) {
         Some(kib) => kib << 10,
         None => {
             warnings.push(Warning::note(format!(
-                "snapSizeLimitInKb={asked} is out of range; using {kib_max}, because startup reads the \
+                "snapSizeLimitInKb={requested} is out of range; using {kib_max}, because startup reads the \
                  whole log since the last snapshot"
             )));
             LOG_BYTES_MAX
@@ -28,12 +28,12 @@ pub(super) fn segment_bytes(settings: &Settings) -> u64 {
     u64::try_from(kib).expect("it is positive") << 10
 }
 
-/// The number of snapshots to keep. A new snapshot replaces the oldest, unless the interval is 0.
+/// The number of snapshots to keep. A purge interval of 0 or less keeps as many as possible.
 pub(super) fn snapshots_kept(
     settings: &Settings,
     warnings: &mut Vec<Warning>,
 ) -> Result<u32, ConfigError> {
-    let kept = bound(settings, "autopurge.snapRetainCount")?.unwrap_or(3);
+    let kept = non_negative(settings, "autopurge.snapRetainCount")?.unwrap_or(3);
     if kept < 3 {
         warnings.push(Warning::note(format!(
             "autopurge.snapRetainCount={kept} is below the minimum; using 3"

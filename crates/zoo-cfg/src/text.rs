@@ -5,11 +5,11 @@ use std::fmt::Write;
 /// Decodes UTF-8 or UTF-16, with or without a byte-order mark, and normalises line endings. Returns `None` for any
 /// other encoding.
 pub fn decode(bytes: &[u8]) -> Option<String> {
-    let text = decode_letters(bytes)?;
+    let text = decode_unicode(bytes)?;
     Some(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
-fn decode_letters(bytes: &[u8]) -> Option<String> {
+fn decode_unicode(bytes: &[u8]) -> Option<String> {
     let utf_16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let pairs = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
         String::from_utf16_lossy(&pairs.collect::<Vec<_>>())
@@ -55,7 +55,7 @@ fn is_invisible(character: char) -> bool {
 }
 
 /// A hint if the value uses syntax that properties files lack: trailing comments, quotes or variables.
-pub(super) fn misunderstanding(value: &str) -> Option<&'static str> {
+pub(super) fn syntax_hint(value: &str) -> Option<&'static str> {
     let is_quoted =
         |quote: char| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
     if value.contains(" #") || value.contains("\t#") {
@@ -69,14 +69,14 @@ pub(super) fn misunderstanding(value: &str) -> Option<&'static str> {
     }
 }
 
-/// The hint of [`misunderstanding`] in parentheses, to append to a message.
+/// The hint of [`syntax_hint`] in parentheses, to append to a message.
 pub(super) fn hint(value: &str) -> String {
-    let hint = misunderstanding(value);
+    let hint = syntax_hint(value);
     hint.map_or_else(String::new, |hint| format!(" ({hint})"))
 }
 
-/// As [`misunderstanding`], for the path of a directory.
-pub(crate) fn misunderstood_path(path: &str) -> Option<&'static str> {
+/// As [`syntax_hint`], for the path of a directory.
+pub(crate) fn path_syntax_hint(path: &str) -> Option<&'static str> {
     let has_drive = matches!(path.as_bytes(), [letter, b':', ..] if letter.is_ascii_alphabetic());
     if path.starts_with('~') {
         Some("`~` is not expanded; write an absolute path")
@@ -85,7 +85,7 @@ pub(crate) fn misunderstood_path(path: &str) -> Option<&'static str> {
     } else if is_placeholder(path) {
         Some("it contains a template placeholder; write the real path")
     } else {
-        misunderstanding(path)
+        syntax_hint(path)
     }
 }
 
@@ -128,10 +128,10 @@ mod tests {
     #[test]
     fn templates_leave_placeholders_and_directories_may_have_odd_names() {
         for path in ["%DATA%/zk", "{{ data_dir }}", "/srv/<name>", "@DATADIR@"] {
-            assert!(misunderstood_path(path).is_some(), "{path}");
+            assert!(path_syntax_hint(path).is_some(), "{path}");
         }
         for path in ["/srv/100%", "/srv/a@b/c@d", "/srv/a<b", "/srv/{a}"] {
-            assert_eq!(misunderstood_path(path), None, "{path}");
+            assert_eq!(path_syntax_hint(path), None, "{path}");
         }
     }
 

@@ -34,7 +34,7 @@ pub(super) fn number(
 }
 
 /// A count for which a negative number means 0, as in Apache ZooKeeper.
-pub(super) fn bound(settings: &Settings, key: &str) -> Result<Option<u32>, ConfigError> {
+pub(super) fn non_negative(settings: &Settings, key: &str) -> Result<Option<u32>, ConfigError> {
     let number = number(settings, key, INT)?;
     Ok(number.map(|number| u32::try_from(number.max(0)).expect("it is in range")))
 }

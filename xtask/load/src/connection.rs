@@ -27,10 +27,11 @@ pub(crate) struct Connection {
     stream: TcpStream,
     session: Option<Session>,
     pub(crate) to_send: Vec<u8>,
-    sent: usize,
+    send_offset: usize,
+    /// `received[read_start..read_end]` holds the bytes that have not been parsed yet.
     received: Vec<u8>,
-    consumed: usize,
-    filled: usize,
+    read_start: usize,
+    read_end: usize,
 }
 
 impl Connection {
@@ -68,37 +69,37 @@ impl Connection {
             stream,
             session: None,
             to_send: Vec::new(),
-            sent: 0,
+            send_offset: 0,
             received: vec![0; capacity],
-            consumed: 0,
-            filled: 0,
+            read_start: 0,
+            read_end: 0,
         })
     }
 
     /// Grows the receive buffer to `capacity`, if it holds no unread bytes.
     pub(crate) fn grow_buffer(&mut self, capacity: usize) {
-        if self.received.len() < capacity && self.consumed == self.filled {
+        if self.received.len() < capacity && self.read_start == self.read_end {
             self.received = vec![0; capacity];
         }
     }
 
     /// Sends until the socket would block.
     pub(crate) fn flush(&mut self) -> Result<()> {
-        while self.sent < self.to_send.len() {
-            let unsent = &self.to_send[self.sent..];
+        while self.send_offset < self.to_send.len() {
+            let unsent = &self.to_send[self.send_offset..];
             let written = match &mut self.session {
                 None => self.stream.write(unsent),
                 Some(session) => session.write(&mut self.stream, unsent),
             };
             match written {
-                Ok(count) => self.sent += count,
+                Ok(count) => self.send_offset += count,
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Err(error.into()),
             }
         }
         self.to_send.clear();
-        self.sent = 0;
+        self.send_offset = 0;
         match &mut self.session {
             Some(session) if session.is_unsent() => match session.flush(&mut self.stream) {
                 Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error.into()),
@@ -110,18 +111,18 @@ impl Connection {
 
     /// Reads from the socket once; returns whether more bytes may be waiting.
     pub(crate) fn fill(&mut self) -> Result<bool> {
-        if self.consumed == self.filled {
-            (self.consumed, self.filled) = (0, 0);
-        } else if self.received.len() - self.filled < self.received.len() / 4 {
-            self.received.copy_within(self.consumed..self.filled, 0);
-            self.filled -= self.consumed;
-            self.consumed = 0;
-            if self.received.len() - self.filled < self.received.len() / 2 {
+        if self.read_start == self.read_end {
+            (self.read_start, self.read_end) = (0, 0);
+        } else if self.received.len() - self.read_end < self.received.len() / 4 {
+            self.received.copy_within(self.read_start..self.read_end, 0);
+            self.read_end -= self.read_start;
+            self.read_start = 0;
+            if self.received.len() - self.read_end < self.received.len() / 2 {
                 self.received.resize(self.received.len() * 2, 0);
             }
         }
         loop {
-            let free = &mut self.received[self.filled..];
+            let free = &mut self.received[self.read_end..];
             let length = free.len();
             let read = match &mut self.session {
                 None => self.stream.read(free),
@@ -133,7 +134,7 @@ impl Connection {
                     return Ok(true);
                 }
                 Ok(count) => {
-                    self.filled += count;
+                    self.read_end += count;
                     // A TLS read returns one record, even if the socket has more.
                     return Ok(count == length || self.session.is_some());
                 }
@@ -146,10 +147,10 @@ impl Connection {
 
     /// The body of the next whole frame.
     pub(crate) fn next_frame(&mut self) -> Option<&[u8]> {
-        let body = Reader(&self.received[self.consumed..self.filled]).buffer()??;
-        let start = self.consumed + 4;
+        let body = Reader(&self.received[self.read_start..self.read_end]).buffer()??;
+        let start = self.read_start + 4;
         let end = start + body.len();
-        self.consumed = end;
+        self.read_start = end;
         Some(&self.received[start..end])
     }
 }

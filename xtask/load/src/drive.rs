@@ -72,7 +72,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 /// A connection, and its unanswered requests.
 struct Client {
     connection: Connection,
-    is_open: bool,
+    has_session: bool,
     in_flight: VecDeque<Instant>,
     xid: i32,
     created: u64,
@@ -131,7 +131,7 @@ impl<'o> Load<'o> {
             connection.flush()?;
             clients.push(Client {
                 connection,
-                is_open: false,
+                has_session: false,
                 in_flight: VecDeque::new(),
                 xid: 0,
                 created: 0,
@@ -148,7 +148,7 @@ impl<'o> Load<'o> {
             refills_pipelines: false,
         };
         let deadline = Instant::now() + TIMEOUT;
-        while !load.clients.iter().all(|client| client.is_open) {
+        while !load.clients.iter().all(|client| client.has_session) {
             ensure!(Instant::now() < deadline, "a server opens no session");
             load.poll_once(Duration::from_millis(100))?;
         }
@@ -229,7 +229,6 @@ impl<'o> Load<'o> {
         Ok(self.stats.errors == before)
     }
 
-    /// Waits for every answer.
     fn await_replies(&mut self) -> Result<()> {
         for client in &mut self.clients {
             client.connection.flush()?;
@@ -257,7 +256,7 @@ impl<'o> Load<'o> {
             }
             None => {
                 self.refills_pipelines = true;
-                (0..self.clients.len()).try_for_each(|index| self.top_up(index))?;
+                (0..self.clients.len()).try_for_each(|index| self.refill_pipeline(index))?;
                 while Instant::now() < until {
                     self.poll_once(POLL_TIMEOUT)?;
                 }
@@ -286,7 +285,7 @@ impl<'o> Load<'o> {
                 }
             }
             if self.refills_pipelines {
-                self.top_up(index)?;
+                self.refill_pipeline(index)?;
             }
             self.clients[index].connection.flush()?;
         }
@@ -297,17 +296,18 @@ impl<'o> Load<'o> {
         let now = Instant::now();
         let client = &mut self.clients[index];
         while let Some(body) = client.connection.next_frame() {
-            if !client.is_open {
-                let granted = codec::int(body, 4).context("a short answer to the first frame")?;
-                ensure!(granted > 0, "the server opens no session");
-                client.is_open = true;
+            if !client.has_session {
+                let timeout = codec::int(body, codec::TIMEOUT_OFFSET)
+                    .context("a short answer to the first frame")?;
+                ensure!(timeout > 0, "the server opens no session");
+                client.has_session = true;
                 continue;
             }
             let xid = codec::int(body, 0).context("an answer without a number")?;
             if xid < 0 {
                 continue;
             }
-            let code = codec::int(body, 12).context("an answer without a code")?;
+            let code = codec::int(body, codec::ERROR_OFFSET).context("an answer without a code")?;
             let sent_at = client
                 .in_flight
                 .pop_front()
@@ -318,7 +318,7 @@ impl<'o> Load<'o> {
         Ok(())
     }
 
-    fn top_up(&mut self, index: usize) -> Result<()> {
+    fn refill_pipeline(&mut self, index: usize) -> Result<()> {
         while self.clients[index].in_flight.len() < self.options.depth {
             self.send_random(index, Instant::now());
         }

@@ -106,7 +106,7 @@ struct Pipeline {
 
 struct Session {
     connection: Connection,
-    is_open: bool,
+    has_session: bool,
     in_flight: usize,
 }
 
@@ -119,7 +119,7 @@ impl Pipeline {
             codec::handshake(&mut connection.to_send, SESSION_MS);
             Ok(Session {
                 connection,
-                is_open: false,
+                has_session: false,
                 in_flight: 1,
             })
         };
@@ -142,7 +142,7 @@ impl Pipeline {
         let mut events = Events::with_capacity(self.sessions.len());
         loop {
             for session in &mut self.sessions {
-                while session.is_open && session.in_flight < depth {
+                while session.has_session && session.in_flight < depth {
                     self.xid += 1;
                     if next(&mut session.connection.to_send, self.xid).is_none() {
                         break;
@@ -174,14 +174,14 @@ impl Pipeline {
             let more = session.connection.fill()?;
             while let Some(body) = session.connection.next_frame() {
                 session.in_flight -= 1;
-                if session.is_open {
+                if session.has_session {
                     let code = error_code(body).context("a reply is too short")?;
                     ensure!(code == expected, "a request failed with error {code}");
                     self.zxid = codec::long(body, 4).expect("the zxid precedes the code");
                 } else {
-                    let timeout = codec::int(body, 4).unwrap_or(0);
+                    let timeout = codec::int(body, codec::TIMEOUT_OFFSET).unwrap_or(0);
                     ensure!(timeout > 0, "the server refused a session");
-                    session.is_open = true;
+                    session.has_session = true;
                 }
             }
             if !more {
@@ -195,7 +195,7 @@ impl Pipeline {
 fn error_code(reply: &[u8]) -> Option<i32> {
     const HEADER_BYTES: usize = 16;
     const FAILED_OPERATION_BYTES: usize = 13;
-    let code = codec::int(reply, 12)?;
+    let code = codec::int(reply, codec::ERROR_OFFSET)?;
     if code != OK || codec::int(reply, HEADER_BYTES) != Some(-1) {
         return Some(code);
     }

@@ -39,6 +39,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let mut poll = Poll::new()?;
     poll.registry()
         .register(&mut listener, LISTENER, Interest::READABLE)?;
+    // The flag says whether the connection has completed its handshake.
     let mut connections: BTreeMap<Token, (Connection, bool)> = BTreeMap::new();
     let mut next = 0;
     let mut events = Events::with_capacity(1024);
@@ -64,8 +65,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             }
         }
         for token in &ready {
-            if let Some((connection, is_open)) = connections.get_mut(token)
-                && floor.handle_readable(*token, connection, is_open).is_err()
+            if let Some((connection, has_session)) = connections.get_mut(token)
+                && floor
+                    .handle_readable(*token, connection, has_session)
+                    .is_err()
             {
                 connections.remove(token);
             }
@@ -132,20 +135,21 @@ impl Floor {
         &mut self,
         token: Token,
         connection: &mut Connection,
-        is_open: &mut bool,
+        has_session: &mut bool,
     ) -> Result<()> {
-        if *is_open {
+        if *has_session {
             connection.grow_buffer(BUFFER_BYTES);
         }
         let mut replies = std::mem::take(&mut connection.to_send);
         loop {
             let more = connection.fill()?;
             while let Some(body) = connection.next_frame() {
-                if *is_open {
+                if *has_session {
                     self.handle_request(token, body, &mut replies)?;
                 } else {
-                    *is_open = true;
+                    *has_session = true;
                     self.to_log.extend_from_slice(body);
+                    // A connect response: protocol version, timeout, session ID, password and read-only flag.
                     let frame = Frame::begin(&mut replies).int(0).int(40_000).long(1);
                     frame.bytes(&[0; 16]).bool(false).end();
                 }
@@ -160,6 +164,7 @@ impl Floor {
 
     fn handle_request(&mut self, token: Token, body: &[u8], replies: &mut Vec<u8>) -> Result<()> {
         let xid = codec::int(body, 0).context("a request has a number")?;
+        // A reply header: xid, zxid and error code.
         let frame = Frame::begin(replies).int(xid).long(1).int(0);
         let frame = match codec::int(body, 4).context("a request has an opcode")? {
             opcode::GET_DATA => {

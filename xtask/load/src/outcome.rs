@@ -1,4 +1,4 @@
-//! The results of a load, and its cost.
+//! Measures a load run's throughput and latency, and the CPU time and memory that the servers used for it.
 
 use super::processes::{cpu_time, resident};
 use anyhow::{Result, ensure};
@@ -131,6 +131,6 @@ fn micros(duration: Duration) -> u64 {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "only used in reports")]
-fn float(count: u64) -> f64 {
+pub(crate) fn float(count: u64) -> f64 {
     count as f64
 }

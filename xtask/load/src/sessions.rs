@@ -2,7 +2,7 @@
 
 use super::connection::{Connection, connector};
 use super::drive::{SESSION_MS, TIMEOUT};
-use super::outcome::cpu_times;
+use super::outcome::{cpu_times, float};
 use super::processes::resident;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -21,7 +21,7 @@ const OPENING_AT_ONCE: usize = 32;
 /// Enough for a small reply. Allocating more would cost as much as opening the session.
 const BUFFER_BYTES: usize = 256;
 const WATCHED: &str = "/watched";
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -61,15 +61,15 @@ struct Outcome {
 /// Opens sessions, and holds them.
 pub(crate) fn sessions(options: &Options) -> Result<()> {
     let pid = *options.pids.first().context("a server has a process")?;
-    let spent = || cpu_times(&options.pids);
-    let (memory, before) = (resident(pid)?, spent()?);
+    let cpu_micros = || cpu_times(&options.pids);
+    let (memory, before) = (resident(pid)?, cpu_micros()?);
     let started = Instant::now();
     let pool = Pool::open(options)?;
     let took = started.elapsed();
     let count = u64::try_from(options.connections)?;
     let mut outcome = Outcome {
         per_second: per(count, took.as_secs_f64()),
-        server_us: 1.0 / per(count, float(spent()? - before)),
+        server_us: 1.0 / per(count, float(cpu_micros()? - before)),
         ..Outcome::default()
     };
     if options.hold_ms > 0 {
@@ -133,26 +133,21 @@ fn per(count: u64, whole: f64) -> f64 {
     float(count) / whole.max(f64::MIN_POSITIVE)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "only used in reports")]
-fn float(count: u64) -> f64 {
-    count as f64
-}
-
 /// The connections, with counts of open sessions, outstanding requests and watch events.
 struct Pool {
     poll: Poll,
     tls: Option<Connector>,
     events: Events,
-    clients: Vec<(Connection, IsOpen)>,
+    clients: Vec<(Connection, Handshake)>,
     open: usize,
     unanswered: usize,
     notified: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum IsOpen {
-    No,
-    Yes,
+enum Handshake {
+    Pending,
+    Done,
 }
 
 impl Pool {
@@ -181,7 +176,7 @@ impl Pool {
         let mut connection = Connection::dial(address, tls, BUFFER_BYTES, registry, token)?;
         codec::handshake(&mut connection.to_send, SESSION_MS);
         connection.flush()?;
-        self.clients.push((connection, IsOpen::No));
+        self.clients.push((connection, Handshake::Pending));
         Ok(())
     }
 
@@ -208,24 +203,25 @@ impl Pool {
     }
 
     fn poll_once(&mut self) -> Result<()> {
-        match self.poll.poll(&mut self.events, Some(PAUSE)) {
+        match self.poll.poll(&mut self.events, Some(POLL_TIMEOUT)) {
             Err(error) if error.kind() != std::io::ErrorKind::Interrupted => {
                 return Err(error.into());
             }
             Ok(()) | Err(_) => {}
         }
         for event in &self.events {
-            let Some((connection, is_open)) = self.clients.get_mut(event.token().0) else {
+            let Some((connection, handshake)) = self.clients.get_mut(event.token().0) else {
                 continue;
             };
             connection.flush()?;
             loop {
                 let more = connection.fill()?;
                 while let Some(body) = connection.next_frame() {
-                    if *is_open == IsOpen::No {
-                        let granted = codec::int(body, 4).context("a short first answer")?;
-                        ensure!(granted > 0, "the server opens no session");
-                        *is_open = IsOpen::Yes;
+                    if *handshake == Handshake::Pending {
+                        let timeout = codec::int(body, codec::TIMEOUT_OFFSET)
+                            .context("a short first answer")?;
+                        ensure!(timeout > 0, "the server opens no session");
+                        *handshake = Handshake::Done;
                         self.open += 1;
                     } else if codec::int(body, 0) == Some(codec::EVENT_XID) {
                         self.notified += 1;

@@ -1,4 +1,4 @@
-//! The paths and values of large trees.
+//! Generates the paths and value sizes of the large trees that `load fill` creates.
 
 use super::work;
 use clap::ValueEnum;
@@ -47,6 +47,7 @@ impl Shape {
             Shape::Clickhouse if number.is_multiple_of(TABLE_ZNODES) => {
                 let table = table(number / TABLE_ZNODES);
                 let parts = format!("{table}/{PARTS}/");
+                // Only the first table creates the ancestors that all tables share.
                 let shared = if number == 0 { 1 } else { table.len() };
                 let ends = parts.match_indices('/').filter(|(end, _)| *end >= shared);
                 let directories = ends.map(|(end, _)| parts[..end].to_owned());

@@ -1,4 +1,4 @@
-//! Checks that the tests named by the documentation exist.
+//! Checks `statements.md`, whose tables pair each claim in the documentation with tests: those tests must exist.
 
 use super::Findings;
 use super::files::tracked;
@@ -17,12 +17,12 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
         tests.extend(tests_in(&text).map(|test| format!("{package}::{test}")));
     }
     let document = fs::read_to_string(root().join(DOCUMENT)).context(DOCUMENT)?;
-    for (line, claim) in claims(&document) {
+    for (line, claim) in cited_tests(&document) {
         if !tests.contains(claim) {
             findings.error(format!("{DOCUMENT}:{line}: there is no test {claim}"));
         }
     }
-    for line in rows_without_proof(&document) {
+    for line in rows_without_test(&document) {
         findings.error(format!("{DOCUMENT}:{line}: a row names no test"));
     }
     Ok(())
@@ -50,7 +50,7 @@ fn tests_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The entries `package::test` in tables, with their lines.
-fn claims(document: &str) -> impl Iterator<Item = (usize, &str)> {
+fn cited_tests(document: &str) -> impl Iterator<Item = (usize, &str)> {
     rows(document).flat_map(|(line, row)| {
         row.split('`')
             .skip(1)
@@ -60,13 +60,13 @@ fn claims(document: &str) -> impl Iterator<Item = (usize, &str)> {
     })
 }
 
-/// Rows of tables with a column of proofs that have none.
-fn rows_without_proof(document: &str) -> impl Iterator<Item = usize> {
-    let mut has_proofs = false;
+/// The line numbers of rows that cite no test in their "proved by" column.
+fn rows_without_test(document: &str) -> impl Iterator<Item = usize> {
+    let mut has_test_column = false;
     rows(document).filter_map(move |(line, row)| {
         if row.contains("| proved by") {
-            has_proofs = true;
-        } else if !row.starts_with("| ---") && has_proofs && !row.contains("::") {
+            has_test_column = true;
+        } else if !row.starts_with("| ---") && has_test_column && !row.contains("::") {
             return Some(line);
         }
         None
@@ -103,8 +103,8 @@ mod tests {
     fn claims_are_what_tables_quote_with_a_package() {
         let document = "`wal::not_in_a_table`\n| § | proved by |\n| --- | --- |\n\
                         | `mntr` | `wal::one` `sim::two` |\n| nothing | |\n";
-        let found: Vec<_> = claims(document).collect();
+        let found: Vec<_> = cited_tests(document).collect();
         assert_eq!(found, [(4, "wal::one"), (4, "sim::two")]);
-        assert_eq!(rows_without_proof(document).collect::<Vec<_>>(), [5]);
+        assert_eq!(rows_without_test(document).collect::<Vec<_>>(), [5]);
     }
 }

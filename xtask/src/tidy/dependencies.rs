@@ -1,4 +1,4 @@
-//! Checks dependencies. A pure crate may use only a short list of libraries, and the crates below it.
+//! Checks dependencies. A pure (sans-IO, `no_std`) crate may use only listed libraries and lower-layer crates.
 
 use super::{Findings, PURE};
 use anyhow::Result;
@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use xtask::{cargo, output};
 
 /// Allowed libraries; all build without std. Without std, `time` cannot read the clock.
-const LIBRARIES: [&str; 18] = [
+const ALLOWED_LIBRARIES: [&str; 18] = [
     "adler2",
     "base64",
     "constant_time_eq",
@@ -83,7 +83,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
 ];
 
 /// Common libraries that a pure crate may not use, with the reason and the replacement.
-const INSTEAD: [(&str, &str, &str); 15] = [
+const BANNED_LIBRARIES: [(&str, &str, &str); 15] = [
     (
         "ahash",
         "its keys come from the process",
@@ -146,7 +146,7 @@ const INSTEAD: [(&str, &str, &str); 15] = [
 ];
 
 /// Dependencies that a crate must not have, even indirectly.
-const KEPT_OUT: [(&str, &[&str]); 6] = [
+const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 6] = [
     // The oracles must not share the server's bugs, and must also work on real servers.
     ("sim-oracles", &["replica"]),
     ("sim-script", &["replica"]),
@@ -169,10 +169,10 @@ const TOOLS: [&str; 8] = [
 ];
 
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
-    for (name, kept_out) in KEPT_OUT {
+    for (name, forbidden) in FORBIDDEN_TRANSITIVE {
         let tree = ["tree", "--quiet", "--edges", "normal", "--prefix", "none"];
         let all = names(&output(cargo().args(tree).args(["--package", name]))?);
-        for found in kept_out.iter().filter(|other| all.contains(**other)) {
+        for found in forbidden.iter().filter(|other| all.contains(**other)) {
             findings.error(format!("{name} must not depend on {found}"));
         }
     }
@@ -182,7 +182,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
             .iter()
             .find(|(of, _)| *of == name)
             .map_or(&[][..], |(_, all)| all);
-        for dependency in direct(name)? {
+        for dependency in direct_dependencies(name)? {
             if members.contains(&dependency) {
                 if !allowed.contains(&dependency.as_str()) {
                     findings.error(format!(
@@ -191,14 +191,14 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                         listed(allowed)
                     ));
                 }
-            } else if !LIBRARIES.contains(&dependency.as_str()) {
-                findings.error(refusal(name, &dependency));
+            } else if !ALLOWED_LIBRARIES.contains(&dependency.as_str()) {
+                findings.error(banned_message(name, &dependency));
             }
         }
     }
     let is_tool = |name: &&String| TOOLS.contains(&name.as_str());
     for name in members.iter().filter(|name| !is_tool(name)) {
-        for dependency in direct(name)?.iter().filter(is_tool) {
+        for dependency in direct_dependencies(name)?.iter().filter(is_tool) {
             findings.error(format!(
                 "{name} depends on {dependency}, which is a tool, not a library"
             ));
@@ -207,8 +207,8 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
     Ok(())
 }
 
-fn refusal(name: &str, dependency: &str) -> String {
-    match INSTEAD
+fn banned_message(name: &str, dependency: &str) -> String {
+    match BANNED_LIBRARIES
         .iter()
         .find(|(library, _, _)| *library == dependency)
     {
@@ -217,7 +217,7 @@ fn refusal(name: &str, dependency: &str) -> String {
         }
         None => format!(
             "{name} depends on {dependency}, which is not on the allow list for pure crates: {}",
-            listed(&LIBRARIES)
+            listed(&ALLOWED_LIBRARIES)
         ),
     }
 }
@@ -239,7 +239,7 @@ fn members() -> Result<BTreeSet<String>> {
 }
 
 /// The direct dependencies of a package, those of its tests left out.
-fn direct(package: &str) -> Result<BTreeSet<String>> {
+fn direct_dependencies(package: &str) -> Result<BTreeSet<String>> {
     let printed = output(cargo().args([
         "tree",
         "--quiet",
@@ -283,7 +283,7 @@ mod tests {
 
     #[test]
     fn a_refusal_names_the_reason_and_the_replacement() {
-        let text = refusal("wal", "rand");
+        let text = banned_message("wal", "rand");
         assert!(
             text.contains("ambient randomness") && text.contains("rand_chacha"),
             "{text}"

@@ -1,4 +1,4 @@
-//! Checks Rust sources for required attributes and forbidden constructs.
+//! Checks Rust sources for unfinished code, sleeping tests, and uses of std in the pure (sans-IO) crates.
 
 use super::files::tracked;
 use super::{Findings, PURE};
@@ -47,7 +47,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
         .flat_map(|(name, text)| test_modules(name, text))
         .collect();
     for (name, text) in &sources {
-        let is_test = test_modules.iter().any(|module| belongs(name, module));
+        let is_test = test_modules.iter().any(|module| is_in_module(name, module));
         for finding in unfinished(text).chain(sleeping_tests(name, text)) {
             findings.error(format!("{name}:{finding}"));
         }
@@ -87,7 +87,7 @@ fn test_modules(name: &str, text: &str) -> Vec<String> {
 }
 
 /// Whether the file is `module` or one of its submodules.
-fn belongs(name: &str, module: &str) -> bool {
+fn is_in_module(name: &str, module: &str) -> bool {
     name.strip_prefix(module)
         .is_some_and(|rest| rest == ".rs" || rest.starts_with('/'))
 }
@@ -183,11 +183,14 @@ mod tests {
             test_modules("crates/a/src/b.rs", text),
             ["crates/a/src/b/cluster"]
         );
-        assert!(belongs(
+        assert!(is_in_module(
             "crates/a/src/cluster/world.rs",
             "crates/a/src/cluster"
         ));
-        assert!(!belongs("crates/a/src/clusters.rs", "crates/a/src/cluster"));
+        assert!(!is_in_module(
+            "crates/a/src/clusters.rs",
+            "crates/a/src/cluster"
+        ));
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Compares Vivarium with its peers: the same workloads through the client protocol, in turns, on this machine.
+//! `cargo xtask bench`: runs the same workloads on Vivarium and its competitors, and checks the results against our
+//! performance goals. Each benchmark (`Case`) has several rounds, and each round measures every product once.
 
 mod case;
 mod cases;
@@ -16,10 +17,10 @@ mod trained;
 mod workloads;
 
 use self::case::{Case, Group};
-use self::cluster::{Cluster, Length};
-use self::programs::{Kind, Programs};
+use self::cluster::{Cluster, Timing};
+use self::programs::{Product, Programs};
 use self::report::Report;
-use self::rounds::Shared;
+use self::rounds::SharedClusters;
 use crate::process::build_fastest;
 use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
@@ -90,10 +91,10 @@ impl Options {
     fn cases(&self) -> Vec<Case> {
         let is_all = !self.goals && !self.size && self.failures.is_none();
         let is_selected = |case: &Case| {
-            let is_usual = is_all || self.goals && !case.goals.is_empty();
+            let is_standard = is_all || self.goals && !case.goals.is_empty();
             match case.group {
-                Group::Usual => is_usual,
-                Group::Failure => is_usual || self.failures.is_some(),
+                Group::Standard => is_standard,
+                Group::Failure => is_standard || self.failures.is_some(),
                 Group::Size => self.size,
                 Group::Soak => self.soak_minutes() > 0,
             }
@@ -107,7 +108,7 @@ impl Options {
         for case in &mut cases {
             let failures = self.failures.filter(|_| case.group == Group::Failure);
             case.rounds = failures.or(self.rounds).unwrap_or(case.rounds);
-            if case.group == Group::Usual && self.rounds.is_none() {
+            if case.group == Group::Standard && self.rounds.is_none() {
                 case.rounds_if_missed = ROUNDS_IF_MISSED;
             }
         }
@@ -128,14 +129,14 @@ struct Bench {
 
 impl Bench {
     /// Starts servers with additional `zoo.cfg` lines.
-    fn start(&self, kind: Kind, servers: usize, lines: &str) -> Result<Cluster<'_>> {
-        Cluster::start(&self.programs, kind, servers, lines)
+    fn start(&self, product: Product, servers: usize, lines: &str) -> Result<Cluster<'_>> {
+        Cluster::start(&self.programs, product, servers, lines)
     }
 
-    fn length(&self) -> Length {
-        Length {
-            warm_up: self.ms / 5,
-            counted: self.ms,
+    fn timing(&self) -> Timing {
+        Timing {
+            warm_up_ms: self.ms / 5,
+            measure_ms: self.ms,
         }
     }
 }
@@ -150,7 +151,8 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         }
         return Ok(ExitCode::SUCCESS);
     }
-    let is_needed = |kind| !options.alone && cases.iter().any(|case| case.kinds.contains(&kind));
+    let is_needed =
+        |product| !options.alone && cases.iter().any(|case| case.products.contains(&product));
     let bench = Bench {
         programs: Programs::find(is_needed, options.beside.as_deref())?,
         ms: options.ms,
@@ -162,7 +164,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         rows: Vec::new(),
     };
     let mut problems = Vec::new();
-    let mut shared = Shared::default();
+    let mut shared = SharedClusters::default();
     for (index, case) in cases.iter().enumerate() {
         eprintln!("bench: {} of {}: {}", index + 1, cases.len(), case.name);
         let start = Instant::now();
@@ -178,7 +180,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
                 let problem = format!("{}: could not be measured: {error:#}", case.name);
                 eprintln!("bench: {problem}");
                 problems.push(problem);
-                shared = Shared::default();
+                shared = SharedClusters::default();
             }
         }
         // An interrupted run keeps what it has measured.
@@ -223,9 +225,9 @@ mod tests {
 
     #[test]
     fn size_and_soak_tests_run_only_on_request() {
-        let is_usual = |case: &Case| matches!(case.group, Group::Usual | Group::Failure);
-        assert!(cases("").iter().all(is_usual));
-        assert!(cases("--goals").iter().all(is_usual));
+        let is_standard = |case: &Case| matches!(case.group, Group::Standard | Group::Failure);
+        assert!(cases("").iter().all(is_standard));
+        assert!(cases("--goals").iter().all(is_standard));
         assert_eq!(cases("--size").len(), 2);
         assert_eq!(cases("--goals --size").len(), cases("--goals").len() + 2);
     }

@@ -1,4 +1,4 @@
-//! Measures which lines of the pure crates simulated runs reach, without the help of any other test.
+//! Measures the line coverage that the simulator alone achieves in the protocol crates.
 
 mod lines;
 

@@ -141,6 +141,20 @@ impl Ensemble {
         Ok(())
     }
 
+    /// Adds client addresses to the `server.N` lines, so that clients can discover the servers.
+    pub(crate) fn add_client_addresses(&self) -> Result<()> {
+        for server in &self.servers {
+            let file = server.folder.join("zoo.cfg");
+            let mut text = fs::read_to_string(&file)?;
+            for peer in &self.servers {
+                let ports = format!(":{}:{}", peer.quorum, peer.election);
+                text = text.replace(&ports, &format!("{ports};{}", peer.client));
+            }
+            fs::write(file, text)?;
+        }
+        Ok(())
+    }
+
     /// Sets an environment variable for servers that start from now on.
     pub(crate) fn set_variable(&mut self, name: &str, value: &OsStr) {
         let mut assignment = OsString::from(format!("{name}="));
@@ -203,7 +217,6 @@ impl Ensemble {
         self.servers.len()
     }
 
-    /// A server's client address.
     pub(crate) fn client(&self, index: usize) -> SocketAddr {
         self.servers[index].client
     }
@@ -429,11 +442,11 @@ fn parse_status(text: &str) -> Option<Status> {
 const PORTS: (u16, u16) = (12_000, 18_000);
 const ATTEMPTS: usize = 1000;
 
-static NEXT: AtomicU64 = AtomicU64::new(0);
+static NEXT_PORT_SEED: AtomicU64 = AtomicU64::new(0);
 
 /// Free ports. Later calls return other ports, so that servers that do not listen yet keep their ports.
 pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>> {
-    let mut ports_to_try = Ports::new();
+    let mut ports_to_try = RandomPorts::new();
     let mut listeners = Vec::new();
     let mut ports = Vec::new();
     for _ in 0..ATTEMPTS {
@@ -451,7 +464,7 @@ pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>> {
 
 /// The first port of `count` free ports in a row.
 pub(crate) fn free_port_range(count: u16) -> Result<u16> {
-    let mut ports_to_try = Ports::new();
+    let mut ports_to_try = RandomPorts::new();
     for _ in 0..ATTEMPTS {
         let first = ports_to_try.next();
         if (first..first + count).all(|port| listen(port).is_ok()) {
@@ -462,12 +475,12 @@ pub(crate) fn free_port_range(count: u16) -> Result<u16> {
 }
 
 /// Ports in an order that differs from process to process, and from one call to the next.
-struct Ports(ChaCha8Rng);
+struct RandomPorts(ChaCha8Rng);
 
-impl Ports {
+impl RandomPorts {
     fn new() -> Self {
-        let seed = u64::from(std::process::id()) << 16 | NEXT.fetch_add(1, Relaxed);
-        Ports(ChaCha8Rng::seed_from_u64(seed))
+        let seed = u64::from(std::process::id()) << 16 | NEXT_PORT_SEED.fetch_add(1, Relaxed);
+        RandomPorts(ChaCha8Rng::seed_from_u64(seed))
     }
 
     fn next(&mut self) -> u16 {

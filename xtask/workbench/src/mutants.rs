@@ -1,5 +1,5 @@
-//! Enables the wrong variants of `mutant!` one at a time, until a simulated run or a test of its crate fails.
-//! `sim/mutants.md` lists them.
+//! Mutation testing. A mutant is a deliberate bug, written with `mutant!` and listed in `sim/mutants.md`. Each is
+//! enabled in turn, and is "killed" if a test fails or a simulation run violates a rule (an invariant).
 
 mod table;
 
@@ -113,7 +113,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     mutants.retain(|name, _| only.is_empty() || only.contains(name));
     let simulator = build_mutants()?;
     let table = Table::load()?;
-    let mut blessed = table.clone();
+    let mut updated_table = table.clone();
     if !options.json {
         println!(
             "{:<44} {:<12} {:>6}  {:<18} rule",
@@ -127,13 +127,13 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         print(options, &outcome);
         cpu_seconds += outcome.search.cpu_seconds;
         match outcome.search.kills.first() {
-            Some(kill) if kill.seed.is_some() => blessed.set_rule(&outcome.name, &kill.rule),
+            Some(kill) if kill.seed.is_some() => updated_table.set_rule(&outcome.name, &kill.rule),
             Some(_) => {}
             None => survivors.push(outcome.name),
         }
     })?;
     if options.bless {
-        blessed.save()?;
+        updated_table.save()?;
     }
     if !options.json {
         let killed = count - survivors.len();
@@ -288,8 +288,8 @@ fn search_tests(name: &str, tested: &str) -> Result<Search> {
     if !by_package.contains_key(tested) {
         by_package.insert(tested.to_owned(), run_tests(tested)?);
     }
-    let is_noticed = by_package[tested].contains(&format!("{name}: "));
-    let kill = is_noticed.then(|| Kill {
+    let is_killed = by_package[tested].contains(&format!("{name}: "));
+    let kill = is_killed.then(|| Kill {
         seed: None,
         profile: None,
         rule: format!("tests of `{tested}`"),

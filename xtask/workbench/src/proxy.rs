@@ -65,7 +65,6 @@ impl Proxy {
         Ok(Proxy { port, shared })
     }
 
-    /// The listening address.
     pub(crate) fn address(&self) -> SocketAddr {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.port))
     }

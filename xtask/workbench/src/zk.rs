@@ -40,7 +40,7 @@ pub(crate) enum Failure {
     /// The server returned this error code.
     Refused(i32),
     /// The connection was lost, so the operation may or may not have been applied.
-    Unknown(io::Error),
+    ConnectionLoss(io::Error),
     /// The session has expired.
     Expired,
 }
@@ -49,7 +49,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Failure::Refused(code) => write!(f, "refused with {code}"),
-            Failure::Unknown(error) => write!(f, "connection lost: {error}"),
+            Failure::ConnectionLoss(error) => write!(f, "connection lost: {error}"),
             Failure::Expired => f.write_str("the session is over"),
         }
     }
@@ -59,7 +59,7 @@ impl std::error::Error for Failure {}
 
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
-        Failure::Unknown(error)
+        Failure::ConnectionLoss(error)
     }
 }
 
@@ -153,7 +153,8 @@ impl Zk {
         })?;
         decode(&self.reply(self.xid)?, |results| {
             // In a failed multi every result is an error, which is 0 before the operation that failed.
-            while results.int()? == opcode::ERROR && results.take(5)?[0] == 0 {
+            while results.int()? == opcode::ERROR && results.byte()? == 0 {
+                let _header_error = results.int()?;
                 if let code @ ..0 = results.int()? {
                     return Some(Err(Failure::Refused(code)));
                 }
@@ -225,7 +226,7 @@ impl Zk {
     }
 
     /// Sends an `addWatch` for a persistent recursive watch.
-    pub(crate) fn send_watch_below(&mut self, path: &str) -> Result<(), Failure> {
+    pub(crate) fn send_recursive_watch(&mut self, path: &str) -> Result<(), Failure> {
         const PERSISTENT_RECURSIVE: i32 = 1;
         self.send(opcode::ADD_WATCH, |frame| {
             frame.bytes(path.as_bytes()).int(PERSISTENT_RECURSIVE)

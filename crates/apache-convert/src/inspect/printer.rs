@@ -11,14 +11,14 @@ use znode_tree::is_within;
 pub(super) struct Printer<'p> {
     pub(super) out: &'p mut dyn Write,
     /// The only subtree to show.
-    pub(super) top: Option<&'p str>,
+    pub(super) subtree: Option<&'p str>,
     pub(super) json: bool,
 }
 
 impl Printer<'_> {
     /// A line about the file as a whole, which filtered and JSON output leave out.
     pub(super) fn note(&mut self, text: impl Display) -> io::Result<()> {
-        if self.top.is_some() || self.json {
+        if self.subtree.is_some() || self.json {
             return Ok(());
         }
         writeln!(self.out, "{text}")
@@ -27,11 +27,11 @@ impl Printer<'_> {
     pub(super) fn sessions(
         &mut self,
         sessions: impl Iterator<Item = (SessionId, i32)>,
-        owned: &BTreeMap<i64, u32>,
+        ephemeral_counts: &BTreeMap<i64, u32>,
     ) -> io::Result<()> {
         for (session, timeout_ms) in sessions {
-            let ephemerals = owned.get(&session.0).copied().unwrap_or(0);
-            if self.json && self.top.is_none() {
+            let ephemerals = ephemeral_counts.get(&session.0).copied().unwrap_or(0);
+            if self.json && self.subtree.is_none() {
                 let line = json!({ "session": session.to_string(), "timeout_ms": timeout_ms, "ephemerals": ephemerals });
                 writeln!(self.out, "{line}")?;
             }
@@ -49,7 +49,10 @@ impl Printer<'_> {
         acl: &[Acl],
         stat: &StoredStat,
     ) -> io::Result<()> {
-        if self.top.is_some_and(|top| !is_within(path, top)) {
+        if self
+            .subtree
+            .is_some_and(|subtree| !is_within(path, subtree))
+        {
             return Ok(());
         }
         let fields: [(&str, Value); 11] = [
@@ -80,10 +83,10 @@ impl Printer<'_> {
     }
 
     pub(super) fn transaction(&mut self, header: &TxnHeader, txn: &Txn) -> io::Result<()> {
-        if !is_shown(txn, self.top) {
+        if !is_shown(txn, self.subtree) {
             return Ok(());
         }
-        let (date, operation) = (Date::of(header.time), operation(txn, self.top));
+        let (date, operation) = (Date::of(header.time), format_txn(txn, self.subtree));
         let previous = Zxid(header.zxid.0.saturating_sub(1));
         if self.json {
             let line = json!({
@@ -93,7 +96,7 @@ impl Printer<'_> {
                 "zxid": header.zxid.to_string(),
                 "previous_zxid": previous.to_string(),
                 "operation": operation,
-                "paths": changed_paths(txn, self.top.unwrap_or("/")),
+                "paths": changed_paths(txn, self.subtree.unwrap_or("/")),
             });
             return writeln!(self.out, "{line}");
         }
@@ -103,24 +106,24 @@ impl Printer<'_> {
             self.out,
             "{date} session {session} cxid {cxid:#x} zxid {zxid} {operation}"
         )?;
-        if self.top.is_some() {
+        if self.subtree.is_some() {
             write!(self.out, " previous {previous}")?;
         }
         writeln!(self.out)
     }
 }
 
-fn is_shown(txn: &Txn, top: Option<&str>) -> bool {
-    top.is_none_or(|top| !changed_paths(txn, top).is_empty())
+fn is_shown(txn: &Txn, subtree: Option<&str>) -> bool {
+    subtree.is_none_or(|subtree| !changed_paths(txn, subtree).is_empty())
 }
 
-/// The znodes of the subtree `top` that a transaction creates, changes or deletes.
-fn changed_paths<'t>(txn: &'t Txn, top: &str) -> Vec<&'t str> {
+/// The paths within `subtree` that a transaction creates, changes or deletes.
+fn changed_paths<'t>(txn: &'t Txn, subtree: &str) -> Vec<&'t str> {
     let paths = match txn {
         Txn::Multi(parts) => {
             return parts
                 .iter()
-                .flat_map(|part| changed_paths(part, top))
+                .flat_map(|part| changed_paths(part, subtree))
                 .collect();
         }
         Txn::Create(CreateTxn { path, .. })
@@ -141,16 +144,16 @@ fn changed_paths<'t>(txn: &'t Txn, top: &str) -> Vec<&'t str> {
         Txn::CreateSession { .. } | Txn::Check { .. } | Txn::Error(_) | Txn::Keeper(_) => &[],
     };
     let paths = paths.iter().map(|path| &**path);
-    paths.filter(|path| is_within(path, top)).collect()
+    paths.filter(|path| is_within(path, subtree)).collect()
 }
 
-/// A transaction as text. Of a multi, only the parts that change the subtree `top` are shown.
-fn operation(txn: &Txn, top: Option<&str>) -> String {
+/// Formats a transaction. For a multi, it includes only the operations that change `subtree`.
+fn format_txn(txn: &Txn, subtree: Option<&str>) -> String {
     match txn {
         Txn::CreateSession { timeout_ms } => format!("createSession timeout {timeout_ms}"),
         Txn::CloseSession { paths } if paths.is_empty() => "closeSession".to_owned(),
         Txn::CloseSession { paths } => format!("closeSession {}", format_paths(paths)),
-        Txn::Create(create) => creation(create),
+        Txn::Create(create) => format_create(create),
         Txn::Delete { path } => format!("delete {}", escape_controls(path)),
         Txn::DeleteContainer { path } => format!("deleteContainer {}", escape_controls(path)),
         Txn::SetData {
@@ -173,16 +176,16 @@ fn operation(txn: &Txn, top: Option<&str>) -> String {
             format!("check {} version {version}", escape_controls(path))
         }
         Txn::Multi(parts) => {
-            let parts = parts.iter().filter(|part| is_shown(part, top));
-            let parts: Vec<String> = parts.map(|part| operation(part, top)).collect();
+            let parts = parts.iter().filter(|part| is_shown(part, subtree));
+            let parts: Vec<String> = parts.map(|part| format_txn(part, subtree)).collect();
             format!("multi [{}]", parts.join("; "))
         }
         Txn::Error(code) => format!("error {}", code.code()),
-        Txn::Keeper(txn) => extension(txn),
+        Txn::Keeper(txn) => format_keeper_txn(txn),
     }
 }
 
-fn creation(create: &CreateTxn) -> String {
+fn format_create(create: &CreateTxn) -> String {
     let kind = match create.kind {
         NodeKind::Persistent => String::new(),
         NodeKind::Ephemeral(_) => " ephemeral".to_owned(),
@@ -197,14 +200,14 @@ fn creation(create: &CreateTxn) -> String {
     )
 }
 
-/// The writes of ClickHouse Keeper.
-fn extension(txn: &KeeperTxn) -> String {
+/// Formats a transaction from ClickHouse Keeper's protocol extensions.
+fn format_keeper_txn(txn: &KeeperTxn) -> String {
     match txn {
         KeeperTxn::CheckNotExists { path, .. } => {
             format!("checkNotExists {}", escape_controls(path))
         }
         KeeperTxn::CheckStat { path, .. } => format!("checkStat {}", escape_controls(path)),
-        KeeperTxn::Create(create) => creation(create),
+        KeeperTxn::Create(create) => format_create(create),
         KeeperTxn::Exists { path } => format!("exists {}", escape_controls(path)),
         KeeperTxn::TryDelete { path, deletes } => {
             let found = if *deletes { "" } else { " not found" };

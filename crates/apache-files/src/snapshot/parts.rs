@@ -36,11 +36,11 @@ enum Section {
     #[default]
     SessionCount,
     Sessions(usize),
-    ListCount,
-    Lists(usize),
+    AclCount,
+    Acls(usize),
     Nodes,
     Signature,
-    Over,
+    Finished,
 }
 
 impl Parts {
@@ -52,13 +52,13 @@ impl Parts {
         loop {
             let reader = &mut Reader::new(bytes, i32::MAX as usize);
             let read = match self.0 {
-                Section::Over => return Ok(None),
+                Section::Finished => return Ok(None),
                 Section::SessionCount => read_count(reader, Section::Sessions),
-                Section::Sessions(0) => Ok((None, Section::ListCount)),
+                Section::Sessions(0) => Ok((None, Section::AclCount)),
                 Section::Sessions(left) => read_session(reader, left - 1),
-                Section::ListCount => read_count(reader, Section::Lists),
-                Section::Lists(0) => Ok((None, Section::Nodes)),
-                Section::Lists(left) => read_list(reader, left - 1),
+                Section::AclCount => read_count(reader, Section::Acls),
+                Section::Acls(0) => Ok((None, Section::Nodes)),
+                Section::Acls(left) => read_acl(reader, left - 1),
                 Section::Nodes => read_node(reader).map(|node| match node {
                     Some(node) => (Some(Part::Node(node)), Section::Nodes),
                     None => (None, Section::Signature),
@@ -82,29 +82,30 @@ impl Parts {
     }
 }
 
-type Read<'a> = Result<(Option<Part<'a>>, Section), DecodeError>;
+/// The parsed part, if any, and the section that follows it.
+type Parsed<'a> = Result<(Option<Part<'a>>, Section), DecodeError>;
 
-fn read_count<'a>(reader: &mut Reader<'_>, section: fn(usize) -> Section) -> Read<'a> {
+fn read_count<'a>(reader: &mut Reader<'_>, section: fn(usize) -> Section) -> Parsed<'a> {
     let count = reader.count("count")?.unwrap_or(0);
     Ok((None, section(count)))
 }
 
-fn read_session<'a>(reader: &mut Reader<'_>, left: usize) -> Read<'a> {
+fn read_session<'a>(reader: &mut Reader<'_>, left: usize) -> Parsed<'a> {
     let session = SessionId(reader.long("id")?);
     let part = Part::Session(session, reader.int("timeout")?);
     Ok((Some(part), Section::Sessions(left)))
 }
 
-fn read_list<'a>(reader: &mut Reader<'_>, left: usize) -> Read<'a> {
+fn read_acl<'a>(reader: &mut Reader<'_>, left: usize) -> Parsed<'a> {
     let number = reader.long("number")?;
     let part = Part::AccessList(number, read_access_list(reader)?);
-    Ok((Some(part), Section::Lists(left)))
+    Ok((Some(part), Section::Acls(left)))
 }
 
-fn read_signature<'a>(reader: &mut Reader<'_>) -> Read<'a> {
+fn read_signature<'a>(reader: &mut Reader<'_>) -> Parsed<'a> {
     let field = "signature";
     if read_text(reader, field)? == SIGNATURE {
-        Ok((Some(Part::End), Section::Over))
+        Ok((Some(Part::End), Section::Finished))
     } else {
         Err(DecodeError::Value { field, value: 0 })
     }

@@ -29,7 +29,7 @@ impl SnapshotWriter {
         let mut writer = Writer::new(&mut out);
         writer.int(MAGIC);
         writer.int(VERSION);
-        writer.long(-1);
+        writer.long(-1); // dbid
         writer.count(sessions.len());
         for (session, timeout_ms) in sessions {
             writer.long(session.0);
@@ -52,7 +52,7 @@ impl SnapshotWriter {
         }
     }
 
-    /// Appends a node: the root first, parents before children.
+    /// Appends a node: the root first, parents before children. `access` is the number of its ACL.
     pub fn node(&mut self, path: &str, data: Option<&[u8]>, access: i64, stat: &StoredStat) {
         let mut writer = Writer::new(&mut self.out);
         writer.ustring(Some(if path == END { "" } else { path }));
@@ -73,14 +73,14 @@ impl SnapshotWriter {
     /// Ends the snapshot with the last zxid and the tree's digest. Returns the remaining bytes.
     pub fn finish(mut self, last: Zxid, digest: u64) -> Vec<u8> {
         Writer::new(&mut self.out).ustring(Some(END));
-        self.seal();
+        self.write_checksum();
         let mut writer = Writer::new(&mut self.out);
         writer.long(last.0.cast_signed());
         writer.int(DIGEST_VERSION);
         writer.long(digest.cast_signed());
-        self.seal();
+        self.write_checksum();
         Writer::new(&mut self.out).long(last.0.cast_signed());
-        self.seal();
+        self.write_checksum();
         self.out
     }
 
@@ -95,19 +95,19 @@ impl SnapshotWriter {
 
     /// Returns the bytes written since the last call.
     pub fn take(&mut self) -> Vec<u8> {
-        self.sum();
+        self.update_checksum();
         self.summed = 0;
         core::mem::take(&mut self.out)
     }
 
-    fn seal(&mut self) {
-        self.sum();
+    fn write_checksum(&mut self) {
+        self.update_checksum();
         let mut writer = Writer::new(&mut self.out);
         writer.long(self.checksum.checksum().into());
         writer.ustring(Some(END));
     }
 
-    fn sum(&mut self) {
+    fn update_checksum(&mut self) {
         self.checksum.write_slice(&self.out[self.summed..]);
         self.summed = self.out.len();
     }

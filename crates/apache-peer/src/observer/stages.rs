@@ -29,9 +29,9 @@ impl Observer {
         let mut writer = Writer::new(&mut data);
         writer.long(self.settings.id);
         writer.int(VERSION);
-        writer.long(0);
+        writer.long(0); // configVersion
         self.stage = Stage::Handshake;
-        self.until = now + self.settings.begin_within;
+        self.deadline = now + self.settings.begin_within;
         self.send(&Packet::new(Kind::ObserverInfo, Zxid::ZERO, Some(&data)));
     }
 
@@ -39,15 +39,16 @@ impl Observer {
         if matches!(self.stage, Stage::Waiting | Stage::Dialling) {
             return Ok(());
         }
-        let mut unread = core::mem::take(&mut self.unread);
-        unread.extend_from_slice(bytes);
-        let mut rest = &unread[..];
+        let mut receive_buffer = core::mem::take(&mut self.receive_buffer);
+        receive_buffer.extend_from_slice(bytes);
+        let mut rest = &receive_buffer[..];
         loop {
             if let Stage::Loading(loading) = &mut self.stage {
                 if loading.consume(&mut rest)? == Progress::Incomplete {
                     break;
                 }
-                let Stage::Loading(loading) = core::mem::replace(&mut self.stage, Stage::Planned)
+                let Stage::Loading(loading) =
+                    core::mem::replace(&mut self.stage, Stage::EpochAcked)
                 else {
                     unreachable!("it was loading");
                 };
@@ -58,10 +59,10 @@ impl Observer {
             };
             self.on_packet(&packet)?;
         }
-        let read = unread.len() - rest.len();
-        unread.drain(..read);
-        self.unread = unread;
-        self.until = now
+        let read = receive_buffer.len() - rest.len();
+        receive_buffer.drain(..read);
+        self.receive_buffer = receive_buffer;
+        self.deadline = now
             + if self.is_serving() {
                 self.settings.silence_max
             } else {
@@ -74,12 +75,12 @@ impl Observer {
         let data = packet.data.unwrap_or_default();
         match (packet.kind, &self.stage) {
             (Kind::LeaderInfo, Stage::Handshake) => self.on_leader_info(data),
-            (Kind::Diff, Stage::Planned) => {
+            (Kind::Diff, Stage::EpochAcked) => {
                 self.begin_without_snapshot();
                 Ok(())
             }
-            (Kind::Trunc, Stage::Planned) => Err(Fault::Behind),
-            (Kind::Snap, Stage::Planned) => {
+            (Kind::Trunc, Stage::EpochAcked) => Err(Fault::Behind),
+            (Kind::Snap, Stage::EpochAcked) => {
                 let config = self.settings.tree.clone();
                 self.stage = Stage::Loading(Loading::begin(config, packet.zxid));
                 self.order = Order::behind(packet.zxid);
@@ -117,7 +118,10 @@ impl Observer {
             }
             (
                 Kind::Ping,
-                Stage::Planned | Stage::Synchronising(_) | Stage::Acknowledged(_) | Stage::Serving,
+                Stage::EpochAcked
+                | Stage::Synchronising(_)
+                | Stage::Acknowledged(_)
+                | Stage::Serving,
             ) => {
                 let mut data = Vec::new();
                 for (session, timeout_ms) in core::mem::take(&mut self.touched) {
@@ -147,7 +151,7 @@ impl Observer {
         if version < VERSION {
             return Err(Fault::Version(version));
         }
-        self.stage = Stage::Planned;
+        self.stage = Stage::EpochAcked;
         let epoch = NO_EPOCH.to_be_bytes();
         let last = self.order.last();
         self.send(&Packet::new(Kind::AckEpoch, last, Some(&epoch)));
@@ -180,6 +184,7 @@ impl Observer {
     fn on_up_to_date(&mut self) -> Result<(), Fault> {
         let stage = core::mem::replace(&mut self.stage, Stage::Acknowledged(None));
         if let Stage::Acknowledged(Some(loading)) = stage {
+            // If `finish` fails, the last zxid stays zero, so that the next leader sends the full state.
             let order = core::mem::replace(&mut self.order, Order::behind(Zxid::ZERO));
             let state = loading.finish()?;
             self.order = order;
@@ -196,6 +201,7 @@ impl Observer {
         Ok(())
     }
 
+    /// Holds a transaction back during a `DIFF` sync, replays it onto a snapshot that is loading, or else outputs it.
     fn commit(&mut self, committed: Transaction) -> Result<(), Fault> {
         if let Stage::Synchronising(None) | Stage::Acknowledged(None) = self.stage {
             self.held.push(committed);

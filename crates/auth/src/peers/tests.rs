@@ -1,3 +1,5 @@
+//! Tests SASL between servers. `PeerProof` is one side of the exchange; `GoOn` means continue, and `Over` success.
+
 use super::*;
 use alloc::string::ToString;
 use alloc::vec;
@@ -24,7 +26,7 @@ fn by_kerberos() -> PeerAuthRules {
 }
 
 /// A fake Kerberos library, whose ticket is the application tag followed by the principal.
-fn library(principal: &str, token: &[u8]) -> PeerKerberosAnswer {
+fn fake_kerberos(principal: &str, token: &[u8]) -> PeerKerberosAnswer {
     match token {
         b"" => PeerKerberosAnswer::Token([b"\x60", principal.as_bytes()].concat()),
         b"layers" => PeerKerberosAnswer::Last(b"none".to_vec()),
@@ -44,38 +46,41 @@ fn exchange_as(
     dialling: &PeerAuthRules,
     accepting: &PeerAuthRules,
 ) -> (PeerStep, PeerStep) {
-    let answered = |proof: &mut PeerProof, rules: &PeerAuthRules, step: PeerStep| {
+    let answered = |auth: &mut PeerProof, rules: &PeerAuthRules, step: PeerStep| {
         let PeerStep::Ask(token) = step else {
             return step;
         };
-        proof.answered(rules, library(principal, &token), |host| host == "zk1")
+        auth.answered(rules, fake_kerberos(principal, &token), |host| {
+            host == "zk1"
+        })
     };
-    let (mut one, mut up) = if dialling.service.is_some() {
-        let mut proof = PeerProof::with_ticket();
-        let first = answered(&mut proof, dialling, PeerStep::Ask(Vec::new()));
-        (proof, sent(&first).to_vec())
+    let (mut dialler, mut to_acceptor) = if dialling.service.is_some() {
+        let mut auth = PeerProof::with_ticket();
+        let first = answered(&mut auth, dialling, PeerStep::Ask(Vec::new()));
+        (auth, sent(&first).to_vec())
     } else {
         PeerProof::dialled([1; NONCE_BYTES])
     };
-    let mut other = PeerProof::accepted([2; NONCE_BYTES]);
-    let mut ends = (PeerStep::GoOn(Vec::new()), PeerStep::GoOn(Vec::new()));
-    while !up.is_empty() {
-        let mut down = Vec::new();
-        for byte in core::mem::take(&mut up) {
-            let step = other.step(accepting, &[byte]);
-            ends.1 = answered(&mut other, accepting, step);
-            down.extend_from_slice(sent(&ends.1));
+    let mut acceptor = PeerProof::accepted([2; NONCE_BYTES]);
+    let mut dialler_step = PeerStep::GoOn(Vec::new());
+    let mut acceptor_step = dialler_step.clone();
+    while !to_acceptor.is_empty() {
+        let mut to_dialler = Vec::new();
+        for byte in core::mem::take(&mut to_acceptor) {
+            let step = acceptor.step(accepting, &[byte]);
+            acceptor_step = answered(&mut acceptor, accepting, step);
+            to_dialler.extend_from_slice(sent(&acceptor_step));
         }
-        for byte in down {
-            let step = one.step(dialling, &[byte]);
-            ends.0 = answered(&mut one, dialling, step);
-            up.extend_from_slice(sent(&ends.0));
+        for byte in to_dialler {
+            let step = dialler.step(dialling, &[byte]);
+            dialler_step = answered(&mut dialler, dialling, step);
+            to_acceptor.extend_from_slice(sent(&dialler_step));
         }
-        if !matches!(ends.0, PeerStep::GoOn(_)) {
+        if !matches!(dialler_step, PeerStep::GoOn(_)) {
             break;
         }
     }
-    ends
+    (dialler_step, acceptor_step)
 }
 
 fn sent(step: &PeerStep) -> &[u8] {
@@ -95,17 +100,18 @@ fn why(step: &PeerStep) -> &str {
 #[test]
 fn servers_with_the_same_password_authenticate_each_other() {
     let same = rules("zk", "secret", true);
-    let (one, other) = exchange(&same, &same);
-    assert!(matches!(one, PeerStep::Over { .. }), "{one:?}");
-    assert!(matches!(other, PeerStep::Over { .. }), "{other:?}");
+    let (dialler, acceptor) = exchange(&same, &same);
+    assert!(matches!(dialler, PeerStep::Over { .. }), "{dialler:?}");
+    assert!(matches!(acceptor, PeerStep::Over { .. }), "{acceptor:?}");
 }
 
 #[test]
 fn a_wrong_user_or_password_fails_at_both_ends() {
     for (user, password) in [("zk", "wrong"), ("eve", "secret"), ("eve", "")] {
-        let (one, other) = exchange(&rules(user, password, true), &rules("zk", "secret", true));
-        assert!(matches!(one, PeerStep::Refused { .. }), "{one:?}");
-        assert!(matches!(other, PeerStep::Refused { .. }), "{other:?}");
+        let (dialler, acceptor) =
+            exchange(&rules(user, password, true), &rules("zk", "secret", true));
+        assert!(matches!(dialler, PeerStep::Refused { .. }), "{dialler:?}");
+        assert!(matches!(acceptor, PeerStep::Refused { .. }), "{acceptor:?}");
     }
 }
 
@@ -113,8 +119,8 @@ fn a_wrong_user_or_password_fails_at_both_ends() {
 fn an_unauthenticated_peer_is_rejected_only_if_authentication_is_required() {
     let handshake = b"\0\0\0\x25greeting";
     for required in [false, true] {
-        let mut proof = PeerProof::accepted([2; NONCE_BYTES]);
-        let step = proof.step(&rules("zk", "secret", required), handshake);
+        let mut auth = PeerProof::accepted([2; NONCE_BYTES]);
+        let step = auth.step(&rules("zk", "secret", required), handshake);
         if required {
             assert!(matches!(step, PeerStep::Refused { .. }), "{step:?}");
         } else {
@@ -126,11 +132,11 @@ fn an_unauthenticated_peer_is_rejected_only_if_authentication_is_required() {
 
 #[test]
 fn a_ticket_for_a_members_host_is_accepted() {
-    let (one, other) = exchange(&by_kerberos(), &by_kerberos());
-    assert!(matches!(one, PeerStep::Over { .. }), "{one:?}");
+    let (dialler, acceptor) = exchange(&by_kerberos(), &by_kerberos());
+    assert!(matches!(dialler, PeerStep::Over { .. }), "{dialler:?}");
     let success = b"\x5F\x24\x35\x01\x35\x01\xED\xCC\0\0\0\x01\xff\xff\xff\xff";
     let (send, rest) = (success.to_vec(), Vec::new());
-    assert_eq!(other, PeerStep::Over { send, rest });
+    assert_eq!(acceptor, PeerStep::Over { send, rest });
 }
 
 #[test]
@@ -141,42 +147,45 @@ fn other_principals_are_rejected_with_the_reason() {
         ("zk/zk1@ELSEWHERE", "only principals of the realm R"),
         ("zk/zk1", "only principals of the realm R"),
     ] {
-        let (one, other) = exchange_as(principal, &by_kerberos(), &by_kerberos());
-        assert!(why(&one).contains("its log says why"), "{one:?}");
-        assert!(why(&other).contains(principal), "{other:?}");
-        assert!(why(&other).contains(reason), "{other:?}");
+        let (dialler, acceptor) = exchange_as(principal, &by_kerberos(), &by_kerberos());
+        assert!(why(&dialler).contains("its log says why"), "{dialler:?}");
+        assert!(why(&acceptor).contains(principal), "{acceptor:?}");
+        assert!(why(&acceptor).contains(reason), "{acceptor:?}");
     }
 }
 
 #[test]
 fn a_mechanism_mismatch_is_explained() {
     let password = rules("zk", "secret", true);
-    let (_, other) = exchange(&password, &by_kerberos());
+    let (_, acceptor) = exchange(&password, &by_kerberos());
     assert!(
-        why(&other).contains("takes Kerberos tickets alone"),
-        "{other:?}"
+        why(&acceptor).contains("takes Kerberos tickets alone"),
+        "{acceptor:?}"
     );
-    let (_, other) = exchange(&by_kerberos(), &password);
-    assert!(why(&other).contains("no Krb5LoginModule"), "{other:?}");
+    let (_, acceptor) = exchange(&by_kerberos(), &password);
+    assert!(
+        why(&acceptor).contains("no Krb5LoginModule"),
+        "{acceptor:?}"
+    );
     let both = PeerAuthRules {
         realm: Some("R".to_owned()),
         ..password.clone()
     };
     for dialling in [password, by_kerberos()] {
-        let (one, other) = exchange(&dialling, &both);
-        assert!(matches!(one, PeerStep::Over { .. }), "{one:?}");
-        assert!(matches!(other, PeerStep::Over { .. }), "{other:?}");
+        let (dialler, acceptor) = exchange(&dialling, &both);
+        assert!(matches!(dialler, PeerStep::Over { .. }), "{dialler:?}");
+        assert!(matches!(acceptor, PeerStep::Over { .. }), "{acceptor:?}");
     }
 }
 
 #[test]
 fn success_before_the_last_token_is_refused() {
     let rules = by_kerberos();
-    let mut proof = PeerProof::with_ticket();
-    let ticket = library("zk/zk1@R", b"");
-    let step = proof.answered(&rules, ticket, |_| true);
+    let mut auth = PeerProof::with_ticket();
+    let ticket = fake_kerberos("zk/zk1@R", b"");
+    let step = auth.answered(&rules, ticket, |_| true);
     assert!(matches!(step, PeerStep::GoOn(_)), "{step:?}");
-    let step = proof.step(&rules, &done_without_token());
+    let step = auth.step(&rules, &done_without_token());
     assert!(why(&step).contains("at the wrong time"), "{step:?}");
 }
 
@@ -184,12 +193,12 @@ fn success_before_the_last_token_is_refused() {
 fn nothing_may_follow_a_token_before_its_answer() {
     let ticket = packet(Status::InProgress, b"\x60zk/zk1@R");
     for cut in [0, 1] {
-        let mut proof = PeerProof::accepted([2; NONCE_BYTES]);
+        let mut auth = PeerProof::accepted([2; NONCE_BYTES]);
         let bytes = [&ticket[..], &ticket[..cut]].concat();
-        let mut step = proof.step(&by_kerberos(), &bytes);
+        let mut step = auth.step(&by_kerberos(), &bytes);
         if cut == 0 {
             assert!(matches!(step, PeerStep::Ask(_)), "{step:?}");
-            step = proof.step(&by_kerberos(), &ticket[..1]);
+            step = auth.step(&by_kerberos(), &ticket[..1]);
         }
         assert!(why(&step).contains("does not wait"), "{step:?}");
     }
@@ -223,13 +232,13 @@ proptest! {
             realm: Some("R".to_owned()),
             ..rules("zk", "secret", true)
         };
-        let mut proof = PeerProof::accepted([2; NONCE_BYTES]);
+        let mut auth = PeerProof::accepted([2; NONCE_BYTES]);
         for token in tokens {
             let token = if is_ticket { [vec![APPLICATION_TAG], token].concat() } else { token };
             let bytes = if is_framed { packet(Status::InProgress, &token) } else { token };
-            let mut step = proof.step(&rules, &bytes);
+            let mut step = auth.step(&rules, &bytes);
             if let PeerStep::Ask(token) = step {
-                step = proof.answered(&rules, PeerKerberosAnswer::Token(token), |_| true);
+                step = auth.answered(&rules, PeerKerberosAnswer::Token(token), |_| true);
             }
             let is_over = matches!(step, PeerStep::Over { .. });
             prop_assert!(!is_over);

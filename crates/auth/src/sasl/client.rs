@@ -43,10 +43,10 @@ impl ChallengeAnswer {
             client_nonce: client_nonce.as_bytes(),
             nonce_count: NONCE_COUNT.as_bytes(),
             uri: service.uri.as_bytes(),
-            authorise_as: None,
+            authzid: None,
         };
         let secret = digest_md5::secret(Encoding::Latin1OrUtf8, user, realm, password);
-        let response = exchange.proof(&secret, "AUTHENTICATE");
+        let response = exchange.response_digest(&secret, "AUTHENTICATE");
         let text = |bytes| String::from_utf8_lossy(bytes);
         let (user, realm, nonce) = (quoted(user), quoted(&text(realm)), quoted(&text(nonce)));
         let uri = service.uri;
@@ -56,7 +56,7 @@ impl ChallengeAnswer {
         );
         Some(ChallengeAnswer {
             token: token.into_bytes(),
-            rspauth: exchange.proof(&secret, "").into_bytes(),
+            rspauth: exchange.response_digest(&secret, "").into_bytes(),
         })
     }
 

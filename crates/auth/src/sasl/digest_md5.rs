@@ -64,10 +64,10 @@ pub(crate) fn verify(
     // RFC 2831 and Java hash names as Latin-1 where possible; other clients hash UTF-8.
     for encoding in [Encoding::Latin1OrUtf8, Encoding::Utf8] {
         let secret = secret(encoding, &user, service.realm.as_bytes(), password);
-        let expected = exchange.proof(&secret, "AUTHENTICATE");
+        let expected = exchange.response_digest(&secret, "AUTHENTICATE");
         let is_right = constant_time_eq(expected.as_bytes(), response);
         if zk_types::mutant!("sasl-password-unchecked", is_right, true) & is_known {
-            let rspauth = exchange.proof(&secret, "");
+            let rspauth = exchange.response_digest(&secret, "");
             return Some((user, format!("rspauth={rspauth}").into_bytes()));
         }
     }
@@ -112,7 +112,7 @@ pub(super) struct Exchange<'a> {
     pub(super) nonce_count: &'a [u8],
     pub(super) client_nonce: &'a [u8],
     pub(super) uri: &'a [u8],
-    pub(super) authorise_as: Option<&'a [u8]>,
+    pub(super) authzid: Option<&'a [u8]>,
 }
 
 /// Extracts the exchange's parameters and the client's response; `None` when the client chose anything that this server did not
@@ -122,47 +122,39 @@ fn parse_response<'a>(
     directives: &'a Directives,
     nonce: &'a str,
 ) -> Option<(Exchange<'a>, &'a [u8])> {
-    let is = |key, expected: &str, or_absent| match directives.get(key) {
-        None => or_absent,
-        Some(value) => value.eq_ignore_ascii_case(expected.as_bytes()),
+    let equals = |key, expected: &str| {
+        let value = directives.get(key)?;
+        Some(value.eq_ignore_ascii_case(expected.as_bytes()))
     };
     let nonce_count = directives.get("nc")?;
-    let fits = directives.get("realm") == Some(service.realm.as_bytes())
+    let is_valid = directives.get("realm") == Some(service.realm.as_bytes())
         && constant_time_eq(directives.get("nonce")?, nonce.as_bytes())
         && nonce_count == b"00000001"
-        && is("qop", "auth", true)
-        && is("digest-uri", service.uri, false)
-        && is("charset", "utf-8", true);
+        && equals("qop", "auth").unwrap_or(true)
+        && equals("digest-uri", service.uri).unwrap_or(false)
+        && equals("charset", "utf-8").unwrap_or(true);
     let exchange = Exchange {
         nonce: nonce.as_bytes(),
         nonce_count,
         client_nonce: directives.get("cnonce")?,
         uri: directives.get("digest-uri")?,
-        authorise_as: directives.get("authzid").filter(|id| !id.is_empty()),
+        authzid: directives.get("authzid").filter(|id| !id.is_empty()),
     };
     let response = directives.get("response")?;
-    fits.then_some((exchange, response))
+    is_valid.then_some((exchange, response))
 }
 
 impl Exchange<'_> {
     /// The response digest of either side: the client's has the verb `AUTHENTICATE`, the server's has none.
-    pub(super) fn proof(&self, secret: &[u8], verb: &str) -> String {
+    pub(super) fn response_digest(&self, secret: &[u8], verb: &str) -> String {
         let mut a1 = join(&[secret, self.nonce, self.client_nonce]);
-        if let Some(id) = self.authorise_as {
+        if let Some(id) = self.authzid {
             a1 = join(&[&a1, id]);
         }
         let a2 = join(&[verb.as_bytes(), self.uri]);
-        let parts = [
-            hexadecimal(&md5(&a1)).as_bytes(),
-            self.nonce,
-            self.nonce_count,
-            self.client_nonce,
-            b"auth",
-            hexadecimal(&md5(&a2)).as_bytes(),
-        ]
-        .map(<[u8]>::to_vec);
-        let parts: Vec<&[u8]> = parts.iter().map(Vec::as_slice).collect();
-        hexadecimal(&md5(&join(&parts)))
+        let [ha1, ha2] = [a1, a2].map(|part| hexadecimal(&md5(&part)).into_bytes());
+        let nonces = join(&[self.nonce, self.nonce_count, self.client_nonce]);
+        hexadecimal(&md5(&join(&[&ha1, &nonces, b"auth", &ha2])))
     }
 }
 

@@ -1,10 +1,10 @@
-//! The connection lifecycle: handshake, restoring session state, disconnect and termination.
+//! The connection lifecycle: handshake, re-registering ("rearming") watches, disconnect and termination.
 
 use super::{Client, Closing};
 use crate::ClientError;
 use crate::api::{ConnectionState, End, Loss, Output};
 use crate::config::ReadOnlyServers;
-use crate::link::{Origin, Phase};
+use crate::link::{KnownTo, Phase};
 use crate::outgoing::encode;
 use crate::pending::{Purpose, Queued, WatchBatch};
 use alloc::vec::Vec;
@@ -41,11 +41,11 @@ impl Client {
         frame: &[u8],
     ) -> Result<(), Loss> {
         let response = ConnectResponse::decode(frame).map_err(|_| Loss::Protocol)?;
-        let asked = self.session.to_resume();
-        let refused =
-            response.is_refusal() || (asked != SessionId::NONE && response.session != asked);
+        let requested_id = self.session.to_resume();
+        let refused = response.is_refusal()
+            || (requested_id != SessionId::NONE && response.session != requested_id);
         // A read-only server does not know the sessions created since it lost its quorum.
-        if refused && response.read_only == Some(true) && asked != SessionId::NONE {
+        if refused && response.read_only == Some(true) && requested_id != SessionId::NONE {
             return Err(Loss::Closed);
         }
         if refused {
@@ -63,20 +63,23 @@ impl Client {
         self.session.password = response.password.to_vec();
         self.session.lease.on_connection();
         if state == ConnectionState::Connected {
-            self.session.origin = Origin::Quorum;
-            // Not for read-only servers: before 3.7, Apache's resume any session that they know, without asking a
-            // leader.
+            self.session.known_to = KnownTo::Quorum;
+            // Read-only servers are excluded: before 3.7, Apache's resume any known session without asking a leader.
             if let Phase::Handshaking { since, .. } = self.phase {
                 let lease = &mut self.session.lease;
                 lease.on_handshake(since, self.session.timeout);
-                if zk_types::mutant!("resume-extends-the-lease", asked == SessionId::NONE, true) {
+                if zk_types::mutant!(
+                    "resume-extends-the-lease",
+                    requested_id == SessionId::NONE,
+                    true
+                ) {
                     lease.on_creation(since, self.session.timeout);
                 }
             }
         }
         self.phase = Phase::Up {
             server,
-            last_heard: now,
+            last_received: now,
             last_sent: now,
         };
         self.servers.on_success();
@@ -147,10 +150,10 @@ impl Client {
         let server = self
             .server()
             .expect("a connection or an attempt is in progress");
-        if let Phase::Up { last_heard, .. } = self.phase {
-            self.session.last_heard = Some(last_heard);
+        if let Phase::Up { last_received, .. } = self.phase {
+            self.session.last_received = Some(last_received);
         }
-        self.exchange = None;
+        self.sasl_exchange = None;
         self.servers.on_failure();
         let due = now + self.servers.pause(&mut self.rng);
         self.phase = Phase::Waiting { due };
@@ -163,16 +166,10 @@ impl Client {
         self.set_state(ConnectionState::Connecting);
     }
 
-    /// Fails all sent requests with `ConnectionLoss`.
     fn fail_in_flight(&mut self) {
         while let Some(request) = self.pending.next_in_flight() {
             if let Purpose::User { ticket, effect: _ } = request.purpose {
-                let result = Err(ClientError::ConnectionLoss);
-                self.outputs.push_back(Output::Reply {
-                    ticket,
-                    zxid: None,
-                    result,
-                });
+                self.fail_request(ticket, ClientError::ConnectionLoss);
             }
         }
     }
@@ -181,19 +178,14 @@ impl Client {
         if self.server().is_some() {
             self.outputs.push_back(Output::Disconnect);
         }
-        self.exchange = None;
+        self.sasl_exchange = None;
         self.fail_in_flight();
         while let Some(queued) = self.pending.next_waiting() {
             if let Purpose::User { ticket, effect: _ } = queued.purpose {
-                let result = Err(error_of(end));
-                self.outputs.push_back(Output::Reply {
-                    ticket,
-                    zxid: None,
-                    result,
-                });
+                self.fail_request(ticket, termination_error(end));
             }
         }
-        self.phase = Phase::Over(end);
+        self.phase = Phase::Terminated(end);
         self.set_state(ConnectionState::Over(end));
         for ticket in self.watches.clear() {
             self.outputs.push_back(Output::WatchEnded { ticket });
@@ -202,7 +194,7 @@ impl Client {
 }
 
 /// The error of requests that were never sent.
-pub(super) fn error_of(end: End) -> ClientError {
+pub(super) fn termination_error(end: End) -> ClientError {
     match end {
         End::Expired => ClientError::SessionExpired,
         End::AuthFailed => ClientError::AuthFailed,

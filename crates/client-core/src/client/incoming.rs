@@ -1,4 +1,5 @@
-//! Handles replies, which arrive in request order, and watch events.
+//! Handles replies, which arrive in request order, and watch events. After a reconnect the client re-registers ("rearms")
+//! its watches, and the server replays the missed events. A gap event means that it could not replay them all.
 
 use super::Client;
 use super::sasl::SASL_XID;
@@ -117,8 +118,8 @@ impl Client {
             for (kind, fired) in removed {
                 self.emit_event(kind, path, None, fired);
             }
-            // That also removed the client's internal watch on the same path.
-            if self.follows(path) {
+            // The server has also removed the client's internal watch on `/zookeeper/config`, so set it again.
+            if self.has_config_watch(path) {
                 self.read_members(now);
             }
         }
@@ -142,7 +143,7 @@ impl Client {
         if !self.watches.has_persistent() && !self.session.replay.is_in_progress() {
             self.deliver(now, &event);
         } else if let Some(event) = self.session.replay.on_event(event) {
-            // A server that has yet to apply this transaction would send the event again.
+            // Count the zxid as seen. Otherwise the client could reconnect to a lagging server, and get the event again.
             let seen = &mut self.session.last_zxid_seen;
             *seen = (*seen).max(event.zxid.unwrap_or_default());
             self.deliver(now, &event);
@@ -169,7 +170,7 @@ impl Client {
     }
 
     fn deliver(&mut self, now: Instant, event: &Event) {
-        if self.follows(&event.path) {
+        if self.has_config_watch(&event.path) {
             if zk_types::mutant!("client-reads-the-members-once", true, false) {
                 self.read_members(now);
             }

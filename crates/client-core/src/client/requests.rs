@@ -1,6 +1,6 @@
 //! Queues and sends the caller's requests.
 
-use super::connection::error_of;
+use super::connection::termination_error;
 use super::{Client, Closing};
 use crate::ClientError;
 use crate::api::{ConnectionState, End, Output, Ticket};
@@ -18,8 +18,8 @@ use zk_types::{Instant, Op};
 impl Client {
     pub(super) fn on_request(&mut self, now: Instant, ticket: Ticket, request: &ClientRequest) {
         let limit = self.config.requests_max;
-        let prepared = if let Phase::Over(end) = self.phase {
-            Err(error_of(end))
+        let prepared = if let Phase::Terminated(end) = self.phase {
+            Err(termination_error(end))
         } else if self.closing != Closing::No {
             Err(ClientError::Closed)
         } else if self.pending.len() >= limit {
@@ -28,28 +28,30 @@ impl Client {
             prepare(&self.chroot, self.config.frame_bytes_max, ticket, request)
         };
         match prepared {
-            Err(error) => {
-                self.outputs.push_back(Output::Reply {
-                    ticket,
-                    zxid: None,
-                    result: Err(error),
-                });
-            }
+            Err(error) => self.fail_request(ticket, error),
             Ok(queued) => self.submit(now, queued),
         }
+    }
+
+    pub(super) fn fail_request(&mut self, ticket: Ticket, error: ClientError) {
+        self.outputs.push_back(Output::Reply {
+            ticket,
+            zxid: None,
+            result: Err(error),
+        });
     }
 
     /// Sends a request, or lets it wait for the next connection.
     pub(super) fn submit(&mut self, now: Instant, queued: Queued) {
         match self.phase {
-            Phase::Up { .. } if self.exchange.is_none() => self.transmit(now, queued),
+            Phase::Up { .. } if self.sasl_exchange.is_none() => self.transmit(now, queued),
             Phase::Up { .. }
             | Phase::Waiting { .. }
             | Phase::Connecting { .. }
             | Phase::Handshaking { .. } => {
-                self.pending.wait(queued);
+                self.pending.enqueue(queued);
             }
-            Phase::Over(_) => unreachable!("a terminated client submits no requests"),
+            Phase::Terminated(_) => unreachable!("a terminated client submits no requests"),
         }
     }
 
@@ -61,7 +63,7 @@ impl Client {
         let is_open =
             matches!(self.phase, Phase::Up { .. }) && self.state != ConnectionState::Connecting;
         if auth.is_sasl() {
-            // A connection has one user.
+            // A connection has only one SASL user, so the new credentials replace the old ones.
             self.config.auths.retain(|known| !known.is_sasl());
             if is_open {
                 self.begin_exchange(now, self.state);
@@ -91,7 +93,7 @@ impl Client {
 
     /// Removes a persistent watch from the server when its last listener is gone.
     pub(super) fn unwatch_if_idle(&mut self, now: Instant, table: Table, path: &str) {
-        let Some(kind) = table.removal() else {
+        let Some(kind) = table.removal_type() else {
             return;
         };
         let wanted = self.watches.contains(table, path) || self.pending.will_watch(table, path);
@@ -115,7 +117,7 @@ impl Client {
             Phase::Waiting { .. } | Phase::Connecting { .. } | Phase::Handshaking { .. } => {
                 self.finish(End::Closed);
             }
-            Phase::Up { .. } | Phase::Over(_) => {}
+            Phase::Up { .. } | Phase::Terminated(_) => {}
         }
     }
 

@@ -13,7 +13,6 @@ use rand_chacha::rand_core::Rng;
 use zk_proto::{OpCode, ReplyHeader, Request, Response, Xid};
 use zk_types::Instant;
 
-/// A SASL exchange in progress.
 #[derive(Clone)]
 pub(super) struct SaslExchange {
     /// The answer to the challenge; `None` until the challenge comes.
@@ -35,7 +34,7 @@ impl Client {
 
     pub(super) fn begin_exchange(&mut self, now: Instant, state: ConnectionState) {
         let answer = None;
-        self.exchange = Some(SaslExchange { answer, state });
+        self.sasl_exchange = Some(SaslExchange { answer, state });
         self.send_token(now, &[]);
     }
 
@@ -47,7 +46,7 @@ impl Client {
         header: ReplyHeader,
         body: &[u8],
     ) -> Result<(), Loss> {
-        let Some(SaslExchange { answer, state }) = self.exchange.take() else {
+        let Some(SaslExchange { answer, state }) = self.sasl_exchange.take() else {
             return Err(Loss::Protocol);
         };
         if header.err != 0 {
@@ -61,15 +60,16 @@ impl Client {
         };
         match answer {
             None => {
-                let Some(answer) = self.answer(&token) else {
+                let Some(answer) = self.answer_challenge(&token) else {
                     self.finish(End::AuthFailed);
                     return Ok(());
                 };
                 self.send_token(now, &answer.token);
                 let answer = Some(answer);
-                self.exchange = Some(SaslExchange { answer, state });
+                self.sasl_exchange = Some(SaslExchange { answer, state });
             }
             Some(answer) if !answer.is_mutual(&token) => return Err(Loss::Protocol),
+            // The credentials were added to an open connection, whose watches are already set.
             Some(_) if self.state == state => self.send_waiting(now),
             Some(_) => {
                 self.set_state(state);
@@ -79,7 +79,7 @@ impl Client {
         Ok(())
     }
 
-    fn answer(&mut self, challenge: &[u8]) -> Option<ChallengeAnswer> {
+    fn answer_challenge(&mut self, challenge: &[u8]) -> Option<ChallengeAnswer> {
         let mut nonce = [0; NONCE_BYTES];
         self.rng.fill_bytes(&mut nonce);
         let auth = self.config.auths.iter().find(|auth| auth.is_sasl())?;

@@ -1,4 +1,4 @@
-//! Updates of the server list, from the application or from `/zookeeper/config`.
+//! Updates the server list (the [`Roster`]), from the application or by watching ("following") `/zookeeper/config`.
 //!
 //! Source: Apache `ZooKeeper.java`, `updateServerList`.
 
@@ -65,14 +65,14 @@ impl Client {
     }
 
     /// Whether the client has an internal watch on this server path.
-    pub(super) fn follows(&self, path: &str) -> bool {
+    pub(super) fn has_config_watch(&self, path: &str) -> bool {
         matches!(self.following, Following::Yes(_)) && path == CONFIG_PATH
     }
 
     /// Reads and watches the member list, except on a read-only server, whose list may be stale.
     pub(super) fn read_members(&mut self, now: Instant) {
         let is_served = self.state == ConnectionState::Connected && self.closing == Closing::No;
-        if is_served && self.follows(CONFIG_PATH) {
+        if is_served && self.has_config_watch(CONFIG_PATH) {
             let path = Some(Cow::Borrowed(CONFIG_PATH));
             let request = Request::GetData { path, watch: true };
             self.submit(now, encode(&request, Purpose::Members));

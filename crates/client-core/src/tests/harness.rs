@@ -8,7 +8,6 @@ use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use std::borrow::Cow;
-use std::vec;
 use std::vec::Vec;
 use zk_proto::{
     ConnectResponse, EventKind, KeeperState, Request, RequestHeader, WatcherEvent, Xid, reply,
@@ -37,6 +36,16 @@ pub(super) fn config() -> ClientConfig {
     ClientConfig {
         session_timeout: TIMEOUT,
         ..ClientConfig::new(3)
+    }
+}
+
+/// The response to a successful handshake.
+pub(super) fn accepted() -> ConnectResponse<'static> {
+    ConnectResponse {
+        timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap(),
+        session: SESSION,
+        password: &PASSWORD,
+        read_only: Some(false),
     }
 }
 
@@ -91,7 +100,7 @@ impl Harness {
         core::iter::from_fn(|| self.client.poll_output()).collect()
     }
 
-    pub(super) fn bytes(&mut self, bytes: &[u8]) -> Vec<Output> {
+    pub(super) fn receive(&mut self, bytes: &[u8]) -> Vec<Output> {
         self.step(Input::Bytes(bytes))
     }
 
@@ -101,7 +110,7 @@ impl Harness {
         self.step(Input::Timeout)
     }
 
-    pub(super) fn pass(&mut self, time: Duration) {
+    pub(super) fn advance(&mut self, time: Duration) {
         self.now += time;
     }
 
@@ -120,15 +129,13 @@ impl Harness {
 
     /// Answers the handshake with the session.
     pub(super) fn accept(&mut self) -> Vec<Output> {
+        self.accept_with(accepted())
+    }
+
+    pub(super) fn accept_with(&mut self, response: ConnectResponse<'_>) -> Vec<Output> {
         let mut wire = Vec::new();
-        ConnectResponse {
-            timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap(),
-            session: SESSION,
-            password: &PASSWORD,
-            read_only: Some(false),
-        }
-        .encode(&mut wire);
-        self.bytes(&wire)
+        response.encode(&mut wire);
+        self.receive(&wire)
     }
 
     /// Drops the connection and reconnects. Returns the requests sent on the new one.
@@ -162,10 +169,10 @@ impl Harness {
         let (ticket, sent) = self.send_request(request);
         let mut wire = Vec::new();
         encode(&mut wire, sent.xid());
-        (ticket, self.bytes(&wire))
+        (ticket, self.receive(&wire))
     }
 
-    pub(super) fn event(&mut self, kind: EventKind, path: &str) -> Vec<Output> {
+    pub(super) fn send_event(&mut self, kind: EventKind, path: &str) -> Vec<Output> {
         let state = KeeperState::SyncConnected;
         let mut wire = Vec::new();
         WatcherEvent {
@@ -174,23 +181,22 @@ impl Harness {
             path: Cow::Borrowed(path),
         }
         .encode(Zxid(50), &mut wire);
-        self.bytes(&wire)
+        self.receive(&wire)
     }
 
-    pub(super) fn void(&mut self, xid: Xid) -> Vec<Output> {
+    pub(super) fn reply_ok(&mut self, xid: Xid) -> Vec<Output> {
         let mut wire = Vec::new();
         reply::void(&mut wire, xid, Zxid(40));
-        self.bytes(&wire)
+        self.receive(&wire)
     }
 
-    pub(super) fn refuse(&mut self, xid: Xid, code: ErrorCode) -> Vec<Output> {
+    pub(super) fn reply_err(&mut self, xid: Xid, code: ErrorCode) -> Vec<Output> {
         let mut wire = Vec::new();
         reply::error(&mut wire, xid, Zxid(40), code);
-        self.bytes(&wire)
+        self.receive(&wire)
     }
 }
 
-/// The requests among some outputs.
 pub(super) fn sent(outputs: &[Output]) -> Vec<Sent> {
     let mut sent = Vec::new();
     for output in outputs {
@@ -205,16 +211,10 @@ pub(super) fn sent(outputs: &[Output]) -> Vec<Sent> {
     sent
 }
 
-/// The replies among some outputs.
 pub(super) fn replies(outputs: &[Output]) -> Vec<(Ticket, Result<Response, ClientError>)> {
     let mut replies = Vec::new();
     for output in outputs {
-        if let Output::Reply {
-            ticket,
-            zxid: _,
-            result,
-        } = output
-        {
+        if let Output::Reply { ticket, result, .. } = output {
             replies.push((*ticket, result.clone()));
         }
     }
@@ -257,8 +257,4 @@ pub(super) fn reply_data(text: &'static str) -> impl FnOnce(&mut Vec<u8>, Xid) {
 
 pub(super) fn void_at(zxid: u64) -> impl FnOnce(&mut Vec<u8>, Xid) {
     move |out, xid| reply::void(out, xid, Zxid(zxid))
-}
-
-pub(super) fn no_tickets() -> Vec<Ticket> {
-    vec![]
 }

@@ -17,9 +17,9 @@ use zk_types::{ErrorCode, Instant, SessionId, Zxid};
 /// One event of the network, the server or the user.
 #[derive(Clone, Debug)]
 enum Action {
-    Pass(u64),
+    AdvanceMillis(u64),
     Connect,
-    Fail,
+    FailDial,
     Close,
     Accept,
     Refuse,
@@ -33,14 +33,14 @@ enum Action {
     Unwatch(u64),
     Auth,
     Sasl,
-    End,
+    CloseSession,
 }
 
 fn action() -> impl Strategy<Value = Action> {
     prop_oneof![
-        6 => (0_u64..3_000).prop_map(Action::Pass),
+        6 => (0_u64..3_000).prop_map(Action::AdvanceMillis),
         8 => Just(Action::Connect),
-        1 => Just(Action::Fail),
+        1 => Just(Action::FailDial),
         2 => Just(Action::Close),
         8 => Just(Action::Accept),
         1 => Just(Action::Refuse),
@@ -54,41 +54,41 @@ fn action() -> impl Strategy<Value = Action> {
         2 => (0_u64..20).prop_map(Action::Unwatch),
         1 => Just(Action::Auth),
         1 => Just(Action::Sasl),
-        1 => Just(Action::End),
+        1 => Just(Action::CloseSession),
     ]
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Wire {
+enum Socket {
     None,
     Dialling,
     Open,
 }
 
 /// A client with a scripted network and server.
-struct World {
+struct Fixture {
     client: Client,
     now: Instant,
-    wire: Wire,
+    socket: Socket,
     /// The xids of this connection's unanswered requests.
-    asked: Vec<Xid>,
+    in_flight: Vec<Xid>,
     tickets: u64,
     answers: BTreeMap<Ticket, Result<Response, ClientError>>,
     log: String,
 }
 
-impl World {
+impl Fixture {
     fn new(seed: u8) -> Self {
         let config = ClientConfig {
             session_timeout: TIMEOUT,
             requests_max: 8,
             ..ClientConfig::new(2)
         };
-        World {
+        Fixture {
             client: Client::new(config, ChaCha8Rng::from_seed([seed; 32])),
             now: Instant::ZERO,
-            wire: Wire::None,
-            asked: Vec::new(),
+            socket: Socket::None,
+            in_flight: Vec::new(),
             tickets: 0,
             answers: BTreeMap::new(),
             log: String::new(),
@@ -102,27 +102,27 @@ impl World {
             self.log += &format!("  {output:?}\n");
             match output {
                 Output::Connect { .. } => {
-                    assert!(self.wire == Wire::None, "one connection at a time");
-                    self.wire = Wire::Dialling;
+                    assert!(self.socket == Socket::None, "one connection at a time");
+                    self.socket = Socket::Dialling;
                 }
                 Output::Disconnect => {
-                    assert!(self.wire != Wire::None, "disconnect without a connection");
-                    self.wire = Wire::None;
-                    self.asked.clear();
+                    assert!(
+                        self.socket != Socket::None,
+                        "disconnect without a connection"
+                    );
+                    self.socket = Socket::None;
+                    self.in_flight.clear();
                 }
                 Output::Send(frame) => {
-                    assert!(self.wire == Wire::Open, "send without a connection");
+                    assert!(self.socket == Socket::Open, "send without a connection");
+                    // A connect request is 49 bytes long, and has protocol version 0 where other requests have an xid.
                     let is_handshake = frame.len() == 49 && frame[4..8] == [0; 4];
                     if !is_handshake {
-                        self.asked
+                        self.in_flight
                             .push(RequestHeader::decode(&frame[4..]).unwrap().0.xid);
                     }
                 }
-                Output::Reply {
-                    ticket,
-                    zxid: _,
-                    result,
-                } => {
+                Output::Reply { ticket, result, .. } => {
                     let before = self.answers.insert(ticket, result);
                     assert!(before.is_none(), "each request is answered once");
                 }
@@ -135,12 +135,12 @@ impl World {
     }
 
     fn on_connection_lost(&mut self, input: Input<'_>) {
-        self.wire = Wire::None;
-        self.asked.clear();
+        self.socket = Socket::None;
+        self.in_flight.clear();
         self.input(input);
     }
 
-    fn bytes(&mut self, encode: impl FnOnce(&mut Vec<u8>)) {
+    fn receive(&mut self, encode: impl FnOnce(&mut Vec<u8>)) {
         let mut wire = Vec::new();
         encode(&mut wire);
         self.input(Input::Bytes(&wire));
@@ -153,10 +153,10 @@ impl World {
     }
 
     fn answer(&mut self, count: usize) {
-        let count = count.min(self.asked.len());
-        let asked: Vec<Xid> = self.asked.drain(..count).collect();
-        self.bytes(|out| {
-            for xid in asked {
+        let count = count.min(self.in_flight.len());
+        let in_flight: Vec<Xid> = self.in_flight.drain(..count).collect();
+        self.receive(|out| {
+            for xid in in_flight {
                 match xid.0 % 3 {
                     0 => reply::error(out, xid, Zxid(5), ErrorCode::NoNode),
                     1 => reply::data(out, xid, Zxid(6), Some(b"x"), &STAT),
@@ -168,25 +168,27 @@ impl World {
 
     fn apply(&mut self, action: &Action) {
         let path = || String::from("/a");
-        match (action, self.wire) {
-            (Action::Pass(millis), _) => {
+        match (action, self.socket) {
+            (Action::AdvanceMillis(millis), _) => {
                 self.now += Duration::from_millis(*millis);
                 self.input(Input::Timeout);
             }
-            (Action::Connect, Wire::None) => {
+            (Action::Connect, Socket::None) => {
                 if let Some(deadline) = self.client.next_deadline() {
                     self.now = self.now.max(deadline);
                     self.input(Input::Timeout);
                 }
             }
-            (Action::Connect, Wire::Dialling) => {
-                self.wire = Wire::Open;
+            (Action::Connect, Socket::Dialling) => {
+                self.socket = Socket::Open;
                 self.input(Input::Connected);
             }
-            (Action::Fail, Wire::Dialling) => self.on_connection_lost(Input::ConnectFailed),
-            (Action::Close, Wire::Open) => self.on_connection_lost(Input::Closed),
-            (Action::Accept, Wire::Open) if self.client.state() == ConnectionState::Connecting => {
-                self.bytes(|out| {
+            (Action::FailDial, Socket::Dialling) => self.on_connection_lost(Input::ConnectFailed),
+            (Action::Close, Socket::Open) => self.on_connection_lost(Input::Closed),
+            (Action::Accept, Socket::Open)
+                if self.client.state() == ConnectionState::Connecting =>
+            {
+                self.receive(|out| {
                     let session = SessionId(7);
                     ConnectResponse {
                         timeout_ms: 9_000,
@@ -197,12 +199,14 @@ impl World {
                     .encode(out);
                 });
             }
-            (Action::Refuse, Wire::Open) if self.client.state() == ConnectionState::Connecting => {
-                self.bytes(|out| ConnectResponse::refusal(None).encode(out));
+            (Action::Refuse, Socket::Open)
+                if self.client.state() == ConnectionState::Connecting =>
+            {
+                self.receive(|out| ConnectResponse::refusal(None).encode(out));
             }
-            (Action::AnswerOne, Wire::Open) => self.answer(1),
-            (Action::AnswerAll, Wire::Open) => self.answer(usize::MAX),
-            (Action::Event, Wire::Open) => self.bytes(|out| {
+            (Action::AnswerOne, Socket::Open) => self.answer(1),
+            (Action::AnswerAll, Socket::Open) => self.answer(usize::MAX),
+            (Action::Event, Socket::Open) => self.receive(|out| {
                 let (kind, state) = (EventKind::NodeDeleted, KeeperState::SyncConnected);
                 zk_proto::WatcherEvent {
                     kind,
@@ -211,7 +215,7 @@ impl World {
                 }
                 .encode(Zxid(9), out);
             }),
-            (Action::Garbage(bytes), Wire::Open) => self.input(Input::Bytes(bytes)),
+            (Action::Garbage(bytes), Socket::Open) => self.input(Input::Bytes(bytes)),
             (Action::Read, _) => self.request(get("/a")),
             (Action::Watch, _) => {
                 let watch = Some(Watcher::Own);
@@ -241,7 +245,7 @@ impl World {
                 self.input(Input::AddAuth(auth));
             }
             (Action::Sasl, _) => self.input(Input::AddAuth(Auth::sasl("bob", "bobpw"))),
-            (Action::End, _) => self.input(Input::Close),
+            (Action::CloseSession, _) => self.input(Input::Close),
             _ => {}
         }
     }
@@ -252,19 +256,19 @@ proptest! {
     fn each_request_is_answered_once_whatever_happens(
         actions in prop::collection::vec(action(), 0..80)
     ) {
-        let mut world = World::new(1);
+        let mut fixture = Fixture::new(1);
         for action in &actions {
-            world.apply(action);
+            fixture.apply(action);
         }
-        let open = world.client.outstanding();
-        let unanswered = usize::try_from(world.tickets).unwrap() - world.answers.len();
-        prop_assert!(unanswered <= open, "{unanswered} unanswered, {open} outstanding\n{}", world.log);
-        if world.wire == Wire::Open {
-            world.on_connection_lost(Input::Closed);
+        let open = fixture.client.outstanding();
+        let unanswered = usize::try_from(fixture.tickets).unwrap() - fixture.answers.len();
+        prop_assert!(unanswered <= open, "{unanswered} unanswered, {open} outstanding\n{}", fixture.log);
+        if fixture.socket == Socket::Open {
+            fixture.on_connection_lost(Input::Closed);
         }
-        world.apply(&Action::End);
-        prop_assert_eq!(world.answers.len(), usize::try_from(world.tickets).unwrap());
-        prop_assert_eq!(world.client.next_deadline(), None);
+        fixture.apply(&Action::CloseSession);
+        prop_assert_eq!(fixture.answers.len(), usize::try_from(fixture.tickets).unwrap());
+        prop_assert_eq!(fixture.client.next_deadline(), None);
     }
 
     #[test]
@@ -273,11 +277,11 @@ proptest! {
     ) {
         let mut logs = Vec::new();
         for _ in 0..2 {
-            let mut world = World::new(seed);
+            let mut fixture = Fixture::new(seed);
             for action in &actions {
-                world.apply(action);
+                fixture.apply(action);
             }
-            logs.push(world.log);
+            logs.push(fixture.log);
         }
         prop_assert_eq!(&logs[0], &logs[1]);
     }

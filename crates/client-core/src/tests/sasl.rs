@@ -16,7 +16,10 @@ fn bob(password: &str) -> ClientConfig {
 }
 
 /// A server's side of one exchange.
-struct Server(Authenticator, Conversation);
+struct Server {
+    authenticator: Authenticator,
+    conversation: Conversation,
+}
 
 impl Server {
     fn new() -> Server {
@@ -29,7 +32,10 @@ impl Server {
             sasl,
             ..AuthRules::default()
         };
-        Server(Authenticator::new(rules), Conversation::default())
+        Server {
+            authenticator: Authenticator::new(rules),
+            conversation: Conversation::default(),
+        }
     }
 
     /// Answers the token among some outputs.
@@ -42,14 +48,15 @@ impl Server {
             panic!("{token:?}")
         };
         let mut wire = Vec::new();
-        match self.0.step(&mut self.1, [3; NONCE_BYTES], &bytes) {
+        let (server, conversation) = (&mut self.authenticator, &mut self.conversation);
+        match server.step(conversation, [3; NONCE_BYTES], &bytes) {
             SaslAnswer::Token(answer) | SaslAnswer::Proven { token: answer, .. } => {
                 reply::sasl(&mut wire, token.xid(), Zxid::ZERO, Some(&answer));
             }
             SaslAnswer::NoToken => reply::sasl(&mut wire, token.xid(), Zxid::ZERO, None),
             SaslAnswer::Refused(code) => reply::sasl_refused(&mut wire, token.xid(), code),
         }
-        harness.bytes(&wire)
+        harness.receive(&wire)
     }
 }
 
@@ -103,10 +110,8 @@ fn authentication_fails_against_a_server_without_sasl() {
     let mut harness = Harness::new(bob("pa:ss"));
     harness.connect();
     let first = harness.accept();
-    let mut server = Server(
-        Authenticator::new(AuthRules::default()),
-        Conversation::default(),
-    );
+    let mut server = Server::new();
+    server.authenticator = Authenticator::new(AuthRules::default());
     server.answer(&mut harness, &first);
     assert_eq!(
         harness.client.state(),
@@ -123,7 +128,7 @@ fn the_client_disconnects_if_mutual_authentication_fails() {
     let mut wire = Vec::new();
     let token = b"rspauth=00000000000000000000000000000000";
     reply::sasl(&mut wire, sent(&second)[0].xid(), Zxid::ZERO, Some(token));
-    let outputs = harness.bytes(&wire);
+    let outputs = harness.receive(&wire);
     assert_eq!(outputs[0], Output::Disconnect);
     assert_eq!(harness.client.state(), ConnectionState::Connecting);
 }
@@ -138,7 +143,7 @@ fn sasl_added_later_runs_on_the_current_and_the_next_connection() {
     // Apache's servers answer the token first.
     let mut server = Server::new();
     let second = server.answer(&mut harness, &first);
-    let refused = harness.refuse(asked.xid(), ErrorCode::NoNode);
+    let refused = harness.reply_err(asked.xid(), ErrorCode::NoNode);
     assert_eq!(replies(&refused)[0].0, before);
     let served = server.answer(&mut harness, &second);
     assert!(matches!(

@@ -50,7 +50,7 @@ fn following(config: ClientConfig) -> (Harness, Sent) {
 fn answer(harness: &mut Harness, read: &Sent, text: &'static str) {
     let mut wire = Vec::new();
     reply_data(text)(&mut wire, read.xid());
-    assert_eq!(harness.bytes(&wire), []);
+    assert_eq!(harness.receive(&wire), []);
 }
 
 #[test]
@@ -114,11 +114,11 @@ fn members_are_read_again_without_an_event_and_outside_the_chroot() {
     let (mut harness, read) = following(ClientConfig { chroot, ..config() });
     answer(&mut harness, &read, "no list of members");
     assert_eq!(harness.client.take_members(), None);
-    let outputs = harness.event(EventKind::NodeDataChanged, CONFIG);
+    let outputs = harness.send_event(EventKind::NodeDataChanged, CONFIG);
     assert_eq!(outputs.len(), 1, "{outputs:?}");
     let read = read_of_members(&outputs);
-    let read = read_of_members(&harness.refuse(read.xid(), ErrorCode::ThrottledOp));
-    assert_eq!(harness.refuse(read.xid(), ErrorCode::NoAuth), []);
+    let read = read_of_members(&harness.reply_err(read.xid(), ErrorCode::ThrottledOp));
+    assert_eq!(harness.reply_err(read.xid(), ErrorCode::NoAuth), []);
 }
 
 #[test]
@@ -127,10 +127,10 @@ fn the_caller_shares_the_watch_on_the_members() {
     answer(&mut harness, &read, "");
     let (path, watch) = (String::from(CONFIG), Some(Watcher::Own));
     let (ticket, _) = harness.exchange(ClientRequest::GetData { path, watch }, reply_data(""));
-    let outputs = harness.event(EventKind::NodeDataChanged, CONFIG);
+    let outputs = harness.send_event(EventKind::NodeDataChanged, CONFIG);
     assert_eq!(event(&outputs).1, [ticket]);
     answer(&mut harness, &read_of_members(&outputs), "");
     let (path, kind) = (String::from(CONFIG), WatcherType::Any);
     let (_, removal) = harness.send_request(ClientRequest::RemoveWatches { path, kind });
-    read_of_members(&harness.void(removal.xid()));
+    read_of_members(&harness.reply_ok(removal.xid()));
 }

@@ -1,4 +1,5 @@
-//! Handshakes, timeouts, leases, resumption and expiry (`client-protocol.md` §2, §10.3 and §13).
+//! Handshakes, timeouts, resumption and expiry (`client-protocol.md` §2, §10.3 and §13), and the session lease: the time
+//! (`certain_until`) before which the session cannot expire.
 
 use super::harness::*;
 use crate::*;
@@ -79,8 +80,8 @@ fn a_session_is_resumed_with_its_password_and_the_last_zxid_of_a_reply() {
         path: "/a".into(),
         version: None,
     });
-    harness.void(Xid::PING);
-    harness.event(EventKind::NodeDeleted, "/a");
+    harness.reply_ok(Xid::PING);
+    harness.send_event(EventKind::NodeDeleted, "/a");
     assert_eq!(
         harness.client.last_zxid_seen(),
         Zxid(40),
@@ -88,7 +89,7 @@ fn a_session_is_resumed_with_its_password_and_the_last_zxid_of_a_reply() {
     );
     let mut wire = Vec::new();
     reply::void(&mut wire, sent.xid(), Zxid(41));
-    harness.bytes(&wire);
+    harness.receive(&wire);
     harness.step(Input::Closed);
     let frame = harness.connect();
     let handshake = handshake(&frame);
@@ -118,9 +119,7 @@ fn a_refusal_is_the_end_of_the_session() {
     harness.step(Input::Closed);
     harness.connect();
     let (waiting, _) = harness.request(get("/a"));
-    let mut wire = Vec::new();
-    ConnectResponse::refusal(Some(false)).encode(&mut wire);
-    let outputs = harness.bytes(&wire);
+    let outputs = harness.accept_with(ConnectResponse::refusal(Some(false)));
     assert_eq!(end_of(&outputs), Some(End::Expired));
     assert_eq!(outputs[0], Output::Disconnect);
     assert_eq!(
@@ -158,7 +157,7 @@ fn an_idle_client_pings_at_a_third_of_the_timeout_and_disconnects_at_two_thirds(
     assert_eq!(harness.now.since(start), TIMEOUT / 3);
     assert_eq!(sent(&outputs)[0].xid(), Xid::PING);
     assert_eq!(sent(&outputs)[0].request(), Request::Ping);
-    harness.void(Xid::PING);
+    harness.reply_ok(Xid::PING);
     let last_received = harness.now;
     assert_eq!(sent(&harness.wait())[0].request(), Request::Ping);
     let outputs = harness.wait();
@@ -171,7 +170,7 @@ fn an_idle_client_pings_at_a_third_of_the_timeout_and_disconnects_at_two_thirds(
 #[test]
 fn a_request_takes_the_place_of_a_ping() {
     let mut harness = Harness::connected(config());
-    harness.pass(TIMEOUT / 4);
+    harness.advance(TIMEOUT / 4);
     let asked = harness.now;
     harness.exchange(get("/a"), reply_data("x"));
     assert_eq!(harness.client.next_deadline(), Some(asked + TIMEOUT / 3));
@@ -197,15 +196,15 @@ fn a_handshake_timeout_moves_on_to_the_next_server() {
 fn only_replies_through_the_leader_extend_the_lease() {
     let mut harness = Harness::connected(config());
     let opened = harness.now;
-    let certain = Some(opened + TIMEOUT * 2 / 3);
-    assert_eq!(harness.client.certain_until(), certain);
+    let lease_end = Some(opened + TIMEOUT * 2 / 3);
+    assert_eq!(harness.client.certain_until(), lease_end);
     harness.wait();
-    harness.void(Xid::PING);
+    harness.reply_ok(Xid::PING);
     harness.exchange(get("/a"), reply_data("x"));
     let (_, sync) = harness.send_request(ClientRequest::Sync { path: "/".into() });
-    harness.refuse(sync.xid(), ErrorCode::NotReadOnly);
+    harness.reply_err(sync.xid(), ErrorCode::NotReadOnly);
     // A server that has lost its leader could send all these replies.
-    assert_eq!(harness.client.certain_until(), certain);
+    assert_eq!(harness.client.certain_until(), lease_end);
 
     // The server may not have reported the ping yet, so only the handshake counts as a renewal.
     sync_now(&mut harness);
@@ -213,7 +212,7 @@ fn only_replies_through_the_leader_extend_the_lease() {
         harness.client.certain_until(),
         Some(opened + TIMEOUT * 11 / 12)
     );
-    harness.pass(TIMEOUT * 7 / 24);
+    harness.advance(TIMEOUT * 7 / 24);
     sync_now(&mut harness);
     let pinged = opened + TIMEOUT / 3;
     assert_eq!(
@@ -226,17 +225,17 @@ fn only_replies_through_the_leader_extend_the_lease() {
 fn after_a_pause_a_sync_extends_the_lease_only_once_the_session_is_reported() {
     let mut harness = Harness::connected(config());
     // The client is paused, and then reads its socket before it checks its timers.
-    harness.pass(TIMEOUT);
-    harness.void(Xid::PING);
-    let is_certain = |harness: &Harness| harness.client.certain_until() > Some(harness.now);
+    harness.advance(TIMEOUT);
+    harness.reply_ok(Xid::PING);
+    let has_lease = |harness: &Harness| harness.client.certain_until() > Some(harness.now);
     sync_now(&mut harness);
-    assert!(!is_certain(&harness));
-    harness.pass(TIMEOUT / 4);
+    assert!(!has_lease(&harness));
+    harness.advance(TIMEOUT / 4);
     sync_now(&mut harness);
-    assert!(!is_certain(&harness));
-    harness.pass(TIMEOUT / 12);
+    assert!(!has_lease(&harness));
+    harness.advance(TIMEOUT / 12);
     sync_now(&mut harness);
-    assert!(is_certain(&harness));
+    assert!(has_lease(&harness));
 }
 
 #[test]
@@ -244,17 +243,13 @@ fn a_busy_client_keeps_its_lease_when_replies_take_a_quarter_of_the_timeout() {
     let mut harness = Harness::connected(config());
     let mut asked = std::collections::VecDeque::new();
     for _ in 0..100 {
-        harness.pass(TIMEOUT / 24);
-        asked.push_back(
-            harness
-                .send_request(ClientRequest::Sync { path: "/".into() })
-                .1
-                .xid(),
-        );
+        harness.advance(TIMEOUT / 24);
+        let (_, sync) = harness.send_request(ClientRequest::Sync { path: "/".into() });
+        asked.push_back(sync.xid());
         if asked.len() > 6 {
             let mut wire = Vec::new();
             reply::path(&mut wire, asked.pop_front().unwrap(), Zxid(41), "/");
-            harness.bytes(&wire);
+            harness.receive(&wire);
         }
         assert!(harness.client.certain_until() > Some(harness.now));
     }
@@ -269,14 +264,14 @@ fn sync_now(harness: &mut Harness) {
 #[test]
 fn resuming_extends_the_lease_only_after_a_quorum_operation() {
     let mut harness = Harness::connected(config());
-    let certain = harness.client.certain_until();
-    harness.pass(TIMEOUT / 4);
+    let lease_end = harness.client.certain_until();
+    harness.advance(TIMEOUT / 4);
     harness.step(Input::Closed);
     harness.connect();
     let resumed = harness.now;
     harness.accept();
     // A deposed leader would accept the handshake too.
-    assert_eq!(harness.client.certain_until(), certain);
+    assert_eq!(harness.client.certain_until(), lease_end);
     sync_now(&mut harness);
     assert_eq!(
         harness.client.certain_until(),
@@ -290,15 +285,9 @@ fn the_shortest_granted_timeout_bounds_the_lease() {
         let mut harness = Harness::connected(config());
         harness.step(Input::Closed);
         harness.connect();
-        let mut wire = Vec::new();
-        ConnectResponse {
-            timeout_ms: i32::try_from(granted.as_millis()).unwrap(),
-            session: SESSION,
-            password: &PASSWORD,
-            read_only: Some(false),
-        }
-        .encode(&mut wire);
-        harness.bytes(&wire);
+        let mut response = accepted();
+        response.timeout_ms = i32::try_from(granted.as_millis()).unwrap();
+        harness.accept_with(response);
         let bound = Some(harness.now + granted.min(TIMEOUT) * 2 / 3);
         assert!(harness.client.certain_until() <= bound);
         sync_now(&mut harness);
@@ -313,21 +302,15 @@ fn a_read_only_server_does_not_extend_the_lease() {
         read_only_servers,
         ..config()
     });
-    let certain = harness.client.certain_until();
-    harness.pass(TIMEOUT / 4);
+    let lease_end = harness.client.certain_until();
+    harness.advance(TIMEOUT / 4);
     harness.step(Input::Closed);
     harness.connect();
-    let mut wire = Vec::new();
-    ConnectResponse {
-        timeout_ms: 9_000,
-        session: SESSION,
-        password: &PASSWORD,
-        read_only: Some(true),
-    }
-    .encode(&mut wire);
-    let outputs = harness.bytes(&wire);
+    let mut response = accepted();
+    response.read_only = Some(true);
+    let outputs = harness.accept_with(response);
     assert!(outputs.contains(&Output::State(ConnectionState::ConnectedReadOnly)));
-    assert_eq!(harness.client.certain_until(), certain);
+    assert_eq!(harness.client.certain_until(), lease_end);
 }
 
 /// Fails every connection attempt until the client terminates or `duration` has passed.
@@ -380,15 +363,10 @@ fn a_session_from_a_read_only_server_is_not_resumed() {
     });
     let frame = harness.connect();
     assert_eq!(handshake(&frame).read_only, Some(true));
-    let mut wire = Vec::new();
-    ConnectResponse {
-        timeout_ms: 9_000,
-        session: SessionId(9),
-        password: &PASSWORD,
-        read_only: Some(true),
-    }
-    .encode(&mut wire);
-    let outputs = harness.bytes(&wire);
+    let mut response = accepted();
+    response.session = SessionId(9);
+    response.read_only = Some(true);
+    let outputs = harness.accept_with(response);
     assert!(outputs.contains(&Output::State(ConnectionState::ConnectedReadOnly)));
     assert_eq!(event(&outputs).0.state, KeeperState::ConnectedReadOnly);
     harness.step(Input::Closed);
@@ -414,8 +392,8 @@ fn closing_asks_the_server_and_waits_for_its_answer() {
     assert_eq!(replies(&outputs), [(late, Err(ClientError::Closed))]);
     let mut wire = Vec::new();
     reply::data(&mut wire, read.xid(), Zxid(3), Some(b"x"), &STAT);
-    assert_eq!(replies(&harness.bytes(&wire)), [(earlier, Ok(data("x")))]);
-    let outputs = harness.void(close);
+    assert_eq!(replies(&harness.receive(&wire)), [(earlier, Ok(data("x")))]);
+    let outputs = harness.reply_ok(close);
     assert_eq!(outputs[0], Output::Disconnect);
     assert_eq!(end_of(&outputs), Some(End::Closed));
 }
@@ -452,9 +430,9 @@ fn rejected_credentials_end_the_session() {
         harness.step(Input::AddAuth(auth)).is_empty(),
         "duplicate credentials are not sent"
     );
-    harness.void(Xid::AUTH);
+    harness.reply_ok(Xid::AUTH);
     let (ticket, _) = harness.send_request(get("/a"));
-    let outputs = harness.refuse(Xid::AUTH, ErrorCode::AuthFailed);
+    let outputs = harness.reply_err(Xid::AUTH, ErrorCode::AuthFailed);
     assert_eq!(end_of(&outputs), Some(End::AuthFailed));
     assert_eq!(replies(&outputs), [connection_loss(ticket)]);
     assert_eq!(event(&outputs).0.state, KeeperState::AuthFailed);

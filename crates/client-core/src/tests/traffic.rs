@@ -36,9 +36,9 @@ fn requests_are_pipelined_and_answered_in_order() {
     reply::data(&mut wire, one.xid(), Zxid(2), Some(b"a"), &STAT);
     reply::error(&mut wire, two.xid(), Zxid(2), ErrorCode::NoNode);
     let (head, tail) = wire.split_at(30);
-    assert_eq!(harness.bytes(head), []);
+    assert_eq!(harness.receive(head), []);
     assert_eq!(
-        replies(&harness.bytes(tail)),
+        replies(&harness.receive(tail)),
         [
             (first, Ok(data("a"))),
             (second, Err(ClientError::Server(ErrorCode::NoNode)))
@@ -71,7 +71,7 @@ fn queued_requests_survive_failed_connection_attempts() {
     let sent = sent(&harness.accept());
     let mut wire = Vec::new();
     reply::data(&mut wire, sent[0].xid(), Zxid(2), Some(b"a"), &STAT);
-    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(data("a")))]);
+    assert_eq!(replies(&harness.receive(&wire)), [(ticket, Ok(data("a")))]);
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn one_request_too_many_is_refused_and_not_sent() {
     let error = ClientError::TooManyRequests { limit: 1 };
     assert_eq!(replies(&outputs), [(refused, Err(error))]);
     assert_eq!(outputs.len(), 1);
-    harness.refuse(sent.xid(), ErrorCode::NoNode);
+    harness.reply_err(sent.xid(), ErrorCode::NoNode);
     harness.send_request(get("/c"));
 }
 
@@ -142,12 +142,12 @@ fn an_invalid_path_is_rejected_locally() {
 fn a_reply_to_another_request_ends_the_connection() {
     let mut harness = Harness::connected(config());
     let (ticket, sent) = harness.send_request(get("/a"));
-    let outputs = harness.void(Xid(sent.xid().0 + 1));
+    let outputs = harness.reply_ok(Xid(sent.xid().0 + 1));
     assert_eq!(outputs[0], Output::Disconnect);
     assert_eq!(replies(&outputs), [connection_loss(ticket)]);
     let mut harness = Harness::connected(config());
     assert_eq!(
-        harness.void(Xid(1))[0],
+        harness.reply_ok(Xid(1))[0],
         Output::Disconnect,
         "nothing was asked"
     );
@@ -158,7 +158,7 @@ fn a_malformed_reply_fails_all_in_flight_requests() {
     let mut harness = Harness::connected(config());
     let (first, sent) = harness.send_request(get("/a"));
     let (second, _) = harness.send_request(get("/b"));
-    let outputs = harness.void(sent.xid());
+    let outputs = harness.reply_ok(sent.xid());
     assert_eq!(
         replies(&outputs),
         [connection_loss(first), connection_loss(second)]
@@ -174,7 +174,7 @@ fn an_unknown_error_code_is_passed_on() {
     reply::error(&mut wire, sent.xid(), Zxid(2), ErrorCode::NoNode);
     wire[16..20].copy_from_slice(&(-999_i32).to_be_bytes());
     assert_eq!(
-        replies(&harness.bytes(&wire)),
+        replies(&harness.receive(&wire)),
         [(ticket, Err(ClientError::UnknownCode(-999)))]
     );
 }
@@ -187,7 +187,7 @@ fn exists_returns_none_for_a_missing_node() {
         watch: None,
     };
     let (ticket, sent) = harness.send_request(request);
-    let outputs = harness.refuse(sent.xid(), ErrorCode::NoNode);
+    let outputs = harness.reply_err(sent.xid(), ErrorCode::NoNode);
     assert_eq!(replies(&outputs), [(ticket, Ok(Response::Exists(None)))]);
 }
 
@@ -218,7 +218,7 @@ fn a_negative_zxid_is_ignored() {
         ReplyHeader::NO_ZXID,
         ErrorCode::Unimplemented,
     );
-    harness.bytes(&wire);
+    harness.receive(&wire);
     assert_eq!(harness.client.last_zxid_seen(), Zxid::ZERO);
 }
 
@@ -267,7 +267,7 @@ fn a_chroot_is_added_to_requests_and_stripped_from_replies() {
         path: String::from("/a"),
         stat: None,
     };
-    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(created))]);
+    assert_eq!(replies(&harness.receive(&wire)), [(ticket, Ok(created))]);
 
     let numbered = create("/", CreateMode::PersistentSequential);
     let (_, sent) = harness.send_request(ClientRequest::Create(numbered));
@@ -275,7 +275,7 @@ fn a_chroot_is_added_to_requests_and_stripped_from_replies() {
         panic!("a creation")
     };
     assert_eq!(op.path.as_deref(), Some("/app/"), "not beside the chroot");
-    harness.refuse(sent.xid(), ErrorCode::NoNode);
+    harness.reply_err(sent.xid(), ErrorCode::NoNode);
 
     let (_, sent) = harness.send_request(get("/"));
     assert_eq!(
@@ -285,7 +285,7 @@ fn a_chroot_is_added_to_requests_and_stripped_from_replies() {
             watch: false
         }
     );
-    harness.refuse(sent.xid(), ErrorCode::NoNode);
+    harness.reply_err(sent.xid(), ErrorCode::NoNode);
 
     let ephemerals = ClientRequest::GetEphemerals {
         prefix: String::from("/"),
@@ -300,7 +300,7 @@ fn a_chroot_is_added_to_requests_and_stripped_from_replies() {
     let mut wire = Vec::new();
     reply::names(&mut wire, sent.xid(), Zxid(2), ["/app/e"]);
     let expected = Response::Ephemerals(vec![String::from("/e")]);
-    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(expected))]);
+    assert_eq!(replies(&harness.receive(&wire)), [(ticket, Ok(expected))]);
 }
 
 #[test]
@@ -338,7 +338,7 @@ fn a_chroot_holds_inside_a_multi() {
         stat: None,
     };
     let expected = Response::Multi(vec![Ok(created), Ok(PartResponse::Done)]);
-    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(expected))]);
+    assert_eq!(replies(&harness.receive(&wire)), [(ticket, Ok(expected))]);
 }
 
 #[test]
@@ -364,7 +364,7 @@ fn a_failed_multi_reports_each_operation() {
         Err(PartError::Failed(ErrorCode::NoNode)),
         Err(PartError::Failed(ErrorCode::RuntimeInconsistency)),
     ]);
-    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(expected))]);
+    assert_eq!(replies(&harness.receive(&wire)), [(ticket, Ok(expected))]);
 }
 
 #[test]
@@ -387,5 +387,5 @@ fn a_clickhouse_keeper_read_error_fails_only_its_part_of_a_multi_read() {
         stat: STAT,
     };
     let expected = Response::Multi(vec![Err(PartError::Failed(ErrorCode::NoNode)), Ok(read)]);
-    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(expected))]);
+    assert_eq!(replies(&harness.receive(&wire)), [(ticket, Ok(expected))]);
 }

@@ -8,14 +8,14 @@ use std::vec::Vec;
 use zk_proto::{Request, SetWatches, Xid, reply};
 use zk_types::{ErrorCode, ZnodePath, Zxid};
 
-fn get_own(path: &str) -> ClientRequest {
+fn watch_data(path: &str) -> ClientRequest {
     ClientRequest::GetData {
         path: path.into(),
         watch: Some(Watcher::Own),
     }
 }
 
-fn add(path: &str, mode: AddWatchMode) -> ClientRequest {
+fn add_watch(path: &str, mode: AddWatchMode) -> ClientRequest {
     ClientRequest::AddWatch {
         path: path.into(),
         mode,
@@ -36,16 +36,16 @@ fn reply_children(out: &mut Vec<u8>, xid: Xid) {
 
 /// Sets a watch of every kind: on data, on a missing node, on children, persistent and recursive.
 fn watch_everything(harness: &mut Harness) -> [Ticket; 5] {
-    let (data, _) = harness.exchange(get_own("/a"), reply_data("x"));
+    let (data, _) = harness.exchange(watch_data("/a"), reply_data("x"));
     let exists = ClientRequest::Exists {
         path: "/none".into(),
         watch: Some(Watcher::Own),
     };
     let (exist, sent) = harness.send_request(exists);
-    harness.refuse(sent.xid(), ErrorCode::NoNode);
+    harness.reply_err(sent.xid(), ErrorCode::NoNode);
     let (child, _) = harness.exchange(children("/a"), reply_children);
-    let (persistent, _) = harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
-    let recursive = add("/", AddWatchMode::PersistentRecursive);
+    let (persistent, _) = harness.exchange(add_watch("/a", AddWatchMode::Persistent), void_at(40));
+    let recursive = add_watch("/", AddWatchMode::PersistentRecursive);
     let (subtree, _) = harness.exchange(recursive, void_at(40));
     [data, exist, child, persistent, subtree]
 }
@@ -75,7 +75,7 @@ fn an_event_fires_matching_watches_and_ends_the_one_shot_ones() {
     let mut harness = Harness::connected(config());
     let [data, exist, child, persistent, subtree] = watch_everything(&mut harness);
 
-    let outputs = harness.event(EventKind::NodeDataChanged, "/a");
+    let outputs = harness.send_event(EventKind::NodeDataChanged, "/a");
     let (reported, watchers) = event(&outputs);
     let expected = WatchedEvent {
         kind: EventKind::NodeDataChanged,
@@ -89,25 +89,25 @@ fn an_event_fires_matching_watches_and_ends_the_one_shot_ones() {
         (vec![data, persistent, subtree], vec![data])
     );
 
-    let outputs = harness.event(EventKind::NodeDataChanged, "/a");
+    let outputs = harness.send_event(EventKind::NodeDataChanged, "/a");
     assert_eq!(
         (event(&outputs).1, ended(&outputs)),
         (vec![persistent, subtree], vec![])
     );
 
-    let outputs = harness.event(EventKind::NodeCreated, "/none");
+    let outputs = harness.send_event(EventKind::NodeCreated, "/none");
     assert_eq!(
         (event(&outputs).1, ended(&outputs)),
         (vec![exist, subtree], vec![exist])
     );
 
-    let outputs = harness.event(EventKind::NodeChildrenChanged, "/a");
+    let outputs = harness.send_event(EventKind::NodeChildrenChanged, "/a");
     assert_eq!(
         (event(&outputs).1, ended(&outputs)),
         (vec![child, persistent], vec![child])
     );
 
-    let outputs = harness.event(EventKind::NodeCreated, "/a/b/c");
+    let outputs = harness.send_event(EventKind::NodeCreated, "/a/b/c");
     assert_eq!(
         (event(&outputs).1, ended(&outputs)),
         (vec![subtree], vec![])
@@ -118,7 +118,7 @@ fn an_event_fires_matching_watches_and_ends_the_one_shot_ones() {
 fn a_deletion_ends_data_and_child_watches_alike() {
     let mut harness = Harness::connected(config());
     let [data, _, child, persistent, subtree] = watch_everything(&mut harness);
-    let outputs = harness.event(EventKind::NodeDeleted, "/a");
+    let outputs = harness.send_event(EventKind::NodeDeleted, "/a");
     assert_eq!(event(&outputs).1, [data, child, persistent, subtree]);
     assert_eq!(ended(&outputs), [data, child]);
 }
@@ -138,23 +138,23 @@ fn a_new_connection_arms_each_kind_of_watch_again() {
     };
     assert_eq!(set_watches(&sent), [expected]);
     assert!(sent[0].xid().0 > 0, "an ordinary xid");
-    assert!(harness.void(sent[0].xid()).is_empty());
+    assert!(harness.reply_ok(sent[0].xid()).is_empty());
 }
 
 #[test]
 fn a_watch_that_fired_is_not_armed_again() {
     let mut harness = Harness::connected(config());
-    harness.exchange(get_own("/a"), reply_data("x"));
-    harness.event(EventKind::NodeDataChanged, "/a");
+    harness.exchange(watch_data("/a"), reply_data("x"));
+    harness.send_event(EventKind::NodeDataChanged, "/a");
     assert!(harness.reconnect().is_empty());
 }
 
 #[test]
 fn a_watch_whose_read_failed_is_not_set() {
     let mut harness = Harness::connected(config());
-    let (_, sent) = harness.send_request(get_own("/a"));
-    harness.refuse(sent.xid(), ErrorCode::NoNode);
-    harness.send_request(get_own("/b"));
+    let (_, sent) = harness.send_request(watch_data("/a"));
+    harness.reply_err(sent.xid(), ErrorCode::NoNode);
+    harness.send_request(watch_data("/b"));
     assert!(
         harness.reconnect().is_empty(),
         "neither refused nor lost requests watch"
@@ -166,47 +166,36 @@ fn many_watches_are_restored_in_batches_from_the_same_zxid() {
     let mut harness = Harness::connected(config());
     let long = "x".repeat(50_000);
     for at in 0..4 {
-        harness.exchange(get_own(&std::format!("/{at}{long}")), reply_data("x"));
+        harness.exchange(watch_data(&std::format!("/{at}{long}")), reply_data("x"));
     }
     let sent = harness.reconnect();
     let batches = set_watches(&sent);
-    assert_eq!(
-        batches
-            .iter()
-            .map(|batch| batch.data.len())
-            .collect::<Vec<_>>(),
-        [3, 1]
-    );
+    let sizes: Vec<_> = batches.iter().map(|batch| batch.data.len()).collect();
+    assert_eq!(sizes, [3, 1]);
     assert!(batches.iter().all(|batch| batch.relative_zxid == 40));
 
     // After a disconnect between the two replies, both batches start from the old zxid again.
     let mut wire = Vec::new();
     reply::void(&mut wire, sent[0].xid(), Zxid(60));
-    harness.bytes(&wire);
+    harness.receive(&wire);
     assert_eq!(harness.client.last_zxid_seen(), Zxid(60));
     let sent = harness.reconnect();
-    assert!(
-        set_watches(&sent)
-            .iter()
-            .all(|batch| batch.relative_zxid == 40)
-    );
+    let batches = set_watches(&sent);
+    assert!(batches.iter().all(|batch| batch.relative_zxid == 40));
     for sent in &sent {
-        harness.void(sent.xid());
+        harness.reply_ok(sent.xid());
     }
     let sent = harness.reconnect();
-    assert!(
-        set_watches(&sent)
-            .iter()
-            .all(|batch| batch.relative_zxid == 60)
-    );
+    let batches = set_watches(&sent);
+    assert!(batches.iter().all(|batch| batch.relative_zxid == 60));
 }
 
 #[test]
 fn a_rejected_set_watches_ends_the_connection() {
     let mut harness = Harness::connected(config());
-    harness.exchange(get_own("/a"), reply_data("x"));
+    harness.exchange(watch_data("/a"), reply_data("x"));
     let sent = harness.reconnect();
-    let outputs = harness.refuse(sent[0].xid(), ErrorCode::ThrottledOp);
+    let outputs = harness.reply_err(sent[0].xid(), ErrorCode::ThrottledOp);
     assert!(outputs.contains(&Output::Disconnect));
 }
 
@@ -230,21 +219,21 @@ fn removed_watches_get_an_event_and_end() {
 #[test]
 fn watches_that_the_server_would_not_remove_stay() {
     let mut harness = Harness::connected(config());
-    harness.exchange(get_own("/a"), reply_data("x"));
+    harness.exchange(watch_data("/a"), reply_data("x"));
     let remove = ClientRequest::RemoveWatches {
         path: "/a".into(),
         kind: WatcherType::Data,
     };
     let (_, sent) = harness.send_request(remove);
-    harness.refuse(sent.xid(), ErrorCode::NoWatcher);
+    harness.reply_err(sent.xid(), ErrorCode::NoWatcher);
     assert_eq!(set_watches(&harness.reconnect())[0].data, ["/a"]);
 }
 
 #[test]
 fn a_persistent_watch_is_removed_from_the_server_with_its_last_listener() {
     let mut harness = Harness::connected(config());
-    let (one, _) = harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
-    let (two, _) = harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
+    let (one, _) = harness.exchange(add_watch("/a", AddWatchMode::Persistent), void_at(40));
+    let (two, _) = harness.exchange(add_watch("/a", AddWatchMode::Persistent), void_at(40));
     assert!(harness.step(Input::Unwatch { ticket: one }).is_empty());
     let outputs = harness.step(Input::Unwatch { ticket: two });
     let sent = sent(&outputs);
@@ -258,7 +247,7 @@ fn a_persistent_watch_is_removed_from_the_server_with_its_last_listener() {
     );
     assert!(
         harness
-            .refuse(sent[0].xid(), ErrorCode::NoWatcher)
+            .reply_err(sent[0].xid(), ErrorCode::NoWatcher)
             .is_empty()
     );
     assert!(harness.step(Input::Unwatch { ticket: two }).is_empty());
@@ -267,19 +256,20 @@ fn a_persistent_watch_is_removed_from_the_server_with_its_last_listener() {
 #[test]
 fn unwatching_keeps_a_watch_that_a_pending_request_needs() {
     let mut harness = Harness::connected(config());
-    let (one, _) = harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
-    let (_, coming) = harness.send_request(add("/a", AddWatchMode::Persistent));
+    let (one, _) = harness.exchange(add_watch("/a", AddWatchMode::Persistent), void_at(40));
+    let (_, coming) = harness.send_request(add_watch("/a", AddWatchMode::Persistent));
     assert!(harness.step(Input::Unwatch { ticket: one }).is_empty());
-    harness.void(coming.xid());
+    harness.reply_ok(coming.xid());
     assert_eq!(set_watches(&harness.reconnect())[0].persistent, ["/a"]);
 }
 
 #[test]
 fn unwatching_before_the_reply_leaves_no_watch() {
     let mut harness = Harness::connected(config());
-    let (ticket, sent_add) = harness.send_request(add("/a", AddWatchMode::PersistentRecursive));
+    let (ticket, sent_add) =
+        harness.send_request(add_watch("/a", AddWatchMode::PersistentRecursive));
     harness.step(Input::Unwatch { ticket });
-    let outputs = harness.void(sent_add.xid());
+    let outputs = harness.reply_ok(sent_add.xid());
     let kind = WatcherType::PersistentRecursive;
     assert_eq!(
         sent(&outputs)[0].request(),
@@ -302,15 +292,15 @@ fn a_watch_of_the_session_has_no_listener_of_its_own() {
         },
         reply_data("x"),
     );
-    let outputs = harness.event(EventKind::NodeDataChanged, "/a");
-    assert_eq!((event(&outputs).1, outputs.len()), (no_tickets(), 1));
+    let outputs = harness.send_event(EventKind::NodeDataChanged, "/a");
+    assert_eq!((event(&outputs).1, outputs.len()), (vec![], 1));
 }
 
 #[test]
 fn persistent_watches_get_the_disconnected_event() {
     let mut harness = Harness::connected(config());
-    let (_, _) = harness.exchange(get_own("/a"), reply_data("x"));
-    let (ticket, _) = harness.exchange(add("/b", AddWatchMode::Persistent), void_at(40));
+    let (_, _) = harness.exchange(watch_data("/a"), reply_data("x"));
+    let (ticket, _) = harness.exchange(add_watch("/b", AddWatchMode::Persistent), void_at(40));
     let reported = |outputs: &[Output]| -> Vec<(KeeperState, Vec<Ticket>)> {
         let events = outputs.iter().filter_map(|output| {
             if let Output::Event { event, watchers } = output {
@@ -331,7 +321,7 @@ fn every_watch_ends_with_the_session() {
     let mut harness = Harness::connected(config());
     let tickets = watch_everything(&mut harness);
     let outputs = harness.step(Input::Close);
-    let outputs = harness.void(sent(&outputs)[0].xid());
+    let outputs = harness.reply_ok(sent(&outputs)[0].xid());
     assert_eq!(ended(&outputs), tickets);
 }
 
@@ -339,20 +329,25 @@ fn every_watch_ends_with_the_session() {
 fn a_chroot_is_stripped_from_events_and_kept_in_set_watches() {
     let chroot = Some(ZnodePath::parse("/app").unwrap());
     let mut harness = Harness::connected(ClientConfig { chroot, ..config() });
-    let (ticket, _) = harness.exchange(get_own("/a"), reply_data("x"));
-    let (root, _) = harness.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
+    let (ticket, _) = harness.exchange(watch_data("/a"), reply_data("x"));
+    let (root, _) = harness.exchange(
+        add_watch("/", AddWatchMode::PersistentRecursive),
+        void_at(40),
+    );
     let sent = harness.reconnect();
     assert_eq!(set_watches(&sent)[0].data, ["/app/a", SetWatches::GAP_PATH]);
     assert_eq!(set_watches(&sent)[0].persistent_recursive, ["/app"]);
-    harness.void(sent[0].xid());
-    let outputs = harness.event(EventKind::NodeDeleted, "/app/a");
+    harness.reply_ok(sent[0].xid());
+    let outputs = harness.send_event(EventKind::NodeDeleted, "/app/a");
     let (reported, watchers) = event(&outputs);
     assert_eq!(
         (reported.path.as_str(), watchers),
         ("/a", vec![ticket, root])
     );
     assert_eq!(
-        event(&harness.event(EventKind::NodeDeleted, "/app")).0.path,
+        event(&harness.send_event(EventKind::NodeDeleted, "/app"))
+            .0
+            .path,
         "/"
     );
 }
@@ -362,7 +357,7 @@ fn a_malformed_event_ends_the_connection() {
     let mut harness = Harness::connected(config());
     let mut wire = Vec::new();
     reply::void(&mut wire, Xid::NOTIFICATION, Zxid(1));
-    assert_eq!(harness.bytes(&wire)[0], Output::Disconnect);
+    assert_eq!(harness.receive(&wire)[0], Output::Disconnect);
 }
 
 /// Sends the client a `NodeDataChanged` of the transaction `zxid`.
@@ -374,7 +369,7 @@ fn changed(harness: &mut Harness, path: &str, zxid: u64) -> Vec<Output> {
     };
     let mut bytes = Vec::new();
     event.encode(Zxid(zxid), &mut bytes);
-    harness.bytes(&bytes)
+    harness.receive(&bytes)
 }
 
 fn delivered(outputs: &[Output]) -> Vec<&WatchedEvent> {
@@ -390,7 +385,10 @@ fn delivered(outputs: &[Output]) -> Vec<&WatchedEvent> {
 #[test]
 fn replayed_events_are_delivered_once_even_if_a_transaction_and_a_replay_are_cut_off() {
     let mut harness = Harness::connected(config());
-    harness.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
+    harness.exchange(
+        add_watch("/", AddWatchMode::PersistentRecursive),
+        void_at(40),
+    );
     assert_eq!(delivered(&changed(&mut harness, "/a", 50)).len(), 1);
     let mut last = Xid(0);
     for _ in 0..2 {
@@ -401,7 +399,7 @@ fn replayed_events_are_delivered_once_even_if_a_transaction_and_a_replay_are_cut
         }
         last = sent[0].xid();
     }
-    let outputs = harness.void(last);
+    let outputs = harness.reply_ok(last);
     let events = delivered(&outputs).into_iter();
     let events: Vec<_> = events.map(|event| (&*event.path, event.zxid)).collect();
     assert_eq!(events, [("/b", Some(Zxid(50))), ("/a", Some(Zxid(51)))]);
@@ -410,20 +408,23 @@ fn replayed_events_are_delivered_once_even_if_a_transaction_and_a_replay_are_cut
 #[test]
 fn a_ping_advances_the_zxid_of_a_client_with_persistent_watches() {
     let mut harness = Harness::connected(config());
-    harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
+    harness.exchange(add_watch("/a", AddWatchMode::Persistent), void_at(40));
     let mut bytes = Vec::new();
     reply::void(&mut bytes, Xid::PING, Zxid(90));
-    harness.bytes(&bytes);
+    harness.receive(&bytes);
     assert_eq!(set_watches(&harness.reconnect())[0].relative_zxid, 90);
 }
 
 #[test]
 fn persistent_watches_get_a_gap_event() {
     let mut harness = Harness::connected(config());
-    let (ticket, _) = harness.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
+    let (ticket, _) = harness.exchange(
+        add_watch("/", AddWatchMode::PersistentRecursive),
+        void_at(40),
+    );
     let sent = harness.reconnect();
-    harness.event(EventKind::NodeDeleted, SetWatches::GAP_PATH);
-    let outputs = harness.void(sent[0].xid());
+    harness.send_event(EventKind::NodeDeleted, SetWatches::GAP_PATH);
+    let outputs = harness.reply_ok(sent[0].xid());
     let (gap, watchers) = event(&outputs);
     assert!(gap.is_gap());
     assert_eq!((gap.zxid, watchers), (Some(Zxid(40)), vec![ticket]));

@@ -1,4 +1,4 @@
-//! Files as Apache ZooKeeper writes them.
+//! Fuzzing seeds in Apache's formats. The first byte of each seed selects the target's mode or split point.
 
 use apache_files::{LogWriter, SnapshotWriter, write_transaction};
 use apache_peer::{Kind, Packet};
@@ -28,12 +28,12 @@ pub(crate) fn apache_log() -> Vec<Vec<u8>> {
 /// A leader's stream to an observer: a snapshot or diff, an outstanding proposal, and then one packet of each kind.
 pub(crate) fn apache_leader() -> Vec<Vec<u8>> {
     let epoch = Zxid::marker(Epoch(5));
-    let at = |counter| Zxid::new(Epoch(5), counter);
+    let zxid_at = |counter| Zxid::new(Epoch(5), counter);
     let transaction = |counter| {
         let header = TxnHeader {
             session: SessionId(7),
             cxid: 1,
-            zxid: at(counter),
+            zxid: zxid_at(counter),
             time: WallTime(1),
         };
         let txn = Txn::Delete {
@@ -47,24 +47,27 @@ pub(crate) fn apache_leader() -> Vec<Vec<u8>> {
     send(Kind::LeaderInfo, epoch, Some(&0x1_0000_i32.to_be_bytes()));
     let mut diff = bytes.clone();
     Packet::new(Kind::Diff, epoch, None).write(&mut diff);
-    Packet::new(Kind::Snap, at(1), None).write(&mut bytes);
+    Packet::new(Kind::Snap, zxid_at(1), None).write(&mut bytes);
     bytes.extend(small_tree().finish_for_learner());
     for stream in [&mut bytes, &mut diff] {
         let mut send =
             |kind, zxid, data: Option<&[u8]>| Packet::new(kind, zxid, data).write(stream);
-        send(Kind::Proposal, at(2), Some(&transaction(2)));
-        send(Kind::Commit, at(2), None);
+        send(Kind::Proposal, zxid_at(2), Some(&transaction(2)));
+        send(Kind::Commit, zxid_at(2), None);
         send(Kind::NewLeader, epoch, Some(b""));
         send(Kind::UpToDate, epoch, None);
-        send(Kind::Ping, at(2), None);
-        send(Kind::Revalidate, at(2), Some(&[0, 0, 0, 0, 0, 0, 0, 7, 1]));
-        send(Kind::Sync, at(2), None);
-        send(Kind::Inform, at(3), Some(&transaction(3)));
+        send(Kind::Ping, zxid_at(2), None);
+        send(
+            Kind::Revalidate,
+            zxid_at(2),
+            Some(&[0, 0, 0, 0, 0, 0, 0, 7, 1]),
+        );
+        send(Kind::Sync, zxid_at(2), None);
+        send(Kind::Inform, zxid_at(3), Some(&transaction(3)));
     }
     vec![bytes, diff]
 }
 
-/// A small tree.
 pub(crate) fn apache_snapshot() -> Vec<Vec<u8>> {
     let mut whole = vec![0];
     whole.extend(small_tree().finish(Zxid(9), 1));
@@ -73,10 +76,10 @@ pub(crate) fn apache_snapshot() -> Vec<Vec<u8>> {
 
 fn small_tree() -> SnapshotWriter {
     let read = [Acl::world(Perms::READ)];
-    let access = [(1, &read[..])].into_iter();
-    let mut writer = SnapshotWriter::new([(SessionId(7), 4_000)].into_iter(), access);
+    let acl = [(1, &read[..])].into_iter();
+    let mut writer = SnapshotWriter::new([(SessionId(7), 4_000)].into_iter(), acl);
     let stat = StoredStat::default();
-    for (path, access, owner) in [
+    for (path, acl, owner) in [
         ("/", -1, 0),
         ("/zookeeper", -1, 0),
         ("/zookeeper/quota", -1, 0),
@@ -84,7 +87,7 @@ fn small_tree() -> SnapshotWriter {
         ("/a/mine", 1, 7),
         ("/container", -1, i64::MIN),
     ] {
-        writer.node(path, Some(b"data"), access, &StoredStat { owner, ..stat });
+        writer.node(path, Some(b"data"), acl, &StoredStat { owner, ..stat });
     }
     writer
 }

@@ -1,4 +1,4 @@
-//! Frames between clients and servers.
+//! Fuzzing seeds for the client protocol: a valid example of every request, reply and transaction.
 
 use super::keeper;
 use crate::client_wire::{payload, write_reply};
@@ -18,7 +18,7 @@ const PASSWORD: [u8; 16] = [7; 16];
 
 pub(crate) fn client_frames() -> Vec<Vec<u8>> {
     let mut session = vec![3];
-    session.extend(whole(|out| connect().encode(out)));
+    session.extend(encoded(|out| connect().encode(out)));
     for request in all_requests() {
         request.encode(Xid(1), &mut session);
     }
@@ -42,8 +42,8 @@ pub(crate) fn client_stream() -> &'static [Vec<u8>] {
         let requests = all_requests();
         let requests = requests
             .iter()
-            .map(|request| whole(|out| request.encode(Xid(3), out)));
-        std::iter::once(whole(|out| connect().encode(out)))
+            .map(|request| encoded(|out| request.encode(Xid(3), out)));
+        std::iter::once(encoded(|out| connect().encode(out)))
             .chain(requests)
             .collect()
     })
@@ -56,7 +56,7 @@ pub(crate) fn connect_request() -> Vec<Vec<u8>> {
         ..connect()
     };
     [connect(), old]
-        .map(|request| framed(|out| request.encode(out)))
+        .map(|request| without_length_prefix(|out| request.encode(out)))
         .to_vec()
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn connect_response() -> Vec<Vec<u8>> {
         read_only: Some(false),
     };
     [accepted, ConnectResponse::refusal(None)]
-        .map(|response| framed(|out| response.encode(out)))
+        .map(|response| without_length_prefix(|out| response.encode(out)))
         .to_vec()
 }
 
@@ -76,10 +76,10 @@ pub(crate) fn connect_response() -> Vec<Vec<u8>> {
 pub(crate) fn requests() -> Vec<Vec<u8>> {
     let mut seeds = Vec::new();
     for request in all_requests() {
-        let mut by_choice = vec![choice(request.opcode())];
+        let mut by_choice = vec![opcode_index(request.opcode())];
         request.encode_body(&mut by_choice);
         let mut by_header = vec![u8::try_from(OpCode::ALL.len()).expect("few opcodes")];
-        by_header.extend(framed(|out| request.encode(Xid(5), out)));
+        by_header.extend(without_length_prefix(|out| request.encode(Xid(5), out)));
         seeds.extend([by_choice, by_header]);
     }
     seeds
@@ -89,8 +89,10 @@ pub(crate) fn replies() -> Vec<Vec<u8>> {
     all_responses()
         .into_iter()
         .map(|(opcode, response)| {
-            let mut seed = vec![choice(opcode)];
-            seed.extend(framed(|out| write_reply(out, Xid(4), Zxid(9), &response)));
+            let mut seed = vec![opcode_index(opcode)];
+            seed.extend(without_length_prefix(|out| {
+                write_reply(out, Xid(4), Zxid(9), &response);
+            }));
             seed
         })
         .collect()
@@ -102,7 +104,7 @@ pub(crate) fn watcher_event() -> Vec<Vec<u8>> {
         state: KeeperState::SyncConnected,
         path: Cow::Borrowed("/a/b"),
     };
-    vec![framed(|out| event.encode(Zxid(1), out))[REPLY_HEADER_BYTES..].to_vec()]
+    vec![without_length_prefix(|out| event.encode(Zxid(1), out))[REPLY_HEADER_BYTES..].to_vec()]
 }
 
 pub(crate) fn transactions() -> Vec<Vec<u8>> {
@@ -120,7 +122,7 @@ pub(crate) fn transactions() -> Vec<Vec<u8>> {
         paths: vec!["/a".into(), "/b/c".into()],
     });
     txns.iter()
-        .map(|txn| whole(|out| encode_txn(&header, txn, out)))
+        .map(|txn| encoded(|out| encode_txn(&header, txn, out)))
         .collect()
 }
 
@@ -186,7 +188,7 @@ fn all_requests() -> Vec<Request<'static>> {
             version: 2,
         },
     ];
-    parts.extend(keeper::parts());
+    parts.extend(keeper::multi_ops());
     let texts = || vec![Cow::Borrowed("/a"), Cow::Borrowed("/é")];
     let keeper_writes = keeper::writes().map(Request::Write);
     let keeper_reads = keeper::reads().into_iter().map(Request::Keeper);
@@ -416,19 +418,19 @@ fn connect() -> ConnectRequest<'static> {
     }
 }
 
-fn choice(opcode: OpCode) -> u8 {
+fn opcode_index(opcode: OpCode) -> u8 {
     let at = OpCode::ALL.into_iter().position(|other| other == opcode);
     u8::try_from(at.expect("all opcodes are listed")).expect("few opcodes")
 }
 
-fn whole(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+fn encoded(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut out = Vec::new();
     write(&mut out);
     out
 }
 
-fn framed(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
-    payload(&whole(write)).to_vec()
+fn without_length_prefix(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    payload(&encoded(write)).to_vec()
 }
 
 const REPLY_HEADER_BYTES: usize = 16;

@@ -1,6 +1,6 @@
-//! Files that operators supply. They are kept in the corpus, because `openssl` and `keytool` made some of them.
+//! Fuzzing seeds for config files and key stores. They are checked in, because `openssl` and `keytool` made some.
 
-macro_rules! kept {
+macro_rules! corpus_files {
     ($target:literal: $($name:literal),*) => {
         vec![$(include_bytes!(concat!("../../corpus/", $target, "/", $name)).to_vec()),*]
     };
@@ -14,13 +14,13 @@ pub(crate) fn certificates() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn key_store() -> Vec<Vec<u8>> {
-    kept!("key_store": "jks", "pem-pbes2", "pem-traditional", "pkcs12-encrypted", "pkcs12-open")
+    corpus_files!("key_store": "jks", "pem-pbes2", "pem-traditional", "pkcs12-encrypted", "pkcs12-open")
 }
 
 pub(crate) fn zoo_cfg() -> Vec<Vec<u8>> {
-    kept!("zoo_cfg": "dynamic", "ensemble", "standalone")
+    corpus_files!("zoo_cfg": "dynamic", "ensemble", "standalone")
 }
 
 pub(crate) fn jaas() -> Vec<Vec<u8>> {
-    kept!("jaas": "users-and-keytabs")
+    corpus_files!("jaas": "users-and-keytabs")
 }

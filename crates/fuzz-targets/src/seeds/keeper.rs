@@ -1,4 +1,4 @@
-//! Each request of ClickHouse Keeper.
+//! Fuzzing seeds for ClickHouse Keeper's protocol extensions: an example of each request, result and transaction.
 
 use std::borrow::Cow;
 use zk_proto::{ChildrenDetails, KeeperRead, KeeperResult, ListFilter, OpResult};
@@ -43,7 +43,7 @@ fn create() -> Op<'static> {
 }
 
 pub(super) fn writes() -> impl Iterator<Item = Op<'static>> {
-    parts().into_iter().filter(|op| {
+    multi_ops().into_iter().filter(|op| {
         !matches!(
             op,
             Op::Keeper(KeeperOp::CheckNotExists { .. } | KeeperOp::CheckStat { .. })
@@ -51,7 +51,7 @@ pub(super) fn writes() -> impl Iterator<Item = Op<'static>> {
     })
 }
 
-pub(super) fn parts() -> Vec<Op<'static>> {
+pub(super) fn multi_ops() -> Vec<Op<'static>> {
     vec![
         create(),
         Op::Keeper(KeeperOp::CheckNotExists {

@@ -1,4 +1,5 @@
-//! Frames between servers.
+//! Fuzzing seeds for the quorum and election ports: a valid example of every frame. `Standing` is a voter's state (such
+//! as new, or missing data), and `Chain` is the running hash of the log.
 
 use quorum_proto::{Handshake, Hello, MembersSum, PeerFrame, PortKind};
 use std::sync::OnceLock;
@@ -66,7 +67,7 @@ pub(crate) fn peer_stream() -> &'static [Vec<u8>] {
     })
 }
 
-/// Single frames, a stream of all frames, and payloads that the target frames.
+/// Each frame alone, and all frames as one stream. An odd first byte makes the target add the length and checksum.
 fn seeds(frames: &[PeerFrame]) -> Vec<Vec<u8>> {
     let mut all = vec![0];
     let mut seeds = Vec::new();

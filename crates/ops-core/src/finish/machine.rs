@@ -1,4 +1,5 @@
-//! The state machine that polls the servers and requests the cutover.
+//! The state machine of `vivarium migrate finish`. It polls the old (Apache) and new (Vivarium) servers with four-letter words,
+//! and then requests the cutover, after which the new servers accept writes themselves.
 //!
 //! ```text
 //! +-> srvr (new) -> srvr (old) -> mntr (old leader) -> cons (old) -> write the cutover znode -+
@@ -124,7 +125,7 @@ enum Phase {
     Identities,
     LeaderMntr,
     OldCons,
-    /// The old servers' `srvr`, because the new ensemble was serving from the start.
+    /// The new ensemble was already serving, so the old servers' epochs must show that it was really migrated.
     OldEpochs,
     Write,
     Cleanup,
@@ -136,7 +137,7 @@ enum Phase {
 #[derive(Clone, Debug)]
 pub struct Finish {
     options: Options,
-    gives_up_at: Instant,
+    deadline: Instant,
     plan: Plan,
     phase: Phase,
     is_first_round: bool,
@@ -154,7 +155,7 @@ impl Finish {
     /// Starts the command; its first outputs are ready.
     pub fn new(now: Instant, options: Options) -> Finish {
         let mut finish = Finish {
-            gives_up_at: now + options.timeout,
+            deadline: now + options.timeout,
             options,
             plan: Plan::default(),
             phase: Phase::Pause(now),
@@ -181,7 +182,7 @@ impl Finish {
         let server = match input {
             Input::Timeout => {
                 if self.next_deadline().is_some_and(|due| due <= now) {
-                    self.ask(now, Phase::NewSrvr, self.options.new.clone(), "srvr");
+                    self.send_word(now, Phase::NewSrvr, self.options.new.clone(), "srvr");
                 }
                 return;
             }
@@ -217,7 +218,7 @@ impl Finish {
         }
     }
 
-    fn ask(&mut self, now: Instant, phase: Phase, servers: Vec<String>, word: &'static str) {
+    fn send_word(&mut self, now: Instant, phase: Phase, servers: Vec<String>, word: &'static str) {
         self.request(now, phase, servers, |server| Output::Ask { server, word });
     }
 
@@ -246,7 +247,7 @@ impl Finish {
             Phase::OldSrvr => self.on_old_srvr(now, responses),
             Phase::Identities => match responses.into_iter().next() {
                 Some((server, Err(why))) => {
-                    self.blocked(now, Obstacle::OldServerUnavailable { server, why });
+                    self.on_obstacle(now, Obstacle::OldServerUnavailable { server, why });
                 }
                 // The servers must have dropped these sessions' connections before clients are counted.
                 Some((_, Ok(_))) | None => self.pause(now),
@@ -285,7 +286,7 @@ impl Finish {
     fn ask_old_srvr(&mut self, now: Instant, phase: Phase) {
         let mut servers = self.options.old.clone();
         servers.retain(|server| self.old_ensemble.alias_of(server).is_none());
-        self.ask(now, phase, servers, "srvr");
+        self.send_word(now, phase, servers, "srvr");
     }
 
     fn on_old_srvr(&mut self, now: Instant, responses: Responses) {
@@ -294,7 +295,7 @@ impl Finish {
         for (server, old) in self.old_servers(&BTreeMap::new()) {
             match old {
                 Err(why) => {
-                    return self.blocked(now, Obstacle::OldServerUnavailable { server, why });
+                    return self.on_obstacle(now, Obstacle::OldServerUnavailable { server, why });
                 }
                 Ok(_) if !self.old_ensemble.knows(&server) => unidentified.push(server),
                 Ok(old) if old.is_leader => leaders.push(server),
@@ -302,7 +303,7 @@ impl Finish {
             }
         }
         if unidentified.is_empty() {
-            return self.ask(now, Phase::LeaderMntr, leaders, "mntr");
+            return self.send_word(now, Phase::LeaderMntr, leaders, "mntr");
         }
         let identify = |server| Output::Identify { server };
         self.request(now, Phase::Identities, unidentified, identify);
@@ -314,10 +315,10 @@ impl Finish {
             .old_ensemble
             .check(&self.options.down, mntr, self.new.len());
         if let Err(obstacle) = mutant!("cutover-without-every-old-server", complete, Ok(())) {
-            return self.blocked(now, obstacle);
+            return self.on_obstacle(now, obstacle);
         }
         let servers = self.old_srvr.iter().map(|(server, _)| server.clone());
-        self.ask(now, Phase::OldCons, servers.collect(), "cons");
+        self.send_word(now, Phase::OldCons, servers.collect(), "cons");
     }
 
     fn old_servers(&self, cons: &Responses) -> Vec<Answer<OldServer>> {
@@ -328,8 +329,8 @@ impl Finish {
         self.old_srvr.iter().cloned().map(parse).collect()
     }
 
-    fn blocked(&mut self, now: Instant, obstacle: Obstacle) {
-        self.execute(now, self.plan.blocked(obstacle));
+    fn on_obstacle(&mut self, now: Instant, obstacle: Obstacle) {
+        self.execute(now, self.plan.on_obstacle(obstacle));
     }
 
     fn execute(&mut self, now: Instant, step: Step) {
@@ -379,7 +380,7 @@ impl Finish {
     }
 
     fn wait(&mut self, now: Instant, obstacle: Obstacle) {
-        if now >= self.gives_up_at {
+        if now >= self.deadline {
             return self.end(Err(Error::TimedOut(obstacle)));
         }
         self.pause(now);

@@ -1,5 +1,5 @@
-//! The English form of a stage. Released binaries parse these phrases, and released servers report nothing else, so
-//! they must not change by a single byte. New facts belong in the fields of `new_server.rs`.
+//! Formats and parses a migration stage as an English phrase, for `srvr`. Released binaries depend on these exact bytes, so add
+//! new facts to the fields in `new_server.rs`. In a phrase, "mark N" is version N of the cutover znode.
 
 use super::new_server::Stage;
 use super::srvr::parse_zxid;

@@ -1,4 +1,4 @@
-//! The next step, given the state of the new and the old servers.
+//! Decides the next step of a migration's cutover, from the state of the old (Apache) and new (Vivarium) servers.
 
 use super::Answer;
 use super::error::Obstacle;
@@ -33,8 +33,7 @@ pub enum Step {
     Done,
 }
 
-/// The decisions of one run of the command. [`super::Finish`] gathers the facts for them, and also checks that the
-/// old servers are complete.
+/// The decision logic of one run. [`super::Finish`] queries the servers, and checks that no old server was left out.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
     requested_cutover: bool,
@@ -64,7 +63,7 @@ impl Plan {
             return Some(Step::Wait(Obstacle::Bootstrapping));
         }
         let ready = check_ready(new).and_then(|()| check_named(new));
-        ready.err().map(|obstacle| self.blocked(obstacle))
+        ready.err().map(|obstacle| self.on_obstacle(obstacle))
     }
 
     /// The next step when all new servers are ready.
@@ -76,7 +75,7 @@ impl Plan {
         // Checked before a repeated request too: new servers drop their clients while the old ensemble has no leader,
         // and the clients may return to old servers.
         if let Err(obstacle) = check_drained(new, old) {
-            return self.blocked(obstacle);
+            return self.on_obstacle(obstacle);
         }
         self.requested_cutover = true;
         let aborted = stages(new).filter_map(|stage| {
@@ -92,7 +91,7 @@ impl Plan {
     }
 
     /// A request for the cutover may still take effect, so after one the command can no longer refuse.
-    pub(super) fn blocked(&self, obstacle: Obstacle) -> Step {
+    pub(super) fn on_obstacle(&self, obstacle: Obstacle) -> Step {
         if self.requested_cutover {
             Step::Wait(obstacle)
         } else {
@@ -114,6 +113,7 @@ fn missed_cutover(new: &[Answer<NewServer>]) -> Option<i32> {
     (stages(new).filter(missed).count() == new.len()).then_some(version)
 }
 
+/// Checks that the operator listed every new server. Two addresses of one server count once.
 fn check_named(new: &[Answer<NewServer>]) -> Result<(), Obstacle> {
     let mut seen = BTreeSet::new();
     let ids = new.iter().flat_map(|(_, new)| new).filter_map(|new| new.id);

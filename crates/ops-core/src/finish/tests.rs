@@ -1,3 +1,5 @@
+//! Tests of `vivarium migrate finish` against mock servers.
+
 use super::*;
 use alloc::format;
 use alloc::string::ToString;

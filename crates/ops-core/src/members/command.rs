@@ -1,4 +1,4 @@
-//! The arguments of a `members` command, and the goals that they mean for the current members.
+//! Parses the arguments of `vivarium members`, and turns them into goals: the end states that the command must reach.
 
 use super::plan::Goal;
 use alloc::format;
@@ -82,8 +82,8 @@ impl Request {
             Request::Add(new) => {
                 // A member that only moves its client port keeps its role. An observer with an identical line is what an
                 // interrupted `add` leaves behind.
-                let moves = |now: &&Member| now.client != new.member.client;
-                let kept = members.get(new.id).filter(moves).map(|now| now.role);
+                let changes_port = |old: &&Member| old.client != new.member.client;
+                let kept = members.get(new.id).filter(changes_port).map(|old| old.role);
                 let kept = mutant!("members-new-port-gives-a-vote", kept, None);
                 vec![new.goal(kept.unwrap_or(PeerRole::Participant))]
             }
@@ -91,7 +91,7 @@ impl Request {
             Request::Promote(id) => vec![Goal::Votes(*id)],
             Request::Replace(old, new) => {
                 // The old server leaves last, so after an interruption one of the two still has the role.
-                let role = match [*old, new.id].map(|id| members.get(id).map(|now| now.role)) {
+                let role = match [*old, new.id].map(|id| members.get(id).map(|old| old.role)) {
                     [None, None] => {
                         return Err(format!(
                             "server {old} is not a member: use `vivarium members add` to add the \

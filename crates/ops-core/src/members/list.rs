@@ -39,7 +39,7 @@ pub(super) struct Listing {
     /// The named servers that were not asked for their view yet.
     unasked: VecDeque<String>,
     view: Option<EnsembleView>,
-    /// The answers to `srvr`, and the member whose answer is awaited.
+    /// Each queried member's response to `srvr`; `None` if it is down.
     statuses: BTreeMap<ServerId, Option<Status>>,
     awaited: Option<ServerId>,
 }
@@ -62,6 +62,7 @@ impl Listing {
             (Some(id), Input::Answered(text)) => _ = self.statuses.insert(id, Status::parse(&text)),
             (Some(id), _) => _ = self.statuses.insert(id, None),
             (None, Input::Ensemble(view)) => {
+                // Keep the view that describes the most members, and stop asking once one describes them all.
                 let known = |view: &EnsembleView| {
                     let members = view.members.iter();
                     members.filter(|it| it.role != MemberRole::Unknown).count()
@@ -132,7 +133,7 @@ impl Listing {
                 row.behind = (zxid >> 32 == newest >> 32).then(|| newest - zxid);
             }
             Some(None) => (row.mode, row.zxid) = ("down".to_owned(), None),
-            // Without a table from the leader, a server knows its zxid but not its lag.
+            // A server that lacks the leader's view of the ensemble knows its zxid, but not its lag.
             None if row.behind.is_none() => row.behind = self.lag_behind_queried_members(row.zxid),
             None => {}
         }

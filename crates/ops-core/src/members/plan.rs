@@ -1,4 +1,4 @@
-//! The next step from the current members towards the operator's goals.
+//! Chooses the next reconfiguration towards the operator's goals. A member's *line* is its `server.N` config entry.
 
 use alloc::borrow::ToOwned;
 use alloc::format;
@@ -84,21 +84,21 @@ fn step_towards(goal: &Goal, members: &Membership) -> Result<Step, String> {
     let join = |role| Step::Change(Change::Join(id, line(role)));
     Ok(match members.get(id) {
         None => join(PeerRole::Observer),
-        Some(now) if now.addresses != wanted.addresses => {
+        Some(current) if current.addresses != wanted.addresses => {
             return Err(format!(
                 "server {id} is already a member at {}: remove it first, or give the new server \
                  another id",
-                now.addresses[0]
+                current.addresses[0]
             ));
         }
-        Some(now) if now.client != wanted.client => join(now.role),
-        Some(now) if now.role == role => Step::Done,
+        Some(current) if current.client != wanted.client => join(current.role),
+        Some(current) if current.role == role => Step::Done,
         Some(_) if role == PeerRole::Observer => join(role),
-        Some(now) if now.client.is_none() => {
+        Some(current) if current.client.is_none() => {
             return Err(format!(
                 "cannot check that server {id} has caught up, because its line has no client port: \
                  add the port with `vivarium members add '{id}={};PORT'`, then promote the server",
-                now.addresses[0]
+                current.addresses[0]
             ));
         }
         Some(_) => Step::Promote(id, line(role)),

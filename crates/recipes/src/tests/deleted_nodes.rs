@@ -33,31 +33,31 @@ const EVENTS: [(EventKind, bool); 2] = [
 
 #[test]
 fn a_lock_is_lost_on_the_deletion_event() {
-    for (kind, outlasts) in EVENTS {
+    for (kind, still_held) in EVENTS {
         let mut contender = contender();
-        answer(&mut contender, created(OWN));
+        answer(&mut contender, created(SUFFIXES));
         answer(&mut contender, children(&QUEUED));
         let holds = holds_around(&mut contender, data(b""), kind, Contender::holds);
-        assert_eq!(holds, [true, outlasts], "{kind:?}");
+        assert_eq!(holds, [true, still_held], "{kind:?}");
     }
 }
 
 #[test]
 fn a_lease_is_lost_on_the_deletion_event() {
-    for (kind, outlasts) in EVENTS {
+    for (kind, still_held) in EVENTS {
         let mut lease = first_in_the_queue();
         let path = "/pool/_c_me".to_owned();
         answer(&mut lease, Ok(Response::Created { path, stat: None }));
         let exists = Ok(Response::Exists(Some(STAT)));
         let holds = holds_around(&mut lease, exists, kind, Lease::holds);
-        assert_eq!(holds, [true, outlasts], "{kind:?}");
+        assert_eq!(holds, [true, still_held], "{kind:?}");
     }
 }
 
 #[test]
 fn locks_and_leases_are_held_only_until_the_session_lease_ends() {
     let mut contender = contender();
-    answer(&mut contender, created(OWN));
+    answer(&mut contender, created(SUFFIXES));
     answer(&mut contender, children(&QUEUED));
     answer(&mut contender, data(b""));
     let mut lease = first_in_the_queue();

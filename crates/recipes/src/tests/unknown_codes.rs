@@ -32,7 +32,7 @@ fn finds_and_deletes(contender: &mut Contender) {
 pub(super) fn first_in_the_queue() -> Lease {
     let pool = Pool::new("/pool", 1);
     let mut lease = Lease::new(&pool, "me", Vec::new(), Acl::open().to_vec());
-    answer(&mut lease, created(OWN));
+    answer(&mut lease, created(SUFFIXES));
     answer(&mut lease, children(&QUEUED));
     answer(&mut lease, data(b""));
     answer(&mut lease, children(&[]));
@@ -45,7 +45,7 @@ fn taker() -> Consumer {
     Consumer::with_free("/queue", "me", Acl::open().to_vec(), free)
 }
 
-fn newcomer() -> Presence {
+fn new_member() -> Presence {
     let acl = Acl::open().to_vec();
     Presence::new("/group/me", Vec::new(), acl, STAT.ephemeral_owner)
 }
@@ -62,7 +62,7 @@ fn a_contender_deletes_nodes_that_may_have_been_created() {
 fn a_contender_deletes_nodes_that_may_have_outlasted_the_release() {
     let mut contender = contender();
     contender.release();
-    answer(&mut contender, created(OWN));
+    answer(&mut contender, created(SUFFIXES));
     answer(&mut contender, Err(UNKNOWN));
     finds_and_deletes(&mut contender);
     assert_eq!(contender.standing(), Standing::Released);
@@ -124,7 +124,7 @@ fn an_applied_acknowledgement_succeeds_despite_the_error() {
 
 #[test]
 fn a_member_deletes_a_node_that_may_have_been_created() {
-    let mut member = newcomer();
+    let mut member = new_member();
     answer(&mut member, Err(UNKNOWN));
     answer(&mut member, Ok(Response::Done));
     answer(&mut member, Ok(Response::Exists(Some(STAT))));
@@ -156,7 +156,7 @@ fn a_permanent_unknown_error_ends_every_recipe() {
     assert!(ends(contender()));
     assert!(ends(first_in_the_queue()));
     assert!(ends(taker()));
-    assert!(ends(newcomer()));
+    assert!(ends(new_member()));
     let acl = Acl::open().to_vec();
     assert!(ends(Participant::new("/job", 2, "me", Vec::new(), acl)));
 }

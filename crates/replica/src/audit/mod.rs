@@ -54,7 +54,7 @@ impl Audit {
         }
     }
 
-    /// A request goes to the leader; `ip` finds the address of a session's client.
+    /// Starts tracking a request that was forwarded to the leader. `ip` looks up a session's client address.
     pub(crate) fn on_forwarded(
         &mut self,
         request: &ForwardedRequest,
@@ -84,7 +84,7 @@ impl Audit {
         }
         if let Txn::CloseSession { paths } = txn {
             for path in paths {
-                self.push(AuditEntry {
+                self.entries.push_back(AuditEntry {
                     session: header.session,
                     user: None,
                     ip: None,
@@ -118,7 +118,7 @@ impl Audit {
         }
     }
 
-    /// The outcome of the requests that are no longer awaited stays unknown.
+    /// Logs an unknown outcome for every request that the server no longer awaits.
     pub(crate) fn drop_abandoned(&mut self, is_awaited: impl Fn(RequestTag) -> bool) {
         let tags = self.pending.keys().copied();
         for tag in tags.filter(|tag| !is_awaited(*tag)).collect::<Vec<_>>() {
@@ -130,7 +130,6 @@ impl Audit {
         self.entries.pop_front().map(Notice::Audit)
     }
 
-    /// Whether any request awaits its outcome.
     pub(crate) fn is_waiting(&self) -> bool {
         !self.pending.is_empty()
     }
@@ -138,8 +137,8 @@ impl Audit {
     fn log(&mut self, pending: &PendingRequest, txn: Option<&Txn>, result: AuditResult) {
         let request = Request::decode(pending.opcode, &pending.body, usize::MAX);
         let details: Vec<Details> = match (request, txn) {
-            (Ok(Request::Write(Op::Multi(parts))), Some(Txn::Multi(done))) => {
-                let parts = parts.iter().zip(done);
+            (Ok(Request::Write(Op::Multi(parts))), Some(Txn::Multi(txns))) => {
+                let parts = parts.iter().zip(txns);
                 parts
                     .filter_map(|(op, txn)| details(op, Some(txn)))
                     .collect()
@@ -153,7 +152,7 @@ impl Audit {
             (Ok(_) | Err(_), _) => Vec::new(),
         };
         for details in details {
-            self.push(AuditEntry {
+            self.entries.push_back(AuditEntry {
                 session: pending.session,
                 user: Some(users(&pending.identities)),
                 ip: pending.ip,
@@ -165,15 +164,11 @@ impl Audit {
             });
         }
     }
-
-    fn push(&mut self, entry: AuditEntry) {
-        self.entries.push_back(entry);
-    }
 }
 
 /// The audited facts of an operation; `None` for operations that change nothing.
 fn details(op: &Op<'_>, txn: Option<&Txn>) -> Option<Details> {
-    let on = |operation, path: &RawPath<'_>| {
+    let with_path = |operation, path: &RawPath<'_>| {
         Some(Details {
             operation,
             path: path.as_deref().map(ToOwned::to_owned),
@@ -182,26 +177,26 @@ fn details(op: &Op<'_>, txn: Option<&Txn>) -> Option<Details> {
     };
     match op {
         Op::Create(create) => {
-            let details = on("create", &create.path)?;
-            let path = created(txn).map(ToOwned::to_owned);
+            let details = with_path("create", &create.path)?;
+            let path = created_path(txn).map(ToOwned::to_owned);
             Some(Details {
                 path: path.or(details.path),
                 node_type: node_type(create),
                 ..details
             })
         }
-        Op::Delete { path, .. } if evicted_by(op).is_some() => on("evictSession", path),
+        Op::Delete { path, .. } if evicted_by(op).is_some() => with_path("evictSession", path),
         Op::Delete { path, .. }
         | Op::DeleteContainer { path }
         | Op::Keeper(KeeperOp::TryDelete { path, .. } | KeeperOp::DeleteRecursive { path, .. }) => {
-            on("delete", path)
+            with_path("delete", path)
         }
-        Op::SetData { path, .. } => on("setData", path),
+        Op::SetData { path, .. } => with_path("setData", path),
         Op::SetAcl { path, acl, .. } => {
             let acl = acl.as_deref().map(format_acl);
-            on("setAcl", path).map(|details| Details { acl, ..details })
+            with_path("setAcl", path).map(|details| Details { acl, ..details })
         }
-        Op::Multi(_) => on("multiOperation", &None),
+        Op::Multi(_) => with_path("multiOperation", &None),
         Op::Check { .. }
         | Op::Keeper(KeeperOp::CheckNotExists { .. } | KeeperOp::CheckStat { .. })
         | Op::CreateSession { .. }
@@ -209,12 +204,11 @@ fn details(op: &Op<'_>, txn: Option<&Txn>) -> Option<Details> {
     }
 }
 
-/// The path of the node that a transaction created.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "all other transactions create nothing"
 )]
-fn created(txn: Option<&Txn>) -> Option<&str> {
+fn created_path(txn: Option<&Txn>) -> Option<&str> {
     match txn? {
         Txn::Create(create) | Txn::Keeper(KeeperTxn::Create(create)) => Some(&create.path),
         _ => None,
@@ -240,12 +234,12 @@ fn node_type(create: &CreateOp<'_>) -> Option<&'static str> {
 
 /// A client's identities, without password hashes.
 fn users(identities: &[Identity]) -> String {
-    let names = identities.iter().map(|one| name(&one.scheme, &one.id));
+    let names = identities.iter().map(|one| user_name(&one.scheme, &one.id));
     let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
     names.join(",")
 }
 
-fn name<'a>(scheme: &str, id: &'a str) -> &'a str {
+fn user_name<'a>(scheme: &str, id: &'a str) -> &'a str {
     match id.split_once(':') {
         Some((user, _)) if scheme == "digest" => user,
         Some(_) | None => id,
@@ -268,7 +262,7 @@ fn format_acl(entries: &[RawAcl<'_>]) -> String {
         let scheme = entry.scheme.as_deref().unwrap_or_default();
         text.push_str(scheme);
         text.push(':');
-        text.push_str(name(scheme, entry.id.as_deref().unwrap_or_default()));
+        text.push_str(user_name(scheme, entry.id.as_deref().unwrap_or_default()));
         text.push(':');
         let given = letters
             .iter()

@@ -22,7 +22,9 @@ const OVER_LIMIT_MAX: usize = 50;
 
 /// Connections that wait for a free slot, oldest first.
 #[derive(Clone, Default)]
-pub(super) struct Admission(VecDeque<Waiter>);
+pub(super) struct Admission {
+    waiters: VecDeque<Waiter>,
+}
 
 #[derive(Clone)]
 struct Waiter {
@@ -40,38 +42,34 @@ struct Waiter {
 }
 
 impl Admission {
-    /// When the oldest waiting connection times out.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.0.front().map(|first| first.until)
+        self.waiters.front().map(|first| first.until)
     }
 
-    /// Buffers the input of a waiting connection.
-    pub(super) fn keep_bytes(&mut self, conn: ConnId, bytes: &[u8]) {
-        if let Some(waiter) = self.0.iter_mut().find(|one| one.conn == conn) {
+    pub(super) fn on_bytes(&mut self, conn: ConnId, bytes: &[u8]) {
+        if let Some(waiter) = self.waiters.iter_mut().find(|waiter| waiter.conn == conn) {
             waiter.bytes.extend_from_slice(bytes);
         }
     }
 
-    /// Records that a waiting connection uses TLS.
-    pub(super) fn keep_encryption(&mut self, conn: ConnId) {
-        if let Some(waiter) = self.0.iter_mut().find(|one| one.conn == conn) {
+    pub(super) fn on_encrypted(&mut self, conn: ConnId) {
+        if let Some(waiter) = self.waiters.iter_mut().find(|waiter| waiter.conn == conn) {
             waiter.is_encrypted = true;
         }
     }
 
-    /// Records the certificate subject of a waiting connection.
-    pub(super) fn keep_subject(&mut self, conn: ConnId, subject: &str) {
-        if let Some(waiter) = self.0.iter_mut().find(|one| one.conn == conn) {
+    pub(super) fn on_certificate(&mut self, conn: ConnId, subject: &str) {
+        if let Some(waiter) = self.waiters.iter_mut().find(|waiter| waiter.conn == conn) {
             waiter.subject = Some(subject.to_owned());
         }
     }
 
     pub(super) fn forget(&mut self, conn: ConnId) {
-        self.0.retain(|one| one.conn != conn);
+        self.waiters.retain(|waiter| waiter.conn != conn);
     }
 
     fn count_from(&self, ip: IpAddr) -> usize {
-        self.0.iter().filter(|one| one.ip == ip).count()
+        self.waiters.iter().filter(|waiter| waiter.ip == ip).count()
     }
 }
 
@@ -91,7 +89,7 @@ impl Clients {
             return true;
         }
         if self.may_wait(ip) {
-            self.admission.0.push_back(Waiter {
+            self.admission.waiters.push_back(Waiter {
                 conn,
                 ip,
                 port,
@@ -108,9 +106,8 @@ impl Clients {
         false
     }
 
-    /// Whether a new connection waits for another to end.
     pub(crate) fn has_waiting(&self) -> bool {
-        !self.admission.0.is_empty()
+        !self.admission.waiters.is_empty()
     }
 
     /// Admits one waiting connection if there is a free slot, and returns the bytes that it has sent meanwhile.
@@ -119,8 +116,8 @@ impl Clients {
         now: Instant,
         wall: WallTime,
     ) -> Option<(ConnId, Vec<u8>)> {
-        let has_slot = |one: &Waiter| !self.is_at_limit(one.ip);
-        let index = self.admission.0.iter().position(has_slot)?;
+        let has_slot = |waiter: &Waiter| !self.is_at_limit(waiter.ip);
+        let index = self.admission.waiters.iter().position(has_slot)?;
         let Waiter {
             conn,
             ip,
@@ -129,7 +126,7 @@ impl Clients {
             is_encrypted,
             subject,
             ..
-        } = self.admission.0.remove(index)?;
+        } = self.admission.waiters.remove(index)?;
         self.admit(now, wall, conn, ip, port);
         if is_encrypted {
             self.on_encrypted(conn);
@@ -142,13 +139,13 @@ impl Clients {
     }
 
     /// Rejects waiting connections that have timed out. A shell reports closed connections after a batch's timeout, so each gets one extra batch.
-    pub(super) fn refuse_late(&mut self, now: Instant) {
-        for mut waiter in core::mem::take(&mut self.admission.0) {
+    pub(super) fn refuse_timed_out(&mut self, now: Instant) {
+        for mut waiter in core::mem::take(&mut self.admission.waiters) {
             if waiter.is_late {
                 self.refuse_connection(waiter.conn, waiter.ip);
             } else {
                 waiter.is_late = waiter.until <= now;
-                self.admission.0.push_back(waiter);
+                self.admission.waiters.push_back(waiter);
             }
         }
     }
@@ -193,7 +190,7 @@ impl Clients {
     fn may_wait(&self, ip: IpAddr) -> bool {
         let (per_ip, total) = self.connection_limits();
         let per_ip = usize::try_from(per_ip).unwrap_or(usize::MAX);
-        let all = self.connections.len() + self.admission.0.len();
+        let all = self.connections.len() + self.admission.waiters.len();
         self.admission.count_from(ip) < per_ip && all < total.saturating_add(OVER_LIMIT_MAX)
     }
 

@@ -20,7 +20,7 @@ impl Clients {
         digests.push_back(id.to_owned());
     }
 
-    /// The digest id that a replay has supplied for this packet.
+    /// Recordings contain no passwords, so a replay supplies the resulting digest id in advance. Takes that id, if any.
     fn take_digest(&mut self, conn: ConnId, scheme: Option<&str>) -> Option<String> {
         if self.digests.is_empty() || scheme != Some("digest") {
             return None;
@@ -36,12 +36,14 @@ impl Clients {
         packet: &AuthPacket<'_>,
         bytes: usize,
     ) -> Option<N> {
-        let (scheme, proof) = (packet.scheme.as_deref(), packet.auth.as_deref());
+        let (scheme, credentials) = (packet.scheme.as_deref(), packet.auth.as_deref());
         let digest = self.take_digest(conn, scheme);
         let connection = self.connections.get_mut(conn)?;
-        let proof = match digest {
+        let outcome = match digest {
             Some(id) => self.authenticator.of_digest_id(id),
-            None => self.authenticator.of_packet(scheme, proof, connection.ip),
+            None => self
+                .authenticator
+                .of_packet(scheme, credentials, connection.ip),
         };
         // The TLS handshake has already authenticated the certificate, so an `x509` packet is not an error.
         let is_certified = scheme == Some("x509")
@@ -49,7 +51,7 @@ impl Clients {
                 .identities
                 .iter()
                 .any(|identity| identity.scheme == "x509");
-        let is_authenticated = match proof {
+        let is_authenticated = match outcome {
             Proof::Proven(identities) => connection.add_identities(identities),
             Proof::Nothing => is_certified,
             Proof::Ensemble(verdict) => {
@@ -91,7 +93,7 @@ impl Clients {
         let Some(token) = token else {
             return self.close_after_replies(conn);
         };
-        if self.take_kerberos(conn, header.xid, token) {
+        if self.try_kerberos(conn, header.xid, token) {
             return None;
         }
         let mut nonce = [0; NONCE_BYTES];
@@ -162,7 +164,7 @@ impl Clients {
         self.answer(conn, answered)
     }
 
-    fn report_auth_failure(&mut self, conn: ConnId, what: Unproven) {
+    pub(super) fn report_auth_failure(&mut self, conn: ConnId, what: Unproven) {
         if let Some(connection) = self.connections.get(conn) {
             let ip = connection.ip;
             let event = Output::Notice(Notice::ClientAuthFailed { ip, what });

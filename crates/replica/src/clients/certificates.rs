@@ -12,7 +12,7 @@ impl Clients {
     /// See [`crate::io::Input::ClientCertificate`].
     pub(crate) fn on_certificate(&mut self, conn: ConnId, subject: &str) {
         let Some(connection) = self.connections.get_mut(conn) else {
-            return self.admission.keep_subject(conn, subject);
+            return self.admission.on_certificate(conn, subject);
         };
         if !self.certificates.offered {
             return;

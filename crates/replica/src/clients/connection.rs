@@ -3,6 +3,7 @@
 use super::identities::sort_as_apache;
 use super::load::Traffic;
 use crate::api::{ConnId, Reading};
+use crate::request::QueueSize;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use auth::{Authenticator, Conversation};
@@ -26,23 +27,20 @@ pub(super) struct Connection {
     pub(super) decoder: FrameDecoder,
     /// The longest accepted frame. Requests other than `multiRead` may have a lower limit.
     pub(super) frame_bytes_max: usize,
-    /// The bytes in `decoder` and `held`, when they were last counted.
+    /// The bytes in `decoder` and `paused_input`, when they were last counted.
     pub(super) buffered: usize,
-    /// Whether its next frame is large, and waits for room.
+    /// Whether the next frame is large, and must wait until `intake.rs` has memory for it.
     pub(super) awaits_intake: bool,
     /// Bytes that arrived while there was no room for more requests.
-    pub(super) held: Vec<u8>,
+    pub(super) paused_input: Vec<u8>,
     pub(super) phase: Phase,
     /// The client's identities. Each request keeps the list as it was when the request arrived.
     pub(super) identities: Arc<[Identity]>,
-    /// The total size of `identities`.
     pub(super) identity_bytes: usize,
     /// The xid of the last token, while a Kerberos exchange is in progress.
     pub(super) kerberos: Option<Xid>,
-    /// The state of the SASL exchange.
     pub(super) sasl: Conversation,
-    /// The number and total size of its throttled requests.
-    pub(super) throttled: (usize, usize),
+    pub(super) throttled: QueueSize,
     pub(super) reading: Reading,
     /// Frames that the client sent.
     pub(super) received: u64,
@@ -50,15 +48,17 @@ pub(super) struct Connection {
     pub(super) timeout_ms: i32,
 }
 
-/// The progress of a connection's handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     /// No connect request has arrived. The connection is closed at `until`.
-    Handshake { until: Instant },
+    Handshake {
+        until: Instant,
+    },
     /// Waiting for the leader to create or revalidate the session.
     Opening(Opening),
-    /// The session is established.
-    Open { session: SessionId },
+    Open {
+        session: SessionId,
+    },
 }
 
 /// A session that is being created or resumed.
@@ -92,13 +92,13 @@ impl Connection {
             frame_bytes_max,
             buffered: 0,
             awaits_intake: false,
-            held: Vec::new(),
+            paused_input: Vec::new(),
             phase: Phase::Handshake { until },
             identities: Arc::from([Authenticator::of_address(ip)]),
             identity_bytes: 0,
             kerberos: None,
             sasl: Conversation::default(),
-            throttled: (0, 0),
+            throttled: QueueSize::default(),
             reading: Reading::Resumed,
             received: 0,
             traffic: Traffic::default(),
@@ -106,7 +106,6 @@ impl Connection {
         }
     }
 
-    /// The session, once the client has it.
     pub(super) fn session(&self) -> Option<SessionId> {
         match self.phase {
             Phase::Open { session } => Some(session),

@@ -101,7 +101,6 @@ impl Connections {
         }
     }
 
-    /// The connections that are not read.
     pub(super) fn paused(&self) -> Vec<ConnId> {
         self.paused.iter().copied().collect()
     }
@@ -114,12 +113,10 @@ impl Connections {
         self.paused.remove(&conn);
     }
 
-    /// The earliest handshake deadline.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.handshakes.first().map(|(until, _)| *until)
     }
 
-    /// Takes a connection whose handshake has timed out.
     pub(super) fn pop_timed_out(&mut self, now: Instant) -> Option<ConnId> {
         let (until, conn) = *self.handshakes.first()?;
         if until > now {
@@ -129,7 +126,6 @@ impl Connections {
         Some(conn)
     }
 
-    /// Removes a connection from the index for `phase`.
     fn forget(&mut self, conn: ConnId, phase: Phase) {
         match phase {
             Phase::Handshake { until } => {

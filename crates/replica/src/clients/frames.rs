@@ -1,4 +1,5 @@
-//! Decodes a client's bytes into requests, and pauses the connection while there is no room for more.
+//! Decodes a client's bytes into requests. While the server cannot accept more, the connection is *paused*: its socket is not read,
+//! and the bytes already received are kept. Large frames must also be admitted by `intake.rs`.
 
 use super::connection::{Connection, Phase};
 use super::intake::LARGE_BYTES;
@@ -6,7 +7,7 @@ use super::throttle::Throttled;
 use super::{Clients, Effect};
 use crate::api::{ConnId, Reading};
 use crate::io::Output;
-use crate::request::{Answered, Backlog, ClientRequest, leading_path};
+use crate::request::{Answered, Backlog, ClientRequest, QueueSize, leading_path};
 use alloc::vec::Vec;
 use core::mem;
 use zk_proto::{
@@ -17,7 +18,7 @@ use zk_types::{Instant, SessionId};
 
 /// Limits the incomplete frames of all clients, counting only the bytes beyond `jute.maxbuffer`. ClickHouse Keeper's clients may send much longer
 /// frames, and any client can claim to be one.
-const LONG_BYTES_MAX: usize = 128 << 20;
+const OVERSIZE_BYTES_MAX: usize = 128 << 20;
 
 /// A connection's undecoded input.
 pub(crate) struct Stream<'b> {
@@ -66,7 +67,7 @@ impl<'b> Stream<'b> {
 }
 
 impl Connection {
-    /// Moves the decoder into a stream. [`Clients::hold`] or [`Clients::end`] puts it back.
+    /// Moves the decoder into a stream. [`Clients::pause`] or [`Clients::end_stream`] puts it back.
     fn stream<'b>(&mut self, rest: &'b [u8]) -> Stream<'b> {
         let mut decoder = mem::replace(&mut self.decoder, FrameDecoder::for_requests(0));
         decoder.accept(self.frame_bytes_max);
@@ -90,13 +91,13 @@ impl Clients {
     pub(crate) fn on_bytes<'b>(&mut self, conn: ConnId, bytes: &'b [u8]) -> Option<Stream<'b>> {
         self.counts.bytes_received += u64::try_from(bytes.len()).expect("a length fits");
         let Some(connection) = self.connections.get_mut(conn) else {
-            self.admission.keep_bytes(conn, bytes);
+            self.admission.on_bytes(conn, bytes);
             return None;
         };
         connection.traffic.received_bytes += bytes.len() as u64;
-        if !connection.held.is_empty() {
-            connection.held.extend_from_slice(bytes);
-            self.bound_buffers(conn);
+        if !connection.paused_input.is_empty() {
+            connection.paused_input.extend_from_slice(bytes);
+            self.enforce_input_limit(conn);
             return None;
         }
         Some(connection.stream(bytes))
@@ -109,13 +110,16 @@ impl Clients {
         };
         Backlog {
             throttled: connection.throttled,
-            throttled_of_all: (self.throttled.len(), self.throttled.bytes()),
+            total_throttled: QueueSize {
+                requests: self.throttled.len(),
+                bytes: self.throttled.bytes(),
+            },
             identity_bytes: connection.identity_bytes,
         }
     }
 
     /// Buffers the rest of a stream, and pauses the connection until [`Clients::resume`].
-    pub(crate) fn hold(&mut self, stream: Stream<'_>) {
+    pub(crate) fn pause(&mut self, stream: Stream<'_>) {
         let Stream {
             conn,
             decoder,
@@ -124,42 +128,44 @@ impl Clients {
         let Some(connection) = self.connections.get_mut(conn) else {
             return;
         };
-        assert!(connection.held.is_empty(), "bytes stay in their order");
-        connection.held.extend_from_slice(rest);
+        assert!(
+            connection.paused_input.is_empty(),
+            "bytes stay in their order"
+        );
+        connection.paused_input.extend_from_slice(rest);
         if connection.reading == Reading::Resumed {
             self.set_reading(conn, Reading::Paused);
         }
-        self.keep(conn, decoder);
+        self.restore_decoder(conn, decoder);
     }
 
     /// Finishes a consumed stream. Its decoder may still contain a partial frame.
-    pub(crate) fn end(&mut self, stream: Stream<'_>) {
-        self.keep(stream.conn, stream.decoder);
+    pub(crate) fn end_stream(&mut self, stream: Stream<'_>) {
+        self.restore_decoder(stream.conn, stream.decoder);
     }
 
-    /// Returns the decoder to its connection.
-    fn keep(&mut self, conn: ConnId, mut decoder: FrameDecoder) {
+    fn restore_decoder(&mut self, conn: ConnId, mut decoder: FrameDecoder) {
         decoder.release();
         if let Some(connection) = self.connections.get_mut(conn) {
             connection.decoder = decoder;
-            self.bound_buffers(conn);
+            self.enforce_input_limit(conn);
         }
     }
 
-    /// Counts a connection's buffers again. If all clients together have sent too much, closes the one that has sent most.
-    fn bound_buffers(&mut self, conn: ConnId) {
+    /// Recounts a connection's buffered input. If the total is over its limit, closes the connection with the most.
+    fn enforce_input_limit(&mut self, conn: ConnId) {
         let connection = self
             .connections
             .get_mut(conn)
             .expect("it has just sent bytes");
-        let after = connection.decoder.held() + connection.held.len();
+        let after = connection.decoder.held() + connection.paused_input.len();
         let before = mem::replace(&mut connection.buffered, after);
         self.count_buffered(before, after);
         let buffered_max = self.budget.input().max(2 * self.config.frame_bytes_max);
-        let is_full = self.long_bytes > LONG_BYTES_MAX || self.buffered > buffered_max;
+        let is_full = self.oversize_bytes > OVERSIZE_BYTES_MAX || self.buffered > buffered_max;
         if after > before && is_full {
             let all = self.connections.iter_unordered();
-            // This connection is not stalled, so it counts half.
+            // The current connection is making progress, so halve its size to prefer closing a stalled one.
             let most =
                 all.map(|other| (other.buffered >> u8::from(other.conn == conn), other.conn));
             if let Some((_, conn)) = most.max() {
@@ -169,14 +175,13 @@ impl Clients {
         }
     }
 
-    /// The buffers of a connection went from `before` to `after` bytes.
+    /// Updates the totals after one connection's buffered input changed from `before` to `after` bytes.
     pub(super) fn count_buffered(&mut self, before: usize, after: usize) {
         let long = |bytes: usize| bytes.saturating_sub(self.config.frame_bytes_max);
-        self.long_bytes = self.long_bytes + long(after) - long(before);
+        self.oversize_bytes = self.oversize_bytes + long(after) - long(before);
         self.buffered = self.buffered + after - before;
     }
 
-    /// How many connections were closed because of their buffers.
     pub(crate) fn closed_for_memory(&self) -> u64 {
         self.counts.closed_for_memory
     }
@@ -184,7 +189,7 @@ impl Clients {
     /// Whether the next frame may be taken while requests of `in_progress` bytes await their outcome. If not, the
     /// connection waits for [`Clients::next_large`].
     #[inline]
-    pub(crate) fn admits_next(
+    pub(crate) fn try_admit_frame(
         &mut self,
         now: Instant,
         stream: &Stream<'_>,
@@ -201,7 +206,6 @@ impl Clients {
         true
     }
 
-    /// Whether a connection waits for [`Clients::next_large`].
     pub(crate) fn awaits_intake(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(conn);
         connection.is_some_and(|connection| connection.awaits_intake)
@@ -219,26 +223,26 @@ impl Clients {
         Some(conn)
     }
 
-    /// Takes the bytes that [`Clients::hold`] has buffered.
-    pub(crate) fn take_held(&mut self, conn: ConnId) -> Vec<u8> {
+    pub(crate) fn take_paused_input(&mut self, conn: ConnId) -> Vec<u8> {
         let connection = self.connections.get_mut(conn);
-        connection.map_or_else(Vec::new, |connection| mem::take(&mut connection.held))
+        connection.map_or_else(Vec::new, |connection| {
+            mem::take(&mut connection.paused_input)
+        })
     }
 
-    /// A stream over the bytes from [`Clients::take_held`].
-    pub(crate) fn stream_of_held<'b>(
+    pub(crate) fn resume_stream<'b>(
         &mut self,
         conn: ConnId,
-        held: &'b [u8],
+        paused_input: &'b [u8],
     ) -> Option<Stream<'b>> {
         let connection = self.connections.get_mut(conn);
-        connection.map(|connection| connection.stream(held))
+        connection.map(|connection| connection.stream(paused_input))
     }
 
     /// Resumes reading, unless bytes are still buffered.
     pub(crate) fn resume(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get(conn)
-            && connection.held.is_empty()
+            && connection.paused_input.is_empty()
             && connection.reading == Reading::Paused
         {
             self.set_reading(conn, Reading::Resumed);
@@ -246,13 +250,14 @@ impl Clients {
     }
 
     /// Raises a connection's frame limit, starting with its next input.
-    pub(crate) fn accept_frames(&mut self, conn: ConnId, bytes_max: usize) {
+    pub(crate) fn set_frame_limit(&mut self, conn: ConnId, bytes_max: usize) {
         if let Some(connection) = self.connections.get_mut(conn) {
             connection.frame_bytes_max = bytes_max;
         }
     }
 
-    /// Handles a complete frame. Returns `None` if it was answered or throttled here.
+    /// Handles a complete frame while `awaited` requests are in progress. Returns `None` if it was answered here, or queued by the
+    /// throttle or for the sync (`round`) that a linearizable read needs.
     pub(crate) fn on_frame<'r>(
         &'r mut self,
         now: Instant,
@@ -273,19 +278,19 @@ impl Clients {
             Phase::Opening(_) => unreachable!("no frame is decoded while a session opens"),
         };
         let requests_max = self.config.limits.requests_max;
-        let is_free = self.throttled.len() == 0
+        let has_capacity = self.throttled.len() == 0
             && zk_types::mutant!(
                 "one-request-too-many",
                 awaited < requests_max,
                 awaited <= requests_max
             );
-        let is_throttled = requests_max > 0 && !is_free;
+        let is_throttled = requests_max > 0 && !has_capacity;
         let round = self.read_rounds.needed_by(frame);
-        if !is_throttled && round == 0 && connection.throttled.0 == 0 {
+        if !is_throttled && round == 0 && connection.throttled.requests == 0 {
             return self.on_request(now, conn, session, frame);
         }
-        connection.throttled.0 += 1;
-        connection.throttled.1 += frame.len();
+        connection.throttled.requests += 1;
+        connection.throttled.bytes += frame.len();
         self.touch(session, now);
         self.counts.throttled += u64::from(is_throttled);
         self.throttled.push(Throttled {
@@ -298,7 +303,6 @@ impl Clients {
         None
     }
 
-    /// Counts a four-letter word as a received packet.
     pub(crate) fn on_four_letter_word(&mut self, conn: ConnId) {
         self.counts.received += 1;
         if let Some(connection) = self.connections.get_mut(conn) {

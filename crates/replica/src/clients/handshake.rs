@@ -19,7 +19,6 @@ use zk_types::{Instant, SessionId, Zxid, mutant};
 
 /// The server state that a handshake depends on.
 pub(crate) struct HandshakeState<'k> {
-    /// The last applied record.
     pub(crate) applied: Zxid,
     /// The global sessions.
     pub(crate) sessions: &'k Sessions,
@@ -127,7 +126,7 @@ impl Clients {
                 self.effects.push_back(Effect::AwaitWrites(conn, after));
                 self.accept_session(now, conn, opening);
             }
-            // This leader has not seen the session's upgrade, but the next one may have.
+            // The local session is being upgraded. This leader has not seen that, but the next may have, so report no expiry.
             Verdict::Expired if self.locals.is_announced(session) => self.close(conn),
             Verdict::Expired if self.has_peers => {
                 self.effects.push_back(Effect::ConfirmExpiry(conn, after));
@@ -143,7 +142,7 @@ impl Clients {
         }
     }
 
-    /// Takes the tokens for a session if the bucket has enough.
+    /// Applies the connection rate limit, and returns whether the handshake may proceed.
     fn take_tokens(&mut self, now: Instant, session: SessionId) -> bool {
         let local = self.local_sessions();
         let (Some(bucket), Some(limits)) = (&mut self.connect_tokens, &self.config.limits.connects)
@@ -258,7 +257,6 @@ impl Clients {
         self.accept_session(now, conn, opening);
     }
 
-    /// Sends a successful connect response.
     fn accept_session(&mut self, now: Instant, conn: ConnId, opening: Opening) {
         let Opening {
             session,
@@ -282,14 +280,12 @@ impl Clients {
         self.effects.push_back(Effect::AcceptSession(conn, frame));
     }
 
-    /// Sends the response for an expired session, and closes the connection.
     fn reject_session(&mut self, conn: ConnId, read_only: Option<bool>) {
         let mut frame = Vec::new();
         ConnectResponse::refusal(read_only).encode(&mut frame);
         self.effects.push_back(Effect::RejectSession(conn, frame));
     }
 
-    /// Logs why a connection is about to be closed.
     pub(crate) fn report_unserved(&mut self, conn: ConnId, why: Unserved) {
         if let Some(connection) = self.connections.get(conn) {
             let ip = connection.ip;
@@ -298,7 +294,6 @@ impl Clients {
         }
     }
 
-    /// Logs a reply that is too long for some clients.
     pub(crate) fn report_long_reply(&mut self, conn: ConnId, path: String, bytes: usize) {
         if let Some(connection) = self.connections.get(conn) {
             let ip = connection.ip;

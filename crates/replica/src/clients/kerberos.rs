@@ -4,9 +4,7 @@
 
 use super::{Clients, Effect};
 use crate::api::{ConnId, Unproven};
-use crate::io::Output;
 use crate::kerberos::{KerberosAnswer, KerberosToken};
-use crate::notice::Notice;
 use crate::request::{AfterAnswer, Answered};
 use alloc::vec::Vec;
 use auth::SaslAnswer;
@@ -16,7 +14,7 @@ use zk_types::Zxid;
 impl Clients {
     /// Passes a token to the shell if it belongs to a Kerberos exchange, and returns whether it does. DIGEST-MD5 begins with an empty token, and
     /// Kerberos with [`APPLICATION_TAG`].
-    pub(super) fn take_kerberos(&mut self, conn: ConnId, xid: Xid, token: &[u8]) -> bool {
+    pub(super) fn try_kerberos(&mut self, conn: ConnId, xid: Xid, token: &[u8]) -> bool {
         let Some(connection) = self.connections.get_mut(conn) else {
             return false;
         };
@@ -40,7 +38,7 @@ impl Clients {
             return;
         };
         let (mut reply, mut after) = (Vec::new(), AfterAnswer::KeepOpen);
-        let is_known = match answer {
+        let is_accepted = match answer {
             KerberosAnswer::Token(token) => {
                 connection.kerberos = Some(xid);
                 reply::sasl(&mut reply, xid, Zxid::ZERO, Some(token));
@@ -56,15 +54,13 @@ impl Clients {
             }
             KerberosAnswer::Refused => false,
         };
-        if !is_known {
+        if !is_accepted {
             reply.clear();
             if let SaslAnswer::Refused(code) = self.authenticator.unproven(&mut connection.sasl) {
                 reply::sasl_refused(&mut reply, xid, code);
                 after = AfterAnswer::Close;
                 self.counts.auth_failed += 1;
-                let (ip, what) = (connection.ip, Unproven::Sasl);
-                let event = Output::Notice(Notice::ClientAuthFailed { ip, what });
-                self.effects.push_back(Effect::Output(event));
+                self.report_auth_failure(conn, Unproven::Sasl);
             } else {
                 reply::sasl(&mut reply, xid, Zxid::ZERO, None);
             }

@@ -1,4 +1,4 @@
-//! Which sessions and paths cause this server's load. Paths are sampled only while `top` is running.
+//! Measures the load per session and path for `vivarium top`. Paths are sampled only while that command is running.
 
 use super::Clients;
 use crate::api::ConnId;
@@ -84,7 +84,6 @@ impl Clients {
         self.samples.is_some()
     }
 
-    /// Begins an interval.
     pub(crate) fn start_sampling(&mut self, now: Instant) {
         for connection in self.connections.iter_mut() {
             connection.traffic = Traffic::default();

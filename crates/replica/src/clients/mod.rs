@@ -49,7 +49,6 @@ use throttle::{Bucket, ReadRounds, ThrottleQueue};
 use zk_proto::{OpCode, RequestHeader};
 use zk_types::{Identity, Instant, SessionId, Zxid};
 
-/// All clients of a server.
 #[derive(Clone)]
 pub(crate) struct Clients {
     config: Arc<Config>,
@@ -60,7 +59,7 @@ pub(crate) struct Clients {
     /// The sum of [`Connection::buffered`].
     buffered: usize,
     /// The part of that sum which exceeds `jute.maxbuffer` per connection.
-    long_bytes: usize,
+    oversize_bytes: usize,
     intake: Intake,
     admission: Admission,
     throttled: ThrottleQueue,
@@ -74,15 +73,14 @@ pub(crate) struct Clients {
     /// Source of random values that clients see, such as nonces.
     nonces: ChaCha8Rng,
     service: Service,
-    /// Until when handshakes wait for a leader.
-    handshakes_wait: Option<Instant>,
+    delay_handshakes_until: Option<Instant>,
     /// Local sessions: no other server knows them.
     locals: LocalTable,
     /// The active global sessions that have not been reported to the leader yet.
     touches: Touches,
-    touch_at: Instant,
+    next_touch_report: Instant,
     ids: IdGenerator,
-    /// Set while `top` is running.
+    /// Set while `vivarium top` is running.
     samples: Option<load::Samples>,
     counts: ClientCounts,
     effects: VecDeque<Effect>,
@@ -93,7 +91,6 @@ pub(crate) struct Clients {
 pub(crate) enum Effect {
     Output(Output),
     Notice(Notice),
-    /// Pass a token to the Kerberos library.
     Kerberos(KerberosToken),
     /// Flush a connection's replies, and close it.
     Close(ConnId),
@@ -117,7 +114,6 @@ pub(crate) enum Effect {
     RejectSession(ConnId, Vec<u8>),
 }
 
-/// The generators of session ids and nonces.
 pub(crate) struct Randomness {
     pub(crate) ids: IdGenerator,
     pub(crate) nonces: ChaCha8Rng,
@@ -139,7 +135,7 @@ impl Clients {
             connections: Connections::new(),
             budget,
             buffered: 0,
-            long_bytes: 0,
+            oversize_bytes: 0,
             intake: Intake::new(budget.requests()),
             admission: Admission::default(),
             throttled: ThrottleQueue::new(),
@@ -151,10 +147,10 @@ impl Clients {
             kerberos: settings.kerberos.clone(),
             nonces: random.nonces,
             service: Service::Closed,
-            handshakes_wait: None,
+            delay_handshakes_until: None,
             locals: LocalTable::new(config.tick, now),
             touches: Touches::new(),
-            touch_at: now,
+            next_touch_report: now,
             ids: random.ids,
             samples: None,
             counts: ClientCounts::default(),
@@ -174,11 +170,10 @@ impl Clients {
         self.effects.pop_front()
     }
 
-    /// See [`crate::io::Input::ClientEncrypted`].
     pub(crate) fn on_encrypted(&mut self, conn: ConnId) {
         match self.connections.get_mut(conn) {
             Some(connection) => connection.is_encrypted = true,
-            None => self.admission.keep_encryption(conn),
+            None => self.admission.on_encrypted(conn),
         }
     }
 
@@ -195,7 +190,7 @@ impl Clients {
             if connection.awaits_intake {
                 self.intake.forget(conn);
             }
-            if connection.throttled.0 > 0 {
+            if connection.throttled.requests > 0 {
                 self.throttled.forget(conn);
             }
         }
@@ -219,46 +214,42 @@ impl Clients {
         connection.map(|connection| connection.timeout_ms)
     }
 
-    /// The sessions of connected clients, with these timeouts.
-    pub(crate) fn granted(&self) -> impl Iterator<Item = (SessionId, i32)> {
+    /// The sessions of connected clients, with their negotiated timeouts in milliseconds.
+    pub(crate) fn session_timeouts(&self) -> impl Iterator<Item = (SessionId, i32)> {
         let open = |connection: &Connection| Some((connection.session()?, connection.timeout_ms));
         self.connections.iter().filter_map(open)
     }
 
-    /// The address of the client that has a session.
     pub(crate) fn ip_of(&self, session: SessionId) -> Option<IpAddr> {
         let connection = self.connections.get(self.of_session(session)?);
         connection.map(|connection| connection.ip)
     }
 
-    /// The connections that are not read.
     pub(crate) fn paused(&self) -> Vec<ConnId> {
         self.connections.paused()
     }
 
-    /// When [`Clients::on_timeout`] has something to do.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        let silent = self.connections.next_deadline();
-        let admission = self.admission.next_deadline();
-        let service = self.service.next_deadline();
         let is_open = self.mode() == Mode::Open;
-        let sessions = is_open.then_some(self.touch_at);
-        let locals = self.locals.next_deadline().filter(|_| is_open);
-        let handshakes = self.handshakes_wait.filter(|_| !is_open);
-        let intake = self.intake.next_deadline();
         earliest(&[
-            silent, admission, service, sessions, locals, handshakes, intake,
+            self.connections.next_deadline(),
+            self.admission.next_deadline(),
+            self.service.next_deadline(),
+            is_open.then_some(self.next_touch_report),
+            self.locals.next_deadline().filter(|_| is_open),
+            self.delay_handshakes_until.filter(|_| !is_open),
+            self.intake.next_deadline(),
         ])
     }
 
     /// Times out handshakes and connections over the limit, and expires local and read-only sessions.
     pub(crate) fn on_timeout(&mut self, now: Instant) {
-        self.handshakes_wait = self.handshakes_wait.filter(|until| *until > now);
+        self.delay_handshakes_until = self.delay_handshakes_until.filter(|until| *until > now);
         while let Some(conn) = self.connections.pop_timed_out(now) {
             self.counts.silent += 1;
             self.effects.push_back(Effect::Close(conn));
         }
-        self.refuse_late(now);
+        self.refuse_timed_out(now);
         let expired = match &mut self.service {
             Service::Open => self.locals.expire(now),
             Service::ReadOnly(readers) => readers.expire(now),
@@ -332,7 +323,7 @@ impl Clients {
 
     /// Leak check: names the state that an idle server should not have.
     pub(crate) fn left_over(&self) -> impl Iterator<Item = &'static str> {
-        let throttled = |one: &Connection| one.throttled.0 + one.throttled.1;
+        let throttled = |one: &Connection| one.throttled.requests + one.throttled.bytes;
         let counted = usize::try_from(self.connections.counted());
         let is_gone = |conn: &ConnId| self.connections.get(*conn).is_none();
         [

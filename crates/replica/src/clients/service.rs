@@ -18,17 +18,17 @@ const READ_ONLY_DELAY_MIN: Duration = Duration::from_secs(2);
 
 /// How long handshakes wait after the server lost its leader. Most elections take a tenth of that. A client that is
 /// closed at once tries every server, and then pauses for up to a second.
-const HANDSHAKES_WAIT: Duration = Duration::from_millis(500);
+const HANDSHAKE_DELAY: Duration = Duration::from_millis(500);
 
 /// The clients that a server serves.
 #[derive(Clone)]
 pub(super) enum Service {
-    /// Every client.
     Open,
-    /// No clients.
     Closed,
     /// No clients yet. Read-only mode begins if there is still no quorum at `until`.
-    WithoutQuorum { until: Instant },
+    WithoutQuorum {
+        until: Instant,
+    },
     /// Clients that only read, with these sessions.
     ReadOnly(LocalTable),
 }
@@ -58,9 +58,9 @@ impl Clients {
         self.read_rounds.abandon();
         if self.mode() == Mode::Open {
             self.touches.clear();
-            self.handshakes_wait = Some(zk_types::mutant!(
+            self.delay_handshakes_until = Some(zk_types::mutant!(
                 "handshakes-do-not-wait",
-                now + HANDSHAKES_WAIT,
+                now + HANDSHAKE_DELAY,
                 now
             ));
         }
@@ -74,19 +74,19 @@ impl Clients {
                 self.locals.restart_all(now);
             }
         }
-        self.touch_at = now + self.config.tick / 2;
+        self.next_touch_report = now + self.config.tick / 2;
     }
 
     /// Rejects all clients, because this server is not a member of the ensemble.
     pub(crate) fn stop_serving(&mut self) {
         self.service = Service::Closed;
-        self.handshakes_wait = None;
+        self.delay_handshakes_until = None;
     }
 
     /// Whether a connect request should wait, because there may soon be a leader. Four-letter words do not wait.
     pub(crate) fn must_delay_handshake(&self, stream: &Stream<'_>) -> bool {
         let is_new = |connection: &Connection| matches!(connection.phase, Phase::Handshake { .. });
-        self.handshakes_wait.is_some()
+        self.delay_handshakes_until.is_some()
             && self.mode() == Mode::Closed
             && stream.begins_with_length()
             && self.connections.get(stream.conn()).is_some_and(is_new)
@@ -100,8 +100,8 @@ impl Clients {
         self.locals.meet(|session| sessions.contains(session));
     }
 
-    /// Enters read-only mode if there has been no quorum for long enough.
-    pub(crate) fn serve_readers_if_due(
+    /// Enters read-only mode if there has been no quorum for long enough, and `standing` shows that the data is intact.
+    pub(crate) fn enter_read_only_if_due(
         &mut self,
         now: Instant,
         standing: impl FnOnce() -> Standing,

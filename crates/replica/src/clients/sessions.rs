@@ -36,8 +36,8 @@ impl Clients {
         self.locals.contains(session)
     }
 
-    /// The connections that have or await a session, each with the shortest timeout that a leader may go by: a new
-    /// leader knows only the one that the session was created with.
+    /// The connections that have or await a session, each with the shorter of its current and its original timeout. A new leader
+    /// knows only the original one.
     pub(crate) fn timeouts(&self, sessions: &Sessions) -> impl Iterator<Item = (ConnId, Duration)> {
         self.connections.iter_unordered().filter_map(|connection| {
             let (session, granted_ms) = match connection.phase {
@@ -62,7 +62,7 @@ impl Clients {
         now: Instant,
         is_reading: impl Fn(ConnId) -> bool,
     ) -> Vec<SessionId> {
-        self.touch_at = now + self.config.tick / 2;
+        self.next_touch_report = now + self.config.tick / 2;
         for conn in self.connections.paused() {
             let connection = self.connections.get(conn);
             if let Some(session) = connection.and_then(|connection| connection.session())
@@ -74,12 +74,11 @@ impl Clients {
         self.touches.take()
     }
 
-    /// Whether [`Clients::take_touched`] is due.
-    pub(crate) fn has_touched(&self, now: Instant) -> bool {
-        matches!(self.service, Service::Open) && self.touch_at <= now
+    pub(crate) fn is_touch_report_due(&self, now: Instant) -> bool {
+        matches!(self.service, Service::Open) && self.next_touch_report <= now
     }
 
-    /// A client's socket took bytes. A paused client can show no other sign of life.
+    /// Counts bytes that a socket has accepted. A paused connection cannot deliver pings, so this renews its session.
     pub(crate) fn on_sent(&mut self, now: Instant, conn: ConnId, bytes: usize) {
         let Some(connection) = self.connections.get_mut(conn) else {
             return;
@@ -105,7 +104,6 @@ impl Clients {
         Some(ToLeader::Request(request))
     }
 
-    /// A client closed its local session.
     pub(crate) fn end_session(&mut self, session: SessionId) {
         self.locals.remove(session);
         if let Service::ReadOnly(readers) = &mut self.service {
@@ -141,7 +139,6 @@ impl Clients {
         }
     }
 
-    /// Records activity on a session.
     pub(super) fn touch(&mut self, session: SessionId, now: Instant) {
         // A local session can also be a read-only session, and then the read-only deadline applies.
         let is_reader = match &mut self.service {

@@ -1,6 +1,5 @@
-//! The decisions of `vivarium migrate finish`, as adapters onto `ops_core::finish`.
-//!
-//! [`Finish`] cannot check that the old servers are complete; `ops_core::finish::Finish` does.
+//! The deprecated API of `vivarium migrate finish`, which performs the *cutover*: the switch of writes from the old Apache ensemble
+//! to the new one. It wraps `ops_core::finish`, but cannot check that all old servers are listed.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

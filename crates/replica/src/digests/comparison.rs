@@ -1,4 +1,6 @@
-//! The leader collects the digests, one round at a time, and decides who has diverged.
+//! The leader's side of digest comparison. In each *round*, it asks all servers for their tree digest at one zxid. A server that
+//! disagrees with the majority has *diverged*. A tree copied from a snapshot may have inherited an error, so each server also
+//! reports its [`Origin`], and a copy does not count until it is *verified* against an independent tree.
 
 use super::{Effect, Message, Origin};
 use crate::notice::Notice;
@@ -11,7 +13,6 @@ use zk_types::{Instant, ServerId, Zxid, mutant};
 /// How many ticks a round waits for slow servers.
 const ROUND_TICKS: u32 = 2;
 
-/// The ensemble as its leader sees it now.
 pub(crate) struct Ensemble<'e> {
     pub(crate) rule: &'e QuorumRule,
     /// The end of the leader's log. No learner can have applied more before it receives the request.
@@ -26,7 +27,7 @@ pub(super) struct Comparison {
     tick: Duration,
     /// The learners that have joined. Those of earlier versions never do.
     learners: BTreeMap<ServerId, Learner>,
-    /// Includes the leader's own. Servers of earlier versions send none.
+    /// Where each server's tree came from, including the leader's. Older releases do not report this.
     origins: BTreeMap<ServerId, Origin>,
     round: Option<Round>,
     next_round: Instant,
@@ -37,7 +38,7 @@ pub(super) struct Comparison {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Learner {
     Joined,
-    /// Its last answer was about this record.
+    /// The learner last reported its digest at this zxid.
     Answered(Zxid),
     Diverged,
 }
@@ -125,7 +126,7 @@ impl Comparison {
         match *message {
             Message::Join => {
                 self.learners.insert(from, Learner::Joined);
-                // It may have a different tree now, and has lost the request.
+                // A learner that joins again may have a different tree, and has lost this round's request.
                 if let Some(round) = &mut self.round {
                     round.awaited.remove(&from);
                     round.answers.remove(&from);
@@ -179,13 +180,13 @@ impl Comparison {
         let learners = (ensemble.learners)().into_iter();
         let voters = learners.filter(|one| one.counted).map(|one| one.server);
         let voters: ServerSet = voters.chain([self.me]).collect();
-        let Some(right) = round.majority(voters, ensemble.rule) else {
+        let Some(majority_digest) = round.majority(voters, ensemble.rule) else {
             return;
         };
         let zxid = round.zxid;
         for (server, _) in round
             .answers
-            .extract_if(.., |_, answer| answer.digest != right)
+            .extract_if(.., |_, answer| answer.digest != majority_digest)
         {
             if server != self.me {
                 self.learners.insert(server, Learner::Diverged);
@@ -283,10 +284,10 @@ impl Round {
                 .independent(*digest)
                 .filter(|server| voters.contains(*server))
                 .collect();
-            let is_most = agreeing.len() > (rule.voters().len() / 2).max(1);
+            let is_majority = agreeing.len() > (rule.voters().len() / 2).max(1);
             mutant!(
                 "minority-decides-digests",
-                is_most && rule.is_quorum(agreeing),
+                is_majority && rule.is_quorum(agreeing),
                 true
             )
         };

@@ -22,7 +22,7 @@ pub(crate) enum Message {
         /// Whether the tree comes from another server's snapshot, and has not been verified since.
         is_copy: bool,
     },
-    /// From the leader: a majority has another digest than yours.
+    /// From the leader: the receiver's digest differs from the majority's.
     Diverged { zxid: Zxid },
     /// From the leader: the digests differ, and none has a majority.
     Mismatch {
@@ -31,7 +31,7 @@ pub(crate) enum Message {
     },
     /// To the leader, after `Join`.
     Origin(Origin),
-    /// From the leader: independent trees had your digest after this record.
+    /// From the leader: independent trees confirm the receiver's digest at this zxid.
     Verified { zxid: Zxid },
 }
 

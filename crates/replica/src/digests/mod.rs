@@ -43,9 +43,8 @@ pub(crate) enum Effect {
     /// The receiver may be this server.
     FromLeader(ServerId, Message),
     Notice(Notice),
-    /// Count a mismatch.
     Mismatch,
-    /// Set this server's history aside.
+    /// This server's tree is wrong: quarantine its log and snapshots, and synchronise again.
     Diverged,
 }
 
@@ -109,7 +108,6 @@ impl Digests {
         }));
     }
 
-    /// A message from this server's leader.
     pub(crate) fn on_leader_message(&mut self, now: Instant, message: Message) {
         match message {
             Message::Ask { zxid } if self.is_enabled => self.asked = Some(zxid),
@@ -141,7 +139,6 @@ impl Digests {
         }
     }
 
-    /// A message to this server as the leader.
     pub(crate) fn on_learner_message(
         &mut self,
         from: ServerId,
@@ -160,7 +157,7 @@ impl Digests {
         }
     }
 
-    /// Whether this server, as the leader, has told a learner to give up its history, and its vote with it.
+    /// Whether this leader has found a learner's tree to be wrong. That learner is about to lose its data and its vote.
     pub(crate) fn has_diverged(&self, learner: ServerId) -> bool {
         let comparison = self.comparison.as_ref();
         comparison.is_some_and(|comparison| comparison.has_diverged(learner))

@@ -32,7 +32,6 @@ const PROPOSED_FACTOR: usize = 4;
 /// The lower bound of that limit, in bytes.
 const PROPOSED_BYTES_MIN: usize = 4 << 20;
 
-/// The leader's part of this server.
 #[derive(Clone)]
 pub(crate) struct Leader {
     config: Arc<Config>,
@@ -53,14 +52,13 @@ struct Term {
     owners: Owners,
     /// The local sessions that were evicted last. Their servers send requests until they have applied the eviction.
     evicted: VecDeque<SessionId>,
-    /// The epoch since which all leaders have logged session moves; `None` if this one does not.
+    /// The epoch since which all leaders have logged each move of a session to another server; `None` if this one does not.
     logged_since: Option<Epoch>,
     reaper: Reaper,
     /// No session expires before this time, so that pings sent during a pause are read first.
     expire_from: Instant,
     /// When to refill the budget for requests that visit many znodes.
     renew_effort_at: Instant,
-    /// A reusable buffer for encoding payloads.
     scratch: Vec<u8>,
 }
 
@@ -145,7 +143,6 @@ impl Leader {
         self.term.is_some()
     }
 
-    /// When [`Leader::on_timeout`] has something to do.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let term = self.term.as_ref()?;
         let expiry = term.expiry.next_deadline();

@@ -35,7 +35,6 @@ impl Reaper {
         self.next_scan
     }
 
-    /// The limits for one scan.
     pub(super) fn limits(&self) -> ReapLimits {
         let as_ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
         ReapLimits {

@@ -13,7 +13,6 @@ use zk_proto::Reconfig;
 use zk_types::{ErrorCode, Identity, Member, Membership, Perms, ServerId, mutant};
 use znode_tree::{Pending, Tree};
 
-/// The leader's view of the ensemble.
 pub(super) struct Ensemble<'l> {
     /// Empty for a standalone server.
     pub(super) members: &'l Membership,
@@ -35,7 +34,7 @@ pub(super) struct Caller<'l> {
 ///
 /// # Errors
 /// The first check that fails.
-pub(super) fn next(
+pub(super) fn validate(
     rules: ReconfigRules,
     ensemble: &Ensemble<'_>,
     caller: &Caller<'_>,
@@ -86,7 +85,7 @@ pub(super) fn validated_members(
         let text: String = entries.collect();
         Membership::parse(&text).map_err(|_| ErrorCode::BadArguments)?
     };
-    if next.voters().count() < voters_min || !fit_in_one_rule(ensemble.members, &next) {
+    if next.voters().count() < voters_min || !fit_in_server_set(ensemble.members, &next) {
         return Err(ErrorCode::BadArguments);
     }
     let has_quorum = has_synced_quorum((ensemble.members, &next), ensemble.me, ensemble.learners);
@@ -97,7 +96,7 @@ pub(super) fn validated_members(
 }
 
 /// Whether one `ServerSet` can hold the voters of both lists. It has room for only a few ids above 255.
-fn fit_in_one_rule(one: &Membership, other: &Membership) -> bool {
+fn fit_in_server_set(one: &Membership, other: &Membership) -> bool {
     let voters = one.voters().chain(other.voters()).map(|(id, _)| id);
     let large: BTreeSet<ServerId> = voters.filter(|id| id.0 > 255).collect();
     large.len() <= ServerSet::LARGE_IDS_MAX
@@ -138,7 +137,7 @@ fn next_members(
         next.insert(id.0.cast_signed(), member.clone());
     }
     for leaving in parts_of(request.leaving.as_deref(), ',') {
-        next.remove(&number(leaving)?);
+        next.remove(&parse_id(leaving)?);
     }
     for joining in parts_of(request.joining.as_deref(), ',') {
         let mut parts = parts_of(Some(joining), '=');
@@ -146,7 +145,7 @@ fn next_members(
             return Err(ErrorCode::BadArguments);
         };
         let (_, id) = name.rsplit_once('.').unwrap_or(("", name));
-        let (id, member) = (number(id)?, parse_member(text, current)?);
+        let (id, member) = (parse_id(id)?, parse_member(text, current)?);
         if member.client.is_none() {
             return Err(ErrorCode::BadArguments);
         }
@@ -160,19 +159,18 @@ fn next_members(
 fn all_members(current: &Membership, list: &str) -> Result<BTreeMap<i64, Member>, ErrorCode> {
     let mut latest = BTreeMap::new();
     for part in entries_of(Some(list)) {
-        let line = part.split_once('=').ok_or(ErrorCode::BadArguments)?;
-        if line.0.trim() == "version" {
-            let version = i64::from_str_radix(line.1.trim(), 16);
+        let (key, value) = part.split_once('=').ok_or(ErrorCode::BadArguments)?;
+        if key.trim() == "version" {
+            let version = i64::from_str_radix(value.trim(), 16);
             version.map_err(|_| ErrorCode::MarshallingError)?;
             continue;
         }
-        let id = line
-            .0
+        let id = key
             .trim()
             .strip_prefix("server.")
             .ok_or(ErrorCode::BadArguments)?;
-        let id = number(id).map_err(|_| ErrorCode::BadArguments)?;
-        latest.insert(id, line.1.trim());
+        let id = parse_id(id).map_err(|_| ErrorCode::BadArguments)?;
+        latest.insert(id, value.trim());
     }
     let mut members = BTreeMap::new();
     for (id, text) in latest {
@@ -205,7 +203,6 @@ fn add(members: &mut BTreeMap<i64, Member>, id: i64, member: Member) -> Result<(
     Ok(())
 }
 
-/// The largest ensemble.
 const SERVERS_MAX: usize = 255;
 
 /// A member's quorum and election ports, each with its host.
@@ -215,7 +212,6 @@ fn ports(member: &Member) -> impl Iterator<Item = (&str, u16)> {
     })
 }
 
-/// Splits a list, trims the parts and drops empty ones.
 fn parts_of(list: Option<&str>, separator: char) -> impl Iterator<Item = &str> + Clone {
     list.unwrap_or("")
         .split(separator)
@@ -223,13 +219,12 @@ fn parts_of(list: Option<&str>, separator: char) -> impl Iterator<Item = &str> +
         .filter(|part| !part.is_empty())
 }
 
-/// Splits a member list at commas and newlines.
 fn entries_of(list: Option<&str>) -> impl Iterator<Item = &str> + Clone {
     parts_of(list, ',').flat_map(|part| parts_of(Some(part), '\n'))
 }
 
 /// Apache answers an invalid number with `MarshallingError`, not `BadArguments`.
-fn number(text: &str) -> Result<i64, ErrorCode> {
+fn parse_id(text: &str) -> Result<i64, ErrorCode> {
     text.parse().map_err(|_| ErrorCode::MarshallingError)
 }
 

@@ -1,4 +1,5 @@
-//! Sessions that clients resume, and sessions that servers have held through a change of leader.
+//! The leader's handling of resumed sessions. A session's *owner* is the server that its client is connected to. After an election,
+//! each server sends a *rejoin* request to renew the sessions whose connections it has kept open.
 
 use super::{Context, Leader};
 use crate::envelope::Origin;
@@ -34,7 +35,7 @@ impl Leader {
         self.send(origin.server, answer);
     }
 
-    /// Renews the sessions that a server holds. It does not become their owner yet: it may still have to close them.
+    /// Renews the sessions in a rejoin request. Their server does not become the owner yet, as it may still close them.
     pub(super) fn rejoin(&mut self, origin: Origin, body: &[u8], context: &Context<'_>) {
         let term = self.term();
         let sessions = decode::<Vec<(SessionId, i32)>>(body);

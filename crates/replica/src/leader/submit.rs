@@ -1,4 +1,5 @@
-//! How a request becomes a transaction, or is refused.
+//! The leader validates each request, and either proposes a transaction or returns an error (a *refusal*). This corresponds to
+//! Apache's `PrepRequestProcessor`.
 
 use super::{Effect, Leader, Proposed, Term, cost, reconfig};
 use crate::budget::session_bytes;
@@ -37,11 +38,16 @@ pub(crate) enum Submission {
         request: ForwardedRequest,
     },
     /// A complete member list that needs no permission and gets no reply.
-    Members { list: Box<str> },
-    /// A session has timed out.
-    Expire { session: SessionId },
+    Members {
+        list: Box<str>,
+    },
+    Expire {
+        session: SessionId,
+    },
     /// A container is empty, or a TTL node has expired.
-    Reap { path: Box<str> },
+    Reap {
+        path: Box<str>,
+    },
     /// A client resumes a session; earlier requests of its server come first.
     Revalidate {
         from: ServerId,
@@ -53,7 +59,7 @@ pub(crate) enum Submission {
 }
 
 impl Submission {
-    /// The server among whose submissions this one must keep its place.
+    /// The server that sent this submission. Submissions from the same server must be processed in order.
     pub(crate) fn sender(&self, leader: ServerId) -> Option<ServerId> {
         match self {
             Submission::Request { from, .. } | Submission::Revalidate { from, .. } => Some(*from),
@@ -72,7 +78,6 @@ pub(crate) struct Context<'b> {
     /// The last record that was proposed.
     pub(crate) last: Zxid,
     pub(crate) tree: &'b Tree,
-    /// The last applied record.
     pub(crate) applied: Zxid,
     /// The bytes to which the tree and the sessions may grow.
     pub(crate) data_limit: Option<u64>,
@@ -261,7 +266,6 @@ impl Leader {
         }
     }
 
-    /// Proposes one batch of restore operations.
     fn submit_restoration(&mut self, origin: Origin, body: &[u8], context: &Context<'_>) {
         let Ok(steps) = decode::<Vec<RestoreStep>>(body) else {
             return self.refuse(
@@ -311,7 +315,9 @@ impl Leader {
             session_check,
         };
         let next = match Request::decode(request.opcode, &request.body, bytes_max) {
-            Ok(Request::Reconfig(request)) => reconfig::next(rules, &ensemble, &caller, &request),
+            Ok(Request::Reconfig(request)) => {
+                reconfig::validate(rules, &ensemble, &caller, &request)
+            }
             Ok(_) | Err(_) => Err(ErrorCode::MarshallingError),
         };
         match next {

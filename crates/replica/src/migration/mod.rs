@@ -16,7 +16,7 @@
 mod outcome;
 mod pending;
 
-pub(crate) use outcome::{ends_history, refusal_of};
+pub(crate) use outcome::{is_cutover_txn, refusal_of};
 
 use crate::addresses::DialAddress;
 use crate::api::Config;
@@ -57,7 +57,6 @@ pub fn is_old_server(server: ServerId) -> bool {
     server.0 > u64::MAX - OLD_SERVERS_MAX
 }
 
-/// The id of the old server with this index.
 fn old_server(index: usize) -> ServerId {
     ServerId(u64::MAX - u64::try_from(index).unwrap_or(0))
 }
@@ -65,7 +64,6 @@ fn old_server(index: usize) -> ServerId {
 /// The timeout of a session in milliseconds, `None` if the session is not known.
 type TimeoutOf<'t> = dyn Fn(SessionId) -> Option<i32> + 't;
 
-/// The migration state of this server.
 #[derive(Clone)]
 pub(crate) struct Migrator {
     servers: Vec<MemberAddress>,
@@ -116,7 +114,6 @@ pub(crate) enum Effect {
     Output(Output),
     /// Replace the state with the old leader's snapshot.
     State(Box<apache_peer::State>),
-    /// The next committed transaction.
     Transaction(Transaction),
     /// This server has synchronised with the old leader.
     Serving(Epoch),
@@ -148,7 +145,7 @@ impl Migrator {
             })
             .collect();
         let settings = apache_peer::Settings {
-            // The numbers of the old members end below, whatever ours are.
+            // Setting bit 32 keeps this observer's id distinct from the old members' ids.
             id: 1 << 32 | i64::try_from(me.0 & 0xffff_ffff).expect("32 bits fit"),
             servers: servers.len(),
             dial_within: tick.max(Duration::from_secs(1)),
@@ -173,7 +170,6 @@ impl Migrator {
         }
     }
 
-    /// The quorum address of an old server.
     pub(crate) fn address_of(&self, server: ServerId) -> Option<&MemberAddress> {
         let index = usize::try_from(u64::MAX - server.0).ok()?;
         self.servers.get(index)
@@ -182,12 +178,11 @@ impl Migrator {
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
         while self.effects.is_empty() {
             let output = self.observer.poll_output()?;
-            self.take_output(output);
+            self.on_observer_output(output);
         }
         self.effects.pop_front()
     }
 
-    /// When [`Migrator::on_timeout`] has something to do.
     pub(crate) fn next_deadline(&self) -> Instant {
         let observer = self.observer.next_deadline();
         if self.needs_data_from_members() {
@@ -206,12 +201,10 @@ impl Migrator {
         self.link.map(|(link, _)| link)
     }
 
-    /// Whether a link leads to the old ensemble.
-    pub(crate) fn has(&self, link: LinkId) -> bool {
+    pub(crate) fn owns_link(&self, link: LinkId) -> bool {
         self.link.is_some_and(|(own, _)| own == link)
     }
 
-    /// Handles an event on the link to the old ensemble.
     pub(crate) fn on_link(&mut self, now: Instant, input: PeerInput<'_>) {
         if let PeerInput::Disconnected = input {
             self.link = None;
@@ -292,7 +285,7 @@ impl Migrator {
     }
 
     /// Counts a digest mismatch with the old leader, and reports the first.
-    pub(crate) fn on_difference(&mut self, zxid: Zxid) {
+    pub(crate) fn on_digest_mismatch(&mut self, zxid: Zxid) {
         if self.digest_mismatches == 0 {
             self.notify(Migration::Differs { zxid });
         }
@@ -336,12 +329,12 @@ impl Migrator {
     }
 
     /// The new ensemble has a leader. Returns the messages and syncs to send to it, in their original order.
-    pub(crate) fn on_over(&mut self) -> (Vec<ToLeader>, Vec<SyncTag>) {
+    pub(crate) fn on_first_leader(&mut self) -> (Vec<ToLeader>, Vec<SyncTag>) {
         if let Stage::Bootstrapping(cutover) = self.stage {
             self.stage = Stage::Done(cutover);
             self.notify(Migration::Over);
         }
-        self.pending.take_open()
+        self.pending.take_unanswered()
     }
 
     /// Forwards a message to the old leader, or holds it for the new one. `timeout_of` returns a session's negotiated timeout.
@@ -370,7 +363,7 @@ impl Migrator {
 
     /// The request of this server that a transaction answers.
     pub(crate) fn take_pending(&mut self, transaction: &Transaction) -> Option<RequestTag> {
-        self.pending.settle(&transaction.header, &transaction.txn)
+        self.pending.complete(&transaction.header, &transaction.txn)
     }
 
     /// Reports a write that the old ensemble committed after the cutover, even while the new one is still bootstrapping.
@@ -462,7 +455,7 @@ impl Migrator {
     }
 
     /// Turns an output of the observer into effects, if it has any.
-    fn take_output(&mut self, output: PeerOutput) {
+    fn on_observer_output(&mut self, output: PeerOutput) {
         let effect = match output {
             PeerOutput::Dial { server } => {
                 self.links += 1;
@@ -587,7 +580,7 @@ mod tests {
             }
         };
         migrator.forget(|message| tag_of(message) == Some(2));
-        let (held, _) = migrator.on_over();
+        let (held, _) = migrator.on_first_leader();
         let held: Vec<Option<u64>> = held.iter().map(tag_of).collect();
         assert_eq!(held, [Some(1), Some(3)]);
     }

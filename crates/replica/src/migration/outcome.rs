@@ -47,7 +47,7 @@ fn code_of(txn: &Txn) -> Option<ErrorCode> {
 }
 
 /// Whether a successful transaction is the cutover.
-pub(crate) fn ends_history(txn: &Txn) -> bool {
+pub(crate) fn is_cutover_txn(txn: &Txn) -> bool {
     parts_of(txn).iter().any(|part| match part {
         Txn::Create(create) => *create.path == *CUTOVER_ZNODE,
         Txn::SetData { path, version, .. } => **path == *CUTOVER_ZNODE && is_cutover(*version),

@@ -10,7 +10,7 @@ use zk_types::{SessionId, Txn, TxnHeader};
 /// Unanswered requests, numbered so that they can be resent in order.
 #[derive(Clone, Default)]
 pub(super) struct PendingRequests {
-    count: u64,
+    last_sequence: u64,
     requests: BTreeMap<Key, VecDeque<(u64, ForwardedRequest)>>,
     revalidations: BTreeMap<SessionId, VecDeque<(u64, Revalidation)>>,
     syncs: VecDeque<SyncTag>,
@@ -29,24 +29,25 @@ struct Revalidation {
 }
 
 impl PendingRequests {
-    fn number(&mut self) -> u64 {
-        self.count += 1;
-        self.count
+    fn next_sequence(&mut self) -> u64 {
+        self.last_sequence += 1;
+        self.last_sequence
     }
 
     pub(super) fn request(&mut self, request: ForwardedRequest) {
-        let opens = request.opcode == OpCode::CreateSession.code();
-        let key = (request.session, request.cxid, opens);
-        let number = self.number();
+        let is_create_session = request.opcode == OpCode::CreateSession.code();
+        let key = (request.session, request.cxid, is_create_session);
+        let sequence = self.next_sequence();
         let queue = self.requests.entry(key).or_default();
-        queue.push_back((number, request));
+        queue.push_back((sequence, request));
     }
 
-    /// The request that a committed transaction answers.
-    pub(super) fn settle(&mut self, header: &TxnHeader, txn: &Txn) -> Option<RequestTag> {
-        let opens = matches!(txn, Txn::CreateSession { .. });
+    /// Removes the request that a committed transaction answers, and returns its tag.
+    pub(super) fn complete(&mut self, header: &TxnHeader, txn: &Txn) -> Option<RequestTag> {
+        let is_create_session = matches!(txn, Txn::CreateSession { .. });
         // An error transaction does not show whether it answers a `createSession`, so try both keys.
-        let keys = [opens, true].map(|opens| (header.session, header.cxid, opens));
+        let keys = [is_create_session, true]
+            .map(|is_create_session| (header.session, header.cxid, is_create_session));
         let is_refused = matches!(txn, Txn::Error(_));
         let key = keys
             .into_iter()
@@ -60,7 +61,6 @@ impl PendingRequests {
         Some(request.tag)
     }
 
-    /// Records a revalidation that was sent to the old leader.
     pub(super) fn revalidate(
         &mut self,
         tag: RequestTag,
@@ -68,17 +68,16 @@ impl PendingRequests {
         timeout_ms: i32,
         scope: Scope,
     ) {
-        let number = self.number();
+        let sequence = self.next_sequence();
         let pending = Revalidation {
             tag,
             timeout_ms,
             scope,
         };
         let queue = self.revalidations.entry(session).or_default();
-        queue.push_back((number, pending));
+        queue.push_back((sequence, pending));
     }
 
-    /// Takes the session's oldest pending revalidation.
     pub(super) fn on_revalidated(&mut self, session: SessionId) -> Option<RequestTag> {
         let queue = self.revalidations.get_mut(&session)?;
         let (_, pending) = queue.pop_front()?;
@@ -98,37 +97,36 @@ impl PendingRequests {
 
     /// Keeps a message for the next leader.
     pub(super) fn hold(&mut self, message: ToLeader) {
-        let number = self.number();
-        self.held.push((number, message));
+        let sequence = self.next_sequence();
+        self.held.push((sequence, message));
     }
 
-    /// Drops the held messages that `is_abandoned` selects.
     pub(super) fn forget(&mut self, mut is_abandoned: impl FnMut(&ToLeader) -> bool) {
         self.held.retain(|(_, message)| !is_abandoned(message));
     }
 
     /// Takes all unanswered messages and syncs, in their original order.
-    pub(super) fn take_open(&mut self) -> (Vec<ToLeader>, Vec<SyncTag>) {
+    pub(super) fn take_unanswered(&mut self) -> (Vec<ToLeader>, Vec<SyncTag>) {
         let pending = core::mem::take(self);
         let requests = pending.requests.into_values().flatten();
-        let requests = requests.map(|(number, request)| (number, ToLeader::Request(request)));
+        let requests = requests.map(|(sequence, request)| (sequence, ToLeader::Request(request)));
         let revalidations = pending
             .revalidations
             .into_iter()
             .flat_map(|(session, queue)| {
-                queue.into_iter().map(move |(number, pending)| {
+                queue.into_iter().map(move |(sequence, pending)| {
                     let message = ToLeader::Revalidate {
                         tag: pending.tag,
                         session,
                         timeout_ms: pending.timeout_ms,
                         scope: pending.scope,
                     };
-                    (number, message)
+                    (sequence, message)
                 })
             });
-        let mut open: Vec<_> = requests.chain(revalidations).chain(pending.held).collect();
-        open.sort_by_key(|(number, _)| *number);
-        let messages = open.into_iter().map(|(_, message)| message).collect();
+        let mut unanswered: Vec<_> = requests.chain(revalidations).chain(pending.held).collect();
+        unanswered.sort_by_key(|(sequence, _)| *sequence);
+        let messages = unanswered.into_iter().map(|(_, message)| message).collect();
         (messages, pending.syncs.into())
     }
 }

@@ -1,10 +1,12 @@
-//! Produces each connection's replies in request order.
+//! Produces each connection's replies in request order. A leader's error (a *refusal*) is deferred until this server has applied
+//! the state that caused it, and a quorum has *confirmed* that leader (`confirmation.rs`). Reads share a CPU budget per *turn* of
+//! the event loop (`cost.rs`).
 
 use super::confirmation::CONFIRMATION_TAG;
 use super::namespaces::record_read;
-use super::outcomes::Due;
+use super::outcomes::Deferred;
 use super::pipeline::{
-    Entry, OwnWrites, Pipeline, SMALL_UNSENT_BYTES, UNREAD_BYTES_MAX, Waiting, closes,
+    Entry, OUTPUT_BYTES_MAX, OwnWrites, Pipeline, RequestState, SMALL_BACKLOG_BYTES, closes,
 };
 use super::reads::budget::READ_BYTES_MAX;
 use super::reads::{Reads, operation_name};
@@ -35,15 +37,17 @@ impl Order {
         if self.leadership.awaits(tag) {
             return self.on_rejoin_refused();
         }
-        let due = (after, Due::Refusal(tag, refusal));
-        self.outcomes.due.push_back(due);
-        self.answer_due(view);
+        let deferred = (after, Deferred::Refusal(tag, refusal));
+        self.outcomes.deferred.push_back(deferred);
+        self.deliver_deferred(view);
     }
 
     /// The leader does not know a connection's session. The client is notified once the leader is confirmed.
     pub(crate) fn on_session_unknown(&mut self, conn: ConnId, after: Zxid, view: &mut View<'_>) {
-        self.outcomes.due.push_back((after, Due::Expired(conn)));
-        self.answer_due(view);
+        self.outcomes
+            .deferred
+            .push_back((after, Deferred::Expired(conn)));
+        self.deliver_deferred(view);
     }
 
     /// Delays the reads of a resumed session until `after` is applied, so that the client sees the writes from its previous connection.
@@ -54,7 +58,9 @@ impl Order {
         }
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.own_writes = OwnWrites::Pending;
-            self.outcomes.due.push_back((after, Due::Reads(conn)));
+            self.outcomes
+                .deferred
+                .push_back((after, Deferred::Reads(conn)));
         }
     }
 
@@ -67,13 +73,13 @@ impl Order {
     }
 
     /// Processes the outcomes whose zxid has been applied.
-    pub(crate) fn answer_due(&mut self, view: &mut View<'_>) {
-        while let Some((after, _)) = self.outcomes.due.front() {
+    pub(crate) fn deliver_deferred(&mut self, view: &mut View<'_>) {
+        while let Some((after, _)) = self.outcomes.deferred.front() {
             let is_early = *after > view.applied;
             if mutant!("refusal-before-its-state", is_early, false) {
                 return;
             }
-            let (after, outcome) = self.outcomes.due.pop_front().expect("it is the front");
+            let (after, outcome) = self.outcomes.deferred.pop_front().expect("it is the front");
             if self.can_deliver(&outcome, after < view.applied) {
                 self.deliver_outcome(outcome, view);
             } else {
@@ -82,7 +88,7 @@ impl Order {
         }
     }
 
-    /// A request of this server was applied.
+    /// Replies to a write from one of this server's clients, now that it is applied.
     pub(crate) fn on_applied(
         &mut self,
         tag: RequestTag,
@@ -90,7 +96,7 @@ impl Order {
         applied: &Applied<'_>,
         view: &mut View<'_>,
     ) {
-        let Some(conn) = self.outcomes.settle(tag) else {
+        let Some(conn) = self.outcomes.complete(tag) else {
             return;
         };
         if self.is_opening(conn) {
@@ -98,7 +104,7 @@ impl Order {
         }
         let zxid = view.applied;
         self.answer_write(conn, tag, view, |xid, op, out| {
-            replies::applied(xid, op, zxid, txn, applied, out);
+            replies::encode_applied(xid, op, zxid, txn, applied, out);
         });
     }
 
@@ -113,7 +119,7 @@ impl Order {
             return;
         }
         let tag = RequestTag(tag.0);
-        let Some(conn) = self.outcomes.settle(tag) else {
+        let Some(conn) = self.outcomes.complete(tag) else {
             return self.on_confirmed(tag, view);
         };
         let pipeline = self.pipelines.get_mut(conn);
@@ -121,16 +127,16 @@ impl Order {
         let Some(entry) = pipeline.waiting_for(tag) else {
             return;
         };
-        if let Waiting::Sync { body, .. } = &mut entry.waiting {
+        if let RequestState::Sync { body, .. } = &mut entry.state {
             let body = core::mem::take(body);
-            entry.waiting = Waiting::Synced { body };
+            entry.state = RequestState::Synced { body };
         }
         self.send_ready_replies(conn, view);
     }
 
     /// Starts a sync if there are unconfirmed outcomes and none is in flight.
     pub(crate) fn request_confirmation(&mut self) {
-        if self.unconfirmed.needs_sync() {
+        if self.unconfirmed.try_begin_sync() {
             self.effects.push_back(Effect::Sync(CONFIRMATION_TAG));
         }
     }
@@ -138,7 +144,7 @@ impl Order {
     /// Refills the read budget and continues postponed reads, if there are any; see `cost.rs`.
     pub(crate) fn begin_turn(&mut self, view: &mut View<'_>) {
         if self.awaits_turn() {
-            for conn in self.cost.next() {
+            for conn in self.cost.begin_turn() {
                 self.send_ready_replies(conn, view);
             }
         }
@@ -150,25 +156,27 @@ impl Order {
     }
 
     /// Whether an outcome can be delivered without first confirming the leader.
-    fn can_deliver(&self, outcome: &Due, has_later_record: bool) -> bool {
+    fn can_deliver(&self, outcome: &Deferred, has_later_record: bool) -> bool {
         let is_confirmed = has_later_record || !self.has_peers;
         match outcome {
-            Due::Reads(_) | Due::Refusal(_, Refusal::Error(ErrorCode::SessionMoved)) => true,
-            Due::Refusal(tag, _) => {
+            Deferred::Reads(_) | Deferred::Refusal(_, Refusal::Error(ErrorCode::SessionMoved)) => {
+                true
+            }
+            Deferred::Refusal(tag, _) => {
                 let is_abandoned = || self.outcomes.conn_of(*tag).is_none();
                 mutant!("refusal-by-a-deposed-leader", is_confirmed, true) || is_abandoned()
             }
-            Due::Rejoined(_) => is_confirmed,
-            Due::Expired(_) => false,
+            Deferred::Rejoined(_) => is_confirmed,
+            Deferred::Expired(_) => false,
         }
     }
 
-    fn deliver_outcome(&mut self, outcome: Due, view: &mut View<'_>) {
+    fn deliver_outcome(&mut self, outcome: Deferred, view: &mut View<'_>) {
         match outcome {
-            Due::Refusal(tag, refusal) => self.answer_refused(tag, &refusal, view),
-            Due::Expired(conn) => self.effects.push_back(Effect::Expired(conn)),
-            Due::Rejoined(tag) => self.on_confirmed(tag, view),
-            Due::Reads(conn) => {
+            Deferred::Refusal(tag, refusal) => self.answer_refused(tag, &refusal, view),
+            Deferred::Expired(conn) => self.effects.push_back(Effect::Expired(conn)),
+            Deferred::Rejoined(tag) => self.on_confirmed(tag, view),
+            Deferred::Reads(conn) => {
                 if let Some(pipeline) = self.pipelines.get_mut(conn) {
                     pipeline.own_writes = OwnWrites::Applied;
                     self.send_ready_replies(conn, view);
@@ -184,7 +192,7 @@ impl Order {
         view: &mut View<'_>,
     ) {
         self.effects.push_back(Effect::Refused(tag));
-        let Some(conn) = self.outcomes.settle(tag) else {
+        let Some(conn) = self.outcomes.complete(tag) else {
             return;
         };
         let has_moved = *refusal == Refusal::Error(ErrorCode::SessionMoved);
@@ -212,11 +220,11 @@ impl Order {
         let pipeline = self.pipelines.get_mut(conn);
         let pipeline = pipeline.expect("a closed connection awaits nothing");
         if let Some(entry) = pipeline.take_next_write(tag) {
-            pipeline.make_room();
+            pipeline.reserve_output();
             encode_answer(entry.xid, entry.op, &mut pipeline.out);
             let (counts, answers) = (&mut self.counts, &mut pipeline.answers);
             let (xid, op, received) = (entry.xid, entry.op, entry.received);
-            count(counts, answers, xid, op, view.applied, received, view.now);
+            record_reply(counts, answers, xid, op, view.applied, received, view.now);
             self.after_answer(conn, after_write(entry.op));
             return self.send_ready_replies(conn, view);
         }
@@ -225,7 +233,7 @@ impl Order {
         };
         let mut reply = Vec::new();
         encode_answer(entry.xid, entry.op, &mut reply);
-        entry.waiting = Waiting::Answered {
+        entry.state = RequestState::Answered {
             reply,
             zxid: view.applied,
             after: after_write(entry.op),
@@ -236,34 +244,36 @@ impl Order {
     /// Sends replies from the front of the queue, until one is not ready or the client has too much unread.
     pub(super) fn send_ready_replies(&mut self, conn: ConnId, view: &mut View<'_>) {
         loop {
-            let is_large = |pipeline: &Pipeline| pipeline.unread_bytes() > SMALL_UNSENT_BYTES;
+            let is_large = |pipeline: &Pipeline| pipeline.output_bytes() > SMALL_BACKLOG_BYTES;
             if self.is_output_full() && self.pipelines.get(conn).is_some_and(is_large) {
                 self.close_slow_readers();
             }
-            let unsent_max = self.unsent_max();
+            let pause_threshold = self.pause_threshold();
             let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 return;
             };
-            if pipeline.unread_bytes() > UNREAD_BYTES_MAX {
-                return self.cut(conn);
+            if pipeline.output_bytes() > OUTPUT_BYTES_MAX {
+                return self.abort(conn);
             }
             let is_spent = self.cost.is_spent_by(pipeline.cost);
-            let waits = is_spent && pipeline.may_read_later();
-            if is_spent && !waits && pipeline.cost.exceeds_limit() {
-                return self.cut(conn);
+            let is_postponed = is_spent && pipeline.can_postpone_reads();
+            if is_spent && !is_postponed && pipeline.cost.exceeds_limit() {
+                return self.abort(conn);
             }
-            let is_due = pipeline
+            let is_ready = pipeline
                 .queue
                 .front()
-                .is_some_and(|entry| match entry.waiting {
-                    Waiting::Read { .. } => !waits && !pipeline.holds_reads_back(unsent_max),
-                    Waiting::Synced { .. } | Waiting::Refused { .. } | Waiting::Answered { .. } => {
-                        true
+                .is_some_and(|entry| match entry.state {
+                    RequestState::Read { .. } => {
+                        !is_postponed && !pipeline.must_delay_reads(pause_threshold)
                     }
-                    Waiting::Write(_) | Waiting::Sync { .. } => false,
+                    RequestState::Synced { .. }
+                    | RequestState::Refused { .. }
+                    | RequestState::Answered { .. } => true,
+                    RequestState::Write(_) | RequestState::Sync { .. } => false,
                 });
-            if !is_due {
-                if waits {
+            if !is_ready {
+                if is_postponed {
                     self.cost.postpone(conn);
                 }
                 if pipeline.is_paused {
@@ -279,23 +289,20 @@ impl Order {
 
     /// Answers the request at the front of the queue. Returns `false` if it must continue in the next turn.
     fn answer_next(&mut self, conn: ConnId, view: &mut View<'_>) -> bool {
-        let pipeline = self
-            .pipelines
-            .get_mut(conn)
-            .expect("the connection is open");
+        let pipeline = self.pipelines.expect_mut(conn);
         let entry = pipeline.queue.pop_front().expect("the front is due");
         pipeline.queued_bytes -= entry.bytes;
         let applied = view.applied;
-        let (after, zxid) = match entry.waiting {
-            Waiting::Answered { reply, zxid, after } => {
+        let (after, zxid) = match entry.state {
+            RequestState::Answered { reply, zxid, after } => {
                 pipeline.out.extend_from_slice(&reply);
                 (after, zxid)
             }
-            Waiting::Refused { code } => {
+            RequestState::Refused { code } => {
                 reply::error(&mut pipeline.out, entry.xid, applied, code);
                 (AfterAnswer::KeepOpen, applied)
             }
-            Waiting::Synced { body } => {
+            RequestState::Synced { body } => {
                 let path = match Request::decode(OpCode::Sync.code(), &body, usize::MAX) {
                     Ok(Request::Sync { path }) => path,
                     Ok(_) | Err(_) => None,
@@ -303,7 +310,7 @@ impl Order {
                 reply::raw_path(&mut pipeline.out, entry.xid, applied, &path);
                 (AfterAnswer::KeepOpen, applied)
             }
-            Waiting::Read {
+            RequestState::Read {
                 session,
                 identities,
                 body,
@@ -316,22 +323,19 @@ impl Order {
                 let decoded = Request::decode(header.opcode, &body, bytes_max);
                 let Some(after) = self.read(conn, header, session, &identities, decoded, view)
                 else {
-                    let waiting = Waiting::Read {
+                    let state = RequestState::Read {
                         session,
                         identities,
                         body,
                     };
-                    let pipeline = self
-                        .pipelines
-                        .get_mut(conn)
-                        .expect("the connection is open");
+                    let pipeline = self.pipelines.expect_mut(conn);
                     pipeline.queued_bytes += entry.bytes;
-                    pipeline.queue.push_front(Entry { waiting, ..entry });
+                    pipeline.queue.push_front(Entry { state, ..entry });
                     return false;
                 };
                 (after, applied)
             }
-            Waiting::Write(_) | Waiting::Sync { .. } => {
+            RequestState::Write(_) | RequestState::Sync { .. } => {
                 unreachable!("pending writes and syncs have no reply yet")
             }
         };
@@ -350,11 +354,8 @@ impl Order {
         request: Result<Request<'_>, RequestError>,
         view: &mut View<'_>,
     ) -> Option<AfterAnswer> {
-        let pipeline = self
-            .pipelines
-            .get_mut(conn)
-            .expect("the connection is open");
-        pipeline.make_room();
+        let pipeline = self.pipelines.expect_mut(conn);
+        pipeline.reserve_output();
         if header.opcode == OpCode::CloseSession.code() {
             reply::void(&mut pipeline.out, header.xid, view.applied);
             self.effects.push_back(Effect::EndSession(session));
@@ -390,7 +391,7 @@ impl Order {
             is_migrating: view.is_migrating,
             budget: self.budget,
             watches_refused: &mut self.counts.watches_refused,
-            looked_at: 0,
+            visited_nodes: 0,
             watch_gap: None,
         };
         let (before, was_keeper_client) = (pipeline.out.len(), reads.extensions.keeper);
@@ -400,11 +401,11 @@ impl Order {
             let notice = Output::Notice(Notice::WatchGap { session, since });
             self.effects.push_back(Effect::Output(notice));
         }
-        if reads.looked_at > 0 {
-            self.cost.count(&mut pipeline.cost, reads.looked_at);
+        if reads.visited_nodes > 0 {
+            self.cost.charge(&mut pipeline.cost, reads.visited_nodes);
         }
         if pipeline.extensions.keeper && !was_keeper_client {
-            let accept = Effect::AcceptFrames(conn, READ_BYTES_MAX);
+            let accept = Effect::SetFrameLimit(conn, READ_BYTES_MAX);
             self.effects.push_back(accept);
         }
         let bytes = pipeline.out.len() - before;
@@ -435,15 +436,14 @@ impl Order {
     ) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             let answers = &mut pipeline.answers;
-            count(&mut self.counts, answers, xid, op, zxid, received, now);
+            record_reply(&mut self.counts, answers, xid, op, zxid, received, now);
         }
     }
 
-    /// Flushes or closes a connection after an answer.
     #[inline]
     pub(super) fn after_answer(&mut self, conn: ConnId, after: AfterAnswer) {
         match after {
-            AfterAnswer::KeepOpen => self.pipelines.mark_unflushed(conn),
+            AfterAnswer::KeepOpen => self.pipelines.schedule_flush(conn),
             AfterAnswer::Close => {
                 let pipeline = self.pipelines.get_mut(conn);
                 match pipeline.and_then(|pipeline| pipeline.held.as_mut()) {
@@ -464,7 +464,7 @@ fn after_write(op: OpCode) -> AfterAnswer {
 }
 
 /// Records a reply in the connection's and the server's statistics. Like Apache, this skips auth and SASL packets.
-fn count(
+fn record_reply(
     counts: &mut OrderCounts,
     answers: &mut Answers,
     xid: Xid,

@@ -43,8 +43,7 @@ impl TurnCost {
         }
     }
 
-    /// Counts nodes that a connection's read has looked at.
-    pub(super) fn count(&mut self, cost: &mut ReadCost, nodes: usize) {
+    pub(super) fn charge(&mut self, cost: &mut ReadCost, nodes: usize) {
         if cost.turn != self.turn {
             *cost = ReadCost {
                 turn: self.turn,
@@ -60,7 +59,6 @@ impl TurnCost {
         self.nodes >= NODES_MAX && cost.turn == self.turn
     }
 
-    /// Defers a connection to the next turn.
     pub(super) fn postpone(&mut self, conn: ConnId) {
         self.postponed.insert(conn);
     }
@@ -69,12 +67,12 @@ impl TurnCost {
         self.postponed.contains(&conn)
     }
 
-    pub(super) fn is_next_awaited(&self) -> bool {
+    pub(super) fn has_postponed(&self) -> bool {
         !self.postponed.is_empty()
     }
 
     /// Begins the next turn, and returns the connections that waited for it.
-    pub(super) fn next(&mut self) -> BTreeSet<ConnId> {
+    pub(super) fn begin_turn(&mut self) -> BTreeSet<ConnId> {
         self.turn += 1;
         self.nodes = 0;
         mem::take(&mut self.postponed)

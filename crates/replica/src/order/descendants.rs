@@ -1,4 +1,4 @@
-//! Recursive listings, which may span several turns (see `cost.rs`).
+//! Recursive listings. A large one is spread over several *turns* of the event loop (see `cost.rs`).
 
 use super::Order;
 use super::cost::NODES_BEFORE_WRITES_MAX;
@@ -12,7 +12,6 @@ use zk_proto::{Xid, reply};
 use zk_types::{ErrorCode, Identity, RawPath};
 use znode_tree::Walk;
 
-/// An unfinished list of descendants.
 #[derive(Clone)]
 pub(super) struct Descendants {
     conn: ConnId,
@@ -26,7 +25,6 @@ pub(super) struct Descendants {
 const NODES_PER_TURN: usize = 1 << 16;
 
 impl Order {
-    /// Drops the unfinished listing of a closed connection.
     pub(super) fn forget_descendants(&mut self, conn: ConnId) {
         self.descendants.take_if(|list| list.conn == conn);
     }
@@ -43,15 +41,12 @@ impl Order {
         paths_max: u32,
         view: &View<'_>,
     ) -> Option<AfterAnswer> {
-        let pipeline = self
-            .pipelines
-            .get_mut(conn)
-            .expect("the connection is open");
-        let may_wait = pipeline.may_read_later();
+        let pipeline = self.pipelines.expect_mut(conn);
+        let may_wait = pipeline.can_postpone_reads();
         let unfinished = self.descendants.as_ref().map(|list| list.conn);
         let is_busy = unfinished.is_some_and(|caller| self.cost.is_postponed(caller));
-        let begun = match self.descendants.take_if(|list| list.conn == conn) {
-            Some(begun) => Ok(begun),
+        let listing = match self.descendants.take_if(|list| list.conn == conn) {
+            Some(listing) => Ok(listing),
             None if may_wait && is_busy => return None,
             None => required(path)
                 .and_then(|path| view.tree.begin_walk(path, identities))
@@ -62,15 +57,15 @@ impl Order {
                     count: 0,
                 }),
         };
-        let listed = begun.and_then(|mut begun| {
+        let result = listing.and_then(|mut listing| {
             let nodes_max = if may_wait {
                 NODES_PER_TURN
             } else {
                 NODES_BEFORE_WRITES_MAX
             };
             let paths_max = usize::try_from(paths_max).unwrap_or(usize::MAX);
-            let (paths, count) = (&mut begun.paths, &mut begun.count);
-            let mut each = |path: &str| {
+            let (paths, count) = (&mut listing.paths, &mut listing.count);
+            let mut add_path = |path: &str| {
                 let is_listed = *count < paths_max && paths.len() <= BYTES_MAX;
                 if is_listed {
                     paths.push_str(path);
@@ -79,24 +74,24 @@ impl Order {
                 }
                 is_listed
             };
-            let walk = &mut begun.walk;
+            let walk = &mut listing.walk;
             let nodes = view
                 .tree
-                .go_on_walking(walk, identities, nodes_max, &mut each);
-            self.cost.count(&mut pipeline.cost, nodes);
-            if begun.paths.len() > BYTES_MAX || !may_wait && !begun.walk.is_over() {
+                .go_on_walking(walk, identities, nodes_max, &mut add_path);
+            self.cost.charge(&mut pipeline.cost, nodes);
+            if listing.paths.len() > BYTES_MAX || !may_wait && !listing.walk.is_over() {
                 return Err(ErrorCode::MarshallingError);
             }
-            Ok(begun)
+            Ok(listing)
         });
         let before = pipeline.out.len();
-        match listed {
-            Ok(listed) if !listed.walk.is_over() => {
-                self.descendants = Some(listed);
+        match result {
+            Ok(listing) if !listing.walk.is_over() => {
+                self.descendants = Some(listing);
                 return None;
             }
-            Ok(listed) => {
-                let paths = listed.paths.split_terminator('\0');
+            Ok(listing) => {
+                let paths = listing.paths.split_terminator('\0');
                 reply::names(&mut pipeline.out, xid, view.applied, paths);
             }
             Err(code) => reply::error(&mut pipeline.out, xid, view.applied, code),

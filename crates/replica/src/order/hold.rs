@@ -5,7 +5,7 @@
 //! and are submitted again.
 
 use super::confirmation::Unconfirmed;
-use super::pipeline::{Held, OwnWrites, Pipeline, Waiting};
+use super::pipeline::{Held, OwnWrites, Pipeline, RequestState};
 use super::{Effect, Order};
 use crate::api::ConnId;
 use crate::io::Output;
@@ -20,7 +20,6 @@ use zab_core::SyncTag;
 use zk_types::{Epoch, Instant, ServerId, mutant};
 use znode_tree::Refusal;
 
-/// The connections that are held.
 #[derive(Clone, Default)]
 pub(super) struct Hold {
     by_deadline: BTreeSet<(Instant, ConnId)>,
@@ -43,17 +42,16 @@ impl Order {
         !self.hold.by_deadline.is_empty()
     }
 
-    /// When the first held connection is to be closed.
     pub(crate) fn hold_deadline(&self) -> Option<Instant> {
         self.hold.by_deadline.first().map(|(until, _)| *until)
     }
 
-    /// A term begins in which requests go to this server, or to none because this one leads.
+    /// Records where requests are forwarded from now on: the leader or an observer master, or `None` if this server leads.
     pub(crate) fn set_upstream(&mut self, upstream: Option<ServerId>) {
         self.hold.upstream = upstream;
     }
 
-    /// The term is over: holds these connections, each of which comes with its session timeout.
+    /// Starts holding these connections, given with their session timeouts, after the leader was lost.
     pub(crate) fn hold(
         &mut self,
         now: Instant,
@@ -90,18 +88,17 @@ impl Order {
         self.close_overdue(now);
     }
 
-    /// Closes the held connections whose deadline has come.
     pub(crate) fn close_overdue(&mut self, now: Instant) {
         while let Some(&(until, conn)) = self.hold.by_deadline.first()
             && until <= now
         {
-            self.give_up(conn, HoldFailure::Timeout);
+            self.fail_hold(conn, HoldFailure::Timeout);
         }
     }
 
     pub(crate) fn close_held(&mut self, why: HoldFailure) {
         for conn in self.hold.conns() {
-            self.give_up(conn, why);
+            self.fail_hold(conn, why);
         }
     }
 
@@ -113,8 +110,8 @@ impl Order {
         first.filter(|first| first.tag != tag && pipeline.held.is_some())
     }
 
-    /// Answers a write from [`Order::skipped_before`] with the refusal that it gets in the current state. If it gets
-    /// none, it can neither fail nor keep its place in the order.
+    /// Answers a write from [`Order::skipped_before`] with its recomputed error. If the write would now succeed, closes the
+    /// connection, because it is too late to apply it in order.
     pub(crate) fn on_refusal_lost(
         &mut self,
         tag: RequestTag,
@@ -123,7 +120,7 @@ impl Order {
     ) {
         match (refusal, self.outcomes.conn_of(tag)) {
             (Some(refusal), _) => self.answer_refused(tag, &refusal, view),
-            (None, Some(conn)) => self.give_up(conn, HoldFailure::UnknownOutcome),
+            (None, Some(conn)) => self.fail_hold(conn, HoldFailure::UnknownOutcome),
             (None, None) => unreachable!("a connection awaits the writes in its queue"),
         }
     }
@@ -131,7 +128,7 @@ impl Order {
     /// A new epoch's marker does not confirm an earlier leader's replies, because that leader may already have been deposed.
     pub(super) fn drop_unconfirmed(&mut self) {
         if mutant!("marker-confirms-a-refusal", self.is_holding(), false) {
-            self.outcomes.due.clear();
+            self.outcomes.deferred.clear();
             self.unconfirmed = Unconfirmed::default();
         }
     }
@@ -140,8 +137,8 @@ impl Order {
     pub(super) fn release_held(&mut self, view: &mut View<'_>) {
         self.close_overdue(view.now);
         for conn in self.hold.conns() {
-            if let Some(why) = self.obstacle(conn, view.applied.epoch()) {
-                self.give_up(conn, why);
+            if let Some(why) = self.release_failure(conn, view.applied.epoch()) {
+                self.fail_hold(conn, why);
             }
         }
         let conns = self.hold.conns();
@@ -168,15 +165,13 @@ impl Order {
         }
     }
 
-    /// The bytes that have gathered for held connections.
     pub(super) fn held_bytes(&self) -> usize {
         let held = self.hold.by_deadline.iter();
         let pipelines = held.filter_map(|(_, conn)| self.pipelines.get(*conn));
         pipelines.map(|pipeline| pipeline.out.len()).sum()
     }
 
-    /// The reason why a held connection cannot continue in this epoch, if any.
-    fn obstacle(&self, conn: ConnId, epoch: Epoch) -> Option<HoldFailure> {
+    fn release_failure(&self, conn: ConnId, epoch: Epoch) -> Option<HoldFailure> {
         let pipeline = self.pipelines.get(conn)?;
         let held = pipeline.held?;
         // An observer's earlier master may still be relaying these requests to the same leader.
@@ -203,7 +198,7 @@ impl Order {
             return 0;
         }
         if let Some(tag) = pipeline.opening {
-            self.outcomes.settle(tag);
+            self.outcomes.complete(tag);
             self.effects.push_back(Effect::Reopen(conn));
             return 0;
         }
@@ -217,19 +212,20 @@ impl Order {
         );
         let resubmit = |request| Effect::Resubmit(conn, request);
         self.effects.extend(writes.into_iter().map(resubmit));
-        if let Some(Waiting::Sync { tag, .. }) = pipeline.queue.back().map(|last| &last.waiting) {
+        if let Some(RequestState::Sync { tag, .. }) = pipeline.queue.back().map(|last| &last.state)
+        {
             zk_types::mutant!(
                 "held-sync-not-repeated",
                 self.effects.push_back(Effect::Sync(SyncTag(tag.0))),
                 ()
             );
         }
-        self.pipelines.mark_unflushed(conn);
+        self.pipelines.schedule_flush(conn);
         self.send_ready_replies(conn, view);
         count
     }
 
-    fn give_up(&mut self, conn: ConnId, why: HoldFailure) {
+    fn fail_hold(&mut self, conn: ConnId, why: HoldFailure) {
         *self.hold.closed.entry(why).or_default() += 1;
         self.counts.held_closed += 1;
         self.close(conn);
@@ -255,7 +251,7 @@ fn deadline(
     now: Instant,
     confirmed_at: Instant,
 ) -> Instant {
-    // A client pings three times per timeout, so the leader had a sign of life from the third before its confirmation.
+    // A client pings three times per timeout, so its session was renewed at most a third of a timeout before `confirmed_at`.
     let cannot_expire_before = confirmed_at + timeout * 2 / 3;
     // The next leader renews the session, which must not keep a silent client alive for ever.
     let active_at = match pipeline.opening {

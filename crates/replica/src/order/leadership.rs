@@ -1,7 +1,8 @@
-//! Tracks two facts that decide whether connections may be held: when the leader was last confirmed, and since which epoch all leaders have logged
-//! session moves.
+//! Tracks whether connections may be *held*, that is, kept open through an election (`hold.rs`). This requires that a quorum has
+//! recently *confirmed* the leader, and that all leaders have logged every *move* of a session to another server. A server's first
+//! request to a new leader, the *rejoin*, renews its sessions and establishes both facts.
 
-use super::outcomes::Due;
+use super::outcomes::Deferred;
 use super::{Effect, Order};
 use crate::messages::{ForwardedRequest, REJOIN, RequestTag, ToLeader};
 use crate::notice::HoldFailure;
@@ -53,12 +54,10 @@ impl Leadership {
 }
 
 impl Order {
-    /// The first epoch from which all leaders are known to have logged moves.
     pub(crate) fn moves_logged_since(&self) -> Epoch {
         self.leadership.logged_since
     }
 
-    /// When a leader was last confirmed.
     pub(crate) fn confirmed_at(&self) -> Instant {
         self.leadership.confirmed_at
     }
@@ -69,7 +68,7 @@ impl Order {
         self.unconfirmed.forget_sync();
     }
 
-    /// The marker of an epoch is about to be applied.
+    /// Called before a new epoch's first record is applied.
     pub(crate) fn on_marker(&mut self, epoch: Epoch) {
         if !core::mem::take(&mut self.leadership.logs_moves) {
             self.leadership.logged_since = epoch;
@@ -83,7 +82,7 @@ impl Order {
         self.close_held(HoldFailure::Snapshot);
     }
 
-    /// A term begins: has the leader renew the held sessions, each with its timeout in milliseconds.
+    /// Asks a new leader to renew the held sessions, which are given with their timeouts in milliseconds.
     pub(crate) fn rejoin(&mut self, now: Instant, sessions: &[(SessionId, i32)]) {
         let tag = self.ask_for_confirmation(now, self.config.session_timeout_min);
         let request = ForwardedRequest::of_server(tag, REJOIN, &sessions);
@@ -102,8 +101,10 @@ impl Order {
         if leadership.awaits(tag) {
             leadership.logs_moves = true;
             leadership.logged_since = leadership.logged_since.min(logged_since);
-            self.outcomes.due.push_back((after, Due::Rejoined(tag)));
-            self.answer_due(view);
+            self.outcomes
+                .deferred
+                .push_back((after, Deferred::Rejoined(tag)));
+            self.deliver_deferred(view);
         }
     }
 
@@ -113,7 +114,7 @@ impl Order {
         self.close_held(HoldFailure::UnsupportedLeader);
     }
 
-    /// A client asks for a session, which may have the shortest timeout so far. Returns whether a confirmation is due.
+    /// Confirms the leader more often, because a new session may have the minimum timeout. Returns whether that is due now.
     pub(crate) fn shorten_confirmations(&mut self, now: Instant) -> bool {
         self.leadership.interval = self.config.session_timeout_min / CONFIRMATIONS;
         self.has_peers && self.leadership.is_due(now)

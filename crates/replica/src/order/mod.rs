@@ -63,7 +63,7 @@ pub(crate) struct Order {
     cost: TurnCost,
     /// The recursive listing in progress. There is only one at a time, to bound memory.
     descendants: Option<Descendants>,
-    /// The data of `top`.
+    /// The virtual znode that `vivarium top` reads.
     top: VirtualNode,
     counts: OrderCounts,
     effects: VecDeque<Effect>,
@@ -78,7 +78,6 @@ pub(crate) enum Effect {
     Resubmit(ConnId, ForwardedRequest),
     /// Repeat a held connection's handshake.
     Reopen(ConnId),
-    /// No connection is held any more.
     HoldEnded,
     /// A request's failure is confirmed.
     Refused(RequestTag),
@@ -86,10 +85,9 @@ pub(crate) enum Effect {
     Sync(SyncTag),
     /// Make a connection's local session global.
     UpgradeSession(ConnId),
-    /// A local session is closed.
     EndSession(SessionId),
     /// Raise a connection's frame limit to this many bytes.
-    AcceptFrames(ConnId, usize),
+    SetFrameLimit(ConnId, usize),
     /// Report a reply that exceeds `jute.maxbuffer`, with its path and length.
     LongAnswer(ConnId, String, usize),
     /// The session that a connection asked for was opened.
@@ -100,7 +98,6 @@ pub(crate) enum Effect {
     Resume(ConnId),
     /// The super user has read the data of `top`.
     TopRead,
-    /// A connection is closed.
     Closed(ConnId),
 }
 
@@ -144,12 +141,12 @@ impl Order {
 
     /// Whether a connection may queue another request. If not, the caller buffers its input until [`Effect::Resume`].
     pub(crate) fn has_room(&mut self, conn: ConnId, backlog: Backlog) -> bool {
-        let (throttled, throttled_bytes) = backlog.throttled_of_all;
-        let awaited = u32::try_from(self.outcomes.len() + throttled).unwrap_or(u32::MAX);
+        let throttled = backlog.total_throttled;
+        let awaited = u32::try_from(self.outcomes.len() + throttled.requests).unwrap_or(u32::MAX);
         let is_overloaded = awaited > self.config.outstanding_max
-            || self.outcomes.bytes + throttled_bytes
+            || self.outcomes.bytes + throttled.bytes
                 > OUTSTANDING_BYTES_MAX.min(self.budget.requests());
-        let unsent_max = self.unsent_max();
+        let pause_threshold = self.pause_threshold();
         let Some(pipeline) = self.pipelines.get_mut(conn) else {
             return false;
         };
@@ -159,7 +156,7 @@ impl Order {
         }
         let is_opening = pipeline.opening.is_some();
         pipeline.is_paused =
-            is_opening || is_spent || !pipeline.has_room(backlog, is_overloaded, unsent_max);
+            is_opening || is_spent || !pipeline.has_room(backlog, is_overloaded, pause_threshold);
         !pipeline.is_paused
     }
 
@@ -171,7 +168,9 @@ impl Order {
         if is_spent {
             self.cost.postpone(conn);
         }
-        !is_spent && (is_read || !pipeline.reads_later()) && pipeline.has_room_for_throttled()
+        !is_spent
+            && (is_read || !pipeline.has_postponed_read())
+            && pipeline.has_room_for_throttled()
     }
 
     /// Whether the outstanding requests leave room for more writes.
@@ -184,7 +183,6 @@ impl Order {
         self.outcomes.bytes
     }
 
-    /// How many requests await their outcome.
     pub(crate) fn awaited(&self) -> usize {
         self.outcomes.len()
     }
@@ -197,15 +195,14 @@ impl Order {
     /// Whether a client keeps up with its replies.
     pub(crate) fn is_client_reading(&self, conn: ConnId) -> bool {
         let pipeline = self.pipelines.get(conn);
-        pipeline.is_some_and(|pipeline| pipeline.unread_bytes() < pipeline::UNSENT_BYTES_MAX)
+        pipeline.is_some_and(|pipeline| pipeline.output_bytes() < pipeline::PAUSE_THRESHOLD_BYTES)
     }
 
-    /// Whether reads wait for the next turn, which [`Order::begin_turn`] begins.
+    /// Whether any reads have used up their CPU budget, and wait for [`Order::begin_turn`].
     pub(crate) fn awaits_turn(&self) -> bool {
-        self.cost.is_next_awaited()
+        self.cost.has_postponed()
     }
 
-    /// Asks the leader to create a session.
     pub(crate) fn open_session(
         &mut self,
         conn: ConnId,
@@ -218,7 +215,6 @@ impl Order {
         self.send_to_leader(ToLeader::Request(request));
     }
 
-    /// Asks the leader to revalidate a session.
     pub(crate) fn resume_session(
         &mut self,
         conn: ConnId,
@@ -245,7 +241,7 @@ impl Order {
 
     /// Completes a revalidation, and returns its connection.
     pub(crate) fn on_verdict(&mut self, tag: RequestTag) -> Option<ConnId> {
-        self.outcomes.settle(tag)
+        self.outcomes.complete(tag)
     }
 
     /// Stops tracking a request if its connection is closed, and returns whether it is.
@@ -257,12 +253,12 @@ impl Order {
         };
         let is_abandoned = self.outcomes.conn_of(tag).is_none();
         if is_abandoned {
-            self.outcomes.settle(tag);
+            self.outcomes.complete(tag);
         }
         is_abandoned
     }
 
-    /// The term is over: closes every connection, and awaits nothing.
+    /// Closes every connection and drops all pending requests, after the leader was lost.
     pub(crate) fn end_term(&mut self) {
         let conns: Vec<ConnId> = self
             .pipelines
@@ -312,8 +308,8 @@ impl Order {
     /// Leak check: names the state that an idle server should not have.
     pub(crate) fn left_over(&self) -> impl Iterator<Item = &'static str> {
         let waits = |pipeline: &Pipeline| pipeline.queue.len() + pipeline.queued_bytes;
-        let unread: usize = self.pipelines.iter().map(Pipeline::unread_bytes).sum();
-        let has_unconfirmed = !self.outcomes.due.is_empty() || !self.unconfirmed.is_empty();
+        let unread: usize = self.pipelines.iter().map(Pipeline::output_bytes).sum();
+        let has_unconfirmed = !self.outcomes.deferred.is_empty() || !self.unconfirmed.is_empty();
         [
             ("reads that wait for a turn", self.awaits_turn()),
             ("requests that were answered", !self.outcomes.is_empty()),
@@ -328,7 +324,7 @@ impl Order {
             ),
             (
                 "bytes that clients have taken",
-                unread != self.pipelines.unread_bytes(),
+                unread != self.pipelines.output_bytes(),
             ),
             ("held connections", self.is_holding()),
             ("connections to close", self.pipelines.has_overrun()),

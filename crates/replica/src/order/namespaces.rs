@@ -1,4 +1,4 @@
-//! The sizes of reads by top-level znode.
+//! Records the `read_per_namespace` metric. A namespace is a top-level znode.
 
 use super::Order;
 use server_metrics::Namespaces;
@@ -17,7 +17,7 @@ impl Order {
     }
 }
 
-/// Records the data or the names in a successful reply, as Apache does.
+/// Records the size of the data or child names in a successful reply, as Apache does. The sample stands for `weight` reads.
 #[cold]
 pub(super) fn record_read(
     namespaces: &mut Namespaces,

@@ -1,6 +1,6 @@
-//! Requests that await an outcome from the leader.
+//! Tracks the requests that were sent to the leader, by tag, until their outcome (a commit or an error) is known.
 
-use super::pipeline::{Pipeline, Waiting};
+use super::pipeline::{Pipeline, RequestState};
 use crate::api::ConnId;
 use crate::messages::{ForwardedRequest, RequestTag};
 use alloc::collections::VecDeque;
@@ -8,7 +8,6 @@ use hashbrown::HashTable;
 use zk_types::Zxid;
 use znode_tree::Refusal;
 
-/// Requests whose outcome is awaited, and outcomes that are not yet due.
 #[derive(Clone)]
 pub(super) struct Outcomes {
     next: RequestTag,
@@ -16,22 +15,21 @@ pub(super) struct Outcomes {
     awaited: HashTable<Awaited>,
     /// The number of pending writes whose connection has closed.
     abandoned: usize,
-    /// Bytes of the requests that are awaited.
     pub(super) bytes: usize,
-    /// Outcomes in order of arrival, with the record after which they are due.
-    pub(super) due: VecDeque<(Zxid, Due)>,
+    /// Outcomes in order of arrival, each with the zxid that must be applied before it is delivered.
+    pub(super) deferred: VecDeque<(Zxid, Deferred)>,
 }
 
 /// An outcome that must wait until some zxid is applied.
 #[derive(Clone)]
-pub(super) enum Due {
+pub(super) enum Deferred {
     /// A request has failed.
     Refusal(RequestTag, Refusal),
     /// The earlier writes of a session are applied.
     Reads(ConnId),
     /// The session that a connection tries to resume has expired.
     Expired(ConnId),
-    /// The leader has accepted a rejoin.
+    /// A new leader has renewed the sessions that were *held* (kept connected) through the election.
     Rejoined(RequestTag),
 }
 
@@ -54,7 +52,7 @@ impl Outcomes {
             awaited: HashTable::new(),
             abandoned: 0,
             bytes: 0,
-            due: VecDeque::new(),
+            deferred: VecDeque::new(),
         }
     }
 
@@ -78,7 +76,7 @@ impl Outcomes {
     }
 
     /// Stops tracking a request, and returns its connection if that is still open.
-    pub(super) fn settle(&mut self, tag: RequestTag) -> Option<ConnId> {
+    pub(super) fn complete(&mut self, tag: RequestTag) -> Option<ConnId> {
         let found = self
             .awaited
             .find_entry(hash(tag), |awaited| awaited.tag == tag);
@@ -88,7 +86,6 @@ impl Outcomes {
         awaited.conn
     }
 
-    /// The connection that awaits the outcome.
     pub(super) fn conn_of(&self, tag: RequestTag) -> Option<ConnId> {
         let found = self.awaited.find(hash(tag), |awaited| awaited.tag == tag);
         found.and_then(|awaited| awaited.conn)
@@ -113,27 +110,27 @@ impl Outcomes {
     /// get an outcome, and are dropped at once.
     pub(super) fn abandon(&mut self, pipeline: &Pipeline) {
         if let Some(tag) = pipeline.opening {
-            self.settle(tag);
+            self.complete(tag);
         }
         for entry in &pipeline.queue {
-            match entry.waiting {
-                Waiting::Sync { tag, .. } => {
-                    self.settle(tag);
+            match entry.state {
+                RequestState::Sync { tag, .. } => {
+                    self.complete(tag);
                 }
-                Waiting::Write(ForwardedRequest { tag, .. }) if pipeline.held.is_some() => {
-                    self.settle(tag);
+                RequestState::Write(ForwardedRequest { tag, .. }) if pipeline.held.is_some() => {
+                    self.complete(tag);
                 }
-                Waiting::Write(ForwardedRequest { tag, .. }) => {
+                RequestState::Write(ForwardedRequest { tag, .. }) => {
                     let found = self.awaited.find_mut(hash(tag), |one| one.tag == tag);
                     if let Some(awaited) = found {
                         awaited.conn = None;
                         self.abandoned += 1;
                     }
                 }
-                Waiting::Synced { .. }
-                | Waiting::Read { .. }
-                | Waiting::Refused { .. }
-                | Waiting::Answered { .. } => {}
+                RequestState::Synced { .. }
+                | RequestState::Read { .. }
+                | RequestState::Refused { .. }
+                | RequestState::Answered { .. } => {}
             }
         }
     }
@@ -150,6 +147,6 @@ impl Outcomes {
         self.awaited.clear();
         self.abandoned = 0;
         self.bytes = 0;
-        self.due.clear();
+        self.deferred.clear();
     }
 }

@@ -1,6 +1,7 @@
-//! The pipelines of all connections, and the total of their unsent bytes.
+//! The pipelines of all connections, and the total of their pending *output*. Output is first `buffered` in its pipeline. A flush
+//! passes it to the I/O layer, where it counts as `socket_bytes` until the socket accepts it.
 
-use super::pipeline::{Flush, Pipeline, SMALL_UNSENT_BYTES};
+use super::pipeline::{Flush, Pipeline, SMALL_BACKLOG_BYTES};
 use crate::api::ConnId;
 use crate::by_conn::ByConn;
 use alloc::collections::BTreeSet;
@@ -10,11 +11,11 @@ use alloc::vec::Vec;
 pub(super) struct Pipelines {
     all: ByConn<Pipeline>,
     /// Connections with bytes to send, without duplicates; some may be closed.
-    unflushed: Vec<ConnId>,
-    /// Connections that have exceeded the limit on unread bytes.
+    flush_list: Vec<ConnId>,
+    /// Connections that have exceeded their output limit, and must be closed.
     overrun: BTreeSet<ConnId>,
     /// Bytes in the queues of sockets.
-    unsent: usize,
+    socket_bytes: usize,
     /// The number of writes to sockets so far.
     flushes: u64,
     /// Bytes of answers and events since the last flush.
@@ -25,9 +26,9 @@ impl Pipelines {
     pub(super) fn new() -> Self {
         Pipelines {
             all: ByConn::new(),
-            unflushed: Vec::new(),
+            flush_list: Vec::new(),
             overrun: BTreeSet::new(),
-            unsent: 0,
+            socket_bytes: 0,
             flushes: 0,
             buffered: 0,
         }
@@ -40,7 +41,7 @@ impl Pipelines {
     pub(super) fn remove(&mut self, conn: ConnId) -> Option<Pipeline> {
         let pipeline = self.all.remove(conn)?;
         self.overrun.remove(&conn);
-        self.unsent -= pipeline.unsent;
+        self.socket_bytes -= pipeline.socket_bytes;
         Some(pipeline)
     }
 
@@ -52,6 +53,10 @@ impl Pipelines {
         self.all.get_mut(conn)
     }
 
+    pub(super) fn expect_mut(&mut self, conn: ConnId) -> &mut Pipeline {
+        self.get_mut(conn).expect("the connection is open")
+    }
+
     /// All pipelines, oldest first.
     pub(super) fn iter(&self) -> impl Iterator<Item = &Pipeline> {
         self.all.iter().map(|(_, pipeline)| pipeline)
@@ -61,15 +66,14 @@ impl Pipelines {
         self.all.values_mut()
     }
 
-    /// The approximate total of unread bytes.
-    pub(super) fn unread_bytes(&self) -> usize {
-        self.unsent + self.buffered
+    pub(super) fn output_bytes(&self) -> usize {
+        self.socket_bytes + self.buffered
     }
 
-    /// The connection with the most unread bytes, if it has more than `bytes_min`.
-    pub(super) fn most_unread(&self, bytes_min: usize) -> Option<ConnId> {
+    /// The connection with the most pending output, if that exceeds `bytes_min`.
+    pub(super) fn largest_output(&self, bytes_min: usize) -> Option<ConnId> {
         let pipelines = self.all.iter_unordered();
-        let unread = pipelines.map(|(conn, pipeline)| (pipeline.unread_bytes(), conn));
+        let unread = pipelines.map(|(conn, pipeline)| (pipeline.output_bytes(), conn));
         let (bytes, conn) = unread.max()?;
         (bytes > bytes_min).then_some(conn)
     }
@@ -77,9 +81,9 @@ impl Pipelines {
     /// The connection whose socket has been backed up the longest.
     pub(super) fn stalled_longest(&self) -> Option<ConnId> {
         let pipelines = self.all.iter_unordered();
-        let stalled = pipelines.filter(|(_, pipeline)| pipeline.unsent > SMALL_UNSENT_BYTES);
+        let stalled = pipelines.filter(|(_, pipeline)| pipeline.socket_bytes > SMALL_BACKLOG_BYTES);
         let (_, conn) = stalled
-            .map(|(conn, pipeline)| (pipeline.kept_up_at, conn))
+            .map(|(conn, pipeline)| (pipeline.last_drained_flush, conn))
             .min()?;
         Some(conn)
     }
@@ -89,28 +93,27 @@ impl Pipelines {
         self.buffered = self.buffered.saturating_sub(bytes);
     }
 
-    /// Accounts for bytes that were passed to the shell.
+    /// Accounts for bytes that were flushed.
     pub(super) fn on_queued(&mut self, conn: ConnId, bytes: usize) {
         if let Some(pipeline) = self.all.get_mut(conn) {
             self.flushes += 1;
-            if pipeline.unsent <= SMALL_UNSENT_BYTES {
-                pipeline.kept_up_at = self.flushes;
+            if pipeline.socket_bytes <= SMALL_BACKLOG_BYTES {
+                pipeline.last_drained_flush = self.flushes;
             }
-            pipeline.unsent += bytes;
-            self.unsent += bytes;
+            pipeline.socket_bytes += bytes;
+            self.socket_bytes += bytes;
         }
     }
 
     /// Accounts for bytes that the socket has accepted.
     pub(super) fn on_sent(&mut self, conn: ConnId, bytes: usize) {
         if let Some(pipeline) = self.all.get_mut(conn) {
-            let taken = bytes.min(pipeline.unsent);
-            pipeline.unsent -= taken;
-            self.unsent -= taken;
+            let taken = bytes.min(pipeline.socket_bytes);
+            pipeline.socket_bytes -= taken;
+            self.socket_bytes -= taken;
         }
     }
 
-    /// Marks a connection to be closed for exceeding the limit on unread bytes.
     pub(super) fn mark_overrun(&mut self, conn: ConnId) {
         self.overrun.insert(conn);
     }
@@ -127,19 +130,18 @@ impl Pipelines {
         self.overrun.pop_first()
     }
 
-    /// A connection has bytes to send.
-    pub(super) fn mark_unflushed(&mut self, conn: ConnId) {
+    pub(super) fn schedule_flush(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.all.get_mut(conn)
             && pipeline.flush == Flush::Done
         {
-            pipeline.flush = Flush::Due;
-            self.unflushed.push(conn);
+            pipeline.flush = Flush::Scheduled;
+            self.flush_list.push(conn);
         }
     }
 
     /// Takes the connections that may have output, oldest first.
-    pub(super) fn take_unflushed(&mut self) -> Vec<ConnId> {
-        let mut taken = core::mem::take(&mut self.unflushed);
+    pub(super) fn take_flush_list(&mut self) -> Vec<ConnId> {
+        let mut taken = core::mem::take(&mut self.flush_list);
         taken.sort_unstable();
         taken
     }
@@ -160,16 +162,16 @@ mod tests {
         all.on_queued(ConnId(2), 30);
         all.on_queued(ConnId(3), 20);
         assert_eq!(
-            (all.most_unread(29), all.most_unread(30)),
+            (all.largest_output(29), all.largest_output(30)),
             (Some(ConnId(2)), None)
         );
         all.on_sent(ConnId(2), 25);
         assert_eq!(
-            (all.most_unread(0), all.unread_bytes()),
+            (all.largest_output(0), all.output_bytes()),
             (Some(ConnId(3)), 35)
         );
         all.remove(ConnId(3));
         all.on_sent(ConnId(1), usize::MAX);
-        assert_eq!(all.unread_bytes(), 5);
+        assert_eq!(all.output_bytes(), 5);
     }
 }

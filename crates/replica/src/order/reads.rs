@@ -1,4 +1,4 @@
-//! Reads, answered from the server's own state.
+//! Answers reads from the local tree, and sets their watches. *Virtual* znodes are readable but not stored (`reads/keeper.rs`).
 
 pub(super) mod budget;
 pub(super) mod keeper;
@@ -36,21 +36,19 @@ pub(crate) struct Reads<'a, 't> {
     pub(crate) extensions: &'a mut Extensions,
     /// The longest request of a client that has not asked for ClickHouse Keeper's flags.
     pub(crate) frame_bytes_max: usize,
-    /// See [`crate::view::View`].
     pub(crate) is_migrating: bool,
     pub(crate) budget: MemoryBudget,
-    /// Counts the requests for watches that had no room.
+    /// Counts the requests that failed because of the memory limit on watches.
     pub(crate) watches_refused: &'a mut u64,
     /// The number of znodes visited in addition to the requested ones.
-    pub(crate) looked_at: usize,
+    pub(crate) visited_nodes: usize,
     /// The last zxid of a client whose persistent watches could not be sent every later change.
     pub(crate) watch_gap: Option<Zxid>,
 }
 
-pub(crate) type Answer = Result<(), ErrorCode>;
+pub(crate) type ReadResult = Result<(), ErrorCode>;
 
 impl<'t> Reads<'_, 't> {
-    /// Appends the reply to a read.
     pub(crate) fn answer(
         &mut self,
         xid: Xid,
@@ -82,14 +80,14 @@ impl<'t> Reads<'_, 't> {
     }
 
     /// Sets a one-shot watch.
-    fn watch(&mut self, table: Table, path: &str) -> Answer {
+    fn watch(&mut self, table: Table, path: &str) -> ReadResult {
         let path = root_for_empty(path);
         self.check_watches(iter::once(path))?;
         self.watches.add_standard(table, path, self.conn);
         Ok(())
     }
 
-    fn dispatch(&mut self, xid: Xid, request: Request<'_>, out: &mut Vec<u8>) -> Answer {
+    fn dispatch(&mut self, xid: Xid, request: Request<'_>, out: &mut Vec<u8>) -> ReadResult {
         match request {
             Request::Ping => {
                 reply::void(out, Xid::PING, self.applied);
@@ -97,10 +95,8 @@ impl<'t> Reads<'_, 't> {
             }
             Request::Exists { path, watch } => self.exists(xid, &path, watch, out),
             Request::GetData { path, watch } => self.get_data(xid, &path, watch, out),
-            Request::GetChildren { path, watch } => self.children(xid, &path, watch, None, out),
-            Request::GetChildren2 { path, watch } => {
-                self.children(xid, &path, watch, Some(()), out)
-            }
+            Request::GetChildren { path, watch } => self.children(xid, &path, watch, false, out),
+            Request::GetChildren2 { path, watch } => self.children(xid, &path, watch, true, out),
             Request::GetAcl { path } => self.get_acl(xid, &path, out),
             Request::GetAllChildrenNumber { path } => {
                 let count = self
@@ -108,7 +104,7 @@ impl<'t> Reads<'_, 't> {
                     .all_children_number(required(&path)?, self.identities)?;
                 // The root's count is maintained incrementally, so it costs nothing.
                 if required(&path)? != "/" {
-                    self.looked_at += count;
+                    self.visited_nodes += count;
                 }
                 reply::number(
                     out,
@@ -122,7 +118,7 @@ impl<'t> Reads<'_, 't> {
                 let prefix = prefix.as_deref().unwrap_or("");
                 reply::names_with(out, xid, self.applied, |list| {
                     let each = &mut |path: &str| list.push(path);
-                    self.looked_at += self.tree.ephemerals_of(self.session, prefix, each);
+                    self.visited_nodes += self.tree.ephemerals_of(self.session, prefix, each);
                 });
                 Ok(())
             }
@@ -174,7 +170,13 @@ impl<'t> Reads<'_, 't> {
         }
     }
 
-    fn exists(&mut self, xid: Xid, path: &RawPath<'_>, watch: bool, out: &mut Vec<u8>) -> Answer {
+    fn exists(
+        &mut self,
+        xid: Xid,
+        path: &RawPath<'_>,
+        watch: bool,
+        out: &mut Vec<u8>,
+    ) -> ReadResult {
         let path = required(path)?;
         let found = self.tree.exists(path, self.identities);
         if watch && matches!(found, Ok(_) | Err(ErrorCode::NoNode)) {
@@ -188,13 +190,19 @@ impl<'t> Reads<'_, 't> {
         Ok(())
     }
 
-    fn get_data(&mut self, xid: Xid, path: &RawPath<'_>, watch: bool, out: &mut Vec<u8>) -> Answer {
+    fn get_data(
+        &mut self,
+        xid: Xid,
+        path: &RawPath<'_>,
+        watch: bool,
+        out: &mut Vec<u8>,
+    ) -> ReadResult {
         let path = required(path)?;
         let node;
         let (data, stat) = match self.tree.get_data(path, self.identities) {
             Err(ErrorCode::NoNode) => {
                 node = self.virtual_node(path).ok_or(ErrorCode::NoNode)?;
-                self.extensions.note(path);
+                self.extensions.on_read(path);
                 (Some(&*node.0), node.stat())
             }
             found => {
@@ -214,22 +222,22 @@ impl<'t> Reads<'_, 't> {
         xid: Xid,
         path: &RawPath<'_>,
         watch: bool,
-        with_stat: Option<()>,
+        with_stat: bool,
         out: &mut Vec<u8>,
-    ) -> Answer {
+    ) -> ReadResult {
         let path = required(path)?;
         match self.tree.children(path, self.identities) {
             Err(ErrorCode::NoNode) => {
                 let node = self.virtual_node(path).ok_or(ErrorCode::NoNode)?;
                 let (names, stat): (&[&str], _) = (&[], node.stat());
                 match with_stat {
-                    None => reply::names(out, xid, self.applied, names),
-                    Some(()) => reply::names_stat(out, xid, self.applied, names, &stat),
+                    false => reply::names(out, xid, self.applied, names),
+                    true => reply::names_stat(out, xid, self.applied, names, &stat),
                 }
             }
             found => {
                 let (names, stat) = found?;
-                self.looked_at += names.len();
+                self.visited_nodes += names.len();
                 let bytes_of_all = usize::try_from(self.tree.approximate_data_size());
                 if bytes_of_all.unwrap_or(usize::MAX) > NAMES_BYTES_MAX
                     && names.clone().map(|name| name.len() + 4).sum::<usize>() > NAMES_BYTES_MAX
@@ -237,8 +245,8 @@ impl<'t> Reads<'_, 't> {
                     return Err(ErrorCode::MarshallingError);
                 }
                 match with_stat {
-                    None => reply::names(out, xid, self.applied, names),
-                    Some(()) => reply::names_stat(out, xid, self.applied, names, &stat),
+                    false => reply::names(out, xid, self.applied, names),
+                    true => reply::names_stat(out, xid, self.applied, names, &stat),
                 }
             }
         }
@@ -248,7 +256,7 @@ impl<'t> Reads<'_, 't> {
         Ok(())
     }
 
-    fn page(&mut self, xid: Xid, asked: &PageRequest<'_>, out: &mut Vec<u8>) -> Answer {
+    fn page(&mut self, xid: Xid, asked: &PageRequest<'_>, out: &mut Vec<u8>) -> ReadResult {
         let path = required(&asked.path)?;
         let before = (asked.before != 0).then(|| Before {
             zxid: Zxid(asked.before.cast_unsigned()),
@@ -258,7 +266,7 @@ impl<'t> Reads<'_, 't> {
         let page = self
             .tree
             .children_page(path, self.identities, before, names_max)?;
-        self.looked_at += page.looked_at;
+        self.visited_nodes += page.looked_at;
         if asked.watch {
             self.watch(Table::Child, path)?;
         }
@@ -271,7 +279,7 @@ impl<'t> Reads<'_, 't> {
         Ok(())
     }
 
-    fn get_acl(&self, xid: Xid, path: &RawPath<'_>, out: &mut Vec<u8>) -> Answer {
+    fn get_acl(&self, xid: Xid, path: &RawPath<'_>, out: &mut Vec<u8>) -> ReadResult {
         let (list, stat) = self.tree.get_acl(required(path)?, self.identities)?;
         let list: Vec<Acl> = list
             .map(|entry| Acl {
@@ -294,13 +302,13 @@ impl<'t> Reads<'_, 't> {
     }
 
     /// The whole request fails if it exceeds its budget. Only ClickHouse Keeper's clients may set watches here.
-    fn multi_read(&mut self, xid: Xid, ops: &[ReadOp<'_>], out: &mut Vec<u8>) -> Answer {
+    fn multi_read(&mut self, xid: Xid, ops: &[ReadOp<'_>], out: &mut Vec<u8>) -> ReadResult {
         if !self.extensions.keeper && !ops.iter().all(ReadOp::is_of_apache) {
             return Err(ErrorCode::MarshallingError);
         }
         let mut budget = Budget::of_multi_read(self.budget.output());
         let answer = self.multi_read_within(xid, ops, &mut budget, out);
-        self.looked_at += budget.visited();
+        self.visited_nodes += budget.visited();
         answer
     }
 
@@ -310,13 +318,13 @@ impl<'t> Reads<'_, 't> {
         ops: &[ReadOp<'_>],
         budget: &mut Budget,
         out: &mut Vec<u8>,
-    ) -> Answer {
+    ) -> ReadResult {
         let mut results = Vec::new();
         let mut watches = Vec::new();
         for op in ops {
             budget.begin_part()?;
             let result = self.read_part(op, budget);
-            budget.checked()?;
+            budget.check()?;
             let waits_for_creation =
                 matches!(op, ReadOp::Exists { .. }) && matches!(result, Err(ErrorCode::NoNode));
             if self.extensions.keeper && (result.is_ok() || waits_for_creation) {
@@ -371,7 +379,7 @@ impl<'t> Reads<'_, 't> {
         Ok((names, stat))
     }
 
-    fn add_watch(&mut self, path: &RawPath<'_>, mode: AddWatchMode) -> Answer {
+    fn add_watch(&mut self, path: &RawPath<'_>, mode: AddWatchMode) -> ReadResult {
         let path = required(path)?;
         ZnodePath::validate(path).map_err(|_| ErrorCode::BadArguments)?;
         self.check_watches(iter::once(path))?;

@@ -7,8 +7,7 @@ use zk_proto::{KeeperResult, OpCode, OpResult, Xid, reply};
 use zk_types::{CreateTxn, ErrorCode, KeeperTxn, Txn, Zxid};
 use znode_tree::Applied;
 
-/// Appends the answer to a write that was applied.
-pub(super) fn applied(
+pub(super) fn encode_applied(
     xid: Xid,
     op: OpCode,
     zxid: Zxid,
@@ -42,14 +41,16 @@ pub(super) fn applied(
                 unreachable!("only a multi has several results");
             };
             let parts = txns.iter().zip(parts);
-            let results: Vec<_> = parts.map(|(txn, applied)| part(txn, applied)).collect();
+            let results: Vec<_> = parts
+                .map(|(txn, applied)| multi_result(txn, applied))
+                .collect();
             reply::multi(out, xid, zxid, &results);
         }
         Applied::Error(code) => reply::error(out, xid, zxid, *code),
     }
 }
 
-fn part<'a>(txn: &Txn, applied: &'a Applied<'_>) -> OpResult<'a> {
+fn multi_result<'a>(txn: &Txn, applied: &'a Applied<'_>) -> OpResult<'a> {
     if let Txn::Keeper(txn) = txn {
         return OpResult::Keeper(keeper_part(txn));
     }

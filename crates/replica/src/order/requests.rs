@@ -1,6 +1,6 @@
 //! Classifies each request, and adds it to its connection's pipeline.
 
-use super::pipeline::{Pipeline, Waiting};
+use super::pipeline::RequestState;
 use super::{Effect, Order};
 use crate::api::ConnId;
 use crate::messages::{ForwardedRequest, Scope, TTL_NODES, ToLeader};
@@ -12,7 +12,6 @@ use zab_core::SyncTag;
 use zk_proto::{OpCode, ReplyHeader, Request, RequestError, RequestHeader, Xid, reply};
 use zk_types::{Bytes, CreateCall, CreateOp, ErrorCode, Op, Zxid};
 
-/// Bytes of a request before its body.
 const HEADER_BYTES: usize = 8;
 
 impl Order {
@@ -38,8 +37,8 @@ impl Order {
             return self.close_after_replies(conn, view);
         }
         let op = OpCode::from_code(header.opcode);
-        let extensions = self.pipeline_of(conn).extensions;
-        if op.is_some_and(|op| !extensions.knows(op)) {
+        let extensions = self.pipelines.expect_mut(conn).extensions;
+        if op.is_some_and(|op| !extensions.allows(op)) {
             return self.reject_unknown(conn, header, view);
         }
         if rights == SessionRights::ReadOnly && op.is_some_and(needs_a_quorum) {
@@ -54,12 +53,12 @@ impl Order {
             let opcode = opcode(op == Some(OpCode::CreateTtl));
             return self.forward_write(request, Scope::Global, opcode, view);
         }
-        let ends_here = rights != SessionRights::All;
+        let is_local_session = rights != SessionRights::All;
         match Request::decode(header.opcode, body, self.config.frame_bytes_max) {
-            Ok(close @ Request::Write(Op::CloseSession)) if ends_here => {
+            Ok(close @ Request::Write(Op::CloseSession)) if is_local_session => {
                 self.handle_read(request, Ok(close), view);
             }
-            Ok(Request::Write(op)) if !extensions.knows_parts(&op) => {
+            Ok(Request::Write(op)) if !extensions.allows_write(&op) => {
                 self.refuse(request, ErrorCode::MarshallingError, view);
             }
             Ok(Request::Write(op)) => {
@@ -99,12 +98,11 @@ impl Order {
             return;
         };
         let zxid = Zxid::ZERO;
-        let waiting = Waiting::Answered { reply, zxid, after };
-        pipeline.enqueue(header, op, view.now, bytes, waiting);
+        let state = RequestState::Answered { reply, zxid, after };
+        pipeline.enqueue(header, op, view.now, bytes, state);
         self.send_ready_replies(conn, view);
     }
 
-    /// Closes a connection once its earlier requests are answered.
     pub(crate) fn close_after_replies(&mut self, conn: ConnId, view: &mut View<'_>) {
         let header = RequestHeader {
             xid: Xid(0),
@@ -120,7 +118,6 @@ impl Order {
         self.on_answered(conn, no_reply, view);
     }
 
-    /// Queues a `ThrottledOp` error.
     pub(crate) fn on_throttled_for_too_long(
         &mut self,
         conn: ConnId,
@@ -131,15 +128,9 @@ impl Order {
         view: &mut View<'_>,
     ) {
         let code = ErrorCode::ThrottledOp;
-        let pipeline = self.pipeline_of(conn);
-        pipeline.enqueue(header, op, received, bytes, Waiting::Refused { code });
+        let pipeline = self.pipelines.expect_mut(conn);
+        pipeline.enqueue(header, op, received, bytes, RequestState::Refused { code });
         self.send_ready_replies(conn, view);
-    }
-
-    fn pipeline_of(&mut self, conn: ConnId) -> &mut Pipeline {
-        self.pipelines
-            .get_mut(conn)
-            .expect("the connection is open")
     }
 
     fn exceeds_large_request_limit(&self, request: &ClientRequest<'_>) -> bool {
@@ -173,7 +164,7 @@ impl Order {
 
     /// Queues an error. Its zxid is set when it is sent.
     fn refuse(&mut self, request: &ClientRequest<'_>, code: ErrorCode, view: &mut View<'_>) {
-        self.enqueue(request, Waiting::Refused { code }, view);
+        self.enqueue(request, RequestState::Refused { code }, view);
         self.send_ready_replies(request.conn, view);
     }
 
@@ -213,14 +204,14 @@ impl Order {
             identities: Arc::clone(request.identities),
             body: Bytes::from(request.body),
         };
-        self.enqueue(request, Waiting::Write(forwarded.clone()), view);
+        self.enqueue(request, RequestState::Write(forwarded.clone()), view);
         self.send_to_leader(ToLeader::Request(forwarded));
     }
 
     fn handle_sync(&mut self, request: &ClientRequest<'_>, view: &View<'_>) {
         let tag = self.outcomes.register(request.conn, request.body.len());
         let body = request.body.to_vec();
-        self.enqueue(request, Waiting::Sync { tag, body }, view);
+        self.enqueue(request, RequestState::Sync { tag, body }, view);
         self.effects.push_back(Effect::Sync(SyncTag(tag.0)));
     }
 
@@ -231,9 +222,9 @@ impl Order {
         view: &mut View<'_>,
     ) {
         let (conn, header) = (request.conn, request.header);
-        let unsent_max = self.unsent_max();
-        let pipeline = self.pipeline_of(conn);
-        let is_next = pipeline.queue.is_empty() && !pipeline.holds_reads_back(unsent_max);
+        let pause_threshold = self.pause_threshold();
+        let pipeline = self.pipelines.expect_mut(conn);
+        let is_next = pipeline.queue.is_empty() && !pipeline.must_delay_reads(pause_threshold);
         if zk_types::mutant!("read-overtakes-writes", is_next, true) {
             let op = OpCode::from_code(header.opcode).expect("it was decoded");
             let (session, identities) = (request.session, request.identities);
@@ -243,19 +234,19 @@ impl Order {
             }
             self.cost.postpone(conn);
         }
-        let waiting = Waiting::Read {
+        let state = RequestState::Read {
             session: request.session,
             identities: Arc::clone(request.identities),
             body: request.body.to_vec(),
         };
-        self.enqueue(request, waiting, view);
+        self.enqueue(request, state, view);
     }
 
-    fn enqueue(&mut self, request: &ClientRequest<'_>, waiting: Waiting, view: &View<'_>) {
+    fn enqueue(&mut self, request: &ClientRequest<'_>, state: RequestState, view: &View<'_>) {
         let (header, bytes) = (request.header, request.body.len());
         let op = OpCode::from_code(header.opcode).expect("known operations are queued");
-        let pipeline = self.pipeline_of(request.conn);
-        pipeline.enqueue(header, op, view.now, bytes, waiting);
+        let pipeline = self.pipelines.expect_mut(request.conn);
+        pipeline.enqueue(header, op, view.now, bytes, state);
     }
 }
 
@@ -288,7 +279,7 @@ fn wants_ephemeral(op: &Op<'_>) -> bool {
     match op {
         Op::Create(CreateOp {
             call: CreateCall::Create | CreateCall::Create2 | CreateCall::IfNotExists,
-            flags: 1 | 3,
+            flags: 1 | 3, // Ephemeral, or ephemeral sequential.
             ..
         }) => true,
         Op::Multi(parts) => parts.iter().any(wants_ephemeral),

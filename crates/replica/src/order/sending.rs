@@ -1,7 +1,8 @@
-//! Flushes replies and watch events, and closes connections.
+//! Flushes replies and watch events, and closes connections that have too much pending output. A *held* connection is waiting for
+//! the next leader, and is sent nothing meanwhile (`hold.rs`).
 
 use super::pipeline::{
-    Flush, OwnWrites, Pipeline, SMALL_UNSENT_BYTES, UNREAD_BYTES_MAX, UNSENT_BYTES_MAX,
+    Flush, OUTPUT_BYTES_MAX, OwnWrites, PAUSE_THRESHOLD_BYTES, Pipeline, SMALL_BACKLOG_BYTES,
 };
 use super::{Effect, Order};
 use crate::api::ConnId;
@@ -10,28 +11,26 @@ use crate::report::{Answers, OrderCounts};
 use crate::view::View;
 
 /// The limit on the unread bytes of all clients together.
-const UNREAD_BY_ALL_BYTES_MAX: usize = 1 << 30;
+const TOTAL_OUTPUT_BYTES_MAX: usize = 1 << 30;
 
 impl Order {
-    fn unread_by_all_max(&self) -> usize {
-        UNREAD_BY_ALL_BYTES_MAX.min(self.budget.output())
+    fn total_output_max(&self) -> usize {
+        TOTAL_OUTPUT_BYTES_MAX.min(self.budget.output())
     }
 
-    /// Whether all clients together leave so much unread that connections are closed.
     pub(super) fn is_output_full(&self) -> bool {
-        self.pipelines.unread_bytes() > self.unread_by_all_max()
+        self.pipelines.output_bytes() > self.total_output_max()
     }
 
-    /// Bytes that a client may leave unread before its requests wait. Clients are slowed down long before any is closed.
-    pub(super) fn unsent_max(&self) -> usize {
-        if self.pipelines.unread_bytes() > self.unread_by_all_max() / 4 {
-            SMALL_UNSENT_BYTES
+    /// The pending output at which a connection is paused. It drops under memory pressure, well before any client is closed.
+    pub(super) fn pause_threshold(&self) -> usize {
+        if self.pipelines.output_bytes() > self.total_output_max() / 4 {
+            SMALL_BACKLOG_BYTES
         } else {
-            UNSENT_BYTES_MAX
+            PAUSE_THRESHOLD_BYTES
         }
     }
 
-    /// Sends a successful connect response.
     pub(crate) fn on_session_accepted(&mut self, conn: ConnId, frame: &[u8], view: &View<'_>) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.opening = None;
@@ -43,7 +42,7 @@ impl Order {
             if pipeline.is_paused {
                 self.effects.push_back(Effect::Resume(conn));
             }
-            self.pipelines.mark_unflushed(conn);
+            self.pipelines.schedule_flush(conn);
         }
     }
 
@@ -62,27 +61,27 @@ impl Order {
             if self.pipelines.is_overrun(conn) {
                 continue;
             }
-            let unread_max = if self.is_output_full() {
-                SMALL_UNSENT_BYTES
+            let output_max = if self.is_output_full() {
+                SMALL_BACKLOG_BYTES
             } else {
-                UNREAD_BYTES_MAX
+                OUTPUT_BYTES_MAX
             };
             let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 continue;
             };
             pipeline.out.extend_from_slice(frame);
-            if pipeline.unread_bytes() > unread_max {
+            if pipeline.output_bytes() > output_max {
                 self.pipelines.mark_overrun(conn);
             }
             self.pipelines.buffered += frame.len();
-            self.pipelines.mark_unflushed(conn);
+            self.pipelines.schedule_flush(conn);
         }
     }
 
     /// Closes the connections that watch events have pushed over their limit of unread bytes.
     pub(crate) fn close_overrun(&mut self) {
         while let Some(conn) = self.pipelines.pop_overrun() {
-            self.cut(conn);
+            self.abort(conn);
         }
     }
 
@@ -92,9 +91,8 @@ impl Order {
         self.send_ready_replies(conn, view);
     }
 
-    /// Passes all buffered output to the shell.
     pub(crate) fn flush(&mut self) {
-        for conn in self.pipelines.take_unflushed() {
+        for conn in self.pipelines.take_flush_list() {
             let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 continue;
             };
@@ -119,7 +117,7 @@ impl Order {
         self.close_slow_readers();
     }
 
-    /// The session of a connection has ended. A held connection that asked for that still gets its reply.
+    /// Closes an ended session's connection, unless it is held and has yet to receive its `closeSession` reply.
     pub(crate) fn on_session_closed(&mut self, conn: ConnId) {
         let held = self.pipelines.get(conn).and_then(|pipeline| pipeline.held);
         if !held.is_some_and(|held| held.is_finished) {
@@ -127,8 +125,7 @@ impl Order {
         }
     }
 
-    /// The log says that the session of a connection moved to another server. If the connection still waits for the
-    /// record that moved the session here, that one is newer.
+    /// Closes a connection whose session moved to another server, unless a later move to this server is still to be applied.
     pub(crate) fn on_session_moved(&mut self, conn: ConnId) {
         let pipeline = self.pipelines.get(conn);
         if pipeline.is_some_and(|pipeline| pipeline.own_writes == OwnWrites::Applied) {
@@ -168,7 +165,7 @@ impl Order {
     }
 
     /// Closes a connection at once, and discards its output.
-    pub(super) fn cut(&mut self, conn: ConnId) {
+    pub(super) fn abort(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             let bytes = pipeline.drop_out();
             self.pipelines.remove_buffered(bytes);
@@ -181,18 +178,20 @@ impl Order {
     /// Closes connections with many unread bytes, until the total is within the limit.
     pub(super) fn close_slow_readers(&mut self) {
         while self.is_output_full()
-            && let Some(most) = self.pipelines.most_unread(SMALL_UNSENT_BYTES)
+            && let Some(most) = self.pipelines.largest_output(SMALL_BACKLOG_BYTES)
         {
-            let own = self.pipelines.get(most).map_or(0, Pipeline::unread_bytes);
-            let of_others = self.pipelines.unread_bytes().saturating_sub(own);
-            if own <= self.budget.lone_output() && of_others <= self.unread_by_all_max() / 8 {
+            let own = self.pipelines.get(most).map_or(0, Pipeline::output_bytes);
+            let of_others = self.pipelines.output_bytes().saturating_sub(own);
+            // One large backlog is tolerated while the other clients have little pending.
+            if own <= self.budget.single_client_output() && of_others <= self.total_output_max() / 8
+            {
                 return;
             }
             // Prefer a stalled client: the largest backlog is often a fresh reply to a healthy one.
             let stalled = self.pipelines.stalled_longest();
-            self.cut(
+            self.abort(
                 stalled
-                    .filter(|_| own <= self.budget.lone_output())
+                    .filter(|_| own <= self.budget.single_client_output())
                     .unwrap_or(most),
             );
         }
@@ -239,8 +238,8 @@ mod tests {
         let unread = order
             .pipelines
             .get(conn)
-            .map(super::super::Pipeline::unread_bytes);
-        assert_eq!(unread, Some(UNREAD_BYTES_MAX + (1 << 20)));
+            .map(super::super::Pipeline::output_bytes);
+        assert_eq!(unread, Some(OUTPUT_BYTES_MAX + (1 << 20)));
         order.close_overrun();
         let cut = order.poll_effect();
         assert!(matches!(

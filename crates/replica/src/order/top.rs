@@ -1,4 +1,4 @@
-//! The virtual znode from which the super user reads the data of `top`.
+//! Serves the load report for `vivarium top` from a virtual znode, which is not in the tree. Only the super user may read it.
 
 use super::reads::keeper::VirtualNode;
 use super::{Effect, Order};
@@ -9,7 +9,6 @@ use zk_proto::{Xid, reply};
 use zk_types::{ErrorCode, Identity, Zxid};
 
 impl Order {
-    /// Sets the znode's data.
     pub(crate) fn set_top(&mut self, data: Vec<u8>) {
         self.top = VirtualNode(data.into());
     }
@@ -22,11 +21,7 @@ impl Order {
         identities: &[Identity],
         applied: Zxid,
     ) -> AfterAnswer {
-        let out = &mut self
-            .pipelines
-            .get_mut(conn)
-            .expect("the connection is open")
-            .out;
+        let out = &mut self.pipelines.expect_mut(conn).out;
         let before = out.len();
         if identities.iter().any(|one| one.scheme == "super") {
             reply::data(out, xid, applied, Some(&*self.top.0), &self.top.stat());

@@ -1,4 +1,4 @@
-//! Connects the `digests` machine to the protocol and the state.
+//! Routes the messages with which servers compare their tree digests. The logic is in `crate::digests`.
 
 use super::relaying::Routes;
 use super::{Replica, Work};
@@ -8,7 +8,7 @@ use zab_core::io::Input as ZabInput;
 use zab_core::{LearnerSummary, Role, Zab};
 use zk_types::ServerId;
 
-/// The learners that a reconfiguration may rely on. One that has diverged is about to give up its vote.
+/// The learners that have answered ping `round` (0 for all), except those whose tree has diverged: they will lose their vote.
 pub(super) fn reliable_learners(
     routes: &Routes,
     zab: &Zab,

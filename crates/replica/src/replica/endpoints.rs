@@ -1,4 +1,4 @@
-//! Connects the `endpoints` machine to the protocol, the state and the links.
+//! Routes between `endpoints`, which chooses the addresses to listen on and dial, and `links`, the connections to peers.
 
 use super::{Replica, Work};
 use crate::endpoints::Lists;

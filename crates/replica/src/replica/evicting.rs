@@ -1,4 +1,5 @@
-//! Evictions from the admin port. They are forwarded like a client's; see `leader/eviction.rs`.
+//! Evictions, in which an operator ends a session through the admin port. Each is sent to the leader as a `delete` of the session's
+//! virtual znode; see `leader/eviction.rs`.
 
 use super::Replica;
 use crate::io::{EvictError, Output};
@@ -17,7 +18,7 @@ impl Replica {
         let mut body = Vec::new();
         let mut writer = jute::Writer::new(&mut body);
         writer.ustring(Some(&format!("{SESSIONS_PATH}{session}")));
-        writer.int(-1);
+        writer.int(-1); // Any version.
         let identity = Identity {
             scheme: "super".into(),
             id: user.into(),

@@ -1,4 +1,4 @@
-//! Holds client connections through a change of leader; see `order/hold.rs`.
+//! *Holds* client connections during an election: they stay open, but are not served. See `order/hold.rs`.
 
 use super::Replica;
 use crate::api::ConnId;
@@ -39,7 +39,7 @@ impl Replica {
         let logged_since = self.holds_connections.then_some(logged_since);
         self.leader
             .begin_term(self.now, self.state.sessions(), logged_since);
-        self.outwait_previous_leader();
+        self.delay_expiry_after_failover();
     }
 
     /// Sends the held sessions to the leader, if there is one now.
@@ -50,13 +50,12 @@ impl Replica {
             Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => return,
         };
         if self.may_hold() {
-            let sessions: Vec<_> = self.clients.granted().collect();
+            let sessions: Vec<_> = self.clients.session_timeouts().collect();
             self.order.set_upstream(upstream);
             self.order.rejoin(self.now, &sessions);
         }
     }
 
-    /// Reports the active sessions to the leader.
     pub(super) fn report_sessions(&mut self) {
         let (now, order) = (self.now, &self.order);
         let sessions = self
@@ -70,7 +69,7 @@ impl Replica {
             .confirm_leader(now, || timeouts.map(|(_, timeout)| timeout).min());
     }
 
-    /// Before a write of a held connection is applied, answers the earlier ones whose refusals were lost.
+    /// Before a held connection's write is applied, recomputes the errors of its earlier writes, which were lost with the leader.
     pub(super) fn answer_skipped(&mut self, record: &Record) {
         let origin = envelope::origin_of(record);
         let Some(origin) = origin.filter(|origin| origin.server == self.config.me) else {
@@ -91,7 +90,7 @@ impl Replica {
         self.route_effects();
     }
 
-    /// Sends a write to the new leader. If it was to make a local session global, that was lost too.
+    /// Sends a lost write to the new leader. If it needed its local session to be upgraded, repeats the upgrade first.
     pub(super) fn resubmit(&mut self, conn: ConnId, request: ForwardedRequest) {
         if request.scope == Scope::Global
             && self.clients.is_local(request.session)

@@ -79,7 +79,7 @@ impl Replica {
             let is_follower = matches!(self.role, Role::Following { .. });
             if is_current && is_follower {
                 // Keep serving for one tick: the client may send its next reconfiguration on this connection.
-                self.dismisses_at = Some(self.now + self.config.tick);
+                self.stop_serving_at = Some(self.now + self.config.tick);
                 return;
             }
             if is_current {
@@ -88,7 +88,7 @@ impl Replica {
             self.end_service();
             self.clients.stop_serving();
         } else if !was_member && self.is_member() {
-            if self.dismisses_at.take().is_some() {
+            if self.stop_serving_at.take().is_some() {
                 return;
             }
             self.notify(Notice::Admitted);
@@ -97,8 +97,8 @@ impl Replica {
     }
 
     /// A removed server closes its connections, so that clients go to another server.
-    pub(super) fn dismiss_clients(&mut self) {
-        if self.dismisses_at.take().is_some() {
+    pub(super) fn finish_removal(&mut self) {
+        if self.stop_serving_at.take().is_some() {
             self.notify(Notice::Removed);
             self.end_service();
             self.clients.stop_serving();
@@ -120,7 +120,7 @@ impl Replica {
         }
         let stat = self.state.tree().stat(CONFIG_PATH);
         let (order, mut view) = self.order();
-        order.answer_due(&mut view);
+        order.deliver_deferred(&mut view);
         if let (Some((origin, _)), Some(record), Some(stat)) = (request, record, stat)
             && origin.server == self.config.me
         {

@@ -1,4 +1,4 @@
-//! The limit on the data, which is the smallest among the voters, and the warnings about memory.
+//! Computes the limit on the data size, which is the smallest among the voters, and warns about memory pressure.
 
 use super::Replica;
 use crate::budget::{MemoryBudget, data_bytes};
@@ -21,7 +21,7 @@ pub(super) struct Memory {
     pub(super) budget: MemoryBudget,
     /// The data limits that other members stated last. They outlast links and elections: a voter that is down must be
     /// able to load the data when it returns.
-    stated: Vec<(ServerId, u64)>,
+    peer_limits: Vec<(ServerId, u64)>,
     is_high: bool,
     /// For writes, watches and connections: the counter's last value, and when it may be reported again.
     reported: [(u64, Instant); 3],
@@ -31,16 +31,15 @@ impl Memory {
     pub(super) fn new(budget: MemoryBudget) -> Memory {
         Memory {
             budget,
-            stated: Vec::new(),
+            peer_limits: Vec::new(),
             is_high: false,
             reported: [(0, Instant::ZERO); 3],
         }
     }
 
-    /// Another member has stated its data limit.
-    pub(super) fn on_stated(&mut self, server: ServerId, limit: Option<u64>) {
-        self.stated.retain(|(other, _)| *other != server);
-        self.stated.extend(limit.map(|limit| (server, limit)));
+    pub(super) fn on_peer_limit(&mut self, server: ServerId, limit: Option<u64>) {
+        self.peer_limits.retain(|(other, _)| *other != server);
+        self.peer_limits.extend(limit.map(|limit| (server, limit)));
     }
 }
 
@@ -49,7 +48,7 @@ impl Replica {
     pub(super) fn data_limit(&self) -> Option<(u64, ServerId)> {
         let own = self.memory.budget.data();
         let mut smallest = own.map(|limit| (limit, self.config.me));
-        for &(server, limit) in &self.memory.stated {
+        for &(server, limit) in &self.memory.peer_limits {
             if smallest.is_none_or(|smallest| (limit, server) < smallest)
                 && mutant!(
                     "leader-ignores-smaller-voter",
@@ -112,9 +111,9 @@ impl Replica {
             ),
         ];
         for (kind, (count, pressure)) in counters.into_iter().enumerate() {
-            let (last, due) = &mut self.memory.reported[kind];
-            if count > core::mem::replace(last, count) && *due <= self.now {
-                *due = self.now + REPORT_INTERVAL;
+            let (last, next_report) = &mut self.memory.reported[kind];
+            if count > core::mem::replace(last, count) && *next_report <= self.now {
+                *next_report = self.now + REPORT_INTERVAL;
                 self.notify(Notice::Memory(pressure));
             }
         }

@@ -1,10 +1,11 @@
-//! Applies the old ensemble's transactions during a migration, and performs the cutover.
+//! Live migration from Apache ZooKeeper. This server observes the old ensemble, with its own ZAB paused, until the *cutover*: the
+//! transaction after which the new ensemble elects a leader and takes over. See `crate::migration`.
 
 use super::{Replica, Work};
 use crate::audit::Audit;
 use crate::io::Output;
 use crate::messages::{RequestTag, Scope, ToLeader};
-use crate::migration::{Effect, Migrator, ends_history, refusal_of};
+use crate::migration::{Effect, Migrator, is_cutover_txn, refusal_of};
 use crate::notice::{Migration, Notice};
 use crate::order::Order;
 use crate::state::DurableBase;
@@ -26,7 +27,6 @@ impl Replica {
         self.migrator.as_ref().map(Migrator::show)
     }
 
-    /// The version of the node [`CUTOVER_ZNODE`], if the state has it.
     fn cutover_version(&self) -> Option<i32> {
         self.state
             .tree()
@@ -34,7 +34,6 @@ impl Replica {
             .map(|stat| stat.version)
     }
 
-    /// See [`Migrator::intercepts_requests`].
     pub(super) fn intercepts_requests(&self) -> bool {
         self.migrator
             .as_ref()
@@ -44,7 +43,7 @@ impl Replica {
     pub(super) fn is_old_link(&self, link: LinkId) -> bool {
         self.migrator
             .as_ref()
-            .is_some_and(|migrator| migrator.has(link))
+            .is_some_and(|migrator| migrator.owns_link(link))
     }
 
     pub(super) fn on_old_link(&mut self, input: PeerInput<'_>) {
@@ -154,7 +153,7 @@ impl Replica {
         if let Some(refusal) = refusal_of(txn) {
             self.state.skip_failed(header);
             let (order, mut view) = self.order();
-            order.answer_due(&mut view);
+            order.deliver_deferred(&mut view);
             if let Some(tag) = tag {
                 // Apache has committed the error, so it needs no confirmation.
                 order.on_refused(tag, refusal, Zxid::ZERO, &mut view);
@@ -177,7 +176,7 @@ impl Replica {
         self.clients.on_applied(header, txn);
         self.audit.on_applied(tag, header, txn);
         let (order, mut view) = self.order();
-        order.answer_due(&mut view);
+        order.deliver_deferred(&mut view);
         if let Some(tag) = tag {
             order.on_applied(tag, txn, &applied, &mut view);
         }
@@ -187,9 +186,9 @@ impl Replica {
         {
             self.order.close(conn);
         }
-        self.compare(transaction);
-        if ends_history(txn) {
-            return self.end_old_history(header);
+        self.compare_digest(transaction);
+        if is_cutover_txn(txn) {
+            return self.on_cutover(header);
         }
         let cutover = self.cutover_version();
         let migrator = self.migrator.as_mut().expect("the server is migrating");
@@ -198,19 +197,18 @@ impl Replica {
         }
     }
 
-    /// Compares the tree's digest with the old leader's.
-    fn compare(&mut self, transaction: &Transaction) {
+    fn compare_digest(&mut self, transaction: &Transaction) {
         let digest = self.state.tree().digest();
-        if let Some(stated) = transaction.digest
-            && stated != digest
+        if let Some(expected) = transaction.digest
+            && expected != digest
             && let Some(migrator) = &mut self.migrator
         {
-            migrator.on_difference(transaction.header.zxid);
+            migrator.on_digest_mismatch(transaction.header.zxid);
         }
     }
 
     /// Starts bootstrapping after the cutover. Clients stay connected, and their writes are held.
-    fn end_old_history(&mut self, header: &TxnHeader) {
+    fn on_cutover(&mut self, header: &TxnHeader) {
         let promised = self.zab.summary().accepted;
         let version = self.cutover_version().unwrap_or(0);
         let own = self.members.get(self.config.me);
@@ -268,18 +266,22 @@ impl Replica {
     fn restart_zab(&mut self, recovered: zab_core::Recovered) {
         self.zab = self.start_zab_after_migration(recovered);
         self.is_zab_paused = false;
-        self.state.show_members(&self.members, self.wall);
+        self.state.publish_members(&self.members, self.wall);
     }
 
     /// The first leader knows only the timeouts that sessions were created with. A client that reconnected here may have negotiated a longer one,
     /// and would expire too early.
     fn report_granted_timeouts(&mut self) {
         let sessions = self.state.sessions();
-        let has_another = |(session, timeout_ms): &(SessionId, i32)| {
+        let was_renegotiated = |(session, timeout_ms): &(SessionId, i32)| {
             let opened = sessions.timeout_ms(*session);
             opened.is_some_and(|opened| opened != *timeout_ms)
         };
-        let granted: Vec<_> = self.clients.granted().filter(has_another).collect();
+        let granted: Vec<_> = self
+            .clients
+            .session_timeouts()
+            .filter(was_renegotiated)
+            .collect();
         for (session, timeout_ms) in granted {
             self.send_to_leader(ToLeader::Revalidate {
                 // The reply is not needed.
@@ -309,7 +311,7 @@ impl Replica {
         }
         self.clients.on_role(self.now, role);
         let migrator = self.migrator.as_mut().expect("the server is migrating");
-        let (messages, syncs) = migrator.on_over();
+        let (messages, syncs) = migrator.on_first_leader();
         self.report_granted_timeouts();
         for message in messages {
             // A disconnected client cannot know its request's outcome, so dropping it is safe.

@@ -1,4 +1,4 @@
-//! Read-only views of a server, for metrics and for the simulator's oracles.
+//! Read-only views of a server, for metrics and for the simulator's invariant checks (*oracles*).
 
 use super::Replica;
 use crate::api::ConnId;

@@ -24,7 +24,7 @@ impl Replica {
             let time = envelope::time_of(record);
             self.report.pipeline.on_append(*ticket, record.zxid, time);
             if self.has_observer_masters {
-                self.hurry_origin(record);
+                self.expedite_observer_commit(record);
             }
         }
         match output {
@@ -36,7 +36,7 @@ impl Replica {
             }
             ZabOutput::Dial { link, peer } => self.links.dial_quorum(link, peer),
             ZabOutput::Close { link, why: _ } => {
-                self.roster.hurry();
+                self.roster.mark_urgent();
                 self.report.pipeline.on_link_closed(link);
                 self.links.close_quorum(link);
             }
@@ -47,7 +47,8 @@ impl Replica {
             ZabOutput::App { from, bytes } => self.on_app(from, &bytes),
             ZabOutput::Note(note) => {
                 self.report.on_note(&note, &|| self.zab.summary());
-                // It will not have a leader again soon, so its clients are better off elsewhere.
+                // A server with a stalled disk will not have a leader soon, so disconnect its clients instead of keeping them
+                // waiting.
                 let dismisses = note == Note::DiskStalled && self.holds_connections;
                 self.notify(Notice::Note(note));
                 if dismisses {
@@ -55,7 +56,8 @@ impl Replica {
                 }
             }
             ZabOutput::SetAside { .. } => {
-                // Its connections are not held: they may have been shown wrong data.
+                // The tree has diverged, and the files are being quarantined. Disconnect the clients, which may have read wrong
+                // data.
                 self.end_service();
                 self.state.on_zab_output(self.now, output);
             }
@@ -105,7 +107,7 @@ impl Replica {
             RecordBody::Config(body) => self.apply_members(body),
             RecordBody::Marker => {
                 let (order, mut view) = self.order();
-                order.answer_due(&mut view);
+                order.deliver_deferred(&mut view);
             }
         }
         self.send_digest_if_asked();
@@ -137,7 +139,7 @@ impl Replica {
             }
         }
         let (order, mut view) = self.order();
-        order.answer_due(&mut view);
+        order.deliver_deferred(&mut view);
         if is_own {
             order.on_applied(origin.tag, &txn, &applied, &mut view);
         }
@@ -165,7 +167,7 @@ impl Replica {
         if self.is_bootstrapping() {
             return self.on_first_role(role);
         }
-        self.dismiss_clients();
+        self.finish_removal();
         self.role = role;
         self.record_role(role);
         self.suspend_service();
@@ -192,7 +194,7 @@ impl Replica {
 
     /// A partitioned former leader may still serve its clients, and their sessions must not expire before it disconnects them. This only affects
     /// session timeouts shorter than the wait. Source: `zab.md` §10.1.
-    pub(super) fn outwait_previous_leader(&mut self) {
+    pub(super) fn delay_expiry_after_failover(&mut self) {
         if let Some(timeout) = self.zab_settings.failover_timeout_in_effect()
             && self.members.voters().count() > 1
             && !self.state.sessions().is_empty()
@@ -225,7 +227,6 @@ impl Replica {
         }
     }
 
-    /// Handles an application message from another server.
     fn on_app(&mut self, from: ServerId, bytes: &[u8]) {
         if bytes.first() == Some(&status::FIRST_BYTE) && self.monitor.shares_status {
             return self.roster.on_message(from, bytes);

@@ -1,4 +1,5 @@
-//! Delays a reconfiguration until a quorum of its voters has answered a ping.
+//! The *readiness check* delays a reconfiguration until a quorum of its voters has answered a ping. Later requests from the same
+//! server queue behind it, to keep their order.
 
 use super::digests::reliable_learners;
 use super::{Replica, Work};
@@ -32,7 +33,7 @@ impl Replica {
         };
         self.readiness.begin(from, check);
         self.work.push_front(Work::Zab(ZabInput::PingLearners));
-        self.ping_fed_observers(round);
+        self.ping_relayed_observers(round);
     }
 
     /// Returns whether a check has ended.

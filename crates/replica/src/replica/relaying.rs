@@ -63,7 +63,7 @@ pub(super) struct Routes {
     /// On the leader: the master through which each observer last sent a message.
     masters: BTreeMap<ServerId, ServerId>,
     /// On the leader: the synchronised observers that each follower last reported.
-    fed: BTreeMap<ServerId, Vec<ServerId>>,
+    relayed: BTreeMap<ServerId, Vec<ServerId>>,
     /// On a follower: its last report to the leader.
     reported: Vec<ServerId>,
     /// On the leader: the last round that each observer answered, by master and observer. A master of an older release
@@ -89,17 +89,17 @@ impl Routes {
         *self = Routes::default();
     }
 
-    /// The learners of a leader, with the observers of its followers, that have answered this ping round.
+    /// The leader's direct and relayed learners that have answered this ping round. Round 0 selects all synchronised ones.
     pub(super) fn learners(&self, zab: &Zab, round: u64) -> Vec<LearnerSummary> {
         let mut learners = zab.synced_learners(round);
-        let fed = learners.iter().flat_map(|master| {
-            let observers = self.fed.get(&master.server).into_iter().flatten();
+        let relayed = learners.iter().flat_map(|master| {
+            let observers = self.relayed.get(&master.server).into_iter().flatten();
             observers.filter(move |observer| {
                 let pong = self.pongs.get(&(master.server, **observer));
                 pong.is_none_or(|pong| *pong >= round)
             })
         });
-        let fed = fed.map(|&server| LearnerSummary {
+        let relayed = relayed.map(|&server| LearnerSummary {
             server,
             link: LinkId(0),
             state: LearnerState::Synced,
@@ -107,21 +107,21 @@ impl Routes {
             acked: Zxid::ZERO,
             counted: false,
         });
-        let fed: Vec<LearnerSummary> = fed.collect();
-        learners.extend(fed);
+        let relayed: Vec<LearnerSummary> = relayed.collect();
+        learners.extend(relayed);
         learners
     }
 
     /// The observers reported by those `learners` that have caught up.
-    pub(super) fn fed_observers(
+    pub(super) fn relayed_observers(
         &self,
         learners: &[LearnerSummary],
     ) -> impl Iterator<Item = ServerId> {
         let synced = learners
             .iter()
             .filter(|one| one.state == LearnerState::Synced);
-        let fed = synced.filter_map(|one| self.fed.get(&one.server));
-        fed.flatten().copied()
+        let relayed = synced.filter_map(|one| self.relayed.get(&one.server));
+        relayed.flatten().copied()
     }
 
     pub(super) fn next_hop(&self, to: ServerId) -> ServerId {
@@ -168,8 +168,8 @@ impl Replica {
     }
 
     /// Extends a ping round of the leader to the observers of its followers.
-    pub(super) fn ping_fed_observers(&mut self, round: u64) {
-        for &to in self.routes.fed.keys() {
+    pub(super) fn ping_relayed_observers(&mut self, round: u64) {
+        for &to in self.routes.relayed.keys() {
             let bytes = Relay::Ping { round }.encode();
             self.work
                 .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
@@ -197,7 +197,7 @@ impl Replica {
     }
 
     /// If a proposal came from an observer, sends it the commit without delay, because its client is waiting.
-    pub(super) fn hurry_origin(&mut self, proposal: &Record) {
+    pub(super) fn expedite_observer_commit(&mut self, proposal: &Record) {
         let voters = self.zab.quorum().voters();
         if matches!(self.role, Role::Following { .. })
             && voters.contains(self.config.me)
@@ -210,7 +210,6 @@ impl Replica {
         }
     }
 
-    /// Forwards an observer's message to the leader.
     pub(super) fn relay(&mut self, from: ServerId, message: &[u8]) {
         let bytes = Bytes::from(message);
         let bytes = Relay::Request { from, bytes }.encode();
@@ -223,7 +222,7 @@ impl Replica {
         let leads = matches!(self.role, Role::Leading { .. });
         match relay {
             Relay::Offered if leads => {
-                self.routes.fed.remove(&sender);
+                self.routes.relayed.remove(&sender);
                 self.routes.pongs.retain(|(master, _), _| *master != sender);
                 let (to, bytes) = (sender, Relay::Accepted.encode());
                 self.work
@@ -234,7 +233,7 @@ impl Replica {
                 self.on_learner_bytes(from, &bytes);
             }
             Relay::Fed { observers } if leads => {
-                self.routes.fed.insert(sender, observers);
+                self.routes.relayed.insert(sender, observers);
             }
             Relay::Pong { observer, round } if leads => {
                 let pong = self.routes.pongs.entry((sender, observer)).or_default();
@@ -250,7 +249,7 @@ impl Replica {
                 self.work.push_front(Work::Zab(ZabInput::PingLearners));
             }
             Relay::Accepted if is_from_leader => {
-                self.work.push_back(Work::Zab(ZabInput::FeedObservers))
+                self.work.push_back(Work::Zab(ZabInput::FeedObservers));
             }
             Relay::Reply { to, bytes } if is_from_leader => {
                 // Ahead of the leader's later messages: if the commit of a session's next write overtook a refusal, reads

@@ -31,9 +31,9 @@ impl Replica {
                 || self.clients.must_delay_handshake(&stream)
                 || !self
                     .clients
-                    .admits_next(self.now, &stream, self.order.awaited_bytes())
+                    .try_admit_frame(self.now, &stream, self.order.awaited_bytes())
             {
-                return self.clients.hold(stream);
+                return self.clients.pause(stream);
             }
             match stream.next() {
                 Ok(Some(Incoming::Frame(frame))) => self.on_frame(conn, frame),
@@ -52,7 +52,7 @@ impl Replica {
             }
             self.route_effects();
         }
-        self.clients.end(stream);
+        self.clients.end_stream(stream);
     }
 
     /// Continues with a connection's buffered input, if it has room.
@@ -62,16 +62,16 @@ impl Replica {
         {
             return;
         }
-        let held = self.clients.take_held(conn);
-        if let Some(stream) = self.clients.stream_of_held(conn, &held) {
+        let input = self.clients.take_paused_input(conn);
+        if let Some(stream) = self.clients.resume_stream(conn, &input) {
             self.read_requests(stream);
         }
         self.clients.resume(conn);
         self.route_effects();
     }
 
-    /// Takes the requests that need not wait any longer, and begins the round that linearizable reads wait for.
-    pub(super) fn take_waiting_requests(&mut self) {
+    /// Resumes throttled and paused requests, and starts the sync (*read round*) that linearizable reads are waiting for.
+    pub(super) fn resume_waiting_requests(&mut self) {
         loop {
             self.release_throttled();
             for conn in self.clients.paused() {
@@ -160,7 +160,6 @@ impl Replica {
         }
     }
 
-    /// Answers a four-letter word, and closes.
     fn on_four_letter_word(&mut self, conn: ConnId, word: FourLetterWord) {
         self.clients.on_four_letter_word(conn);
         let text = if report::is_allowed(word, &self.config) {
@@ -201,7 +200,6 @@ impl Replica {
         }
     }
 
-    /// Handles a message to this server as the leader.
     pub(super) fn on_learner_request(&mut self, from: ServerId, message: ToLeader) {
         if let Some(submission) = self.leader.on_learner_request(self.now, from, message) {
             self.work.push_back(Work::Submit(submission));
@@ -215,6 +213,7 @@ impl Replica {
                 refusal,
                 after,
             } => {
+                // An error code that this release does not know still fails the request.
                 let refusal = Refusal::try_from(refusal)
                     .unwrap_or(Refusal::Error(ErrorCode::MarshallingError));
                 if let Refusal::Error(code) = refusal

@@ -20,7 +20,6 @@ impl Restoring {
 }
 
 impl Replica {
-    /// Proposes one batch of restore operations.
     pub(super) fn on_restore(&mut self, steps: &[RestoreStep]) {
         self.abandon_restore();
         let tag = self.order.next_tag();

@@ -1,4 +1,4 @@
-//! Builds the machines of a server from its settings and its disk.
+//! Starts a server: recovers its data from disk, and builds its components from the settings.
 
 use super::Replica;
 use super::endpoints::lists;
@@ -130,7 +130,7 @@ impl Replica {
         let tree_key = hash_key(&mut rng);
         let recovery = rng.next_u64();
         let ids = IdGenerator::new(config.me, wall, rng.next_u64());
-        let first = RequestTag(rng.next_u64());
+        let first_tag = RequestTag(rng.next_u64());
         let jitter = rng.next_u32();
         let random = state::Randomness {
             recovery,
@@ -149,7 +149,7 @@ impl Replica {
         base_settings.pinned_bytes_max = budget.pinned_log();
         let mut snapshots = snapshot_policy(&config, budget, &base_settings, jitter);
         snapshots.scrub_interval = scrub_interval;
-        let parts = StateConfig {
+        let state_config = StateConfig {
             wal: wal_config(&config),
             snapshots,
             watch_history_bytes: watch_history_bytes.min(budget.watch_history()),
@@ -167,9 +167,9 @@ impl Replica {
             mut state,
             recovered,
             ran_standalone,
-        } = State::recover(&config, &parts, deployment, disk, &random)
+        } = State::recover(&config, &state_config, deployment, disk, &random)
             .map_err(StartError::Recovery)?;
-        state.show_members(&members, wall);
+        state.publish_members(&members, wall);
         let listed = members;
         let members = match state.members() {
             Some(logged) if !listed.is_empty() => logged.clone(),
@@ -227,7 +227,7 @@ impl Replica {
                 random,
                 now,
             ),
-            order: Order::new(Arc::clone(&config), has_peers, budget, first),
+            order: Order::new(Arc::clone(&config), has_peers, budget, first_tag),
             leader: Leader::new(Arc::clone(&config)),
             report: Report::new(now, records),
             digests: Digests::new(config.me, config.tick, compares_digests),
@@ -249,7 +249,7 @@ impl Replica {
             config,
             members,
             is_joining_observer,
-            dismisses_at: None,
+            stop_serving_at: None,
             now,
             wall,
             findings: recovered.findings,
@@ -312,11 +312,9 @@ fn data_bytes_max(frame_bytes_max: usize) -> usize {
 
 const SMALL_FRAME_BYTES: usize = 4 << 10;
 
-/// The random stream for nonces that clients see.
+// Independent streams of the random generator, which all use the same seed.
 const NONCE_STREAM: u64 = 1;
-/// The random stream for nonces that peers see.
 const PEER_NONCE_STREAM: u64 = 2;
-/// The random stream for the ZAB instance that starts after a migration.
 const MIGRATION_STREAM: u64 = 3;
 
 fn tree_config(config: &Config, hash_key: [u64; 2]) -> TreeConfig {

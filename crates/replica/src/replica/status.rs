@@ -1,13 +1,12 @@
-//! Routes this server's status and load to the other members, and theirs to operators.
-//!
-//! It runs at the end of batches, and has no timer unless `top` is running: heartbeats wake an idle server anyway.
+//! Measures this server's status and load, and shares them with the other members for `vivarium top` and other admin tools. This
+//! runs after each batch of inputs. It needs a timer only during `top`, because heartbeats wake an idle server anyway.
 
 use super::{Replica, Work};
 use crate::addresses::PortRole;
 use crate::api::ConnId;
 use crate::io::Output;
 use crate::settings::Settings;
-use crate::status::{Own, Row, Subtrees};
+use crate::status::{LocalStatus, Row, Subtrees};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -18,11 +17,11 @@ use zab_core::Role;
 use zab_core::io::Input as ZabInput;
 use zk_types::{Instant, ServerId};
 
-/// The time over which rates are measured. It is just short of a second, so that timers which divide a second end it.
+/// The interval over which rates are measured. It is just under a second, so that a heartbeat on the second ends it.
 const INTERVAL: Duration = Duration::from_millis(950);
 
 /// How long servers keep sampling after the last read of `top`.
-const WATCH_TIMEOUT: Duration = Duration::from_secs(10);
+const TOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The sessions in `top`'s reply on the client port.
 const SESSIONS_SHOWN: usize = 200;
@@ -30,13 +29,12 @@ const SESSIONS_SHOWN: usize = 200;
 /// A server's measurements of its own load.
 #[derive(Clone)]
 pub(super) struct Monitor {
-    /// See [`Settings::shares_status`].
     pub(super) shares_status: bool,
     client_port: Option<u16>,
     meter: Meter,
     interval_ends: Instant,
     /// While `top` runs against this server: when that times out, and the subtree survey.
-    watched: Option<(Instant, Subtrees)>,
+    top_run: Option<(Instant, Subtrees)>,
     /// The load of the last interval, while `top` is running on any server.
     load: Option<ServerLoad>,
 }
@@ -55,7 +53,7 @@ impl Monitor {
                 .or(configured.filter(|port| *port != 0)),
             meter: Meter::new(now),
             interval_ends: now + INTERVAL,
-            watched: None,
+            top_run: None,
             load: None,
         }
     }
@@ -74,8 +72,8 @@ impl Replica {
         let view = self.ensemble();
         let members: Vec<ServerId> = view.members.iter().map(|member| member.id).collect();
         let mut top = Top::merge(&members, &loads);
-        let watched = self.monitor.watched.as_ref();
-        if let Some((subtrees, is_estimate)) = watched.and_then(|(_, survey)| survey.found()) {
+        let top_run = self.monitor.top_run.as_ref();
+        if let Some((subtrees, is_estimate)) = top_run.and_then(|(_, survey)| survey.result()) {
             (top.subtrees, top.subtrees_estimated) = (subtrees.clone(), *is_estimate);
             let reporting = self.roster.statuses().map(|(id, _)| id);
             let reporting = reporting.filter(|_| view.leaderless_ms.is_none());
@@ -113,7 +111,6 @@ impl Replica {
         }
     }
 
-    /// Records a role change in the metrics and the roster.
     pub(super) fn record_role(&mut self, role: Role) {
         let votes = self.zab.quorum().voters().contains(self.config.me);
         self.report.on_role(self.now, role, votes);
@@ -138,12 +135,12 @@ impl Replica {
 
     /// Starts or prolongs sampling.
     pub(super) fn on_top_read(&mut self) {
-        let until = self.now + WATCH_TIMEOUT;
-        if let Some((watched_until, _)) = &mut self.monitor.watched {
-            *watched_until = until;
+        let until = self.now + TOP_TIMEOUT;
+        if let Some((expires_at, _)) = &mut self.monitor.top_run {
+            *expires_at = until;
         } else {
-            self.monitor.watched = Some((until, Subtrees::new(self.now)));
-            self.roster.hurry();
+            self.monitor.top_run = Some((until, Subtrees::new(self.now)));
+            self.roster.mark_urgent();
         }
     }
 
@@ -151,10 +148,10 @@ impl Replica {
         self.clients.is_sampling().then(|| {
             let Monitor {
                 interval_ends,
-                watched,
+                top_run,
                 ..
             } = &self.monitor;
-            let step = watched
+            let step = top_run
                 .as_ref()
                 .and_then(|(_, survey)| survey.next_deadline());
             step.map_or(*interval_ends, |step| step.min(*interval_ends))
@@ -164,10 +161,10 @@ impl Replica {
     /// Called at the end of every batch.
     #[inline]
     pub(super) fn update_status(&mut self) {
-        if let Some((_, subtrees)) = &mut self.monitor.watched
+        if let Some((_, subtrees)) = &mut self.monitor.top_run
             && subtrees.advance(self.now, self.state.tree())
         {
-            self.roster.hurry();
+            self.roster.mark_urgent();
         }
         if self.roster.is_urgent() || self.monitor.interval_ends <= self.now {
             self.measure();
@@ -179,8 +176,8 @@ impl Replica {
     /// Ends the interval if that is due, and starts or stops sampling.
     fn measure(&mut self) {
         let now = self.now;
-        self.monitor.watched.take_if(|(until, _)| *until <= now);
-        let wants_load = self.monitor.watched.is_some() || self.roster.wants_load();
+        self.monitor.top_run.take_if(|(until, _)| *until <= now);
+        let wants_load = self.monitor.top_run.is_some() || self.roster.wants_load();
         if self.monitor.interval_ends <= now {
             self.monitor.interval_ends = now + INTERVAL;
             self.monitor.meter.read(now, self.order.show().counts);
@@ -206,17 +203,17 @@ impl Replica {
         let zab = self.zab.summary();
         let mut silent = zab.learners.clone();
         silent.retain(|learner| !self.roster.has_report_of(learner.server));
-        let own = Own {
+        let local = LocalStatus {
             row: self.own_row(),
             load: self.monitor.load.as_ref(),
-            is_watched: self.monitor.watched.is_some(),
-            fed: self.routes.fed_observers(&silent).collect(),
+            runs_top: self.monitor.top_run.is_some(),
+            relayed: self.routes.relayed_observers(&silent).collect(),
             zab: &zab,
             members: &self.members,
         };
-        let messages = self.roster.share(own);
+        let messages = self.roster.share(local);
         for (server, status) in self.roster.statuses() {
-            self.memory.on_stated(server, status.memory_limit);
+            self.memory.on_peer_limit(server, status.memory_limit);
         }
         if self.monitor.shares_status && !self.is_zab_paused && !messages.is_empty() {
             for (learner, bytes) in messages {
@@ -230,7 +227,7 @@ impl Replica {
     }
 
     fn publish_top(&mut self) {
-        let has_data = self.monitor.watched.is_some() && self.monitor.load.is_some();
+        let has_data = self.monitor.top_run.is_some() && self.monitor.load.is_some();
         let top = has_data.then(|| {
             let mut top = self.top();
             top.keep_sessions(SESSIONS_SHOWN);

@@ -1,7 +1,7 @@
 //! Applies committed transactions, and triggers watches.
 
 use super::State;
-use super::replicated::note_session;
+use super::replicated::update_sessions;
 use crate::api::ConnId;
 use crate::io::Output;
 use crate::notice::Notice;
@@ -68,7 +68,7 @@ impl State {
                 self.emit(Output::Notice(Notice::QuotaPassed(passed)));
             }
         }
-        note_session(&mut self.replicated.sessions, header, txn);
+        update_sessions(&mut self.replicated.sessions, header, txn);
         if header.zxid.0.is_multiple_of(DIGEST_INTERVAL) {
             let digest = self.replicated.tree.digest();
             self.digests.push_back((header.zxid, digest));
@@ -124,7 +124,6 @@ impl State {
         })
     }
 
-    /// The next event of the last transaction.
     pub(crate) fn poll_event(&mut self) -> Option<WatchEvent> {
         self.events.pop_front()
     }

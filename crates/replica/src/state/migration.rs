@@ -1,6 +1,7 @@
-//! The state during a migration. It is kept only in memory until the cutover, and then written as the new ensemble's first snapshot.
+//! The state during a migration from Apache ZooKeeper. It is kept only in memory until the new ensemble takes over (the *cutover*).
+//! Then it is written as the first (*base*) snapshot, along with the *promise*, which is Apache's `acceptedEpoch`.
 
-use super::replicated::{Replicated, base_meta, note_session};
+use super::replicated::{Replicated, base_meta, update_sessions};
 use super::{Effect, State};
 use crate::api::ConnId;
 use zk_types::{
@@ -69,7 +70,7 @@ impl State {
             tree.follow(header, txn, changed)
         })?;
         self.replicated.tree.take_quotas_passed();
-        note_session(&mut self.replicated.sessions, header, txn);
+        update_sessions(&mut self.replicated.sessions, header, txn);
         Ok(applied)
     }
 
@@ -91,7 +92,6 @@ impl State {
             .begin_base(now, promise, meta, &mut self.replicated);
     }
 
-    /// The disk has the promise and the base.
     pub(super) fn on_bootstrapped(&mut self, base: (SnapshotId, SnapshotMeta)) {
         let Migration::Bootstrapping(promise) = self.migration else {
             unreachable!("only a migration writes a base");

@@ -35,10 +35,9 @@ use zab_node::store::Store;
 use zk_types::{Instant, Membership, Record, WallTime, Zxid};
 use znode_tree::{Tree, TreeConfig};
 
-/// Removing this many from a large table takes less than a millisecond.
+/// How many watches of closed connections are removed per batch. This takes under a millisecond even in a large table.
 const CLOSED_WATCHES_PER_BATCH: usize = 256;
 
-/// The state of one server.
 #[derive(Clone)]
 pub(crate) struct State {
     config: Arc<Config>,
@@ -47,9 +46,7 @@ pub(crate) struct State {
     watches: WatchTable<ConnId>,
     /// Whether the last batch left watches of closed connections, so that the next one is due at once.
     has_watches_to_remove: bool,
-    /// See [`crate::Settings::watch_history_bytes`].
     watch_history_bytes: usize,
-    /// See [`crate::Settings::root_age`].
     root_age: i32,
     store: Store,
     /// Builds the state from a leader's snapshot.
@@ -94,7 +91,6 @@ impl State {
         self.effects.pop_front()
     }
 
-    /// The state as requests see it now.
     pub(crate) fn view(&mut self, now: Instant, accepts_writes: bool) -> View<'_> {
         View {
             now,
@@ -107,7 +103,6 @@ impl State {
         }
     }
 
-    /// The last record that was applied.
     pub(crate) fn applied(&self) -> Zxid {
         self.replicated.applied
     }
@@ -159,7 +154,7 @@ impl State {
     }
 
     /// Shows the members of the config file in `/zookeeper/config`, unless the log names others.
-    pub(crate) fn show_members(&mut self, members: &Membership, wall: WallTime) {
+    pub(crate) fn publish_members(&mut self, members: &Membership, wall: WallTime) {
         if !members.is_empty() && self.replicated.members.is_none() {
             let rules = self.config.reconfig;
             let (text, zxid) = (rules.text_of(members), Zxid(rules.version_of(members)));
@@ -173,7 +168,6 @@ impl State {
         self.applied_records = Some(Vec::new());
     }
 
-    /// The records applied since the last call, if they are kept.
     pub(crate) fn take_applied(&mut self) -> Vec<Record> {
         let kept = self.applied_records.as_mut();
         kept.map(core::mem::take).unwrap_or_default()

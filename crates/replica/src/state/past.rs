@@ -1,4 +1,4 @@
-//! The state at a past moment, rebuilt from a stopped server's snapshots and log.
+//! Rebuilds a past state from a stopped server's files. A *span* is a snapshot and the unbroken log that follows it.
 
 use super::replicated::{Replicated, StateLoader};
 use super::stored::{ReadStateError, StoredState, transaction_of};
@@ -102,7 +102,7 @@ impl Past {
     }
 }
 
-/// How many records of the span lead to the moment.
+/// How many of the span's records must be applied to reach the moment; `None` if it is outside the span.
 fn count_upto(span: &Span, moment: Moment) -> Option<usize> {
     let (Reach { zxids, times }, records) = (reach(span)?, &span.records);
     match moment {
@@ -119,7 +119,7 @@ fn count_upto(span: &Span, moment: Moment) -> Option<usize> {
     }
 }
 
-/// The state before the first record is out of reach: a mistyped moment must not give a backup that deletes everything.
+/// The range that a span can restore. It excludes the empty initial state, so that a typo cannot yield an empty backup.
 fn reach(span: &Span) -> Option<Reach> {
     let mut zxids = core::iter::once(span.base)
         .chain(span.records.iter().map(|record| record.zxid))

@@ -143,7 +143,7 @@ struct Loading {
 }
 
 /// Opens or closes the session of a transaction that was applied.
-pub(super) fn note_session(sessions: &mut Sessions, header: &TxnHeader, txn: &Txn) {
+pub(super) fn update_sessions(sessions: &mut Sessions, header: &TxnHeader, txn: &Txn) {
     match txn {
         Txn::CreateSession { timeout_ms } => {
             sessions.open(header.session, *timeout_ms);
@@ -204,7 +204,7 @@ impl SnapshotSink for StateLoader {
         self.loading
             .as_mut()
             .expect("a body follows its beginning")
-            .take(bytes)
+            .push(bytes)
     }
 
     fn end(&mut self) -> Result<(), Refused> {
@@ -232,7 +232,7 @@ impl SnapshotSink for StateLoader {
 }
 
 impl Loading {
-    fn take(&mut self, bytes: &[u8]) -> Result<(), Refused> {
+    fn push(&mut self, bytes: &[u8]) -> Result<(), Refused> {
         if self.sessions.is_some() {
             return self
                 .tree

@@ -49,23 +49,24 @@ impl State {
         };
         let open = |disk: &mut D| State::open(Arc::clone(config), parts, copies, disk, random);
         let (mut state, mut recovered) = open(disk)?;
-        let is_alone = listed.is_empty() || is_only_member(config, listed, &state, &recovered);
-        let joins = mutant!(
+        let runs_standalone =
+            listed.is_empty() || is_only_member(config, listed, &state, &recovered);
+        let joins_ensemble = mutant!(
             "standalone-stays-a-member",
-            ran_standalone && !is_alone,
+            ran_standalone && !runs_standalone,
             false
         );
-        if (joins || ran_standalone && migrates) && has_no_write(&recovered) {
+        if (joins_ensemble || ran_standalone && migrates) && has_no_write(&recovered) {
             Wal::discard_log(disk, recovered.identity)?;
             (state, recovered) = open(disk)?;
         }
-        if joins || ran_standalone && recovered.is_empty() {
+        if joins_ensemble || ran_standalone && recovered.is_empty() {
             recovered.promise.standing = Standing::Fresh;
         }
-        if mutant!("members-pass-for-standalone", is_alone, true) {
+        if mutant!("members-pass-for-standalone", runs_standalone, true) {
             state.store.run_standalone();
         }
-        let ran_standalone = mutant!("standalone-log-counts-as-memory", joins, false);
+        let ran_standalone = mutant!("standalone-log-counts-as-memory", joins_ensemble, false);
         Ok(Recovery {
             state,
             recovered,

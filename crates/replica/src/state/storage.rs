@@ -27,9 +27,7 @@ pub(crate) struct StateConfig {
     pub(crate) wal: WalConfig,
     pub(crate) snapshots: SnapshotPolicy,
     pub(crate) tree: TreeConfig,
-    /// See [`crate::Settings::watch_history_bytes`].
     pub(crate) watch_history_bytes: usize,
-    /// See [`crate::Settings::root_age`].
     pub(crate) root_age: i32,
 }
 
@@ -80,12 +78,10 @@ impl State {
         Ok((state, recovered))
     }
 
-    /// See [`Store::next_deadline`].
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         self.store.next_deadline()
     }
 
-    /// See [`Store::on_timeout`].
     pub(crate) fn on_timeout(&mut self, now: Instant) {
         self.store.on_timeout(now);
     }
@@ -105,7 +101,6 @@ impl State {
         self.drain_store();
     }
 
-    /// A disk task has completed.
     pub(crate) fn on_disk_done(&mut self, now: Instant, id: TaskId, bytes: Vec<u8>) {
         if let Some(took) = self.store.on_disk_done(now, id, bytes) {
             self.counts.syncs.record(whole_ms(took));
@@ -130,29 +125,24 @@ impl State {
         }
     }
 
-    /// See [`Store::pump_snapshot`].
     pub(crate) fn pump_snapshot(&mut self, now: Instant) {
         if self.migration != Migration::Following {
             self.store.pump_snapshot(now, &mut self.replicated);
         }
     }
 
-    /// See [`Store::on_free_space`].
     pub(crate) fn on_free_space(&mut self, free: FreeSpace) {
         self.store.on_free_space(free);
     }
 
-    /// See [`Store::sync_age`].
     pub(crate) fn sync_age(&self, now: Instant) -> Option<Duration> {
         self.store.sync_age(now)
     }
 
-    /// See [`Store::flush`].
     pub(crate) fn flush(&mut self) {
         self.store.flush();
     }
 
-    /// See [`Store::poll_task`].
     pub(crate) fn poll_task(&mut self, now: Instant) -> Option<DiskTask> {
         self.store.poll_task(now)
     }
@@ -172,7 +162,6 @@ impl State {
         self.store.wal().free_bytes()
     }
 
-    /// The newest complete snapshot.
     pub(crate) fn newest_snapshot(&self) -> Option<SnapshotId> {
         self.store.wal().newest_snapshot().map(|(id, _)| id)
     }

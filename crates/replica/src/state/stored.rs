@@ -1,6 +1,6 @@
 //! The replicated state in a data directory, for tools that work while no server runs.
 
-use super::replicated::{Replicated, StateLoader, base_meta, note_session};
+use super::replicated::{Replicated, StateLoader, base_meta, update_sessions};
 use crate::envelope;
 use crate::rules::CONFIG_PATH;
 use alloc::string::{String, ToString};
@@ -137,7 +137,7 @@ impl StoredState {
             Some((header, txn)) => {
                 self.tree.apply(&header, &txn, &mut |_| {});
                 self.tree.take_quotas_passed();
-                note_session(&mut self.sessions, &header, &txn);
+                update_sessions(&mut self.sessions, &header, &txn);
             }
             None => {
                 self.tree.advance(record.zxid);

@@ -58,8 +58,8 @@ impl Message {
         self.rows.iter().find(|row| row.id == id)
     }
 
-    /// Whether two messages differ in their figures only.
-    pub(super) fn has_outline_of(&self, other: &Message) -> bool {
+    /// Whether two messages list the same servers and roles, and differ at most in their measurements.
+    pub(super) fn has_same_structure(&self, other: &Message) -> bool {
         let outline = |row: &Row| (row.id, row.role, row.status.is_some());
         let rows = self.rows.iter().map(outline);
         (self.wants_load, self.loads.len()) == (other.wants_load, other.loads.len())

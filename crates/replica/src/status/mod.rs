@@ -48,15 +48,15 @@ struct Report {
 }
 
 /// This server's contribution to the exchange.
-pub(crate) struct Own<'o> {
+pub(crate) struct LocalStatus<'o> {
     pub(crate) row: Row,
     pub(crate) load: Option<&'o ServerLoad>,
     /// Whether `top` is running on this server.
-    pub(crate) is_watched: bool,
+    pub(crate) runs_top: bool,
     pub(crate) zab: &'o Summary,
     pub(crate) members: &'o Membership,
     /// Observers that have caught up behind observer masters of an earlier release, which send no reports.
-    pub(crate) fed: Vec<ServerId>,
+    pub(crate) relayed: Vec<ServerId>,
 }
 
 impl Roster {
@@ -115,7 +115,7 @@ impl Roster {
         }
     }
 
-    /// Takes a message that begins with [`FIRST_BYTE`]. One that cannot be read is skipped.
+    /// Handles a status message from a peer. Malformed messages are ignored.
     pub(crate) fn on_message(&mut self, from: ServerId, bytes: &[u8]) {
         let Some(message) = Message::decode(bytes) else {
             return;
@@ -125,14 +125,14 @@ impl Roster {
             return self.set_table(message);
         }
         let before = self.reports.remove(&from).filter(|_| !message.is_first);
-        let is_routine = |before: &Report| before.message.has_outline_of(&message);
+        let is_routine = |before: &Report| before.message.has_same_structure(&message);
         self.is_urgent |= !before.as_ref().is_some_and(is_routine);
         let sent = before.and_then(|before| before.sent);
         self.reports.insert(from, Report { message, sent });
     }
 
     /// Makes the next batch share the status, for example because a learner may be gone.
-    pub(crate) fn hurry(&mut self) {
+    pub(crate) fn mark_urgent(&mut self) {
         self.is_urgent = true;
     }
 
@@ -147,7 +147,7 @@ impl Roster {
 
     /// Whether `top` is running on another server.
     pub(crate) fn wants_load(&self) -> bool {
-        self.table.wants_load && self.upstream().is_some() || self.is_watched_below()
+        self.table.wants_load && self.upstream().is_some() || self.downstream_runs_top()
     }
 
     /// The statuses of the other members that have reported and are connected.
@@ -156,23 +156,22 @@ impl Roster {
         others.filter_map(|row| Some((row.id, row.status.as_ref()?)))
     }
 
-    /// The loads of other servers.
     pub(crate) fn loads(&self) -> impl Iterator<Item = &ServerLoad> {
         let others = self.table.loads.iter();
         others.filter(|load| load.server != self.me)
     }
 
     /// Returns the messages to send, each with the learner that it is for, or `None` for the leader.
-    pub(crate) fn share(&mut self, own: Own<'_>) -> Vec<(Option<ServerId>, Bytes)> {
+    pub(crate) fn share(&mut self, local: LocalStatus<'_>) -> Vec<(Option<ServerId>, Bytes)> {
         self.is_urgent = false;
         let is_synced = |id: &ServerId| {
-            let mut learners = own.zab.learners.iter();
+            let mut learners = local.zab.learners.iter();
             learners.any(|one| one.server == *id && one.state == LearnerState::Synced)
         };
         self.reports.retain(|id, _| is_synced(id));
-        self.ports.retain(|id, _| own.members.get(*id).is_some());
-        let is_watched = own.is_watched;
-        let mut report = self.gather(own);
+        self.ports.retain(|id, _| local.members.get(*id).is_some());
+        let runs_top = local.runs_top;
+        let mut report = self.gather(local);
         let mut messages = Vec::new();
         if self.upstream().is_some() {
             let bytes = report.encode();
@@ -187,7 +186,7 @@ impl Roster {
             return messages;
         }
         // An observer master that knows of a `top` does not wait for the leader's table to report it.
-        let wants_load = is_watched || self.wants_load();
+        let wants_load = runs_top || self.wants_load();
         let mut tables = [None, None];
         for (learner, report) in &mut self.reports {
             let with_loads = report.message.wants_load;
@@ -201,42 +200,42 @@ impl Roster {
     }
 
     /// Builds the report on this server and all servers downstream of it.
-    fn gather(&self, own: Own<'_>) -> Message {
+    fn gather(&self, local: LocalStatus<'_>) -> Message {
         let mut rows = BTreeMap::new();
-        for id in &own.fed {
+        for id in &local.relayed {
             rows.insert(*id, Row::new(*id, MemberRole::Observer));
         }
         let indirect = self.reports.iter().flat_map(|(learner, report)| {
             let rows = report.message.rows.iter();
             rows.filter(move |row| row.id != *learner).cloned()
         });
-        let direct = own.zab.learners.iter();
-        for row in indirect.chain(direct.map(|learner| self.row_of(learner, &own))) {
+        let direct = local.zab.learners.iter();
+        for row in indirect.chain(direct.map(|learner| self.row_of(learner, &local))) {
             // An observer that looks for a master is connected to several, and one of them feeds it.
             if row.role.is_serving() || !rows.contains_key(&row.id) {
                 rows.insert(row.id, row);
             }
         }
-        rows.insert(self.me, own.row);
+        rows.insert(self.me, local.row);
         let below = self.reports.values().flat_map(|one| &one.message.loads);
         Message {
             is_first: false,
-            wants_load: own.is_watched || self.is_watched_below(),
+            wants_load: local.runs_top || self.downstream_runs_top(),
             rows: rows.into_values().collect(),
-            loads: own.load.into_iter().chain(below).cloned().collect(),
+            loads: local.load.into_iter().chain(below).cloned().collect(),
         }
     }
 
-    fn row_of(&self, learner: &LearnerSummary, own: &Own<'_>) -> Row {
+    fn row_of(&self, learner: &LearnerSummary, local: &LocalStatus<'_>) -> Row {
         let id = learner.server;
         if learner.state != LearnerState::Synced {
             return Row::new(id, MemberRole::Syncing);
         }
         let reported = self.reports.get(&id).and_then(|one| one.message.row(id));
-        let (acked, committed) = (learner.acked, own.zab.committed);
+        let (acked, committed) = (learner.acked, local.zab.committed);
         Row {
             id,
-            role: view::learner_role(own.members, id),
+            role: view::learner_role(local.members, id),
             zxid: Some(acked.min(committed)),
             lag: (acked.epoch() == committed.epoch()).then(|| committed.0.saturating_sub(acked.0)),
             status: reported.and_then(|row| row.status.clone()),
@@ -261,7 +260,7 @@ impl Roster {
         self.table = table;
     }
 
-    fn is_watched_below(&self) -> bool {
+    fn downstream_runs_top(&self) -> bool {
         self.reports.values().any(|one| one.message.wants_load)
     }
 

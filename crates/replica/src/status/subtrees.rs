@@ -1,4 +1,4 @@
-//! Paces the surveys that find the largest subtrees, so that clients are served in between.
+//! Finds the largest subtrees for `vivarium top`. The tree walk (a *survey*) runs in short steps, so that clients are not blocked.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -10,7 +10,7 @@ use znode_tree::{Survey, Tree};
 const STEP_NODES: usize = 16_384;
 const STEP_PAUSE: Duration = Duration::from_millis(2);
 
-/// The pause after a survey, as a multiple of its duration, and at least.
+/// The pause after a survey is this multiple of its duration, but at least `PAUSE_MIN`.
 const PAUSE_FACTOR: u32 = 9;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
@@ -23,7 +23,7 @@ pub(crate) struct Subtrees {
     surveyed: Option<Zxid>,
     next_step: Instant,
     /// The last result, and whether it is an estimate.
-    found: Option<(Vec<Subtree>, bool)>,
+    result: Option<(Vec<Subtree>, bool)>,
 }
 
 impl Subtrees {
@@ -32,12 +32,12 @@ impl Subtrees {
             running: None,
             surveyed: None,
             next_step: now,
-            found: None,
+            result: None,
         }
     }
 
-    pub(crate) fn found(&self) -> Option<&(Vec<Subtree>, bool)> {
-        self.found.as_ref()
+    pub(crate) fn result(&self) -> Option<&(Vec<Subtree>, bool)> {
+        self.result.as_ref()
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
@@ -55,7 +55,7 @@ impl Subtrees {
             (tree.begin_survey(), now)
         });
         if tree.continue_survey(&mut survey, STEP_NODES) {
-            self.found = Some((largest_subtrees(&survey), survey.is_estimate()));
+            self.result = Some((largest_subtrees(&survey), survey.is_estimate()));
             self.next_step = now + (now.since(began) * PAUSE_FACTOR).max(PAUSE_MIN);
             return true;
         }

@@ -18,7 +18,6 @@ pub(super) fn learner_role(members: &Membership, id: ServerId) -> MemberRole {
 }
 
 impl Roster {
-    /// This server's role.
     pub(crate) fn own_role(&self, members: &Membership, mode: Mode) -> MemberRole {
         match self.role {
             _ if mode == Mode::ReadOnly => MemberRole::ReadOnly,
@@ -40,7 +39,7 @@ impl Roster {
         }
         let describe = |(id, member): (ServerId, &Member)| match id == self.me {
             true => self.describe(own.clone(), Some(member)),
-            false => self.describe(self.other(id, leader), Some(member)),
+            false => self.describe(self.peer_row(id, leader), Some(member)),
         };
         let mut all: Vec<MemberView> = members.iter().map(describe).collect();
         if all.is_empty() {
@@ -55,14 +54,14 @@ impl Roster {
         }
     }
 
-    fn other(&self, id: ServerId, leader: Option<ServerId>) -> Row {
-        let is_old = mutant!(
+    fn peer_row(&self, id: ServerId, leader: Option<ServerId>) -> Row {
+        let is_stale = mutant!(
             "old-member-roles-shown",
             self.leaderless_since.is_some(),
             false
         );
         match self.table.row(id) {
-            Some(row) if is_old => Row {
+            Some(row) if is_stale => Row {
                 role: MemberRole::Unknown,
                 lag: None,
                 ..row.clone()
@@ -70,7 +69,7 @@ impl Roster {
             Some(row) => row.clone(),
             None if leader == Some(id) => Row::new(id, MemberRole::Leader),
             // A leader of an earlier release sends no table.
-            None if is_old || self.table.rows.is_empty() => Row::new(id, MemberRole::Unknown),
+            None if is_stale || self.table.rows.is_empty() => Row::new(id, MemberRole::Unknown),
             None => Row::new(id, MemberRole::Unreachable),
         }
     }

@@ -1,5 +1,6 @@
 //! The calls that test clients make.
 
+use crate::support::{CONTAINER, EPHEMERAL, EPHEMERAL_SEQUENTIAL, PERSISTENT, exists, get, sync};
 use zk_proto::Request;
 use zk_types::{CreateCall, CreateOp, Op};
 
@@ -16,29 +17,21 @@ impl Call {
     pub(crate) fn request(&self) -> Request<'_> {
         match self {
             Call::Write(op) => Request::Write(op.clone()),
-            Call::Exists(path) => Request::Exists {
-                path: Some(path.into()),
-                watch: false,
-            },
-            Call::GetData(path) => Request::GetData {
-                path: Some(path.into()),
-                watch: false,
-            },
+            Call::Exists(path) => exists(path, false),
+            Call::GetData(path) => get(path, false),
             Call::GetChildren2(path) => Request::GetChildren2 {
                 path: Some(path.into()),
                 watch: false,
             },
-            Call::Sync => Request::Sync {
-                path: Some("/".into()),
-            },
+            Call::Sync => sync("/"),
         }
     }
 
     /// Whether the call fails only on local sessions: it creates an ephemeral node with an opcode that does not trigger an upgrade.
     pub(crate) fn is_only_for_global(&self) -> bool {
-        self.creations().iter().any(|create| {
+        self.creates().iter().any(|create| {
             matches!(create.call, CreateCall::Container | CreateCall::Ttl)
-                && matches!(create.flags, 1 | 3)
+                && matches!(create.flags, EPHEMERAL | EPHEMERAL_SEQUENTIAL)
         })
     }
 
@@ -46,29 +39,29 @@ impl Call {
     pub(crate) fn wants_ephemeral(&self) -> bool {
         let is_wanted = |create: &&CreateOp<'_>| {
             !matches!(create.call, CreateCall::Container | CreateCall::Ttl)
-                && matches!(create.flags, 1 | 3)
+                && matches!(create.flags, EPHEMERAL | EPHEMERAL_SEQUENTIAL)
         };
         let invalidates_multi = |create: &&CreateOp<'_>| {
-            create.call != CreateCall::Ttl && !(0..=4).contains(&create.flags)
+            create.call != CreateCall::Ttl && !(PERSISTENT..=CONTAINER).contains(&create.flags)
         };
         let is_multi = matches!(self, Call::Write(Op::Multi(_)));
-        let creations = self.creations();
-        creations.iter().any(is_wanted) && !(is_multi && creations.iter().any(invalidates_multi))
+        let creates = self.creates();
+        creates.iter().any(is_wanted) && !(is_multi && creates.iter().any(invalidates_multi))
     }
 
-    fn creations(&self) -> Vec<&CreateOp<'static>> {
+    fn creates(&self) -> Vec<&CreateOp<'static>> {
         let ops = match self {
             Call::Write(Op::Multi(ops)) => &ops[..],
             Call::Write(op) => std::slice::from_ref(op),
             Call::Exists(_) | Call::GetData(_) | Call::GetChildren2(_) | Call::Sync => &[],
         };
-        let mut creations = Vec::new();
+        let mut creates = Vec::new();
         for op in ops {
             if let Op::Create(create) = op {
-                creations.push(create);
+                creates.push(create);
             }
         }
-        creations
+        creates
     }
 
     pub(crate) fn ends_the_session(&self) -> bool {

@@ -50,7 +50,7 @@ pub(crate) struct Checker {
 /// A client with its server and its identity.
 struct User {
     client: Client,
-    at: usize,
+    server: usize,
     identities: Vec<Identity>,
     /// The highest zxid that it has seen.
     seen: Zxid,
@@ -85,14 +85,14 @@ impl Checker {
         let mut sessions = BTreeMap::new();
         let mut clients = Vec::new();
         for id in 0..CLIENTS {
-            let at = id % servers;
-            let client = open_session(&mut ensemble, at, SessionId::NONE, &[0; 16]);
+            let server = id % servers;
+            let client = open_session(&mut ensemble, server, SessionId::NONE, &[0; 16]);
             if !local {
                 sessions.insert(client.session, GRANTED_MS);
             }
             let mut user = User {
                 client,
-                at,
+                server,
                 identities: identities(id),
                 seen: Zxid::ZERO,
                 watches: id < 2,
@@ -118,7 +118,7 @@ impl Checker {
                 continue;
             }
             self.step(step);
-            self.compare();
+            self.assert_matches_model();
         }
         if let Some(index) = self.stopped.take() {
             self.ensemble.start_server(index);
@@ -131,7 +131,7 @@ impl Checker {
             self.ensemble.start_server(index);
         }
         self.reconnect_all();
-        self.compare();
+        self.assert_matches_model();
     }
 
     fn step(&mut self, step: Step) {
@@ -144,7 +144,7 @@ impl Checker {
             Step::Expire(id) => self.expire(id),
             Step::Move(id, to) => {
                 let running = self.running();
-                self.attach(id, running[to % running.len()]);
+                self.reconnect(id, running[to % running.len()]);
             }
             Step::Restart(index) => {
                 let running = self.running();
@@ -177,27 +177,27 @@ impl Checker {
         self.ensemble.wait_until_all_serve();
         let running = self.running();
         for id in 0..CLIENTS {
-            let User { client, at, .. } = &self.clients[id];
-            if !self.ensemble.is_open(*at, client.conn) {
-                self.attach(id, running[id % running.len()]);
+            let User { client, server, .. } = &self.clients[id];
+            if !self.ensemble.is_open(*server, client.conn) {
+                self.reconnect(id, running[id % running.len()]);
             }
         }
         self.ping(None);
     }
 
     /// Connects a client again, with the session it has.
-    fn attach(&mut self, id: usize, at: usize) {
+    fn reconnect(&mut self, id: usize, server: usize) {
         let user = &mut self.clients[id];
-        self.ensemble.disconnect(user.at, user.client.conn);
+        self.ensemble.disconnect(user.server, user.client.conn);
         if !user.is_global {
-            user.at = at;
+            user.server = server;
             return self.reopen(id);
         }
         let Client {
             session, password, ..
         } = &user.client;
-        user.client = open_session(&mut self.ensemble, at, *session, password);
-        user.at = at;
+        user.client = open_session(&mut self.ensemble, server, *session, password);
+        user.server = server;
         user.set_up(id, &mut self.ensemble);
     }
 
@@ -205,7 +205,7 @@ impl Checker {
     fn reopen(&mut self, id: usize) {
         let applied = self.ensemble.applied();
         let user = &mut self.clients[id];
-        user.client = open_session(&mut self.ensemble, user.at, SessionId::NONE, &[0; 16]);
+        user.client = open_session(&mut self.ensemble, user.server, SessionId::NONE, &[0; 16]);
         user.is_global = !self.local;
         let session = user.client.session;
         assert!(!self.model.closed.contains(&session), "a session is new");
@@ -221,11 +221,11 @@ impl Checker {
 
     fn ping(&mut self, except: Option<usize>) {
         for id in (0..CLIENTS).filter(|id| Some(*id) != except) {
-            let User { client, at, .. } = &mut self.clients[id];
+            let User { client, server, .. } = &mut self.clients[id];
             let bytes = client.encode(&Request::Ping);
-            self.ensemble.send(*at, client.conn, &bytes);
+            self.ensemble.send(*server, client.conn, &bytes);
             self.ensemble.run();
-            let received = self.ensemble.receive(*at, client);
+            let received = self.ensemble.receive(*server, client);
             let replies = received.iter().filter(|one| !one.is_event());
             assert_eq!(replies.count(), 1, "a ping is answered");
         }
@@ -257,8 +257,8 @@ impl Checker {
         self.model.request(context, &Op::CloseSession).unwrap();
         self.sessions.remove(&session);
         assert_eq!(self.ensemble.applied(), context.zxid);
-        let User { client, at, .. } = &self.clients[id];
-        assert!(!self.ensemble.is_open(*at, client.conn));
+        let User { client, server, .. } = &self.clients[id];
+        assert!(!self.ensemble.is_open(*server, client.conn));
         self.reopen(id);
     }
 
@@ -266,13 +266,13 @@ impl Checker {
         let before = self.ensemble.applied();
         let mut sent: Vec<Vec<&Call>> = vec![Vec::new(); CLIENTS];
         for (id, calls) in parts {
-            let User { client, at, .. } = &mut self.clients[*id];
+            let User { client, server, .. } = &mut self.clients[*id];
             let mut bytes = Vec::new();
             for call in calls {
                 bytes.extend(client.encode(&call.request()));
                 sent[*id].push(call);
             }
-            self.ensemble.send(*at, client.conn, &bytes);
+            self.ensemble.send(*server, client.conn, &bytes);
         }
         let mut upgrades = 0;
         for (id, calls) in sent.iter().enumerate() {
@@ -292,8 +292,8 @@ impl Checker {
             let end = calls.iter().position(|call| call.ends_the_session());
             let answers = end.map_or(calls.len(), |end| end + 1);
             let is_global = self.clients[id].is_global;
-            let User { client, at, .. } = &mut self.clients[id];
-            let stream = self.ensemble.receive(*at, client);
+            let User { client, server, .. } = &mut self.clients[id];
+            let stream = self.ensemble.receive(*server, client);
             let replies = stream.iter().filter(|one| !one.is_event()).cloned();
             let before = answered.len();
             for (call, received) in calls.iter().zip(replies) {
@@ -309,7 +309,7 @@ impl Checker {
             assert_eq!(missing, 0, "every request is answered: {calls:?}");
             if end.is_some() {
                 closed.push(id);
-                assert!(!self.ensemble.is_open(*at, client.conn));
+                assert!(!self.ensemble.is_open(*server, client.conn));
             }
             streams.push(stream);
         }
@@ -362,16 +362,16 @@ impl Checker {
         );
         let position = |zxid: Zxid| usize::try_from(zxid.0 - before.0).unwrap();
         for id in 0..CLIENTS {
-            let mine: Vec<_> = answered.iter().filter(|one| one.id == id).collect();
+            let own_replies: Vec<_> = answered.iter().filter(|one| one.id == id).collect();
             let mut seen = self.clients[id].seen;
-            for (index, one) in mine.iter().enumerate() {
+            for (index, one) in own_replies.iter().enumerate() {
                 let zxid = one.received.zxid();
                 assert!(zxid >= seen, "the zxid that a client sees never decreases");
                 seen = zxid;
                 if one.is_refusal() {
                     let succeeded = |one: &&Answered<'_>| one.took_a_zxid();
-                    let earlier = mine[..index].iter().rfind(|one| succeeded(one));
-                    let later = mine[index..].iter().find(|one| succeeded(one));
+                    let earlier = own_replies[..index].iter().rfind(|one| succeeded(one));
+                    let later = own_replies[index..].iter().find(|one| succeeded(one));
                     let from = earlier.map_or(0, |one| position(one.received.zxid()));
                     let to = later.map_or(states.len(), |one| position(one.received.zxid()));
                     let candidates = &states[from..to];
@@ -478,7 +478,7 @@ impl Checker {
     }
 
     /// Every running server has the model's tree and sessions.
-    fn compare(&self) {
+    fn assert_matches_model(&self) {
         let applied = self.ensemble.applied();
         for replica in self.ensemble.replicas() {
             assert_eq!(replica.tree().digest(), self.model.digest(), "{applied:?}");
@@ -490,12 +490,12 @@ impl Checker {
 
     fn compare_tree(&self, tree: &Tree) {
         let model = &self.model;
-        let everything = [Identity {
+        let super_user = [Identity {
             scheme: "super".into(),
             id: String::new(),
         }];
         for (path, node) in &model.nodes {
-            let (data, stat) = tree.get_data(path, &everything).expect(path);
+            let (data, stat) = tree.get_data(path, &super_user).expect(path);
             if path == CONFIG && self.ensemble.len() > 1 {
                 continue;
             }
@@ -539,7 +539,7 @@ impl User {
             watch: false,
         });
         for request in auth.iter().chain(&watch).chain(&flags) {
-            let received = ensemble.ask(self.at, &mut self.client, request);
+            let received = ensemble.ask(self.server, &mut self.client, request);
             assert_eq!(received[0].err(), 0);
         }
     }
@@ -576,8 +576,13 @@ impl Answered<'_> {
     }
 }
 
-fn open_session(ensemble: &mut Ensemble, at: usize, session: SessionId, password: &[u8]) -> Client {
-    let client = ensemble.connect(at, session, password);
+fn open_session(
+    ensemble: &mut Ensemble,
+    server: usize,
+    session: SessionId,
+    password: &[u8],
+) -> Client {
+    let client = ensemble.connect(server, session, password);
     client.expect("a session that is open, or new, is granted")
 }
 

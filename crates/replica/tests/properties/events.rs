@@ -32,12 +32,12 @@ pub(crate) fn record_events(
     let before = state.nodes.clone();
     state.request(context, op).unwrap();
     let after = &state.nodes;
-    let mut gone: Vec<&String> = before
+    let mut deleted: Vec<&String> = before
         .keys()
         .filter(|path| !after.contains_key(*path))
         .collect();
     if !matches!(op, Op::CloseSession) {
-        gone.reverse();
+        deleted.reverse();
     }
     let mut push = |kind: &str, path: &str, acl: &[Acl]| {
         events.push(Event {
@@ -46,7 +46,7 @@ pub(crate) fn record_events(
             acl: acl.to_vec(),
         });
     };
-    for path in gone {
+    for path in deleted {
         push("NodeDeleted", path, &before[path].acl);
     }
     for (path, node) in after {

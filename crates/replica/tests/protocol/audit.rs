@@ -35,7 +35,7 @@ fn lines(server: &mut Standalone) -> Vec<String> {
 fn each_change_is_an_entry_with_its_outcome() {
     let mut server = server();
     let mut client = server.connect();
-    let by = "user=127.0.0.1 ip=127.0.0.1";
+    let prefix = "user=127.0.0.1 ip=127.0.0.1";
     for (request, line) in [
         (
             create("/a", b"", 0),
@@ -46,7 +46,7 @@ fn each_change_is_an_entry_with_its_outcome() {
             "operation=create znode=/a znode_type=persistent result=failure",
         ),
         (
-            create("/a/n-", b"", 3),
+            create("/a/n-", b"", EPHEMERAL_SEQUENTIAL),
             "operation=create znode=/a/n-0000000000 znode_type=ephemeral_sequential result=success",
         ),
         (
@@ -60,14 +60,14 @@ fn each_change_is_an_entry_with_its_outcome() {
         (delete("/a"), "operation=delete znode=/a result=failure"),
     ] {
         server.ask(&mut client, &request);
-        assert_eq!(lines(&mut server), [format!("{by} {line}")]);
+        assert_eq!(lines(&mut server), [format!("{prefix} {line}")]);
     }
     server.ask(&mut client, &get("/a", false));
     assert_eq!(lines(&mut server), [""; 0]);
     server.ask(&mut client, &Request::Write(Op::CloseSession));
-    let gone = "user=zookeeper operation=ephemeralZNodeDeletionOnSessionCloseOrExpire \
+    let cleanup = "user=zookeeper operation=ephemeralZNodeDeletionOnSessionCloseOrExpire \
                 znode=/a/n-0000000000 result=success";
-    assert_eq!(lines(&mut server), [gone]);
+    assert_eq!(lines(&mut server), [cleanup]);
 }
 
 #[test]
@@ -83,15 +83,16 @@ fn a_multi_is_an_entry_for_each_change_or_one_for_its_failure() {
         });
         Request::Write(Op::Multi(parts.into()))
     };
-    let by = "user=127.0.0.1 ip=127.0.0.1";
+    let prefix = "user=127.0.0.1 ip=127.0.0.1";
     server.ask(&mut client, &multi(delete("/none")));
     assert_eq!(
         lines(&mut server),
-        [format!("{by} operation=multiOperation result=failure")]
+        [format!("{prefix} operation=multiOperation result=failure")]
     );
     server.ask(&mut client, &multi(create("/a/b", b"", 0)));
-    let created =
-        |path| format!("{by} operation=create znode={path} znode_type=persistent result=success");
+    let created = |path| {
+        format!("{prefix} operation=create znode={path} znode_type=persistent result=success")
+    };
     assert_eq!(lines(&mut server), ["/a", "/a/b"].map(created));
 }
 

@@ -38,7 +38,7 @@ fn sasl(token: &[u8]) -> Request<'_> {
     }
 }
 
-fn guarded(path: &str, scheme: &str, id: &str) -> Request<'static> {
+fn create_with_acl(path: &str, scheme: &str, id: &str) -> Request<'static> {
     Request::Write(Op::Create(CreateOp {
         call: CreateCall::Create,
         path: Some(path.to_owned().into()),
@@ -92,7 +92,7 @@ fn authenticate(
     server.ask(client, &sasl(&response)).remove(0)
 }
 
-fn schemes(server: &mut Standalone, client: &mut Client) -> Vec<(String, String)> {
+fn who_am_i(server: &mut Standalone, client: &mut Client) -> Vec<(String, String)> {
     let received = server.ask(client, &Request::WhoAmI);
     let Response::WhoAmI(infos) = received[0].response() else {
         panic!("identities are expected: {received:?}");
@@ -119,23 +119,18 @@ fn a_sasl_user_gains_its_identity_and_its_permissions() {
             .expect("a token")
             .starts_with(b"rspauth=")
     );
-    let identities = schemes(&mut server, &mut bob);
+    let identities = who_am_i(&mut server, &mut bob);
     assert_eq!(identities, [pair("ip", "127.0.0.1"), pair("sasl", "bob")]);
-    assert_eq!(
-        server.ask(&mut bob, &guarded("/b", "sasl", "bob"))[0].err(),
-        0
+    server.assert_ok(&mut bob, &create_with_acl("/b", "sasl", "bob"));
+    server.assert_ok(&mut bob, &create_with_acl("/h", "sasl", "a/h@R"));
+    server.assert_code(
+        &mut bob,
+        &create_with_acl("/x", "sasl", "a@b@c"),
+        INVALID_ACL,
     );
-    assert_eq!(
-        server.ask(&mut bob, &guarded("/h", "sasl", "a/h@R"))[0].err(),
-        0
-    );
-    assert_eq!(
-        server.ask(&mut bob, &guarded("/x", "sasl", "a@b@c"))[0].err(),
-        -114
-    );
-    assert_eq!(server.ask(&mut bob, &get("/b", false))[0].err(), 0);
+    server.assert_ok(&mut bob, &get("/b", false));
     let mut anonymous = server.connect();
-    assert_eq!(server.ask(&mut anonymous, &get("/b", false))[0].err(), -102);
+    server.assert_code(&mut anonymous, &get("/b", false), NO_AUTH);
 }
 
 #[test]
@@ -144,7 +139,7 @@ fn a_sasl_super_user_gains_the_super_identity() {
     let mut root = server.connect();
     let received = authenticate(&mut server, &mut root, "root", "rootpw");
     assert_eq!(received.err(), 0);
-    let identities = schemes(&mut server, &mut root);
+    let identities = who_am_i(&mut server, &mut root);
     assert!(identities.contains(&pair("super", "")), "{identities:?}");
 }
 
@@ -156,7 +151,7 @@ fn a_wrong_password_closes_the_connection() {
     let Received::Reply { header, body, .. } = received else {
         panic!("a reply is expected: {received:?}");
     };
-    assert_eq!((header.err, header.zxid.0), (-115, 0));
+    assert_eq!((header.err, header.zxid.0), (AUTH_FAILED, 0));
     assert_eq!(body, [0xff; 4], "a null token");
     assert_eq!(server.closed, [eve.conn]);
 }
@@ -176,14 +171,14 @@ fn a_server_without_sasl_gives_no_token_once_and_then_closes() {
     let mut server = server(AuthRules::default());
     let mut client = server.connect();
     assert_eq!(token_of(&server.ask(&mut client, &sasl(b""))[0]), None);
-    assert_eq!(server.ask(&mut client, &get("/", false))[0].err(), 0);
-    assert_eq!(server.ask(&mut client, &sasl(b""))[0].err(), -115);
+    server.assert_ok(&mut client, &get("/", false));
+    server.assert_code(&mut client, &sasl(b""), AUTH_FAILED);
     assert_eq!(server.closed, [client.conn]);
     let received = {
         let mut client = server.connect();
-        server.ask(&mut client, &guarded("/s", "sasl", "bob"))
+        server.ask(&mut client, &create_with_acl("/s", "sasl", "bob"))
     };
-    assert_eq!(received[0].err(), -114);
+    assert_eq!(received[0].err(), INVALID_ACL);
 }
 
 #[test]
@@ -215,18 +210,22 @@ fn enforced_authentication_rejects_all_earlier_requests() {
         let Received::Reply { header, body, .. } = &received[0] else {
             panic!("a reply is expected: {received:?}");
         };
-        assert_eq!((header.err, header.zxid.0), (-124, 0), "{request:?}");
+        assert_eq!(
+            (header.err, header.zxid.0),
+            (AUTH_REQUIRED, 0),
+            "{request:?}"
+        );
         assert!(body.is_empty());
         assert_eq!(server.closed, [client.conn]);
     }
     let mut server = server(rules);
     let mut bob = server.connect();
-    assert_eq!(server.ask(&mut bob, &auth("digest", b"a:b"))[0].err(), 0);
+    server.assert_ok(&mut bob, &auth("digest", b"a:b"));
     assert_eq!(authenticate(&mut server, &mut bob, "bob", "bobpw").err(), 0);
-    assert_eq!(server.ask(&mut bob, &get("/", false))[0].err(), 0);
+    server.assert_ok(&mut bob, &get("/", false));
     let mut eve = server.connect();
     let received = authenticate(&mut server, &mut eve, "bob", "wrong");
-    assert_eq!(received.err(), -124);
+    assert_eq!(received.err(), AUTH_REQUIRED);
     assert_eq!(server.closed, [eve.conn]);
 }
 
@@ -241,12 +240,7 @@ fn requests_pipelined_after_authentication_are_accepted() {
     bytes.extend(client.encode(&get("/", false)));
     server.deliver(client.conn, &bytes);
     server.run();
-    let codes: Vec<i32> = server
-        .receive(&mut client)
-        .iter()
-        .map(Received::err)
-        .collect();
-    assert_eq!(codes, [0, 0]);
+    assert_eq!(server.receive_codes(&mut client), [0, 0]);
 }
 
 #[test]
@@ -257,16 +251,10 @@ fn the_digest_algorithm_is_configurable() {
     });
     let mut client = server.connect();
     let id = DigestAlgorithm::Sha256.id_of("user:pass");
-    assert_eq!(
-        server.ask(&mut client, &guarded("/d", "digest", &id))[0].err(),
-        0
-    );
-    assert_eq!(server.ask(&mut client, &get("/d", false))[0].err(), -102);
-    assert_eq!(
-        server.ask(&mut client, &auth("digest", b"user:pass"))[0].err(),
-        0
-    );
-    assert_eq!(server.ask(&mut client, &get("/d", false))[0].err(), 0);
+    server.assert_ok(&mut client, &create_with_acl("/d", "digest", &id));
+    server.assert_code(&mut client, &get("/d", false), NO_AUTH);
+    server.assert_ok(&mut client, &auth("digest", b"user:pass"));
+    server.assert_ok(&mut client, &get("/d", false));
 }
 
 #[test]
@@ -276,14 +264,12 @@ fn a_disabled_scheme_is_rejected_in_auth_packets_and_acls() {
         ..AuthRules::default()
     });
     let mut client = server.connect();
-    assert_eq!(
-        server.ask(&mut client, &guarded("/d", "digest", "a:b"))[0].err(),
-        -114
+    server.assert_code(
+        &mut client,
+        &create_with_acl("/d", "digest", "a:b"),
+        INVALID_ACL,
     );
-    assert_eq!(
-        server.ask(&mut client, &auth("digest", b"a:b"))[0].err(),
-        -115
-    );
+    server.assert_code(&mut client, &auth("digest", b"a:b"), AUTH_FAILED);
     assert_eq!(server.closed, [client.conn]);
 }
 
@@ -294,17 +280,15 @@ fn a_wrong_ensemble_name_closes_without_a_reply() {
         ..AuthRules::default()
     });
     let mut right = server.connect();
-    assert_eq!(
-        server.ask(&mut right, &auth("ensemble", b"east"))[0].err(),
-        0
-    );
+    server.assert_ok(&mut right, &auth("ensemble", b"east"));
     let mut wrong = server.connect();
     let received = server.ask(&mut wrong, &auth("ensemble", b"west"));
     assert!(received.is_empty(), "{received:?}");
     assert_eq!(server.closed, [wrong.conn]);
-    assert_eq!(
-        server.ask(&mut right, &guarded("/e", "ensemble", "east"))[0].err(),
-        -114
+    server.assert_code(
+        &mut right,
+        &create_with_acl("/e", "ensemble", "east"),
+        INVALID_ACL,
     );
     let metrics = server.four_letters("mntr");
     assert!(
@@ -331,7 +315,7 @@ fn a_connection_that_waited_for_a_slot_keeps_its_certificate() {
     server.input(Input::ClientClosed { conn: before });
     let answer = server.send(conn, &connect_request(SessionId::NONE, &[0; 16]));
     let mut client = Client::from_response(conn, &answer).expect("a session");
-    let known = schemes(&mut server, &mut client);
+    let known = who_am_i(&mut server, &mut client);
     assert!(known.contains(&pair("x509", "CN=app")), "{known:?}");
 }
 
@@ -343,13 +327,13 @@ fn every_authentication_failure_is_reported() {
         ..with_users()
     });
     let mut clients: Vec<Client> = (0..4).map(|_| server.connect()).collect();
-    server.events.clear();
+    server.notices.clear();
     server.ask(&mut clients[0], &auth("world", b"anyone"));
     server.ask(&mut clients[1], &auth("ensemble", b"west"));
     authenticate(&mut server, &mut clients[2], "bob", "wrong");
     server.ask(&mut clients[3], &get("/", false));
     let reported: Vec<Unproven> = server
-        .events
+        .notices
         .iter()
         .filter_map(|event| {
             if let Notice::ClientAuthFailed { what, .. } = event {
@@ -378,8 +362,8 @@ fn an_x509_auth_packet_needs_a_certificate() {
         conn: bob.conn,
         subject: "CN=bob",
     });
-    let naming = auth("x509", b"");
-    assert_eq!(server.ask(&mut bob, &naming)[0].err(), 0);
-    assert_eq!(server.ask(&mut anonymous, &naming)[0].err(), -115);
+    let x509_auth = auth("x509", b"");
+    server.assert_ok(&mut bob, &x509_auth);
+    server.assert_code(&mut anonymous, &x509_auth, AUTH_FAILED);
     assert_eq!(server.closed, [anonymous.conn]);
 }

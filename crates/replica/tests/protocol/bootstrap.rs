@@ -1,4 +1,4 @@
-//! Bootstrapping an ensemble from one server's data (`refound`). Source: `zab.md` §17.
+//! Disaster recovery with `refound`, which bootstraps a new ensemble from one server's data. Source: `zab.md` §17.
 
 use crate::support::*;
 use replica::Command;
@@ -80,8 +80,8 @@ fn the_last_surviving_disk_can_bootstrap_a_new_ensemble() {
 
 #[test]
 fn a_server_that_ran_alone_becomes_one_of_three() {
-    let mut alone = stopped(1);
-    let disk = std::mem::take(alone.disk(0));
+    let mut standalone = stopped(1);
+    let disk = std::mem::take(standalone.disk(0));
     let mut ensemble = stopped(3);
     for index in 0..3 {
         *ensemble.disk(index) = MemoryDisk::default();
@@ -147,17 +147,17 @@ fn refound_rejects_a_corrupt_log_and_leaves_it_unchanged() {
         snapshot_txns: 1_000,
         ..STORAGE
     };
-    let mut alone = Ensemble::start(1, storage, 1);
-    write(&mut alone, 0, "/before");
-    alone.stop_server(0);
-    alone.disk(0).corrupt_log(200);
-    let before = alone.disk(0).clone();
-    let refused = Wal::refound(alone.disk(0), ServerId(1));
+    let mut standalone = Ensemble::start(1, storage, 1);
+    write(&mut standalone, 0, "/before");
+    standalone.stop_server(0);
+    standalone.disk(0).corrupt_log(200);
+    let before = standalone.disk(0).clone();
+    let refused = Wal::refound(standalone.disk(0), ServerId(1));
     assert!(
         matches!(refused, Err(RefoundError::Unusable(_))),
         "{refused:?}"
     );
-    assert!(*alone.disk(0) == before, "nothing is changed");
+    assert!(*standalone.disk(0) == before, "nothing is changed");
 }
 
 #[test]

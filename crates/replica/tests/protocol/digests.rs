@@ -1,4 +1,5 @@
-//! Servers compare their digests, and heal only where a majority agrees.
+//! Servers compare their tree digests. One that disagrees with a majority is *healed*: it quarantines its files and synchronises
+//! again. Without a majority, the servers only raise an alarm.
 
 use crate::support::*;
 use replica::{Notice, Replica};
@@ -35,13 +36,13 @@ fn misapply(ensemble: &mut Ensemble, servers: &[usize]) {
     ensemble.advance(TICK * 3);
 }
 
-fn digests(ensemble: &Ensemble) -> usize {
+fn distinct_digests(ensemble: &Ensemble) -> usize {
     let digests = ensemble.replicas().map(|replica| replica.tree().digest());
     digests.collect::<BTreeSet<_>>().len()
 }
 
 /// How many alarms the server has raised, and how often it has set its files aside.
-fn reactions(ensemble: &mut Ensemble, server: usize) -> (usize, usize) {
+fn alarms_and_resets(ensemble: &mut Ensemble, server: usize) -> (usize, usize) {
     let notices = ensemble.notices(server);
     let count = |is: fn(&&Notice) -> bool| notices.iter().filter(is).count();
     (
@@ -51,9 +52,9 @@ fn reactions(ensemble: &mut Ensemble, server: usize) -> (usize, usize) {
 }
 
 fn assert_healed(ensemble: &mut Ensemble, server: usize) {
-    assert_eq!(reactions(ensemble, server).1, 1);
+    assert_eq!(alarms_and_resets(ensemble, server).1, 1);
     assert!(ensemble.replicas().all(Replica::is_serving));
-    assert_eq!(digests(ensemble), 1);
+    assert_eq!(distinct_digests(ensemble), 1);
     assert!(ensemble.replica(server).tree().stat("/29").is_some());
 }
 
@@ -66,7 +67,7 @@ fn a_follower_the_leader_and_an_observer_are_healed_within_three_ticks() {
         assert_healed(&mut ensemble, server);
         assert!(
             ensemble
-                .word(server, b"mntr")
+                .four_letters(server, b"mntr")
                 .contains("zk_digest_mismatches_count\t1\n")
         );
     }
@@ -96,9 +97,9 @@ fn without_a_majority_every_server_raises_one_alarm_and_keeps_its_data() {
         let mut ensemble = started(voters, observers);
         misapply(&mut ensemble, wrong);
         for server in 0..ensemble.len() {
-            assert_eq!(reactions(&mut ensemble, server), (1, 0));
+            assert_eq!(alarms_and_resets(&mut ensemble, server), (1, 0));
         }
-        assert_eq!(digests(&ensemble), wrong.len() + 1);
+        assert_eq!(distinct_digests(&ensemble), wrong.len() + 1);
         assert!(ensemble.replicas().all(Replica::is_serving));
     }
 }
@@ -108,23 +109,23 @@ fn a_voter_that_returns_settles_a_mismatch_unless_it_has_copied_the_leader() {
     for is_wiped in [false, true] {
         let mut ensemble = started(3, 0);
         let leader = ensemble.leader();
-        let (other, away) = ((leader + 1) % 3, (leader + 2) % 3);
-        ensemble.stop_server(away);
+        let (other, stopped) = ((leader + 1) % 3, (leader + 2) % 3);
+        ensemble.stop_server(stopped);
         misapply(&mut ensemble, &[leader]);
-        assert_eq!(reactions(&mut ensemble, leader), (1, 0));
+        assert_eq!(alarms_and_resets(&mut ensemble, leader), (1, 0));
         if is_wiped {
             ensemble.input(
                 leader,
                 replica::io::Input::Command(replica::Command::TakeSnapshot),
             );
             ensemble.run();
-            *ensemble.disk(away) = MemoryDisk::default();
+            *ensemble.disk(stopped) = MemoryDisk::default();
         }
-        ensemble.start_server(away);
+        ensemble.start_server(stopped);
         ensemble.advance(TICK * 6);
-        assert_eq!(reactions(&mut ensemble, other), (1, 0));
+        assert_eq!(alarms_and_resets(&mut ensemble, other), (1, 0));
         if is_wiped {
-            assert_eq!(digests(&ensemble), 2);
+            assert_eq!(distinct_digests(&ensemble), 2);
         } else {
             assert_healed(&mut ensemble, leader);
         }

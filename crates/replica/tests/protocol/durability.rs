@@ -16,10 +16,7 @@ fn everything_acknowledged_is_there_after_a_restart() {
     let mut client = server.connect();
     for n in 0..100 {
         let path = format!("/n{n}");
-        assert_eq!(
-            server.ask(&mut client, &create(&path, path.as_bytes(), 0))[0].err(),
-            0
-        );
+        server.assert_ok(&mut client, &create(&path, path.as_bytes(), 0));
     }
     let (applied, digest) = (server.replica.applied(), server.replica.tree().digest());
     let server = server.restart(config);
@@ -45,7 +42,7 @@ fn snapshot_nodes_per_txn_makes_snapshots_of_large_trees_rarer() {
             server.ask(&mut client, &create(&format!("/n{n}"), b"x", 0));
         }
         let is_taken = |event: &&Notice| matches!(event, Notice::SnapshotTaken { .. });
-        taken.push(server.events.iter().filter(is_taken).count());
+        taken.push(server.notices.iter().filter(is_taken).count());
     }
     let [often, seldom] = taken[..] else {
         panic!("two servers took snapshots");
@@ -159,7 +156,7 @@ fn a_log_that_is_much_longer_than_its_tree_is_followed_by_a_snapshot() {
     for count in 1..=80 {
         server.ask(&mut client, &set("/", &data, -1));
         let is_taken = |event: &Notice| matches!(event, Notice::SnapshotTaken { .. });
-        if taken_after.is_none() && server.events.iter().any(is_taken) {
+        if taken_after.is_none() && server.notices.iter().any(is_taken) {
             taken_after = Some(count);
         }
     }

@@ -6,12 +6,8 @@ use std::time::Duration;
 use zk_proto::{Request, Response};
 use zk_types::{Op, SessionId, Zxid};
 
-fn three() -> Ensemble {
-    let storage = Storage {
-        snapshot_txns: 100_000,
-        window_bytes_max: 1 << 20,
-    };
-    let mut ensemble = Ensemble::start(3, storage, 1);
+fn three_servers() -> Ensemble {
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     ensemble.advance(TICK);
     ensemble
 }
@@ -20,16 +16,9 @@ fn follower(ensemble: &Ensemble) -> usize {
     (ensemble.leader() + 1) % 3
 }
 
-fn exists(path: &str, watch: bool) -> Request<'_> {
-    Request::Exists {
-        path: Some(path.into()),
-        watch,
-    }
-}
-
 #[test]
 fn resuming_a_session_elsewhere_closes_its_old_connection() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let (leader, follower) = (ensemble.leader(), follower(&ensemble));
     let third = 3 - leader - follower;
     for (from, to) in [(leader, follower), (follower, leader), (follower, third)] {
@@ -51,13 +40,16 @@ fn resuming_a_session_elsewhere_closes_its_old_connection() {
 
 #[test]
 pub(crate) fn a_deposed_leader_sends_no_errors_based_on_stale_state() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let (old, other) = (ensemble.leader(), follower(&ensemble));
-    let mut asker = connect(&mut ensemble, old);
+    let mut stale_client = connect(&mut ensemble, old);
     let mut writer = connect(&mut ensemble, other);
     ensemble.ask(other, &mut writer, &create("/lock", b"", 0));
     let again = create("/lock", b"", 0);
-    assert_eq!(ensemble.ask(old, &mut asker, &again)[0].err(), -110);
+    assert_eq!(
+        ensemble.ask(old, &mut stale_client, &again)[0].err(),
+        NODE_EXISTS
+    );
 
     let suspended = ensemble.suspend(old);
     ensemble.wait_until_all_serve();
@@ -66,26 +58,26 @@ pub(crate) fn a_deposed_leader_sends_no_errors_based_on_stale_state() {
         .expect("it is resumed");
     let gone = ensemble.ask(other, &mut writer, &delete("/lock"));
     assert_eq!(gone[0].err(), 0);
-    let young = connect(&mut ensemble, other);
+    let new_client = connect(&mut ensemble, other);
 
     ensemble.resume(old, suspended);
-    let bytes = asker.encode(&again);
-    ensemble.send(old, asker.conn, &bytes);
-    assert_eq!(ensemble.receive(old, &mut asker).len(), 0);
-    let moved = ensemble.connect(old, young.session, &young.password);
+    let bytes = stale_client.encode(&again);
+    ensemble.send(old, stale_client.conn, &bytes);
+    assert_eq!(ensemble.receive(old, &mut stale_client).len(), 0);
+    let moved = ensemble.connect(old, new_client.session, &new_client.password);
     assert!(moved.is_some(), "the session is not reported as expired");
-    let received = ensemble.receive(old, &mut asker);
+    let received = ensemble.receive(old, &mut stale_client);
     assert_eq!(received[0].err(), 0, "the new leader decides");
 }
 
 #[test]
 fn ephemerals_move_with_their_session_and_go_with_it() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let (leader, follower) = (ensemble.leader(), follower(&ensemble));
     let mut owner = connect(&mut ensemble, follower);
     let mut other = connect(&mut ensemble, leader);
     assert_eq!(
-        ensemble.ask(follower, &mut owner, &create("/e", b"", 1))[0].err(),
+        ensemble.ask(follower, &mut owner, &create("/e", b"", EPHEMERAL))[0].err(),
         0
     );
     let mut owner = ensemble
@@ -105,7 +97,7 @@ fn ephemerals_move_with_their_session_and_go_with_it() {
 
 #[test]
 fn a_session_that_is_closed_on_one_server_is_unknown_on_all() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let (leader, follower) = (ensemble.leader(), follower(&ensemble));
     let mut client = connect(&mut ensemble, follower);
     ensemble.ask(follower, &mut client, &Request::Write(Op::CloseSession));
@@ -121,7 +113,7 @@ fn a_session_that_is_closed_on_one_server_is_unknown_on_all() {
 
 #[test]
 fn a_write_through_a_follower_is_answered_with_its_zxid_and_seen_by_the_next_read_there() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let follower = follower(&ensemble);
     let mut client = connect(&mut ensemble, follower);
     let before = ensemble.applied();
@@ -133,20 +125,20 @@ fn a_write_through_a_follower_is_answered_with_its_zxid_and_seen_by_the_next_rea
     ensemble.run();
     let received = ensemble.receive(follower, &mut client);
     let codes: Vec<i32> = received.iter().map(Received::err).collect();
-    assert_eq!(codes, [0, 0, -103, 0]);
+    assert_eq!(codes, [0, 0, BAD_VERSION, 0]);
     let next = before.successor().expect("a zxid");
     assert!(received.iter().all(|reply| reply.zxid() == next));
 }
 
 #[test]
 fn a_watch_fires_on_the_server_where_it_was_set() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let (leader, follower) = (ensemble.leader(), follower(&ensemble));
     let mut watcher = connect(&mut ensemble, follower);
     let mut writer = connect(&mut ensemble, leader);
     assert_eq!(
         ensemble.ask(follower, &mut watcher, &exists("/a", true))[0].err(),
-        -101
+        NO_NODE
     );
     ensemble.ask(leader, &mut writer, &create("/a", b"", 0));
     let received = ensemble.receive(follower, &mut watcher);
@@ -155,13 +147,11 @@ fn a_watch_fires_on_the_server_where_it_was_set() {
 
 #[test]
 fn a_sync_is_answered_with_its_path_everywhere_and_takes_no_zxid() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let before = ensemble.applied();
     for index in 0..3 {
         let mut client = connect(&mut ensemble, index);
-        let sync = Request::Sync {
-            path: Some("/not/there".into()),
-        };
+        let sync = sync("/not/there");
         let received = ensemble.ask(index, &mut client, &sync);
         assert_eq!(
             received[0].response(),
@@ -173,7 +163,7 @@ fn a_sync_is_answered_with_its_path_everywhere_and_takes_no_zxid() {
 
 #[test]
 fn a_new_leader_keeps_every_session() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let leader = ensemble.leader();
     let clients: Vec<(usize, Client)> = (0..3)
         .map(|index| (index, connect(&mut ensemble, index)))
@@ -192,7 +182,7 @@ fn a_new_leader_keeps_every_session() {
 #[test]
 fn a_handshake_waits_for_the_next_leader_but_not_for_long() {
     for has_quorum_soon in [true, false] {
-        let mut ensemble = three();
+        let mut ensemble = three_servers();
         let (leader, follower) = (ensemble.leader(), follower(&ensemble));
         let third = 3 - leader - follower;
         ensemble.stop_server(third);
@@ -201,7 +191,7 @@ fn a_handshake_waits_for_the_next_leader_but_not_for_long() {
             ensemble.handshake(follower, &connect_request(SessionId::NONE, &[0; 16]));
         assert_eq!(answer, b"");
         assert!(ensemble.is_open(follower, conn));
-        assert_eq!(ensemble.word(follower, b"ruok"), "imok");
+        assert_eq!(ensemble.four_letters(follower, b"ruok"), "imok");
         if has_quorum_soon {
             ensemble.start_server(third);
         }
@@ -214,7 +204,7 @@ fn a_handshake_waits_for_the_next_leader_but_not_for_long() {
 
 #[test]
 fn elections_and_rejoins_need_no_timeout() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     for _ in 0..3 {
         let gone = ensemble.leader();
         ensemble.stop_server(gone);
@@ -231,7 +221,7 @@ fn elections_and_rejoins_need_no_timeout() {
 
 #[test]
 fn every_session_has_its_full_timeout_under_a_new_leader() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let follower = follower(&ensemble);
     let client = connect(&mut ensemble, follower);
     ensemble.advance(Duration::from_millis(3_900));
@@ -254,7 +244,7 @@ fn every_session_has_its_full_timeout_under_a_new_leader() {
 
 #[test]
 fn the_members_are_shown_in_the_configuration_node() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let mut client = connect(&mut ensemble, 0);
     let received = ensemble.ask(0, &mut client, &get("/zookeeper/config", false));
     let Response::Data {
@@ -275,12 +265,12 @@ fn the_members_are_shown_in_the_configuration_node() {
 
 #[test]
 fn each_server_reports_its_role() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let leader = ensemble.leader();
     for index in 0..3 {
-        let srvr = ensemble.word(index, b"srvr");
-        let mntr = ensemble.word(index, b"mntr");
-        assert_eq!(ensemble.word(index, b"isro"), "rw");
+        let srvr = ensemble.four_letters(index, b"srvr");
+        let mntr = ensemble.four_letters(index, b"mntr");
+        assert_eq!(ensemble.four_letters(index, b"isro"), "rw");
         if index == leader {
             assert!(srvr.contains("\nMode: leader\n"), "{srvr}");
             let last = srvr.lines().last().expect("a line");
@@ -315,7 +305,7 @@ fn each_server_reports_its_role() {
 
 #[test]
 fn a_sync_does_not_wait_for_a_heartbeat_after_followers_change() {
-    let mut ensemble = three();
+    let mut ensemble = three_servers();
     let leader = ensemble.leader();
     let (first, second) = ((leader + 1) % 3, (leader + 2) % 3);
     ensemble.stop_server(first);
@@ -323,9 +313,7 @@ fn a_sync_does_not_wait_for_a_heartbeat_after_followers_change() {
     ensemble.wait_until_all_serve();
     ensemble.stop_server(second);
     let mut client = connect(&mut ensemble, leader);
-    let sync = Request::Sync {
-        path: Some("/".into()),
-    };
+    let sync = sync("/");
     let received = ensemble.ask(leader, &mut client, &sync);
     assert_eq!(received.len(), 1, "no time has passed");
 }

@@ -33,7 +33,7 @@ fn four_letter_words_answer_and_close() {
 }
 
 /// Sends `bytes` on a new connection, and returns the response as text.
-fn word(server: &mut Standalone, bytes: &[u8]) -> String {
+fn four_letters(server: &mut Standalone, bytes: &[u8]) -> String {
     let conn = server.connect_raw();
     let sent = server.send(conn, bytes);
     assert!(server.is_closed(conn), "{bytes:?}");
@@ -44,7 +44,7 @@ fn word(server: &mut Standalone, bytes: &[u8]) -> String {
 fn bytes_after_a_four_letter_word_are_ignored() {
     let mut server = Standalone::start();
     for bytes in [&b"ruok"[..], b"ruok\n", b"ruok\r\n", b"ruok and more"] {
-        assert_eq!(word(&mut server, bytes), "imok");
+        assert_eq!(four_letters(&mut server, bytes), "imok");
     }
 }
 
@@ -54,10 +54,10 @@ fn unknown_and_upper_case_words_close_the_connection() {
     for bytes in [
         b"RUOK", b"Ruok", b"lead", b"abcd", b"reqs", b"kill", b"stop",
     ] {
-        assert_eq!(word(&mut server, bytes), "", "{bytes:?}");
+        assert_eq!(four_letters(&mut server, bytes), "", "{bytes:?}");
     }
     assert_eq!(
-        word(&mut server, &[0xff, 0xf4, 0xff, 0xfd]),
+        four_letters(&mut server, &[0xff, 0xf4, 0xff, 0xfd]),
         "",
         "telnet's escape"
     );
@@ -77,11 +77,11 @@ fn the_whitelist_is_enforced_and_always_includes_srvr() {
     let mut config = config();
     config.four_letter_words = FourLetterWords::Only(vec!["ruok".into()]);
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
-    assert_eq!(word(&mut server, b"ruok"), "imok");
-    assert!(word(&mut server, b"srvr").starts_with("Zookeeper version: "));
+    assert_eq!(four_letters(&mut server, b"ruok"), "imok");
+    assert!(four_letters(&mut server, b"srvr").starts_with("Zookeeper version: "));
     for name in ["stat", "mntr", "isro", "conf", "cons", "dump", "envi"] {
         assert_eq!(
-            word(&mut server, name.as_bytes()),
+            four_letters(&mut server, name.as_bytes()),
             format!("{name} is not executed because it is not in the whitelist.\n")
         );
     }
@@ -99,11 +99,15 @@ fn a_server_without_a_quorum_answers_ruok_and_reports_not_serving() {
         })
         .collect();
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
-    assert_eq!(word(&mut server, b"ruok"), "imok");
-    assert_eq!(word(&mut server, b"isro"), "null");
+    assert_eq!(four_letters(&mut server, b"ruok"), "imok");
+    assert_eq!(four_letters(&mut server, b"isro"), "null");
     let message = "This ZooKeeper instance is not currently serving requests\n";
     for name in ["srvr", "stat", "mntr", "conf", "cons", "dump", "wchs"] {
-        assert_eq!(word(&mut server, name.as_bytes()), message, "{name}");
+        assert_eq!(
+            four_letters(&mut server, name.as_bytes()),
+            message,
+            "{name}"
+        );
     }
 }
 
@@ -111,8 +115,8 @@ fn a_server_without_a_quorum_answers_ruok_and_reports_not_serving() {
 fn srvr_has_its_lines_in_their_order() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    server.make(conn, "/a");
-    let lines: Vec<String> = word(&mut server, b"srvr")
+    server.create_node(conn, "/a");
+    let lines: Vec<String> = four_letters(&mut server, b"srvr")
         .lines()
         .map(String::from)
         .collect();
@@ -139,7 +143,7 @@ fn srvr_has_its_lines_in_their_order() {
 fn stat_lists_its_clients_after_the_version() {
     let mut server = Standalone::start();
     server.connect();
-    let text = word(&mut server, b"stat");
+    let text = four_letters(&mut server, b"stat");
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(lines[1], "Clients:");
     assert!(lines[2].starts_with(" /127.0.0.1:4711["), "{}", lines[2]);
@@ -152,8 +156,8 @@ fn stat_lists_its_clients_after_the_version() {
 fn mntr_has_every_gauge_that_dashboards_read() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    server.make(conn, "/a");
-    let text = word(&mut server, b"mntr");
+    server.create_node(conn, "/a");
+    let text = four_letters(&mut server, b"mntr");
     let keys: Vec<&str> = text
         .lines()
         .map(|line| line.split_once('\t').expect("a tab").0)
@@ -197,10 +201,13 @@ fn statistics_can_be_reset() {
     for _ in 0..5 {
         server.code(conn, PING, &[]);
     }
-    assert_eq!(word(&mut server, b"srst"), "Server stats reset.\n");
-    assert!(word(&mut server, b"srvr").contains("\nSent: 0\n"));
-    assert_eq!(word(&mut server, b"crst"), "Connection stats reset.\n");
-    let cons = word(&mut server, b"cons");
+    assert_eq!(four_letters(&mut server, b"srst"), "Server stats reset.\n");
+    assert!(four_letters(&mut server, b"srvr").contains("\nSent: 0\n"));
+    assert_eq!(
+        four_letters(&mut server, b"crst"),
+        "Connection stats reset.\n"
+    );
+    let cons = four_letters(&mut server, b"cons");
     assert!(cons.contains("lop=NA,"), "{cons}");
 }
 
@@ -208,25 +215,31 @@ fn statistics_can_be_reset() {
 fn watches_are_summed_by_connection_and_by_path() {
     let mut server = Standalone::start();
     let client = server.connect();
-    assert_eq!(
-        server.code(client.conn, EXISTS, &[text("/x"), vec![1]]),
-        -101
-    );
+    server.call_fails(client.conn, EXISTS, &[text("/x"), watch()], NO_NODE);
     let session = format!("0x{:x}", client.session.0);
     assert_eq!(
-        word(&mut server, b"wchs"),
+        four_letters(&mut server, b"wchs"),
         "1 connections watching 1 paths\nTotal watches:1\n"
     );
-    assert_eq!(word(&mut server, b"wchc"), format!("{session}\n\t/x\n\n"));
-    assert_eq!(word(&mut server, b"wchp"), format!("/x\n\t{session}\n\n"));
+    assert_eq!(
+        four_letters(&mut server, b"wchc"),
+        format!("{session}\n\t/x\n\n")
+    );
+    assert_eq!(
+        four_letters(&mut server, b"wchp"),
+        format!("/x\n\t{session}\n\n")
+    );
 }
 
 #[test]
 fn the_trace_mask_is_shown_and_set() {
     let mut server = Standalone::start();
-    assert_eq!(word(&mut server, b"gtmk"), "306");
-    assert_eq!(word(&mut server, b"stmk\0\0\0\0\0\0\x01\x00"), "256");
-    assert_eq!(word(&mut server, b"gtmk"), "256");
+    assert_eq!(four_letters(&mut server, b"gtmk"), "306");
+    assert_eq!(
+        four_letters(&mut server, b"stmk\0\0\0\0\0\0\x01\x00"),
+        "256"
+    );
+    assert_eq!(four_letters(&mut server, b"gtmk"), "256");
 }
 
 #[test]
@@ -235,17 +248,16 @@ fn a_forbidden_word_is_answered_before_its_argument_comes() {
     config.four_letter_words = FourLetterWords::Only(vec!["ruok".to_owned()]);
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
     let refused = "stmk is not executed because it is not in the whitelist.\n";
-    assert_eq!(word(&mut server, b"stmk"), refused);
-    assert_eq!(word(&mut server, b"stmk\0\0\0"), refused);
+    assert_eq!(four_letters(&mut server, b"stmk"), refused);
+    assert_eq!(four_letters(&mut server, b"stmk\0\0\0"), refused);
     let mut server = Standalone::start();
     let conn = server.connect_raw();
     assert_eq!(server.send(conn, b"stmk"), []);
     assert!(!server.is_closed(conn), "it waits for the mask");
 }
 
-/// The value of a key of `mntr`.
 fn metric(server: &mut Standalone, key: &str) -> String {
-    let text = word(server, b"mntr");
+    let text = four_letters(server, b"mntr");
     let line = text.lines().find_map(|line| {
         line.strip_prefix("zk_")?
             .strip_prefix(key)?
@@ -278,17 +290,14 @@ fn events_are_packets_too_and_responses_have_their_sizes() {
 fn a_child_watch_is_counted_by_mntr_and_not_by_wchs() {
     let mut server = Standalone::start();
     let mut client = server.connect();
-    let children = zk_proto::Request::GetChildren {
-        path: Some("/".into()),
-        watch: true,
-    };
+    let children = get_children("/", true);
     server.ask(&mut client, &children);
     assert_eq!(metric(&mut server, "watch_count"), "1");
     assert_eq!(
-        word(&mut server, b"wchs"),
+        four_letters(&mut server, b"wchs"),
         "0 connections watching 0 paths\nTotal watches:0\n"
     );
-    assert_eq!(word(&mut server, b"wchp"), "\n");
+    assert_eq!(four_letters(&mut server, b"wchp"), "\n");
 }
 
 #[test]
@@ -320,7 +329,7 @@ fn quotas_are_summed_by_top_level_node() {
     server.ask(&mut client, &create("/q/x/1", b"abc", 0));
     server.ask(&mut client, &create("/q/x/2", b"", 0));
     let refused = server.ask(&mut client, &create("/q/x/3", b"", 0));
-    assert_eq!(refused[0].err(), -125);
+    assert_eq!(refused[0].err(), QUOTA_EXCEEDED);
     for (key, value) in [
         ("q_quota_count_limit_per_namespace", "8"),
         ("q_quota_bytes_limit_per_namespace", "99"),
@@ -354,7 +363,7 @@ fn quota_error_counters_of_deleted_znodes_are_pruned() {
             server.ask(&mut client, &create(path, data.as_bytes(), 0));
         }
         let refused = server.ask(&mut client, &create(&format!("{top}/x"), b"", 0));
-        assert_eq!(refused[0].err(), -125);
+        assert_eq!(refused[0].err(), QUOTA_EXCEEDED);
         if name != "n0" {
             let gone = [&limits, &stats, &quota, &top].map(|path| Op::Delete {
                 path: Some(path.as_str().into()),
@@ -363,7 +372,7 @@ fn quota_error_counters_of_deleted_znodes_are_pruned() {
             server.ask(&mut client, &Request::Write(Op::Multi(gone.to_vec())));
         }
     }
-    let metrics = word(&mut server, b"mntr");
+    let metrics = four_letters(&mut server, b"mntr");
     let kept = metrics
         .matches("_quota_exceeded_error_per_namespace")
         .count();
@@ -378,8 +387,8 @@ fn quota_error_counters_of_deleted_znodes_are_pruned() {
 fn cons_has_a_whole_line_for_every_connection() {
     let mut server = Standalone::start();
     let client = server.connect();
-    server.make(client.conn, "/a");
-    let answer = word(&mut server, b"cons");
+    server.create_node(client.conn, "/a");
+    let answer = four_letters(&mut server, b"cons");
     let lines: Vec<&str> = answer.split('\n').collect();
     assert_eq!(
         lines.len(),
@@ -416,26 +425,30 @@ fn the_last_operation_of_a_connection_has_its_name() {
     let conn = server.connect().conn;
     let cases = [
         (PING, vec![], "PING"),
-        (EXISTS, vec![text("/"), vec![0]], "EXIS"),
-        (GET_DATA, vec![text("/"), vec![0]], "GETD"),
+        (EXISTS, vec![text("/"), no_watch()], "EXIS"),
+        (GET_DATA, vec![text("/"), no_watch()], "GETD"),
         (SET_DATA, vec![text("/"), text(""), int(-1)], "SETD"),
         (GET_ACL, vec![text("/")], "GETA"),
-        (SET_ACL, vec![text("/"), open(), int(-1)], "SETA"),
-        (GET_CHILDREN, vec![text("/"), vec![0]], "GETC"),
-        (GET_CHILDREN2, vec![text("/"), vec![0]], "GETC"),
+        (SET_ACL, vec![text("/"), world_acl(), int(-1)], "SETA"),
+        (GET_CHILDREN, vec![text("/"), no_watch()], "GETC"),
+        (GET_CHILDREN2, vec![text("/"), no_watch()], "GETC"),
         (SYNC, vec![text("/")], "SYNC"),
         (DELETE, vec![text("/x"), int(-1)], "DELE"),
-        (MULTI, vec![int(-1), vec![1], int(-1)], "MULT"),
-        (MULTI_READ, vec![int(-1), vec![1], int(-1)], "MLTR"),
+        (MULTI, vec![multi_end()], "MULT"),
+        (MULTI_READ, vec![multi_end()], "MLTR"),
         (SET_WATCHES, vec![long(0), int(0), int(0), int(0)], "SETW"),
         (
-            105,
+            SET_WATCHES2,
             vec![long(0), int(0), int(0), int(0), int(0), int(0)],
             "STW2",
         ),
-        (ADD_WATCH, vec![text("/"), int(0)], "ADDW"),
-        (CHECK_WATCHES, vec![text("/"), int(4)], "CHKW"),
-        (REMOVE_WATCHES, vec![text("/"), int(4)], "REMW"),
+        (ADD_WATCH, vec![text("/"), int(MODE_PERSISTENT)], "ADDW"),
+        (CHECK_WATCHES, vec![text("/"), int(KIND_PERSISTENT)], "CHKW"),
+        (
+            REMOVE_WATCHES,
+            vec![text("/"), int(KIND_PERSISTENT)],
+            "REMW",
+        ),
         (GET_EPHEMERALS, vec![text("/")], "GETE"),
         (COUNT_CHILDREN, vec![text("/")], "GETACN"),
         (WHO_AM_I, vec![], "HOMI"),
@@ -443,7 +456,7 @@ fn the_last_operation_of_a_connection_has_its_name() {
     ];
     for (opcode, record, name) in cases {
         server.call(conn, opcode, &record);
-        let cons = word(&mut server, b"cons");
+        let cons = four_letters(&mut server, b"cons");
         assert!(cons.contains(&format!("lop={name},")), "{name}: {cons}");
     }
 }
@@ -451,7 +464,7 @@ fn the_last_operation_of_a_connection_has_its_name() {
 #[test]
 fn conf_has_its_keys_in_their_order() {
     let mut server = Standalone::start();
-    let answer = word(&mut server, b"conf");
+    let answer = four_letters(&mut server, b"conf");
     let keys: Vec<&str> = answer
         .lines()
         .map(|line| line.split_once('=').expect("a key and a value").0)
@@ -488,9 +501,9 @@ fn conf_has_its_keys_in_their_order() {
 fn dump_lists_sessions_ephemerals_and_connections() {
     let mut server = Standalone::start();
     let client = server.connect();
-    let ephemeral = [text("/e"), text(""), open(), int(1)];
-    assert_eq!(server.code(client.conn, CREATE, &ephemeral), 0);
-    let answer = word(&mut server, b"dump");
+    let ephemeral = create_record("/e", EPHEMERAL);
+    server.call_ok(client.conn, CREATE, &ephemeral);
+    let answer = four_letters(&mut server, b"dump");
     let id = format!("{:#x}", client.session.0);
     let lines: Vec<&str> = answer.lines().collect();
     assert_eq!(
@@ -518,9 +531,9 @@ fn digests_of_the_tree_are_listed() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     for n in 0..300 {
-        server.put(conn, "/", &n.to_string());
+        server.set_data(conn, "/", &n.to_string());
     }
-    let answer = word(&mut server, b"hash");
+    let answer = four_letters(&mut server, b"hash");
     assert!(!answer.is_empty(), "one for each 128 zxids");
     for line in answer.lines() {
         let (zxid, digest) = line.split_once(": ").expect("a zxid and a digest");

@@ -19,7 +19,7 @@ fn an_unknown_opcode_is_answered_in_order_and_closes_the_connection() {
     let tail = &sent[sent.len() - 16..];
     assert_eq!(tail[..4], [0, 0, 0, 9]);
     assert_eq!(tail[4..12], [0xff; 8]);
-    assert_eq!(tail[12..], (-6_i32).to_be_bytes());
+    assert_eq!(tail[12..], UNIMPLEMENTED.to_be_bytes());
     assert!(server.closed.contains(&client.conn));
 }
 
@@ -39,7 +39,7 @@ fn garbage_closes_only_its_own_connection() {
         assert!(server.closed.contains(&conn), "{bytes:?}");
         assert!(!server.sent.contains_key(&conn), "{bytes:?}");
     }
-    assert_eq!(server.ask(&mut client, &create("/a", b"", 0))[0].err(), 0);
+    server.assert_ok(&mut client, &create("/a", b"", 0));
 }
 
 #[test]
@@ -119,24 +119,19 @@ fn requests_after_a_fatal_error_are_not_executed() {
     bytes.extend(client.encode(&create("/y", b"", 0)));
     server.deliver(client.conn, &bytes);
     server.run();
-    let codes: Vec<i32> = server
-        .receive(&mut client)
-        .iter()
-        .map(Received::err)
-        .collect();
-    assert_eq!(codes, [0, -115]);
+    assert_eq!(server.receive_codes(&mut client), [0, AUTH_FAILED]);
     assert!(server.closed.contains(&client.conn));
     let mut other = server.connect();
-    assert_eq!(server.ask(&mut other, &get("/x", false))[0].err(), 0);
-    assert_eq!(server.ask(&mut other, &get("/y", false))[0].err(), -101);
+    server.assert_ok(&mut other, &get("/x", false));
+    server.assert_code(&mut other, &get("/y", false), NO_NODE);
 }
 
 #[test]
 fn any_byte_but_zero_asks_for_a_watch() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    server.make(conn, "/a");
-    assert_eq!(server.code(conn, GET_DATA, &[text("/a"), vec![7]]), 0);
+    server.create_node(conn, "/a");
+    server.call_ok(conn, GET_DATA, &[text("/a"), vec![7]]);
     let sent = server.send(conn, &frame(2, SET_DATA, &[text("/a"), text("x"), int(-1)]));
     assert_eq!(replies(&sent)[0].xid, -1, "the watch fires");
 }
@@ -146,13 +141,13 @@ fn null_and_empty_data_are_different_and_survive_a_restart() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     for (path, data) in [("/null", null()), ("/empty", text(""))] {
-        let record = [text(path), data, open(), int(0)];
-        assert_eq!(server.code(conn, CREATE, &record), 0);
+        let record = [text(path), data, world_acl(), int(0)];
+        server.call_ok(conn, CREATE, &record);
     }
     for _ in 0..2 {
         let conn = server.connect().conn;
         for (path, length) in [("/null", -1), ("/empty", 0)] {
-            let reply = server.call(conn, GET_DATA, &[text(path), vec![0]]);
+            let reply = server.call(conn, GET_DATA, &[text(path), no_watch()]);
             assert_eq!(int_at(&reply.body, 0), length, "{path}");
             assert_eq!(int_at(&reply.body, 4 + 52), 0, "dataLength of {path}");
         }
@@ -164,16 +159,18 @@ fn null_and_empty_data_are_different_and_survive_a_restart() {
 fn malformed_utf8_is_not_a_marshalling_error() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    assert_eq!(server.code(conn, EXISTS, &[text(b"/\xff"), vec![0]]), -101);
-    let record = [text(b"/\xff"), text(""), open(), int(0)];
-    assert_eq!(
-        server.code(conn, CREATE, &record),
-        -8,
-        "U+FFFD is in no path"
-    );
+    server.call_fails(conn, EXISTS, &[text(b"/\xff"), no_watch()], NO_NODE);
+    let record = [text(b"/\xff"), text(""), world_acl(), int(0)];
+    let actual = server.code(conn, CREATE, &record);
+    assert_eq!(actual, BAD_ARGUMENTS, "U+FFFD is in no path");
     // Java writes a character above the BMP as two surrogates of three bytes each.
-    let surrogates = [text(b"/\xed\xa0\xbd\xed\xb8\x80"), text(""), open(), int(0)];
-    assert_eq!(server.code(conn, CREATE, &surrogates), -8);
+    let surrogates = [
+        text(b"/\xed\xa0\xbd\xed\xb8\x80"),
+        text(""),
+        world_acl(),
+        int(0),
+    ];
+    server.call_fails(conn, CREATE, &surrogates, BAD_ARGUMENTS);
 }
 
 #[test]
@@ -182,14 +179,11 @@ fn a_negative_count_other_than_minus_one_is_an_empty_vector() {
     let conn = server.connect().conn;
     for count in [-1, -5, 0] {
         let record = [text("/a"), text(""), int(count), int(0)];
-        assert_eq!(
-            server.code(conn, CREATE, &record),
-            -114,
-            "no entries: {count}"
-        );
+        let actual = server.code(conn, CREATE, &record);
+        assert_eq!(actual, INVALID_ACL, "no entries: {count}");
     }
     let watches = [long(0), int(-5), int(-5), int(-5)];
-    assert_eq!(server.code(conn, SET_WATCHES, &watches), 0);
+    server.call_ok(conn, SET_WATCHES, &watches);
 }
 
 #[test]
@@ -197,10 +191,12 @@ fn a_huge_count_is_a_marshalling_error_and_nothing_worse() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let record = [text("/a"), text(""), int(i32::MAX), int(0)];
-    assert_eq!(server.code(conn, CREATE, &record), -5);
-    assert_eq!(
-        server.code(conn, SET_WATCHES, &[long(0), int(i32::MAX)]),
-        -5
+    server.call_fails(conn, CREATE, &record, MARSHALLING_ERROR);
+    server.call_fails(
+        conn,
+        SET_WATCHES,
+        &[long(0), int(i32::MAX)],
+        MARSHALLING_ERROR,
     );
     assert!(!server.is_closed(conn));
 }
@@ -209,9 +205,9 @@ fn a_huge_count_is_a_marshalling_error_and_nothing_worse() {
 fn trailing_bytes_in_a_request_are_ignored() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    let record = [text("/a"), text(""), open(), int(0), text("and more")];
-    assert_eq!(server.code(conn, CREATE, &record), 0);
-    assert_eq!(server.code(conn, PING, &[text("a ping with a body")]), 0);
+    let record = [text("/a"), text(""), world_acl(), int(0), text("and more")];
+    server.call_ok(conn, CREATE, &record);
+    server.call_ok(conn, PING, &[text("a ping with a body")]);
 }
 
 #[test]
@@ -220,8 +216,8 @@ fn a_frame_over_the_limit_closes_the_connection_but_keeps_the_session() {
     let client = server.connect();
     let conn = client.conn;
     let longest = [&b"/"[..], &vec![b'x'; 1_048_575 - 8 - 4 - 1 - 1]].concat();
-    let code = server.code(conn, EXISTS, &[text(&longest), vec![0]]);
-    assert_eq!(code, -101, "the largest frame there is");
+    let code = server.code(conn, EXISTS, &[text(&longest), no_watch()]);
+    assert_eq!(code, NO_NODE, "the largest frame there is");
     let sent = server.send(conn, &int(1_048_576));
     assert_eq!(sent, [], "no reply");
     assert!(server.is_closed(conn));
@@ -258,7 +254,7 @@ fn internal_and_undefined_opcodes_are_unimplemented() {
     let mut server = Standalone::start();
     let before = {
         let conn = server.connect().conn;
-        server.make(conn, "/c");
+        server.create_node(conn, "/c");
         server.replica.applied().0
     };
     for (count, opcode) in [13, 0, -1, 20, -10, 10, 23, 99, i32::MIN]
@@ -267,7 +263,11 @@ fn internal_and_undefined_opcodes_are_unimplemented() {
     {
         let conn = server.connect().conn;
         let reply = server.call(conn, opcode, &[text("/c"), int(0)]);
-        assert_eq!((reply.xid, reply.zxid, reply.err), (1, -1, -6), "{opcode}");
+        assert_eq!(
+            (reply.xid, reply.zxid, reply.err),
+            (1, -1, UNIMPLEMENTED),
+            "{opcode}"
+        );
         assert_eq!(reply.body, [], "{opcode}");
         assert!(server.is_closed(conn), "{opcode}");
         let sessions = u64::try_from(count).expect("few") + 1;
@@ -285,9 +285,17 @@ fn a_record_that_ends_early_is_a_marshalling_error_without_a_body() {
     ];
     for opcode in record_ops {
         let reply = server.call(conn, opcode, &[vec![0, 0]]);
-        assert_eq!((reply.err, reply.body), (-5, vec![]), "{opcode}");
+        assert_eq!(
+            (reply.err, reply.body),
+            (MARSHALLING_ERROR, vec![]),
+            "{opcode}"
+        );
         let reply = server.call(conn, opcode, &[int(i32::MAX)]);
-        assert_eq!((reply.err, reply.body), (-5, vec![]), "{opcode}");
+        assert_eq!(
+            (reply.err, reply.body),
+            (MARSHALLING_ERROR, vec![]),
+            "{opcode}"
+        );
     }
     assert!(!server.is_closed(conn), "and the connection goes on");
     assert_eq!(server.replica.applied(), before, "no zxid is taken");
@@ -308,27 +316,28 @@ fn a_null_path_is_a_marshalling_error_except_in_set_data_and_set_acl() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let cases = [
-        (CREATE, vec![null(), text(""), open(), int(0)], -5),
-        (DELETE, vec![null(), int(-1)], -5),
-        (EXISTS, vec![null(), vec![0]], -5),
-        (GET_DATA, vec![null(), vec![0]], -5),
-        (SET_DATA, vec![null(), text(""), int(-1)], -8),
-        (GET_ACL, vec![null()], -5),
-        (SET_ACL, vec![null(), open(), int(-1)], -8),
-        (GET_CHILDREN, vec![null(), vec![0]], -5),
-        (GET_CHILDREN2, vec![null(), vec![0]], -5),
-        (COUNT_CHILDREN, vec![null()], -5),
+        (
+            CREATE,
+            vec![null(), text(""), world_acl(), int(0)],
+            MARSHALLING_ERROR,
+        ),
+        (DELETE, vec![null(), int(-1)], MARSHALLING_ERROR),
+        (EXISTS, vec![null(), no_watch()], MARSHALLING_ERROR),
+        (GET_DATA, vec![null(), no_watch()], MARSHALLING_ERROR),
+        (SET_DATA, vec![null(), text(""), int(-1)], BAD_ARGUMENTS),
+        (GET_ACL, vec![null()], MARSHALLING_ERROR),
+        (SET_ACL, vec![null(), world_acl(), int(-1)], BAD_ARGUMENTS),
+        (GET_CHILDREN, vec![null(), no_watch()], MARSHALLING_ERROR),
+        (GET_CHILDREN2, vec![null(), no_watch()], MARSHALLING_ERROR),
+        (COUNT_CHILDREN, vec![null()], MARSHALLING_ERROR),
     ];
     for (opcode, record, code) in cases {
         assert_eq!(server.code(conn, opcode, &record), code, "{opcode}");
     }
     let sync = server.call(conn, SYNC, &[null()]);
     assert_eq!((sync.err, sync.body), (0, null()), "sync echoes even that");
-    assert_eq!(
-        server.code(conn, GET_EPHEMERALS, &[null()]),
-        0,
-        "no prefix means all"
-    );
+    let actual = server.code(conn, GET_EPHEMERALS, &[null()]);
+    assert_eq!(actual, 0, "no prefix means all");
 }
 
 #[test]

@@ -1,7 +1,7 @@
-//! A standalone server whose config file gets `server.N` lines or `migrate.from`.
+//! Turning a standalone server into an ensemble member, by adding `server.N` lines or `migrate.from` to its config file.
 
 use crate::reconfig::write;
-use crate::stale_members::listing;
+use crate::stale_members::membership;
 use crate::support::*;
 use replica::{Migration, Notice};
 use zab_core::Role;
@@ -14,17 +14,17 @@ const STORAGE: Storage = Storage {
 
 /// The disk of a standalone server 1 that had a session, which created these nodes.
 fn standalone(paths: &[&str]) -> MemoryDisk {
-    let mut alone = Ensemble::start(1, STORAGE, 1);
-    let mut client = connect(&mut alone, 0);
+    let mut server = Ensemble::start(1, STORAGE, 1);
+    let mut client = connect(&mut server, 0);
     for path in paths {
-        write(&mut alone, 0, &mut client, path);
+        write(&mut server, 0, &mut client, path);
     }
-    alone.stop_server(0);
-    std::mem::take(alone.disk(0))
+    server.stop_server(0);
+    std::mem::take(server.disk(0))
 }
 
 /// Three stopped servers with empty disks.
-fn three(seed: u64) -> Ensemble {
+fn three_servers(seed: u64) -> Ensemble {
     let mut ensemble = Ensemble::start(3, STORAGE, seed);
     for index in 0..3 {
         wipe(&mut ensemble, index);
@@ -37,7 +37,7 @@ fn wipe(ensemble: &mut Ensemble, index: usize) {
     *ensemble.disk(index) = MemoryDisk::default();
 }
 
-fn has(ensemble: &mut Ensemble, index: usize, path: &str) -> bool {
+fn has_node(ensemble: &mut Ensemble, index: usize, path: &str) -> bool {
     ensemble.replica(index).observe().tree.stat(path).is_some()
 }
 
@@ -50,14 +50,14 @@ fn assert_none_serves(ensemble: &mut Ensemble) {
 #[test]
 pub(crate) fn a_standalone_server_grows_to_three_with_its_data_under_any_id() {
     for (seed, first) in (1..).zip(0..3) {
-        let mut ensemble = three(seed);
+        let mut ensemble = three_servers(seed);
         *ensemble.disk(first) = standalone(&["/kept"]);
         for later in 1..=3 {
             ensemble.start_server((first + later) % 3);
             ensemble.advance(TICK * 4);
         }
         ensemble.wait_until_all_serve();
-        assert!((0..3).all(|index| has(&mut ensemble, index, "/kept")));
+        assert!((0..3).all(|index| has_node(&mut ensemble, index, "/kept")));
         ensemble.stop_server(first);
         ensemble.wait_until_all_serve();
     }
@@ -65,14 +65,14 @@ pub(crate) fn a_standalone_server_grows_to_three_with_its_data_under_any_id() {
 
 #[test]
 fn the_only_member_of_a_static_ensemble_grows_to_two_and_then_three() {
-    let mut ensemble = three(1);
+    let mut ensemble = three_servers(1);
     let mut before = 0;
     for ids in [&[1][..], &[1, 2], &[1, 2, 3]] {
         for index in (0..ids.len()).rev() {
             if index < before {
                 ensemble.stop_server(index);
             }
-            ensemble.set_members(index, listing(ids, &[]));
+            ensemble.set_members(index, membership(ids, &[]));
             ensemble.start_server(index);
             ensemble.advance(TICK * 4);
         }
@@ -84,13 +84,13 @@ fn the_only_member_of_a_static_ensemble_grows_to_two_and_then_three() {
     assert!(
         ["/0", "/1", "/2"]
             .iter()
-            .all(|path| has(&mut ensemble, 2, path))
+            .all(|path| has_node(&mut ensemble, 2, path))
     );
 }
 
 #[test]
 pub(crate) fn a_grown_ensemble_that_loses_two_disks_does_not_grow_again() {
-    let mut ensemble = three(1);
+    let mut ensemble = three_servers(1);
     *ensemble.disk(0) = standalone(&["/kept"]);
     (0..3).for_each(|index| ensemble.start_server(index));
     ensemble.wait_until_all_serve();
@@ -121,16 +121,16 @@ pub(crate) fn standalone_data_in_place_of_a_lost_disk_does_not_vote() {
 
 #[test]
 pub(crate) fn directories_without_a_write_count_as_empty() {
-    let mut ensemble = three(1);
+    let mut ensemble = three_servers(1);
     for (index, paths) in [&[][..], &["/kept"], &[]].into_iter().enumerate() {
         *ensemble.disk(index) = standalone(paths);
         ensemble.start_server(index);
     }
     ensemble.wait_until_all_serve();
-    assert!((0..3).all(|index| has(&mut ensemble, index, "/kept")));
+    assert!((0..3).all(|index| has_node(&mut ensemble, index, "/kept")));
 
     for paths in [&[][..], &["/kept"]] {
-        let mut ensemble = three(1);
+        let mut ensemble = three_servers(1);
         *ensemble.disk(1) = standalone(paths);
         ensemble.set_migrate_from(1);
         ensemble.start_server(1);

@@ -44,7 +44,7 @@ fn a_client_that_is_ahead_of_the_server_is_closed_without_a_reply() {
 }
 
 /// Encodes a connect request. `rest` is everything after the session id.
-fn hello(version: i32, seen: i64, timeout_ms: i32, session: i64, rest: &[u8]) -> Vec<u8> {
+fn raw_connect(version: i32, seen: i64, timeout_ms: i32, session: i64, rest: &[u8]) -> Vec<u8> {
     let fields = [
         int(version),
         long(seen),
@@ -61,7 +61,7 @@ const PASSWORD: [u8; 16] = [0; 16];
 fn any_protocol_version_is_accepted_and_answered_with_zero() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
-    let sent = server.send(conn, &hello(99, 0, 9_000, 0, &text(PASSWORD)));
+    let sent = server.send(conn, &raw_connect(99, 0, 9_000, 0, &text(PASSWORD)));
     assert_eq!((int_at(&sent, 0), int_at(&sent, 4)), (36, 0));
 }
 
@@ -70,7 +70,7 @@ fn a_new_session_needs_no_password() {
     let mut server = Standalone::start();
     for password in [null(), text("")] {
         let conn = server.connect_raw();
-        let sent = server.send(conn, &hello(0, 0, 9_000, 0, &password));
+        let sent = server.send(conn, &raw_connect(0, 0, 9_000, 0, &password));
         assert_eq!(sent.len(), 4 + 36);
         assert_eq!(int_at(&sent, 8), 9_000);
         assert_eq!(int_at(&sent, 20), 16, "it is given one");
@@ -80,7 +80,7 @@ fn a_new_session_needs_no_password() {
 #[test]
 fn a_truncated_connect_request_closes_without_a_reply() {
     let mut server = Standalone::start();
-    let whole = hello(0, 0, 9_000, 0, &null());
+    let whole = raw_connect(0, 0, 9_000, 0, &null());
     assert_eq!(whole.len(), 4 + 28);
     for length in 0..28 {
         let conn = server.connect_raw();
@@ -105,7 +105,7 @@ fn a_timeout_is_clamped_between_twice_and_twenty_times_the_tick() {
         (i32::MAX, 40_000),
     ] {
         let conn = server.connect_raw();
-        let sent = server.send(conn, &hello(0, 0, asked, 0, &text(PASSWORD)));
+        let sent = server.send(conn, &raw_connect(0, 0, asked, 0, &text(PASSWORD)));
         assert_eq!(int_at(&sent, 8), granted, "{asked}");
     }
 }
@@ -117,14 +117,14 @@ fn last_zxid_seen_is_compared_as_a_signed_number() {
     for seen in [applied + 1, i64::MAX] {
         let conn = server.connect_raw();
         assert_eq!(
-            server.send(conn, &hello(0, seen, 9_000, 0, &text(PASSWORD))),
+            server.send(conn, &raw_connect(0, seen, 9_000, 0, &text(PASSWORD))),
             []
         );
         assert!(server.is_closed(conn));
     }
     for seen in [applied, 0, -1, i64::MIN] {
         let conn = server.connect_raw();
-        let sent = server.send(conn, &hello(0, seen, 9_000, 0, &text(PASSWORD)));
+        let sent = server.send(conn, &raw_connect(0, seen, 9_000, 0, &text(PASSWORD)));
         assert_eq!(sent.len(), 4 + 36, "{seen}");
     }
 }
@@ -134,7 +134,7 @@ fn requests_pipelined_after_a_handshake_are_answered_after_it() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
     let mut bytes = connect_request(SessionId::NONE, &PASSWORD);
-    bytes.extend(frame(1, CREATE, &[text("/a"), text(""), open(), int(0)]));
+    bytes.extend(frame(1, CREATE, &create_record("/a", PERSISTENT)));
     bytes.extend(frame(2, PING, &[]));
     let sent = server.send(conn, &bytes);
     let (response, rest) = sent.split_at(4 + 37);
@@ -160,7 +160,7 @@ fn the_timeout_of_a_resumed_session_is_negotiated_again() {
     let mut server = Standalone::start();
     let client = server.connect();
     let conn = server.connect_raw();
-    let connect_request = hello(0, 0, 6_000, client.session.0, &text(&client.password));
+    let connect_request = raw_connect(0, 0, 6_000, client.session.0, &text(&client.password));
     let sent = server.send(conn, &connect_request);
     assert_eq!(int_at(&sent, 8), 6_000);
     assert_eq!(long_at(&sent, 12), client.session.0);
@@ -181,7 +181,7 @@ fn an_unknown_session_or_wrong_password_gets_the_expired_response() {
         (client.session.0, null()),
     ] {
         let conn = server.connect_raw();
-        let sent = server.send(conn, &hello(0, 0, 9_000, session, &password));
+        let sent = server.send(conn, &raw_connect(0, 0, 9_000, session, &password));
         let refusal = [vec![0; 16], text(PASSWORD)].concat();
         assert_bytes(&sent, &to_hex(&text(refusal)));
         assert!(server.is_closed(conn));
@@ -202,7 +202,7 @@ fn a_read_only_client_gets_a_writable_session_from_a_healthy_server() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
     let rest = [text(PASSWORD), vec![1]].concat();
-    let sent = server.send(conn, &hello(0, 0, 9_000, 0, &rest));
+    let sent = server.send(conn, &raw_connect(0, 0, 9_000, 0, &rest));
     assert_eq!(sent.len(), 4 + 37);
     assert_eq!(sent.last(), Some(&0), "this server is not read-only");
 }

@@ -1,6 +1,6 @@
-//! Connections through a change of leader. Source: `zab.md` §14.1.
+//! Client connections are *held* (kept open) during an election, and lost writes are resubmitted. Source: `zab.md` §14.1.
 
-use crate::reconfig::change;
+use crate::reconfig::reconfig;
 use crate::support::*;
 use replica::{Config, HoldFailure, LocalSessions, Notice, ReadOnlyMode};
 use std::time::Duration;
@@ -8,59 +8,50 @@ use zab_core::Role;
 use zk_proto::Request;
 use zk_types::{Op, SessionId};
 
-const STORAGE: Storage = Storage {
-    snapshot_txns: 100_000,
-    window_bytes_max: 1 << 20,
-};
-
 /// The session timeout that clients of an [`Ensemble`] are granted.
 const TIMEOUT: Duration = Duration::from_secs(4);
-const MOMENT: Duration = Duration::from_millis(10);
-const NO_NODE: i32 = -101;
-const BAD_VERSION: i32 = -103;
-const NODE_EXISTS: i32 = -110;
+const MARGIN: Duration = Duration::from_millis(10);
 
 /// An ensemble with a client at one server.
 struct Fixture {
     ensemble: Ensemble,
-    at: usize,
+    server: usize,
     client: Client,
 }
 
 impl Fixture {
-    fn at(mut ensemble: Ensemble, at: usize) -> Self {
+    fn at(mut ensemble: Ensemble, server: usize) -> Self {
         ensemble.advance(TICK);
-        let client = connect(&mut ensemble, at);
+        let client = connect(&mut ensemble, server);
         Fixture {
             ensemble,
-            at,
+            server,
             client,
         }
     }
 
     fn at_follower(ensemble: Ensemble) -> Self {
-        let at = (ensemble.leader() + 1) % ensemble.len();
-        Fixture::at(ensemble, at)
+        let server = (ensemble.leader() + 1) % ensemble.len();
+        Fixture::at(ensemble, server)
     }
 
     fn of_three() -> Self {
-        Fixture::at_follower(Ensemble::start(3, STORAGE, 1))
+        Fixture::at_follower(Ensemble::start(3, NO_SNAPSHOTS, 1))
     }
 
     fn with(configure: impl Fn(&mut Config)) -> Self {
-        Fixture::at_follower(Ensemble::start_with(3, STORAGE, 1, configure))
+        Fixture::at_follower(Ensemble::start_with(3, NO_SNAPSHOTS, 1, configure))
     }
 
-    /// The follower that is not the client's server.
-    fn third(&self) -> usize {
-        3 - self.ensemble.leader() - self.at
+    fn other_follower(&self) -> usize {
+        3 - self.ensemble.leader() - self.server
     }
 
     /// The client's server forwards requests, and no other server runs.
     fn send(&mut self, requests: &[Request<'_>]) {
         let bytes = requests.iter().flat_map(|one| self.client.encode(one));
         let bytes: Vec<u8> = bytes.collect();
-        self.ensemble.send(self.at, self.client.conn, &bytes);
+        self.ensemble.send(self.server, self.client.conn, &bytes);
     }
 
     fn kill_leader(&mut self) -> usize {
@@ -72,32 +63,36 @@ impl Fixture {
 
     /// Suspends the client's server while the others run `meanwhile`.
     fn while_suspended(&mut self, meanwhile: impl FnOnce(&mut Ensemble)) {
-        let suspended = self.ensemble.suspend(self.at);
+        let suspended = self.ensemble.suspend(self.server);
         self.ensemble.run();
         meanwhile(&mut self.ensemble);
-        self.ensemble.resume(self.at, suspended);
+        self.ensemble.resume(self.server, suspended);
         self.ensemble.wait_until_all_serve();
     }
 
     /// The error codes of the replies since the last call.
     fn codes(&mut self) -> Vec<i32> {
         self.ensemble.run();
-        let received = self.ensemble.receive(self.at, &mut self.client);
+        let received = self.ensemble.receive(self.server, &mut self.client);
         received.iter().map(Received::err).collect()
     }
 
     fn is_open(&self) -> bool {
-        self.ensemble.is_open(self.at, self.client.conn)
+        self.ensemble.is_open(self.server, self.client.conn)
     }
 
-    fn has(&mut self, path: &str) -> bool {
-        self.ensemble.replica(self.at).tree().stat(path).is_some()
+    fn has_node(&mut self, path: &str) -> bool {
+        self.ensemble
+            .replica(self.server)
+            .tree()
+            .stat(path)
+            .is_some()
     }
 
     /// The reported hold outcomes: the number of resubmitted writes, or why connections were closed.
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other notice counts")]
     fn outcomes(&mut self) -> Vec<Result<usize, HoldFailure>> {
-        let notices = self.ensemble.notices(self.at).into_iter();
+        let notices = self.ensemble.notices(self.server).into_iter();
         let outcomes = notices.filter_map(|notice| match notice {
             Notice::ConnectionsKept { resubmitted, .. } => Some(Ok(resubmitted)),
             Notice::ConnectionsClosed { why, .. } => Some(Err(why)),
@@ -108,7 +103,7 @@ impl Fixture {
 
     fn assert_closed(&mut self, why: HoldFailure) {
         assert!(!self.is_open());
-        assert_eq!(self.ensemble.sent(self.at, self.client.conn), []);
+        assert_eq!(self.ensemble.sent(self.server, self.client.conn), []);
         assert_eq!(self.outcomes(), [Err(why)]);
     }
 }
@@ -117,14 +112,9 @@ fn stop_leader(ensemble: &mut Ensemble) {
     ensemble.stop_server(ensemble.leader());
 }
 
-fn sync() -> Request<'static> {
-    let path = Some("/".into());
-    Request::Sync { path }
-}
-
 #[test]
 fn requests_that_were_lost_with_the_leader_are_resubmitted_once_and_in_order() {
-    let observed = Fixture::at(Ensemble::start_with_observers(3, 1, STORAGE, 1), 3);
+    let observed = Fixture::at(Ensemble::start_with_observers(3, 1, NO_SNAPSHOTS, 1), 3);
     for mut fixture in [Fixture::of_three(), observed] {
         let both = [create("/a/b", b"", 0), set("/a", b"", 1)].map(|request| {
             let Request::Write(op) = request else {
@@ -139,7 +129,7 @@ fn requests_that_were_lost_with_the_leader_are_resubmitted_once_and_in_order() {
             get("/a/b", false),
             Request::Write(Op::Multi(both.into())),
             set("/a", b"", 0),
-            sync(),
+            sync("/"),
             get("/a/b", false),
         ]);
         fixture.kill_leader();
@@ -147,9 +137,9 @@ fn requests_that_were_lost_with_the_leader_are_resubmitted_once_and_in_order() {
             fixture.codes(),
             [NO_NODE, 0, 0, NO_NODE, 0, BAD_VERSION, 0, 0]
         );
-        assert!(fixture.has("/a/b"));
+        assert!(fixture.has_node("/a/b"));
         assert_eq!(fixture.outcomes(), [Ok(4)]);
-        let mntr = fixture.ensemble.word(fixture.at, b"mntr");
+        let mntr = fixture.ensemble.four_letters(fixture.server, b"mntr");
         assert!(mntr.contains("zk_connections_held\t1\n"), "{mntr}");
         assert!(mntr.contains("zk_held_connections_closed\t0\n"), "{mntr}");
     }
@@ -189,20 +179,20 @@ fn a_lost_refusal_before_an_applied_write_is_worked_out_again() {
 #[test]
 fn a_lost_refusal_that_no_longer_holds_closes_the_connection() {
     let mut fixture = Fixture::of_three();
-    let third = fixture.third();
-    let mut other = connect(&mut fixture.ensemble, third);
+    let other_follower = fixture.other_follower();
+    let mut other = connect(&mut fixture.ensemble, other_follower);
     fixture.send(&[delete("/a")]);
     let bytes = other.encode(&create("/a", b"", 0));
-    fixture.ensemble.send(third, other.conn, &bytes);
+    fixture.ensemble.send(other_follower, other.conn, &bytes);
     fixture.send(&[create("/b", b"", 0)]);
     fixture.while_suspended(stop_leader);
     fixture.assert_closed(HoldFailure::UnknownOutcome);
-    assert!(fixture.has("/a") && fixture.has("/b"));
+    assert!(fixture.has_node("/a") && fixture.has_node("/b"));
 }
 
 #[test]
 pub(crate) fn a_deposed_leader_keeps_its_clients_and_resubmits_rejected_writes() {
-    let ensemble = Ensemble::start(3, STORAGE, 1);
+    let ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     let (old, other) = (ensemble.leader(), (ensemble.leader() + 1) % 3);
     let mut fixture = Fixture::at(ensemble, old);
     let mut writer = connect(&mut fixture.ensemble, other);
@@ -222,15 +212,17 @@ pub(crate) fn a_deposed_leader_keeps_its_clients_and_resubmits_rejected_writes()
 #[test]
 fn watches_fire_for_what_was_missed() {
     let mut fixture = Fixture::of_three();
-    let third = fixture.third();
-    let mut other = connect(&mut fixture.ensemble, third);
+    let other_follower = fixture.other_follower();
+    let mut other = connect(&mut fixture.ensemble, other_follower);
     fixture.send(&[get("/", true)]);
     assert_eq!(fixture.codes(), [0]);
     fixture.while_suspended(|ensemble| {
-        ensemble.ask(third, &mut other, &set("/", b"", -1));
+        ensemble.ask(other_follower, &mut other, &set("/", b"", -1));
         stop_leader(ensemble);
     });
-    let received = fixture.ensemble.receive(fixture.at, &mut fixture.client);
+    let received = fixture
+        .ensemble
+        .receive(fixture.server, &mut fixture.client);
     let events: Vec<_> = received.iter().map(event_of).collect();
     assert_eq!(events, ["NodeDataChanged /"]);
 }
@@ -239,14 +231,17 @@ fn watches_fire_for_what_was_missed() {
 fn closing_a_session_is_answered_whether_or_not_the_old_leader_got_to_it() {
     for was_applied in [false, true] {
         let mut fixture = Fixture::of_three();
-        fixture.send(&[create("/e", b"", 1), Request::Write(Op::CloseSession)]);
+        fixture.send(&[
+            create("/e", b"", EPHEMERAL),
+            Request::Write(Op::CloseSession),
+        ]);
         if was_applied {
             fixture.while_suspended(stop_leader);
         } else {
             fixture.kill_leader();
         }
         assert_eq!(fixture.codes(), [0, 0]);
-        assert!(!fixture.is_open() && !fixture.has("/e"));
+        assert!(!fixture.is_open() && !fixture.has_node("/e"));
     }
 }
 
@@ -254,25 +249,25 @@ fn closing_a_session_is_answered_whether_or_not_the_old_leader_got_to_it() {
 fn a_handshake_in_flight_is_completed_by_the_next_leader() {
     for (resumes, was_applied) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut fixture = Fixture::of_three();
-        let third = fixture.third();
-        let earlier = connect(&mut fixture.ensemble, third);
+        let other_follower = fixture.other_follower();
+        let earlier = connect(&mut fixture.ensemble, other_follower);
         let bytes = match resumes {
             true => connect_request(earlier.session, &earlier.password),
             false => connect_request(SessionId::NONE, &[0; 16]),
         };
-        let (conn, _) = fixture.ensemble.handshake(fixture.at, &[]);
-        fixture.ensemble.send(fixture.at, conn, &bytes);
+        let (conn, _) = fixture.ensemble.handshake(fixture.server, &[]);
+        fixture.ensemble.send(fixture.server, conn, &bytes);
         if was_applied {
             fixture.while_suspended(stop_leader);
         } else {
             fixture.kill_leader();
         }
-        let answer = fixture.ensemble.sent(fixture.at, conn);
+        let answer = fixture.ensemble.sent(fixture.server, conn);
         fixture.client = Client::from_response(conn, &answer).expect("it is granted");
         assert_eq!(fixture.client.session == earlier.session, resumes);
-        fixture.send(&[create("/e", b"", 1)]);
+        fixture.send(&[create("/e", b"", EPHEMERAL)]);
         assert_eq!(fixture.codes(), [0]);
-        let sessions = fixture.ensemble.replica(fixture.at).sessions().len();
+        let sessions = fixture.ensemble.replica(fixture.server).sessions().len();
         assert_eq!(sessions, if resumes { 2 } else { 3 });
     }
 }
@@ -282,40 +277,42 @@ fn the_upgrade_of_a_local_session_is_repeated_with_its_write() {
     let mut fixture = Fixture::with(|config| config.sessions.local = LocalSessions::UntilEphemeral);
     fixture.send(&[
         create("/p", b"", 0),
-        create("/e", b"", 1),
-        create("/f", b"", 1),
+        create("/e", b"", EPHEMERAL),
+        create("/f", b"", EPHEMERAL),
     ]);
     fixture.kill_leader();
     assert_eq!(fixture.codes(), [0, 0, 0]);
-    let sessions = fixture.ensemble.replica(fixture.at).sessions();
+    let sessions = fixture.ensemble.replica(fixture.server).sessions();
     assert!(sessions.contains(fixture.client.session));
 }
 
 #[test]
 pub(crate) fn the_old_writes_of_a_session_that_moved_under_an_earlier_leader_are_dropped() {
     let mut fixture = Fixture::of_three();
-    let (at, third) = (fixture.at, fixture.third());
-    let suspended = fixture.ensemble.suspend(at);
+    let (server, other_follower) = (fixture.server, fixture.other_follower());
+    let suspended = fixture.ensemble.suspend(server);
     let (session, password) = (fixture.client.session, fixture.client.password.clone());
-    let moved = fixture.ensemble.connect(third, session, &password);
+    let moved = fixture.ensemble.connect(other_follower, session, &password);
     let mut moved = moved.expect("it is resumed");
-    let received = fixture.ensemble.ask(third, &mut moved, &get("/a", false));
+    let received = fixture
+        .ensemble
+        .ask(other_follower, &mut moved, &get("/a", false));
     assert_eq!(received[0].err(), NO_NODE);
     // Only the old leader knows the owner, and only the log outlives it.
     stop_leader(&mut fixture.ensemble);
-    fixture.ensemble.resume(at, suspended);
+    fixture.ensemble.resume(server, suspended);
     fixture.send(&[create("/a", b"", 0)]);
     fixture.ensemble.wait_until_all_serve();
-    assert!(!fixture.is_open() && !fixture.has("/a"));
+    assert!(!fixture.is_open() && !fixture.has_node("/a"));
     let received = fixture
         .ensemble
-        .ask(third, &mut moved, &create("/a", b"", 0));
+        .ask(other_follower, &mut moved, &create("/a", b"", 0));
     assert_eq!(received[0].err(), 0);
 }
 
 #[test]
 fn a_connection_survives_two_elections_of_which_its_server_misses_the_first() {
-    let mut fixture = Fixture::at(Ensemble::start(5, STORAGE, 1), 0);
+    let mut fixture = Fixture::at(Ensemble::start(5, NO_SNAPSHOTS, 1), 0);
     assert_ne!(fixture.ensemble.leader(), 0);
     fixture.send(&[create("/a", b"", 0)]);
     fixture.while_suspended(|ensemble| {
@@ -330,21 +327,21 @@ fn a_connection_survives_two_elections_of_which_its_server_misses_the_first() {
 #[test]
 fn nothing_is_answered_without_a_leader_and_a_third_of_the_timeout_is_the_limit() {
     let mut fixture = Fixture::of_three();
-    fixture.ensemble.stop_server(fixture.third());
+    fixture.ensemble.stop_server(fixture.other_follower());
     stop_leader(&mut fixture.ensemble);
     fixture.send(&[Request::Ping, get("/", false)]);
-    fixture.ensemble.advance(TIMEOUT / 3 - MOMENT);
+    fixture.ensemble.advance(TIMEOUT / 3 - MARGIN);
     assert!(fixture.is_open());
-    fixture.ensemble.advance(MOMENT * 2);
+    fixture.ensemble.advance(MARGIN * 2);
     fixture.assert_closed(HoldFailure::Timeout);
 }
 
 #[test]
 fn a_server_that_was_out_of_touch_for_long_holds_nothing() {
     let mut fixture = Fixture::of_three();
-    let suspended = fixture.ensemble.suspend(fixture.at);
+    let suspended = fixture.ensemble.suspend(fixture.server);
     fixture.ensemble.advance(TIMEOUT * 2 / 3);
-    fixture.ensemble.resume(fixture.at, suspended);
+    fixture.ensemble.resume(fixture.server, suspended);
     fixture.ensemble.run();
     fixture.assert_closed(HoldFailure::Timeout);
 }
@@ -356,7 +353,7 @@ fn a_client_that_only_pings_is_held_however_old_its_connection_is() {
         fixture.send(&[Request::Ping]);
         fixture.ensemble.advance(TIMEOUT / 3);
     }
-    fixture.ensemble.word(fixture.at, b"crst");
+    fixture.ensemble.four_letters(fixture.server, b"crst");
     fixture.kill_leader();
     assert_eq!(fixture.outcomes(), [Ok(0)]);
 }
@@ -368,7 +365,13 @@ fn broken_links_do_not_keep_a_silent_client_alive() {
         fixture.ensemble.advance(TIMEOUT / 4);
         fixture.while_suspended(|_| ());
     }
-    assert!(fixture.ensemble.replica(fixture.at).sessions().is_empty());
+    assert!(
+        fixture
+            .ensemble
+            .replica(fixture.server)
+            .sessions()
+            .is_empty()
+    );
 }
 
 #[test]
@@ -378,13 +381,13 @@ fn a_snapshot_closes_held_connections() {
         window_bytes_max: 1_000,
     };
     let mut fixture = Fixture::at_follower(Ensemble::start(3, storage, 1));
-    let third = fixture.third();
-    let mut other = connect(&mut fixture.ensemble, third);
+    let other_follower = fixture.other_follower();
+    let mut other = connect(&mut fixture.ensemble, other_follower);
     fixture.send(&[create("/a", b"", 0)]);
     fixture.while_suspended(|ensemble| {
         stop_leader_and_restart(ensemble);
         for _ in 0..20 {
-            ensemble.ask(third, &mut other, &set("/", &[0; 200], -1));
+            ensemble.ask(other_follower, &mut other, &set("/", &[0; 200], -1));
         }
     });
     fixture.assert_closed(HoldFailure::Snapshot);
@@ -403,15 +406,15 @@ fn read_only_mode_closes_held_connections() {
         config.sessions.read_only = ReadOnlyMode::On;
         config.session_timeout_max = Duration::from_secs(10);
     });
-    fixture.ensemble.stop_server(fixture.third());
+    fixture.ensemble.stop_server(fixture.other_follower());
     stop_leader(&mut fixture.ensemble);
-    fixture.ensemble.advance(Duration::from_secs(2) + MOMENT);
+    fixture.ensemble.advance(Duration::from_secs(2) + MARGIN);
     fixture.assert_closed(HoldFailure::NotServing);
 }
 
 #[test]
 fn a_leader_that_does_not_log_moves_closes_connections_when_it_comes_and_when_it_goes() {
-    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     ensemble.switch_off_holding(1);
     ensemble.stop_server(1);
     ensemble.start_server(1);
@@ -421,7 +424,7 @@ fn a_leader_that_does_not_log_moves_closes_connections_when_it_comes_and_when_it
     let first = fixture.kill_leader();
     assert_eq!(fixture.ensemble.leader(), 1);
     fixture.assert_closed(HoldFailure::UnsupportedLeader);
-    assert!(!fixture.has("/a"));
+    assert!(!fixture.has_node("/a"));
     fixture.ensemble.start_server(first);
     fixture.client = connect(&mut fixture.ensemble, 0);
     fixture.kill_leader();
@@ -430,7 +433,7 @@ fn a_leader_that_does_not_log_moves_closes_connections_when_it_comes_and_when_it
 
 #[test]
 fn an_observer_resubmits_nothing_that_its_old_master_may_still_relay() {
-    let mut ensemble = crate::observers::fed();
+    let mut ensemble = crate::observers::with_observer_masters();
     let mut idle = connect(&mut ensemble, 3);
     let mut fixture = Fixture::at(ensemble, 3);
     let master = crate::observers::master(&fixture.ensemble);
@@ -449,7 +452,8 @@ fn an_observer_resubmits_nothing_that_its_old_master_may_still_relay() {
 #[test]
 fn the_rollover_of_the_zxid_counter_goes_unnoticed() {
     for servers in [1, 3] {
-        let ensemble = Ensemble::start_with(servers, STORAGE, 1, |config| config.counter_max = 7);
+        let ensemble =
+            Ensemble::start_with(servers, NO_SNAPSHOTS, 1, |config| config.counter_max = 7);
         let mut fixture = Fixture::at_follower(ensemble);
         let writes: Vec<_> = (0..30).map(|version| set("/", b"", version)).collect();
         fixture.send(&writes);
@@ -461,12 +465,18 @@ fn the_rollover_of_the_zxid_counter_goes_unnoticed() {
 
 #[test]
 fn removing_the_leader_goes_unnoticed_at_other_servers() {
-    let mut fixture = Fixture::at_follower(Ensemble::start_growing(3, 3, STORAGE, 1));
+    let mut fixture = Fixture::at_follower(Ensemble::start_growing(3, 3, NO_SNAPSHOTS, 1));
     let leader = fixture.ensemble.leader();
-    let mut operator = connect(&mut fixture.ensemble, fixture.at);
+    let mut operator = connect(&mut fixture.ensemble, fixture.server);
     let leaving = (leader + 1).to_string();
     let ensemble = &mut fixture.ensemble;
-    let (code, _) = change(ensemble, fixture.at, &mut operator, None, Some(&leaving));
+    let (code, _) = reconfig(
+        ensemble,
+        fixture.server,
+        &mut operator,
+        None,
+        Some(&leaving),
+    );
     assert_eq!(code, 0);
     fixture.send(&[create("/a", b"", 0)]);
     fixture.ensemble.wait_until_all_serve();

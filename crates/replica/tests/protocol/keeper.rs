@@ -59,6 +59,11 @@ fn reply_text(received: &[Received]) -> String {
     }
 }
 
+fn only_code(received: &[Received]) -> i32 {
+    assert_eq!(received.len(), 1, "{received:?}");
+    received[0].err()
+}
+
 /// A client that has enabled the extensions by reading the feature flags.
 fn keeper_client(server: &mut Standalone) -> Client {
     let mut client = server.connect();
@@ -72,7 +77,7 @@ fn with_tree() -> (Standalone, Client) {
     for path in ["/a", "/a/b", "/a/b/c", "/a/d"] {
         server.ask(&mut client, &create(path, b"data", 0));
     }
-    server.ask(&mut client, &create("/a/e", b"", 1));
+    server.ask(&mut client, &create("/a/e", b"", EPHEMERAL));
     (server, client)
 }
 
@@ -92,10 +97,7 @@ fn keeper_flags_and_version_are_readable_but_not_listed() {
     assert_eq!(data(&bytes_max), b"67108864");
     let version = server.ask(&mut client, &get("/keeper/api_version", false));
     assert_eq!(data(&version), b"3");
-    let children = Request::GetChildren {
-        path: Some("/".into()),
-        watch: false,
-    };
+    let children = get_children("/", false);
     assert_eq!(
         reply_text(&server.ask(&mut client, &children)),
         r#"Names(["zookeeper"])"#,
@@ -103,11 +105,11 @@ fn keeper_flags_and_version_are_readable_but_not_listed() {
     );
     assert_eq!(
         server.ask(&mut client, &get("/keeper", false))[0].err(),
-        -101,
+        NO_NODE,
         "the parent does not exist, so that clients create it"
     );
     for path in ["/keeper", "/keeper/own"] {
-        assert_eq!(server.ask(&mut client, &create(path, b"", 0))[0].err(), 0);
+        server.assert_ok(&mut client, &create(path, b"", 0));
     }
 }
 
@@ -130,7 +132,8 @@ fn multi_read_extensions_need_the_feature_flags_to_be_read() {
             filter: ListFilter::Ephemeral,
         }),
     ]);
-    assert_eq!(reply_text(&server.ask(&mut client, &reads)), "-5");
+    let received = server.ask(&mut client, &reads);
+    assert_eq!(only_code(&received), MARSHALLING_ERROR);
     server.ask(&mut client, &get("/keeper/feature_flags", false));
     let received = server.ask(&mut client, &reads);
     let Response::Multi(results) = received[0].response() else {
@@ -180,7 +183,8 @@ fn keeper_operations_are_unknown_until_the_flags_are_read() {
             panic!("a creation is a write")
         };
         let multi = Request::Write(Op::Multi(vec![first, part]));
-        assert_eq!(reply_text(&server.ask(&mut client, &multi)), "-5");
+        let received = server.ask(&mut client, &multi);
+        assert_eq!(only_code(&received), MARSHALLING_ERROR);
     }
     for request in [
         Request::Write(delete_recursive("/a", 100)),
@@ -189,15 +193,12 @@ fn keeper_operations_are_unknown_until_the_flags_are_read() {
     ] {
         let mut client = server.connect();
         let received = server.ask(&mut client, &request);
-        assert_eq!(received[0].err(), -6);
+        assert_eq!(received[0].err(), UNIMPLEMENTED);
         assert_eq!(received[0].zxid(), ReplyHeader::NO_ZXID);
         assert!(server.closed.contains(&client.conn), "{request:?}");
     }
-    assert_eq!(server.ask(&mut client, &get("/a/d", false))[0].err(), 0);
-    assert_eq!(
-        server.ask(&mut client, &get("/first", false))[0].err(),
-        -101
-    );
+    server.assert_ok(&mut client, &get("/a/d", false));
+    server.assert_code(&mut client, &get("/first", false), NO_NODE);
 }
 
 #[test]
@@ -291,16 +292,16 @@ fn listings_respect_acls() {
         })
     };
     for (request, code) in [
-        (page("/secret"), -102),
-        (list("/secret", ListFilter::All), -102),
-        (in_full("/secret", false, false), -102),
-        (recursive("/secret"), -102),
+        (page("/secret"), NO_AUTH),
+        (list("/secret", ListFilter::All), NO_AUTH),
+        (in_full("/secret", false, false), NO_AUTH),
+        (recursive("/secret"), NO_AUTH),
         (page("/a"), 0),
         (list("/a", ListFilter::All), 0),
         (in_full("/a", false, false), 0),
-        (in_full("/a", true, false), -102),
-        (in_full("/a", false, true), -102),
-        (list("/a", ListFilter::Persistent), -102),
+        (in_full("/a", true, false), NO_AUTH),
+        (in_full("/a", false, true), NO_AUTH),
+        (list("/a", ListFilter::Persistent), NO_AUTH),
     ] {
         let received = server.ask(&mut client, &request);
         assert_eq!(received[0].err(), code, "{request:?}");
@@ -417,10 +418,10 @@ fn keeper_clients_create_ttl_nodes_and_containers_without_extended_types() {
             ttl_ms: if call == CreateCall::Ttl { 60_000 } else { -1 },
         })
     };
-    let ttl = |path| create(path, CreateCall::Ttl, 5);
+    let ttl = |path| create(path, CreateCall::Ttl, TTL);
     let mut ask = |client: &mut Client, op| server.ask(client, &Request::Write(op))[0].clone();
-    assert_eq!(ask(&mut other, ttl("/a")).err(), -6);
-    for op in [ttl("/a"), create("/c", CreateCall::Container, 4)] {
+    assert_eq!(ask(&mut other, ttl("/a")).err(), UNIMPLEMENTED);
+    for op in [ttl("/a"), create("/c", CreateCall::Container, CONTAINER)] {
         let received = ask(&mut keeper, op);
         assert!(matches!(received.response(), Response::PathStat { .. }));
     }
@@ -447,11 +448,8 @@ fn a_recursive_delete_is_atomic_and_fires_every_watch() {
     };
     server.ask(&mut other, &watch);
     let delete = Request::Write(delete_recursive("/a", 4));
-    assert_eq!(
-        reply_text(&server.ask(&mut client, &delete)),
-        "-111",
-        "there are five"
-    );
+    let received = server.ask(&mut client, &delete);
+    assert_eq!(only_code(&received), NOT_EMPTY, "there are five");
     let delete = Request::Write(delete_recursive("/a", 5));
     assert_eq!(reply_text(&server.ask(&mut client, &delete)), "Void");
     let events: Vec<String> = server
@@ -463,17 +461,15 @@ fn a_recursive_delete_is_atomic_and_fires_every_watch() {
         events,
         ["/a/e", "/a/d", "/a/b/c", "/a/b", "/a"].map(|path| format!("NodeDeleted {path}"))
     );
-    assert_eq!(
-        reply_text(&server.ask(&mut client, &get("/a", false))),
-        "-101"
-    );
+    let received = server.ask(&mut client, &get("/a", false));
+    assert_eq!(only_code(&received), NO_NODE);
     assert_eq!(
         reply_text(&server.ask(&mut client, &delete)),
         "Void",
         "what is gone may be deleted again"
     );
     let delete = Request::Write(delete_recursive("/zookeeper", 100));
-    assert_eq!(reply_text(&server.ask(&mut client, &delete)), "-8");
+    assert_eq!(only_code(&server.ask(&mut client, &delete)), BAD_ARGUMENTS);
 }
 
 #[test]
@@ -502,10 +498,8 @@ fn try_delete_succeeds_when_it_cannot_delete() {
     }
     let request = Request::Write(try_delete("/a/d", 0));
     assert_eq!(reply_text(&server.ask(&mut client, &request)), "Void");
-    assert_eq!(
-        reply_text(&server.ask(&mut client, &get("/a/d", false))),
-        "-101"
-    );
+    let received = server.ask(&mut client, &get("/a/d", false));
+    assert_eq!(only_code(&received), NO_NODE);
 }
 
 #[test]
@@ -583,10 +577,8 @@ fn checks_work_as_reads_and_as_guards_in_a_multi() {
         stat: check_stat(2),
     });
     assert_eq!(reply_text(&server.ask(&mut client, &check)), "Void");
-    assert_eq!(
-        reply_text(&server.ask(&mut client, &get("/a/b", false))),
-        "-101"
-    );
+    let received = server.ask(&mut client, &get("/a/b", false));
+    assert_eq!(only_code(&received), NO_NODE);
 }
 
 #[test]
@@ -609,7 +601,7 @@ fn keeper_transactions_survive_a_restart() {
             answer
         );
     }
-    assert_eq!(server.ask(&mut client, &get("/kept", false))[0].err(), 0);
+    server.assert_ok(&mut client, &get("/kept", false));
 }
 
 /// Creates `/wide` with `count` children.
@@ -643,7 +635,7 @@ fn a_multi_read_that_visits_too_many_children_is_rejected() {
         server.ask(&mut client, &Request::MultiRead(parts))[0].err()
     };
     assert_eq!(lists(400), 0);
-    assert_eq!(lists(450), -5);
+    assert_eq!(lists(450), MARSHALLING_ERROR);
 }
 
 #[test]
@@ -660,8 +652,8 @@ fn a_list_with_stats_counts_names_and_stats_too() {
             data,
         })
     };
-    assert_eq!(server.ask(&mut client, &with(true, false))[0].err(), -5);
-    assert_eq!(server.ask(&mut client, &with(false, true))[0].err(), 0);
+    server.assert_code(&mut client, &with(true, false), MARSHALLING_ERROR);
+    server.assert_ok(&mut client, &with(false, true));
 }
 
 #[test]
@@ -680,15 +672,11 @@ fn keeper_clients_may_send_longer_multi_reads() {
     assert_eq!(results.len(), 60_000);
     assert!(server.ask(&mut other, &many).is_empty());
     let path = format!("/{}", "a".repeat(1_100_000));
-    assert_eq!(
-        reply_text(&server.ask(&mut keeper, &get(&path, false))),
-        "-8"
-    );
+    let received = server.ask(&mut keeper, &get(&path, false));
+    assert_eq!(only_code(&received), BAD_ARGUMENTS);
     let data = vec![7; 1_100_000];
-    assert_eq!(
-        reply_text(&server.ask(&mut keeper, &create("/large", &data, 0))),
-        "-8"
-    );
+    let received = server.ask(&mut keeper, &create("/large", &data, 0));
+    assert_eq!(only_code(&received), BAD_ARGUMENTS);
     assert_eq!(server.closed, [other.conn], "the Keeper client stays");
 }
 
@@ -721,7 +709,7 @@ fn a_multi_read_that_is_refused_sets_no_watch() {
     };
     let parts = [vec![watched], vec![big; 135]].concat();
     let received = server.ask(&mut client, &Request::MultiRead(parts));
-    assert_eq!(reply_text(&received), "-5");
+    assert_eq!(only_code(&received), MARSHALLING_ERROR);
     let received = server.ask(&mut client, &set("/a", b"new", -1));
     assert_eq!(received.len(), 1, "only the answer: {received:?}");
 }

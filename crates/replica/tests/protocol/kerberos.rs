@@ -98,7 +98,7 @@ fn a_refused_or_anonymous_ticket_ends_the_connection() {
         let mut server = server();
         let mut client = server.connect();
         let received = ask(&mut server, &mut client, TICKET, &answer);
-        assert_eq!(received[0].err(), -115);
+        assert_eq!(received[0].err(), AUTH_FAILED);
         assert!(server.closed.contains(&client.conn));
     }
 }
@@ -111,13 +111,13 @@ fn an_invalid_ticket_keeps_the_connection_unless_sasl_is_enforced() {
     let received = ask(&mut server, &mut client, TICKET, &refused);
     assert_eq!(received[0].err(), 0);
     assert_eq!(received[0].response(), Response::Sasl(None));
-    assert_eq!(server.ask(&mut client, &Request::WhoAmI)[0].err(), 0);
+    server.assert_ok(&mut client, &Request::WhoAmI);
     assert!(!server.closed.contains(&client.conn));
 
     let mut server = server_with(AfterFailure::GoOn, &["sasl"]);
     let mut client = server.connect();
     let received = ask(&mut server, &mut client, TICKET, &refused);
-    assert_eq!(received[0].err(), -124);
+    assert_eq!(received[0].err(), AUTH_REQUIRED);
     assert!(server.closed.contains(&client.conn));
 }
 

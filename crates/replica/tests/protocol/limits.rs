@@ -18,10 +18,7 @@ fn a_small_request_for_gigabytes_is_refused() {
             watch: false,
         })
         .collect();
-    assert_eq!(
-        server.ask(&mut client, &Request::MultiRead(parts))[0].err(),
-        -5
-    );
+    server.assert_code(&mut client, &Request::MultiRead(parts), MARSHALLING_ERROR);
 }
 
 #[test]
@@ -30,10 +27,7 @@ fn replies_after_a_write_wait_for_a_slow_reader() {
     let mut client = server.connect();
     let data = vec![7; 1_000_000];
     server.ask(&mut client, &create("/big", &data, 0));
-    server.input(Input::ClientSent {
-        conn: client.conn,
-        bytes: usize::MAX,
-    });
+    server.report_sent(client.conn, usize::MAX);
     let mut bytes = client.encode(&create("/small", b"", 0));
     for _ in 0..200 {
         bytes.extend(client.encode(&get("/big", false)));
@@ -45,10 +39,7 @@ fn replies_after_a_write_wait_for_a_slow_reader() {
         let batch = server.receive(&mut client);
         assert!(batch.len() < 10, "{} replies at once", batch.len());
         received += batch.len();
-        server.input(Input::ClientSent {
-            conn: client.conn,
-            bytes: 8_000_000,
-        });
+        server.report_sent(client.conn, 8_000_000);
         server.run();
     }
     assert_eq!(received, 201);
@@ -65,10 +56,7 @@ fn a_slow_reader_keeps_its_session() {
     // The connection is paused, so pings could not keep the session alive.
     for _ in 0..20 {
         server.advance(Duration::from_secs(2));
-        server.input(Input::ClientSent {
-            conn: client.conn,
-            bytes: 10_000,
-        });
+        server.report_sent(client.conn, 10_000);
         server.run();
     }
     assert_eq!(server.closed, []);
@@ -100,7 +88,7 @@ fn expensive_reads_yield_to_other_clients() {
     send(&mut server, &mut many, &vec![count_children(); 400]);
     send(&mut server, &mut other, &[get("/p", false)]);
     server.input(Input::BatchEnd);
-    assert_eq!(codes(&mut server, &mut other), [0]);
+    assert_eq!(server.receive_codes(&mut other), [0]);
     let mut answered = server.receive(&mut many).len();
     while answered < 400 {
         server.input(Input::Timeout);
@@ -161,7 +149,7 @@ fn more_identities_than_a_request_may_carry_are_refused() {
             auth: Some(credentials.into()),
         }),
     );
-    assert_eq!(received[0].err(), -115);
+    assert_eq!(received[0].err(), AUTH_FAILED);
 }
 
 fn limited(limits: Limits) -> Standalone {
@@ -174,10 +162,6 @@ fn send(server: &mut Standalone, client: &mut Client, requests: &[Request<'_>]) 
     let encoded = requests.iter().map(|request| client.encode(request));
     let bytes: Vec<u8> = encoded.flatten().collect();
     server.deliver(client.conn, &bytes);
-}
-
-fn codes(server: &mut Standalone, client: &mut Client) -> Vec<i32> {
-    server.receive(client).iter().map(Received::err).collect()
 }
 
 #[test]
@@ -219,19 +203,13 @@ fn requests_above_the_limit_wait_and_are_carried_out_in_their_order() {
         &mut two,
         &[get("/a", false), create("/b/c", b"", 0)],
     );
-    assert!(
-        server
-            .four_letters("mntr")
-            .contains("zk_request_throttle_wait_count\t4\n")
-    );
+    let metrics = server.four_letters("mntr");
+    assert!(metrics.contains("zk_request_throttle_wait_count\t4\n"));
     server.run();
-    assert_eq!(codes(&mut server, &mut one), [0, 0, 0]);
-    assert_eq!(codes(&mut server, &mut two), [0, 0]);
-    assert!(
-        server
-            .four_letters("mntr")
-            .contains("zk_request_throttle_queue_size\t0\n")
-    );
+    assert_eq!(server.receive_codes(&mut one), [0, 0, 0]);
+    assert_eq!(server.receive_codes(&mut two), [0, 0]);
+    let metrics = server.four_letters("mntr");
+    assert!(metrics.contains("zk_request_throttle_queue_size\t0\n"));
 }
 
 #[test]
@@ -253,13 +231,13 @@ fn requests_throttled_too_long_fail_except_ping_and_close() {
     send(&mut server, &mut client, &requests);
     server.now += Duration::from_millis(101);
     server.run();
-    assert_eq!(codes(&mut server, &mut client), [0, -127, 0, -127, 0]);
-    assert_eq!(server.closed, [client.conn]);
-    assert!(
-        server
-            .four_letters("mntr")
-            .contains("zk_throttled_ops\t2\n")
+    assert_eq!(
+        server.receive_codes(&mut client),
+        [0, THROTTLED, 0, THROTTLED, 0]
     );
+    assert_eq!(server.closed, [client.conn]);
+    let metrics = server.four_letters("mntr");
+    assert!(metrics.contains("zk_throttled_ops\t2\n"));
 }
 
 #[test]
@@ -274,7 +252,7 @@ fn a_request_throttled_beyond_the_session_timeout_closes_its_connection() {
     send(&mut server, &mut client, &requests);
     server.now += Duration::from_millis(10_001);
     server.run();
-    assert_eq!(codes(&mut server, &mut client), [0]);
+    assert_eq!(server.receive_codes(&mut client), [0]);
     assert_eq!(server.closed, [client.conn]);
 }
 
@@ -293,8 +271,8 @@ fn closing_a_connection_drops_its_throttled_requests() {
     send(&mut server, &mut two, &[create("/c", b"", 0)]);
     server.input(Input::ClientClosed { conn: one.conn });
     server.run();
-    assert_eq!(codes(&mut server, &mut two), [0]);
-    assert_eq!(server.ask(&mut two, &get("/b", false))[0].err(), -101);
+    assert_eq!(server.receive_codes(&mut two), [0]);
+    server.assert_code(&mut two, &get("/b", false), NO_NODE);
 }
 
 #[test]
@@ -321,10 +299,7 @@ fn a_throttled_write_does_not_overtake_a_read() {
                 lengths.push(data.map(|data| data.len()));
             }
         }
-        server.input(Input::ClientSent {
-            conn: slow.conn,
-            bytes: sent.len(),
-        });
+        server.report_sent(slow.conn, sent.len());
     }
     assert_eq!(lengths, [Some(1 << 19); 20]);
 }
@@ -345,16 +320,13 @@ fn a_stalled_client_does_not_block_others() {
     send(&mut server, &mut other, &[create("/a", b"", 0)]);
     send(&mut server, &mut stalled, &reads);
     server.run();
-    assert_eq!(codes(&mut server, &mut other), [0]);
+    assert_eq!(server.receive_codes(&mut other), [0]);
     let metrics = server.four_letters("mntr");
     assert!(metrics.contains("zk_request_throttle_queue_size\t0\n"));
     let mut answers = 0;
     while let Some(sent) = server.sent.remove(&stalled.conn) {
         answers += stalled.decode(&sent).len();
-        server.input(Input::ClientSent {
-            conn: stalled.conn,
-            bytes: sent.len(),
-        });
+        server.report_sent(stalled.conn, sent.len());
         server.run();
     }
     assert_eq!(answers, 51);
@@ -377,20 +349,17 @@ fn exceeding_the_large_request_limit_closes_the_connection() {
         &[create("/a", &data, 0), create("/s", b"", 0)],
     );
     server.run();
-    assert_eq!(codes(&mut server, &mut client), [0, 0]);
+    assert_eq!(server.receive_codes(&mut client), [0, 0]);
     send(
         &mut server,
         &mut client,
         &[create("/b", &data, 0), create("/c", &data, 0)],
     );
     server.run();
-    assert_eq!(codes(&mut server, &mut client), [0]);
+    assert_eq!(server.receive_codes(&mut client), [0]);
     assert_eq!(server.closed, [client.conn]);
-    assert!(
-        server
-            .four_letters("mntr")
-            .contains("zk_large_requests_rejected\t1\n")
-    );
+    let metrics = server.four_letters("mntr");
+    assert!(metrics.contains("zk_large_requests_rejected\t1\n"));
 }
 
 #[test]
@@ -413,15 +382,9 @@ fn the_largest_writable_data_fits_in_a_reply() {
     server.ask(&mut client, &create("/a", b"", 0));
     let bytes_max = config().frame_bytes_max;
     let data = vec![7; bytes_max - 87];
-    assert_eq!(server.ask(&mut client, &set("/a", &data, -1))[0].err(), -8);
-    assert_eq!(
-        server.ask(&mut client, &create("/b", &data[..], 0))[0].err(),
-        -8
-    );
-    assert_eq!(
-        server.ask(&mut client, &set("/a", &data[1..], -1))[0].err(),
-        0
-    );
+    server.assert_code(&mut client, &set("/a", &data, -1), BAD_ARGUMENTS);
+    server.assert_code(&mut client, &create("/b", &data[..], 0), BAD_ARGUMENTS);
+    server.assert_ok(&mut client, &set("/a", &data[1..], -1));
     let conn = client.conn;
     let request = client.encode(&get("/a", false));
     server.deliver(conn, &request);
@@ -439,19 +402,16 @@ fn a_list_that_clients_in_java_cannot_read_is_reported() {
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
     let mut client = server.connect();
     server.ask(&mut client, &create("/many", b"", 0));
-    let list = Request::GetChildren {
-        path: Some("/many".into()),
-        watch: false,
-    };
+    let list = get_children("/many", false);
     for child in 0..100 {
         let path = format!("/many/child-{child:03}");
-        assert_eq!(server.ask(&mut client, &create(&path, b"", 0))[0].err(), 0);
+        server.assert_ok(&mut client, &create(&path, b"", 0));
         if child == 50 {
-            assert_eq!(server.ask(&mut client, &list)[0].err(), 0);
+            server.assert_ok(&mut client, &list);
             assert_eq!(server.next_notice(), None);
         }
     }
-    assert_eq!(server.ask(&mut client, &list)[0].err(), 0);
+    server.assert_ok(&mut client, &list);
     let Some(Notice::LongAnswer { path, bytes, .. }) = server.next_notice() else {
         panic!("nothing was reported");
     };

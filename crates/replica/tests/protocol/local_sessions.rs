@@ -5,19 +5,16 @@ use replica::LocalSessions;
 use zk_proto::Request;
 use zk_types::Op;
 
-fn three(local: LocalSessions) -> Ensemble {
-    let storage = Storage {
-        snapshot_txns: 100_000,
-        window_bytes_max: 1 << 20,
-    };
-    let mut ensemble = Ensemble::start_with(3, storage, 1, |config| config.sessions.local = local);
+fn three_servers(local: LocalSessions) -> Ensemble {
+    let mut ensemble =
+        Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| config.sessions.local = local);
     ensemble.advance(TICK);
     ensemble
 }
 
 #[test]
 fn a_local_session_takes_no_zxid_to_begin_and_none_to_end_and_may_write() {
-    let mut ensemble = three(LocalSessions::Always);
+    let mut ensemble = three_servers(LocalSessions::Always);
     for index in 0..3 {
         let before = ensemble.applied();
         let mut client = connect(&mut ensemble, index);
@@ -34,7 +31,7 @@ fn a_local_session_takes_no_zxid_to_begin_and_none_to_end_and_may_write() {
 
 #[test]
 fn a_local_session_resumes_only_on_its_own_server() {
-    let mut ensemble = three(LocalSessions::Always);
+    let mut ensemble = three_servers(LocalSessions::Always);
     let client = connect(&mut ensemble, 0);
     let elsewhere = ensemble.connect(1, client.session, &client.password);
     assert!(elsewhere.is_none());
@@ -44,12 +41,12 @@ fn a_local_session_resumes_only_on_its_own_server() {
 
 #[test]
 fn a_session_that_stays_local_owns_no_ephemeral_node() {
-    let mut ensemble = three(LocalSessions::Always);
+    let mut ensemble = three_servers(LocalSessions::Always);
     for index in 0..3 {
         let mut client = connect(&mut ensemble, index);
         for flags in [1, 3] {
             let received = ensemble.ask(index, &mut client, &create("/e", b"", flags));
-            assert_eq!(received[0].err(), -120);
+            assert_eq!(received[0].err(), EPHEMERAL_ON_LOCAL_SESSION);
         }
         assert!(ensemble.is_open(index, client.conn));
     }
@@ -57,12 +54,12 @@ fn a_session_that_stays_local_owns_no_ephemeral_node() {
 
 #[test]
 fn a_session_becomes_global_with_its_first_ephemeral_node_and_moves_from_then_on() {
-    let mut ensemble = three(LocalSessions::UntilEphemeral);
+    let mut ensemble = three_servers(LocalSessions::UntilEphemeral);
     for index in 0..3 {
         let mut client = connect(&mut ensemble, index);
         let before = ensemble.applied();
         let path = format!("/e{index}");
-        let received = ensemble.ask(index, &mut client, &create(&path, b"", 1));
+        let received = ensemble.ask(index, &mut client, &create(&path, b"", EPHEMERAL));
         assert_eq!(received[0].err(), 0);
         assert_eq!(
             ensemble.applied().0,
@@ -86,12 +83,12 @@ fn a_session_becomes_global_with_its_first_ephemeral_node_and_moves_from_then_on
 
 #[test]
 fn requests_before_a_session_upgrade_keep_their_order() {
-    let mut ensemble = three(LocalSessions::UntilEphemeral);
+    let mut ensemble = three_servers(LocalSessions::UntilEphemeral);
     for index in 0..3 {
         let mut client = connect(&mut ensemble, index);
         let (first, second) = (format!("/p{index}"), format!("/e{index}"));
         let mut bytes = client.encode(&create(&first, b"", 0));
-        bytes.extend(client.encode(&create(&second, b"", 1)));
+        bytes.extend(client.encode(&create(&second, b"", EPHEMERAL)));
         ensemble.send(index, client.conn, &bytes);
         ensemble.run();
         let received = ensemble.receive(index, &mut client);

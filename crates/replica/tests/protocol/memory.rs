@@ -7,16 +7,8 @@ use std::time::Duration;
 use zk_proto::{Request, SetWatches};
 use zk_types::SessionId;
 
-const NO_NODE: i32 = -101;
-const QUOTA_EXCEEDED: i32 = -125;
-
 /// The smallest limit by which watches and buffers are sized.
-const BUFFERED: u64 = 64 << 20;
-
-const STORAGE: Storage = Storage {
-    snapshot_txns: 100_000,
-    window_bytes_max: 1 << 20,
-};
+const BUFFER_LIMIT_MIN: u64 = 64 << 20;
 
 fn start(disk: MemoryDisk, limit: u64) -> Standalone {
     let mut settings = Settings::from(config());
@@ -24,7 +16,7 @@ fn start(disk: MemoryDisk, limit: u64) -> Standalone {
     Standalone::start_on(disk, settings)
 }
 
-fn pressures(server: &mut Standalone) -> Vec<MemoryPressure> {
+fn take_warnings(server: &mut Standalone) -> Vec<MemoryPressure> {
     let pressure = |notice| {
         if let Notice::Memory(pressure) = notice {
             Some(pressure)
@@ -32,34 +24,25 @@ fn pressures(server: &mut Standalone) -> Vec<MemoryPressure> {
             None
         }
     };
-    server.events.drain(..).filter_map(pressure).collect()
+    server.notices.drain(..).filter_map(pressure).collect()
 }
 
 #[test]
 fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
     let mut server = start(MemoryDisk::default(), 85_720);
     let mut client = server.connect();
-    assert_eq!(
-        server.ask(&mut client, &create("/a", &[0; 21_000], 0))[0].err(),
-        0
-    );
-    assert_eq!(pressures(&mut server), []);
-    assert_eq!(
-        server.ask(&mut client, &create("/b", &[0; 2_000], 0))[0].err(),
-        0
-    );
+    server.assert_ok(&mut client, &create("/a", &[0; 21_000], 0));
+    assert_eq!(take_warnings(&mut server), []);
+    server.assert_ok(&mut client, &create("/b", &[0; 2_000], 0));
     assert!(matches!(
-        pressures(&mut server)[..],
+        take_warnings(&mut server)[..],
         [MemoryPressure::High { limit: 30_002, .. }]
     ));
     for _ in 0..2 {
-        assert_eq!(
-            server.ask(&mut client, &create("/c", &[0; 6_000], 0))[0].err(),
-            QUOTA_EXCEEDED
-        );
+        server.assert_code(&mut client, &create("/c", &[0; 6_000], 0), QUOTA_EXCEEDED);
     }
     assert!(matches!(
-        pressures(&mut server)[..],
+        take_warnings(&mut server)[..],
         [MemoryPressure::WritesRefused { .. }]
     ));
     let metrics = server.four_letters("mntr");
@@ -72,11 +55,8 @@ fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
 
     let mut server = start(server.into_disk(), 17_160);
     let mut client = server.connect();
-    assert_eq!(
-        server.ask(&mut client, &create("/c", b"", 0))[0].err(),
-        QUOTA_EXCEEDED
-    );
-    pressures(&mut server);
+    server.assert_code(&mut client, &create("/c", b"", 0), QUOTA_EXCEEDED);
+    take_warnings(&mut server);
     for request in [
         get("/a", true),
         set("/b", &[1; 2_000], -1),
@@ -89,18 +69,15 @@ fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
             Some(0)
         );
     }
-    assert_eq!(pressures(&mut server), [MemoryPressure::Normal]);
+    assert_eq!(take_warnings(&mut server), [MemoryPressure::Normal]);
 }
 
 #[test]
 fn a_client_that_leaks_watches_leaves_room_for_others_and_for_reconnects() {
-    let mut server = start(MemoryDisk::default(), BUFFERED);
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
     let path = |number: usize| format!("/{number:0>50000}");
     let watch = |server: &mut Standalone, client: &mut Client, path: String| {
-        let request = Request::Exists {
-            path: Some(path.into()),
-            watch: true,
-        };
+        let request = exists(&path, true);
         server.ask(client, &request)[0].err()
     };
     let mut leaking = server.connect();
@@ -108,10 +85,10 @@ fn a_client_that_leaks_watches_leaves_room_for_others_and_for_reconnects() {
         .take_while(|number| watch(&mut server, &mut leaking, path(*number)) == NO_NODE)
         .count();
     assert_eq!(set, (4 << 20) / 50_097);
-    assert_eq!(pressures(&mut server), [MemoryPressure::WatchesRefused]);
+    assert_eq!(take_warnings(&mut server), [MemoryPressure::WatchesRefused]);
     assert_eq!(watch(&mut server, &mut leaking, path(set)), QUOTA_EXCEEDED);
     assert_eq!(watch(&mut server, &mut leaking, path(0)), NO_NODE);
-    assert_eq!(server.ask(&mut leaking, &get("/", false))[0].err(), 0);
+    server.assert_ok(&mut leaking, &get("/", false));
     let mut modest = server.connect();
     assert_eq!(watch(&mut server, &mut modest, path(set)), NO_NODE);
 
@@ -138,7 +115,7 @@ fn a_client_that_leaks_watches_leaves_room_for_others_and_for_reconnects() {
 
 #[test]
 fn the_watches_of_a_closed_connection_go_in_steps_and_make_room_for_its_successor() {
-    let mut server = start(MemoryDisk::default(), BUFFERED);
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
     // Together they nearly fill the memory for watches.
     let restore = |server: &mut Standalone, client: &mut Client, prefix: &str| {
         for batch in 0..8 {
@@ -151,10 +128,7 @@ fn the_watches_of_a_closed_connection_go_in_steps_and_make_room_for_its_successo
                 persistent: vec![],
                 persistent_recursive: vec![],
             };
-            assert_eq!(
-                server.ask(client, &Request::SetWatches(watches))[0].err(),
-                0
-            );
+            server.assert_ok(client, &Request::SetWatches(watches));
         }
     };
     let (mut first, mut second) = (server.connect(), server.connect());
@@ -173,7 +147,7 @@ fn the_watches_of_a_closed_connection_go_in_steps_and_make_room_for_its_successo
 
 #[test]
 fn clients_that_do_not_read_are_slowed_down_and_then_closed() {
-    let mut server = start(MemoryDisk::default(), 2 * BUFFERED);
+    let mut server = start(MemoryDisk::default(), 2 * BUFFER_LIMIT_MIN);
     let mut idle = server.connect();
     server.ask(&mut idle, &create("/big", &vec![0; 1_000_000], 0));
     let (mut replies, mut conns) = (Vec::new(), Vec::new());
@@ -187,12 +161,15 @@ fn clients_that_do_not_read_are_slowed_down_and_then_closed() {
     }
     assert_eq!(replies[..3], [3, 1, 1]);
     assert_eq!(server.closed, conns[..2]);
-    assert_eq!(pressures(&mut server), [MemoryPressure::ConnectionsClosed]);
+    assert_eq!(
+        take_warnings(&mut server),
+        [MemoryPressure::ConnectionsClosed]
+    );
 }
 
 #[test]
 fn large_requests_take_turns_and_stalled_ones_are_closed() {
-    let mut server = start(MemoryDisk::default(), 2 * BUFFERED);
+    let mut server = start(MemoryDisk::default(), 2 * BUFFER_LIMIT_MIN);
     let value = vec![0; 1_000_000];
     let mut stalled = Vec::new();
     for _ in 0..10 {
@@ -202,10 +179,7 @@ fn large_requests_take_turns_and_stalled_ones_are_closed() {
         stalled.push((client.conn, bytes));
     }
     let mut client = server.connect();
-    assert_eq!(
-        server.ask(&mut client, &create("/small", b"", 0))[0].err(),
-        0
-    );
+    server.assert_ok(&mut client, &create("/small", b"", 0));
     assert!(
         server
             .ask(&mut client, &create("/large", &[0; 5_000], 0))
@@ -222,20 +196,14 @@ fn large_requests_take_turns_and_stalled_ones_are_closed() {
 
 #[test]
 fn one_reply_may_exceed_the_share_of_all_replies() {
-    let mut server = start(MemoryDisk::default(), BUFFERED);
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
     let mut client = server.connect();
     for number in 0..9 {
         let path = format!("/{number}{}", "x".repeat(1_000_000));
         server.ask(&mut client, &create(&path, b"", 0));
-        server.input(Input::ClientSent {
-            conn: client.conn,
-            bytes: usize::MAX,
-        });
+        server.report_sent(client.conn, usize::MAX);
     }
-    let list = Request::GetChildren {
-        path: Some("/".into()),
-        watch: false,
-    };
+    let list = get_children("/", false);
     let bytes = client.encode(&list);
     assert!(server.send(client.conn, &bytes).len() > 9_000_000);
     assert_eq!(server.closed, []);
@@ -243,7 +211,7 @@ fn one_reply_may_exceed_the_share_of_all_replies() {
 
 #[test]
 fn the_smallest_voter_sets_the_limit_even_while_it_is_down() {
-    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     let restart_with = |ensemble: &mut Ensemble, server, limit| {
         if ensemble.is_running(server) {
             ensemble.stop_server(server);

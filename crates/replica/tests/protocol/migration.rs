@@ -145,7 +145,7 @@ fn keeper_extensions_are_hidden_during_a_migration() {
         "/keeper/max_request_size",
     ] {
         let received = migrating.ask(&mut client, &[get(path, false)]);
-        assert_eq!(received[0].err(), -101, "{path}");
+        assert_eq!(received[0].err(), NO_NODE, "{path}");
     }
     let received = migrating.ask(&mut client, &[get("/vivarium/features", false)]);
     assert_eq!(received[0].err(), 0, "reads are answered here");
@@ -167,7 +167,7 @@ fn a_3_4_leader_gets_only_opcodes_that_it_supports() {
     };
     let requests = [
         created(CreateCall::Create2, "/a", 0),
-        created(CreateCall::Container, "/b", 4),
+        created(CreateCall::Container, "/b", CONTAINER),
         get("/a", false),
     ];
     let received = migrating.ask(&mut client, &requests);
@@ -254,8 +254,8 @@ fn writes_after_the_cutover_are_counted_while_bootstrapping() {
         Packet::new(Kind::Inform, Zxid(first + 1), Some(&late)),
     ]);
     migrating.server.run();
-    let shown = migrating.server.replica.migration();
-    assert_eq!(shown.as_deref(), Some("over, 1 writes left behind"));
+    let stage = migrating.server.replica.migration();
+    assert_eq!(stage.as_deref(), Some("over, 1 writes left behind"));
 }
 
 #[test]
@@ -277,13 +277,13 @@ fn an_uncommitted_cutover_has_no_effect() {
         Packet::new(Kind::NewLeader, epoch, Some(b"")),
     ]);
     migrating.server.run();
-    let shown = migrating.server.replica.migration();
-    assert_eq!(shown.as_deref(), Some("apart"));
+    let stage = migrating.server.replica.migration();
+    assert_eq!(stage.as_deref(), Some("apart"));
     // UPTODATE shows that a quorum has the cutover.
     migrating.send_from_leader(&[Packet::new(Kind::UpToDate, epoch, None)]);
     migrating.server.run();
-    let shown = migrating.server.replica.migration();
-    assert_eq!(shown.as_deref(), Some("over, 0 writes left behind"));
+    let stage = migrating.server.replica.migration();
+    assert_eq!(stage.as_deref(), Some("over, 0 writes left behind"));
 }
 
 #[test]
@@ -325,7 +325,7 @@ fn after_a_migration_an_observer_with_a_new_disk_finds_the_leader() {
 }
 
 /// The disk of a server that promised an epoch, and stopped before it had any data.
-fn promised() -> MemoryDisk {
+fn disk_with_epoch_only() -> MemoryDisk {
     let mut disk = MemoryDisk::default();
     let config = WalConfig {
         segment_bytes: 1 << 20,
@@ -349,7 +349,7 @@ fn promised() -> MemoryDisk {
 
 #[test]
 fn a_crash_before_the_data_is_durable_restarts_the_migration() {
-    for disk in [MemoryDisk::default(), promised()] {
+    for disk in [MemoryDisk::default(), disk_with_epoch_only()] {
         let mut settings = Settings::from(config());
         settings.migrate_from = vec![("old".to_owned(), 2888)];
         let server = Standalone::start_on(disk, settings);

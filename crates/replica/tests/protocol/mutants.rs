@@ -1,6 +1,5 @@
-//! Mutants that random simulation runs seldom or never reach, each with the test that kills it.
-//!
-//! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`
+//! Checks that tests detect (*kill*) those deliberate bugs (*mutants*) that the simulator seldom reaches. Run it with
+//! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
 
 use crate::{ensemble, growing, holding, stale_members};
 use std::panic::catch_unwind;

@@ -10,7 +10,7 @@ const STORAGE: Storage = Storage {
 };
 
 /// Three voters and an observer, which is the last.
-fn observed() -> Ensemble {
+fn with_observer() -> Ensemble {
     Ensemble::start_with_observers(3, 1, STORAGE, 1)
 }
 
@@ -18,11 +18,11 @@ const OBSERVER: usize = 3;
 
 #[test]
 fn an_observer_serves_reads_writes_watches_and_sessions() {
-    let mut ensemble = observed();
+    let mut ensemble = with_observer();
     let leader = ensemble.leader();
     let mut client = connect(&mut ensemble, OBSERVER);
     let mut other = connect(&mut ensemble, leader);
-    let created = ensemble.ask(OBSERVER, &mut client, &create("/e", b"x", 1));
+    let created = ensemble.ask(OBSERVER, &mut client, &create("/e", b"x", EPHEMERAL));
     assert_eq!(created[0].err(), 0);
     assert_eq!(
         ensemble.ask(OBSERVER, &mut client, &get("/e", true))[0].err(),
@@ -37,7 +37,7 @@ fn an_observer_serves_reads_writes_watches_and_sessions() {
 
 #[test]
 fn an_observer_and_a_voter_are_no_quorum() {
-    let mut ensemble = observed();
+    let mut ensemble = with_observer();
     ensemble.stop_server(0);
     ensemble.stop_server(1);
     ensemble.advance(TICK * 60);
@@ -56,7 +56,7 @@ fn an_observer_and_a_voter_are_no_quorum() {
 
 #[test]
 fn an_ensemble_bootstraps_without_its_observers() {
-    let mut ensemble = observed();
+    let mut ensemble = with_observer();
     for index in 0..4 {
         ensemble.stop_server(index);
         *ensemble.disk(index) = MemoryDisk::default();
@@ -79,7 +79,7 @@ fn an_ensemble_bootstraps_without_its_observers() {
 
 #[test]
 fn a_wiped_voter_is_readmitted_while_an_observer_is_away() {
-    let mut ensemble = observed();
+    let mut ensemble = with_observer();
     ensemble.stop_server(OBSERVER);
     let wiped = (ensemble.leader() + 1) % 3;
     ensemble.stop_server(wiped);
@@ -95,9 +95,9 @@ fn a_wiped_voter_is_readmitted_while_an_observer_is_away() {
 
 #[test]
 fn four_letter_words_tell_observers_from_followers() {
-    let mut ensemble = observed();
+    let mut ensemble = with_observer();
     let leader = ensemble.leader();
-    let mut command = |index: usize, word: &[u8]| ensemble.word(index, word);
+    let mut command = |index: usize, word: &[u8]| ensemble.four_letters(index, word);
     assert!(command(OBSERVER, b"srvr").contains("\nMode: observer\n"));
     assert!(command(OBSERVER, b"stat").contains("\nMode: observer\n"));
     let of_itself = command(OBSERVER, b"mntr");
@@ -124,9 +124,8 @@ fn four_letter_words_tell_observers_from_followers() {
     }
 }
 
-/// Like [`observed`], with observer masters enabled.
-pub(crate) fn fed() -> Ensemble {
-    let mut ensemble = observed();
+pub(crate) fn with_observer_masters() -> Ensemble {
+    let mut ensemble = with_observer();
     ensemble.use_observer_masters();
     for index in 0..4 {
         ensemble.stop_server(index);
@@ -149,19 +148,23 @@ pub(crate) fn master(ensemble: &Ensemble) -> usize {
 
 #[test]
 fn an_observer_behind_a_master_serves_without_a_link_to_the_leader() {
-    let mut ensemble = fed();
+    let mut ensemble = with_observer_masters();
     let (leader, master) = (ensemble.leader(), master(&ensemble));
     assert_ne!(leader, master);
     let mut client = connect(&mut ensemble, OBSERVER);
     let mut other = connect(&mut ensemble, leader);
-    let created = ensemble.ask(OBSERVER, &mut client, &create("/e", b"x", 1));
+    let created = ensemble.ask(OBSERVER, &mut client, &create("/e", b"x", EPHEMERAL));
     assert_eq!(created[0].err(), 0);
-    let refused = ensemble.ask(OBSERVER, &mut client, &create("/e", b"x", 1));
-    assert_eq!(refused[0].err(), -110, "the leader's error is relayed");
+    let refused = ensemble.ask(OBSERVER, &mut client, &create("/e", b"x", EPHEMERAL));
+    assert_eq!(
+        refused[0].err(),
+        NODE_EXISTS,
+        "the leader's error is relayed"
+    );
     let watched = ensemble.ask(OBSERVER, &mut client, &get("/e", true));
     assert_eq!(watched[0].err(), 0);
     assert_eq!(ensemble.ask(leader, &mut other, &delete("/e"))[0].err(), 0);
-    // Its own clients were answered while the clock stood still. Changes by others come with the master's next round.
+    // An observer master forwards other clients' commits in periodic batches (*rounds*), so time must pass.
     ensemble.advance(TICK / 8);
     assert!(ensemble.receive(OBSERVER, &mut client)[0].is_event());
     for (index, learners) in [(leader, 2), (master, 1)] {
@@ -170,10 +173,10 @@ fn an_observer_behind_a_master_serves_without_a_link_to_the_leader() {
     }
     assert!(
         ensemble
-            .word(master, b"mntr")
+            .four_letters(master, b"mntr")
             .contains("zk_synced_observers\t1\n")
     );
-    let of_the_observer = ensemble.word(OBSERVER, b"mntr");
+    let of_the_observer = ensemble.four_letters(OBSERVER, b"mntr");
     let line = format!("zk_observer_master_id\t{}\n", master + 1);
     assert!(of_the_observer.contains(&line), "{of_the_observer}");
     for _ in 0..30 {
@@ -187,7 +190,7 @@ fn an_observer_behind_a_master_serves_without_a_link_to_the_leader() {
 
 #[test]
 fn clients_of_an_observer_wait_neither_for_a_round_nor_for_the_disk_of_its_master() {
-    let mut ensemble = fed();
+    let mut ensemble = with_observer_masters();
     let (leader, master) = (ensemble.leader(), master(&ensemble));
     let mut client = connect(&mut ensemble, OBSERVER);
     let mut other = connect(&mut ensemble, leader);
@@ -198,7 +201,7 @@ fn clients_of_an_observer_wait_neither_for_a_round_nor_for_the_disk_of_its_maste
         let bytes = other.encode(&request);
         ensemble.send(leader, other.conn, &bytes);
         let refused = ensemble.ask(OBSERVER, &mut client, &request);
-        assert_eq!(refused[0].err(), -110);
+        assert_eq!(refused[0].err(), NODE_EXISTS);
         let own = create(format!("/own{number}").leak(), b"x", 0);
         assert_eq!(ensemble.ask(OBSERVER, &mut client, &own)[0].err(), 0);
     }
@@ -209,7 +212,7 @@ fn an_observer_goes_to_another_server_when_its_master_or_the_leader_dies() {
     for kill in [master as fn(&Ensemble) -> usize, |ensemble| {
         ensemble.leader()
     }] {
-        let mut ensemble = fed();
+        let mut ensemble = with_observer_masters();
         let victim = kill(&ensemble);
         ensemble.stop_server(victim);
         ensemble.advance(TICK * 20);
@@ -224,7 +227,7 @@ fn an_observer_goes_to_another_server_when_its_master_or_the_leader_dies() {
 
 #[test]
 fn an_observer_serves_where_the_leader_lacks_the_setting() {
-    let mut ensemble = observed();
+    let mut ensemble = with_observer();
     let leader = ensemble.leader();
     ensemble.use_observer_masters();
     for index in (0..4).filter(|index| *index != leader) {

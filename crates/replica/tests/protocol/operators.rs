@@ -115,18 +115,18 @@ fn take_snapshot_is_safe_while_a_snapshot_is_being_received() {
     };
     let mut ensemble = Ensemble::start(3, storage, 7);
     let leader = ensemble.leader();
-    let late = (leader + 1) % 3;
-    ensemble.stop_server(late);
+    let lagging = (leader + 1) % 3;
+    ensemble.stop_server(lagging);
     let mut client = ensemble.connect(leader, SessionId::NONE, &[0; 16]).unwrap();
     for number in 0..100 {
         let path = format!("/{number}");
         ensemble.ask(leader, &mut client, &create(&path, b"", 0));
     }
-    ensemble.set_slow(Some(late));
-    ensemble.start_server(late);
+    ensemble.set_slow(Some(lagging));
+    ensemble.start_server(lagging);
     let mut asked = 0;
-    while !matches!(ensemble.replica(late).role(), Role::Following { .. }) {
-        ensemble.input(late, Input::Command(Command::TakeSnapshot));
+    while !matches!(ensemble.replica(lagging).role(), Role::Following { .. }) {
+        ensemble.input(lagging, Input::Command(Command::TakeSnapshot));
         ensemble.advance(Duration::from_millis(10));
         ensemble.run();
         asked += 1;
@@ -137,9 +137,9 @@ fn take_snapshot_is_safe_while_a_snapshot_is_being_received() {
     let mut client = ensemble.connect(leader, SessionId::NONE, &[0; 16]).unwrap();
     ensemble.ask(leader, &mut client, &create("/last", b"", 0));
     ensemble.advance(Duration::from_millis(50));
-    ensemble.input(late, Input::Command(Command::TakeSnapshot));
+    ensemble.input(lagging, Input::Command(Command::TakeSnapshot));
     ensemble.run();
-    let newest = ensemble.replica(late).newest_snapshot().unwrap();
+    let newest = ensemble.replica(lagging).newest_snapshot().unwrap();
     assert_eq!(newest.zxid, ensemble.applied());
 }
 
@@ -216,10 +216,10 @@ fn pings_and_auth_packets_do_not_change_the_last_cxid() {
         (one.last_operation, one.last_cxid)
     };
     assert_eq!(shown(&server), ("SESS", 0));
-    server.make(conn, "/a");
+    server.create_node(conn, "/a");
     let credentials = [int(0), text("digest"), text("a:b")];
-    server.send(conn, &frame(-4, AUTH, &credentials));
+    server.send(conn, &frame(AUTH_XID, AUTH, &credentials));
     assert_eq!(shown(&server), ("CREA", 1));
-    server.send(conn, &frame(-2, PING, &[]));
+    server.send(conn, &frame(PING_XID, PING, &[]));
     assert_eq!(shown(&server), ("PING", 1));
 }

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use replica::io::Input;
-use zk_proto::{Request, Response};
+use zk_proto::Response;
 
 #[test]
 fn a_pipelined_read_sees_the_write_before_it_and_not_the_one_after() {
@@ -31,7 +31,7 @@ fn a_reconnected_client_sees_its_in_flight_writes() {
         server.input(Input::ClientBytes { conn, bytes });
         server.input(Input::BatchEnd);
     };
-    let bytes = client.encode(&create("/mine", b"", 1));
+    let bytes = client.encode(&create("/mine", b"", EPHEMERAL));
     send(&mut server, client.conn, &bytes);
     server.input(Input::ClientClosed { conn: client.conn });
 
@@ -75,12 +75,7 @@ fn a_failed_write_takes_no_zxid_and_is_answered_in_its_turn() {
     }
     server.deliver(client.conn, &bytes);
     server.run();
-    let codes: Vec<i32> = server
-        .receive(&mut client)
-        .iter()
-        .map(Received::err)
-        .collect();
-    assert_eq!(codes, [0, -103, 0]);
+    assert_eq!(server.receive_codes(&mut client), [0, BAD_VERSION, 0]);
     assert_eq!(server.replica.applied().0, before.0 + 2);
 }
 
@@ -89,9 +84,7 @@ fn sync_echoes_its_path_after_the_writes_before_it() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     let mut bytes = client.encode(&create("/a", b"", 0));
-    bytes.extend(client.encode(&Request::Sync {
-        path: Some("/any/where".into()),
-    }));
+    bytes.extend(client.encode(&sync("/any/where")));
     server.deliver(client.conn, &bytes);
     server.run();
     let received = server.receive(&mut client);
@@ -118,7 +111,7 @@ fn every_other_xid_is_echoed_and_none_is_special() {
     let auth = [int(0), text("digest"), text("u:p")];
     let set_watches = [long(0), int(0), int(0), int(0)];
     for xid in [0, 0, 5, 5, -1, -2, -4, -8, i32::MAX, i32::MIN] {
-        let exists = frame(xid, EXISTS, &[text("/"), vec![0]]);
+        let exists = frame(xid, EXISTS, &[text("/"), no_watch()]);
         let auth = frame(xid, AUTH, &auth);
         let set_watches = frame(xid, SET_WATCHES, &set_watches);
         let sent = server.send(conn, &[exists, auth, set_watches].concat());
@@ -132,16 +125,16 @@ fn each_kind_of_reply_has_its_documented_zxid() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let watcher = server.connect().conn;
-    server.make(conn, "/a");
-    server.make(conn, "/b");
+    server.create_node(conn, "/a");
+    server.create_node(conn, "/b");
     let applied = i64::try_from(server.replica.applied().0).expect("a small zxid");
     let reads = [
-        (EXISTS, vec![text("/a"), vec![0]]),
-        (GET_DATA, vec![text("/none"), vec![0]]),
+        (EXISTS, vec![text("/a"), no_watch()]),
+        (GET_DATA, vec![text("/none"), no_watch()]),
         (SYNC, vec![text("/")]),
         (PING, vec![]),
         (SET_WATCHES, vec![long(applied), int(0), int(0), int(0)]),
-        (ADD_WATCH, vec![text("/x"), int(0)]),
+        (ADD_WATCH, vec![text("/x"), int(MODE_PERSISTENT)]),
         (WHO_AM_I, vec![]),
         (RECONFIG, vec![null(), null(), null(), long(-1)]),
     ];
@@ -154,32 +147,32 @@ fn each_kind_of_reply_has_its_documented_zxid() {
     let refused = server.call(conn, SET_DATA, &[text("/a"), text(""), int(7)]);
     assert_eq!(
         (refused.err, refused.zxid),
-        (-103, applied),
+        (BAD_VERSION, applied),
         "it takes none"
     );
-    assert_eq!(server.code(watcher, GET_DATA, &[text("/a"), vec![1]]), 0);
+    server.call_ok(watcher, GET_DATA, &[text("/a"), watch()]);
     let written = server.call(conn, SET_DATA, &[text("/a"), text(""), int(-1)]);
     assert_eq!(written.zxid, applied + 1);
     let event = &replies(&server.sent.remove(&watcher).expect("an event"))[0];
     assert_eq!((event.xid, event.zxid, event.err), (-1, applied + 1, 0));
-    assert_eq!(server.call(conn, 99, &[]).zxid, -1);
+    assert_eq!(server.call(conn, UNKNOWN_OPCODE, &[]).zxid, -1);
 }
 
 #[test]
 fn replies_are_in_request_order_including_ping_and_auth() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    let create = [text("/a"), text(""), open(), int(0)];
+    let create = create_record("/a", PERSISTENT);
     let requests = [
         frame(1, CREATE, &create),
-        frame(-2, PING, &[]),
-        frame(-4, AUTH, &[int(0), text("digest"), text("u:p")]),
-        frame(2, GET_DATA, &[text("/a"), vec![0]]),
+        frame(PING_XID, PING, &[]),
+        frame(AUTH_XID, AUTH, &[int(0), text("digest"), text("u:p")]),
+        frame(2, GET_DATA, &[text("/a"), no_watch()]),
         frame(3, CREATE, &create),
         frame(4, SYNC, &[text("/")]),
         frame(5, SASL, &[text("")]),
         frame(6, WHO_AM_I, &[]),
-        frame(7, 99, &[]),
+        frame(7, UNKNOWN_OPCODE, &[]),
         frame(8, PING, &[]),
     ];
     let sent = server.send(conn, &requests.concat());
@@ -192,11 +185,11 @@ fn replies_are_in_request_order_including_ping_and_auth() {
         (-2, 0),
         (-4, 0),
         (2, 0),
-        (3, -110),
+        (3, NODE_EXISTS),
         (4, 0),
         (5, 0),
         (6, 0),
-        (7, -6),
+        (7, UNIMPLEMENTED),
     ];
     assert_eq!(seen, expected, "and the last one closes");
     assert!(server.is_closed(conn));
@@ -207,10 +200,10 @@ fn an_event_leaves_before_any_answer_that_shows_its_change() {
     let mut server = Standalone::start();
     let writer = server.connect().conn;
     let reader = server.connect().conn;
-    server.make(writer, "/a");
-    assert_eq!(server.code(reader, GET_DATA, &[text("/a"), vec![1]]), 0);
-    server.put(writer, "/a", "x");
-    server.deliver(reader, &frame(9, GET_DATA, &[text("/a"), vec![0]]));
+    server.create_node(writer, "/a");
+    server.call_ok(reader, GET_DATA, &[text("/a"), watch()]);
+    server.set_data(writer, "/a", "x");
+    server.deliver(reader, &frame(9, GET_DATA, &[text("/a"), no_watch()]));
     server.run();
     let sent = server.sent.remove(&reader).expect("event and answer");
     let xids: Vec<i32> = replies(&sent).iter().map(|reply| reply.xid).collect();
@@ -222,11 +215,8 @@ fn a_write_does_not_block_other_sessions_reads() {
     let mut server = Standalone::start();
     let writer = server.connect().conn;
     let reader = server.connect().conn;
-    server.deliver(
-        writer,
-        &frame(1, CREATE, &[text("/a"), text(""), open(), int(0)]),
-    );
-    server.deliver(reader, &frame(1, GET_DATA, &[text("/"), vec![0]]));
+    server.deliver(writer, &frame(1, CREATE, &create_record("/a", PERSISTENT)));
+    server.deliver(reader, &frame(1, GET_DATA, &[text("/"), no_watch()]));
     server.input(Input::BatchEnd);
     assert!(server.sent.contains_key(&reader), "it waits for no disk");
     assert!(!server.sent.contains_key(&writer), "the write does");

@@ -17,14 +17,14 @@ fn a_directory_is_listed_in_pages_with_a_watch() {
         server.ask(&mut client, &create(&format!("/d/{at}"), b"", 0));
     }
     let mut listed = Vec::new();
-    let mut end = (0, None);
+    let (mut before, mut after) = (0, None);
     loop {
         let request = Request::GetChildrenPage(PageRequest {
             path: Some("/d".into()),
-            watch: end.0 == 0,
+            watch: before == 0,
             names_max: 4,
-            before: end.0,
-            after: end.1.map(|name: String| name.into()),
+            before,
+            after: after.map(|name: String| name.into()),
         });
         let received = server.ask(&mut client, &request);
         let Response::Page(page) = received[0].response() else {
@@ -35,7 +35,7 @@ fn a_directory_is_listed_in_pages_with_a_watch() {
         if page.next == 0 {
             break;
         }
-        end = (page.next, listed.last().cloned());
+        (before, after) = (page.next, listed.last().cloned());
     }
     let latest_first: Vec<String> = (0..10).rev().map(|at| at.to_string()).collect();
     assert_eq!(listed, latest_first);
@@ -56,7 +56,7 @@ fn paging_is_unknown_until_the_features_znode_is_read() {
         after: None,
     });
     let received = server.ask(&mut client, &request);
-    assert_eq!(received[0].err(), -6);
+    assert_eq!(received[0].err(), UNIMPLEMENTED);
     assert_eq!(received[0].zxid(), ReplyHeader::NO_ZXID);
     assert!(server.closed.contains(&client.conn));
 }

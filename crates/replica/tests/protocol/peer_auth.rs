@@ -9,14 +9,14 @@ use std::time::Duration;
 use zab_core::Role;
 use zk_types::{Instant, Membership, ServerId, Zxid};
 
-fn pair(password: &str) -> (String, Password) {
+fn credentials(password: &str) -> (String, Password) {
     ("zk".to_owned(), Password(password.to_owned()))
 }
 
 fn rules(login: Option<&str>, required: bool) -> PeerAuthRules {
     let mut rules = PeerAuthRules::default();
-    rules.users = [pair("secret")].into();
-    rules.login = login.map(pair);
+    rules.users = [credentials("secret")].into();
+    rules.login = login.map(credentials);
     rules.required = required;
     rules
 }
@@ -27,14 +27,9 @@ fn restart(ensemble: &mut Ensemble, index: usize, rules: PeerAuthRules) {
     ensemble.start_server(index);
 }
 
-const STORAGE: Storage = Storage {
-    snapshot_txns: 100_000,
-    window_bytes_max: 1 << 20,
-};
-
 #[test]
 fn passwords_can_be_enforced_by_rolling_restarts() {
-    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     for rules in [
         rules(None, false),
         rules(Some("secret"), false),
@@ -72,7 +67,7 @@ fn assert_stays_empty(ensemble: &mut Ensemble, rules: PeerAuthRules) {
 
 #[test]
 fn an_ensemble_goes_from_passwords_to_tickets_server_by_server() {
-    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     let accepting_both = |login| {
         let mut rules = rules(login, true);
         rules.realm = Some("R".to_owned());
@@ -113,12 +108,12 @@ fn inbound_links_have_tight_frame_limits() {
     let now = Instant::from_millis(1);
     let started = Replica::start(settings, &mut MemoryDisk::default(), now, wall(now));
     let mut replica = started.expect("it starts");
-    let closes = |replica: &mut Replica| {
+    let poll_closed = |replica: &mut Replica| {
         let outputs = std::iter::from_fn(|| replica.poll());
-        let closes = outputs.filter(|output| matches!(output, Output::PeerClose { .. }));
-        closes.count() > 0
+        let poll_closed = outputs.filter(|output| matches!(output, Output::PeerClose { .. }));
+        poll_closed.count() > 0
     };
-    closes(&mut replica);
+    poll_closed(&mut replica);
     for (number, (port, sends_handshake, length, is_refused)) in (0..).zip([
         (PortKind::Election, false, 2_000_u32, true),
         (PortKind::Quorum, false, 2_000, true),
@@ -142,19 +137,11 @@ fn inbound_links_have_tight_frame_limits() {
             PortKind::Election => PeerPort::Election,
             PortKind::Quorum => PeerPort::Quorum,
         };
-        replica.step(
-            now,
-            wall(now),
-            Input::PeerAccepted {
-                link,
-                port,
-                ip: None,
-            },
-        );
-        assert!(!closes(&mut replica));
+        replica.step(now, wall(now), peer_accepted(link, port));
+        assert!(!poll_closed(&mut replica));
         let bytes = &bytes;
         replica.step(now, wall(now), Input::PeerBytes { link, bytes });
-        assert_eq!(closes(&mut replica), is_refused, "case {number}");
+        assert_eq!(poll_closed(&mut replica), is_refused, "case {number}");
     }
 }
 
@@ -177,15 +164,7 @@ fn a_rejection_distinguishes_observers_from_non_members() {
         PeerFrame::Handshake(Handshake::new(hello)).encode(&mut bytes);
         let (link, port) = (accepted_link(sender), PeerPort::Election);
         while replica.poll().is_some() {}
-        replica.step(
-            now,
-            wall(now),
-            Input::PeerAccepted {
-                link,
-                port,
-                ip: None,
-            },
-        );
+        replica.step(now, wall(now), peer_accepted(link, port));
         while replica.poll().is_some() {}
         let bytes = &bytes;
         replica.step(now, wall(now), Input::PeerBytes { link, bytes });

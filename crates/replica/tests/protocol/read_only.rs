@@ -13,18 +13,15 @@ struct Survivor {
     ensemble: Ensemble,
     index: usize,
     /// A session known to all servers, and the session's password.
-    known: (SessionId, Vec<u8>),
+    earlier_session: (SessionId, Vec<u8>),
 }
 
 impl Survivor {
     /// Starts three servers, creates `/a`, and stops both followers.
     fn new(mode: ReadOnlyMode) -> Self {
-        let storage = Storage {
-            snapshot_txns: 100_000,
-            window_bytes_max: 1 << 20,
-        };
-        let mut ensemble =
-            Ensemble::start_with(3, storage, 1, |config| config.sessions.read_only = mode);
+        let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
+            config.sessions.read_only = mode;
+        });
         ensemble.advance(TICK);
         let index = ensemble.leader();
         let mut client = connect(&mut ensemble, index);
@@ -37,7 +34,7 @@ impl Survivor {
         Survivor {
             ensemble,
             index,
-            known: (client.session, client.password.clone()),
+            earlier_session: (client.session, client.password.clone()),
         }
     }
 
@@ -47,8 +44,8 @@ impl Survivor {
         self.ensemble.handshake(self.index, &bytes)
     }
 
-    fn reader(&mut self) -> Client {
-        let (conn, answer) = self.handshake(reading());
+    fn connect_read_only(&mut self) -> Client {
+        let (conn, answer) = self.handshake(read_only_request());
         let response = ConnectResponse::decode(&answer[4..]).expect("a connect response");
         assert_eq!(response.read_only, Some(true));
         Client::from_response(conn, &answer).expect("a reader is served")
@@ -59,8 +56,7 @@ impl Survivor {
     }
 }
 
-/// The handshake of a client that accepts a read-only server.
-fn reading() -> ConnectRequest<'static> {
+fn read_only_request() -> ConnectRequest<'static> {
     ConnectRequest {
         last_zxid_seen: Zxid::ZERO,
         timeout_ms: 4_000,
@@ -73,31 +69,32 @@ fn reading() -> ConnectRequest<'static> {
 #[test]
 fn no_client_is_served_if_read_only_mode_is_off() {
     let mut survivor = Survivor::new(ReadOnlyMode::Off);
-    let (conn, answer) = survivor.handshake(reading());
+    let (conn, answer) = survivor.handshake(read_only_request());
     assert_eq!(answer, b"");
     assert!(!survivor.ensemble.is_open(survivor.index, conn));
-    assert_eq!(survivor.ensemble.word(survivor.index, b"isro"), "null");
+    assert_eq!(
+        survivor.ensemble.four_letters(survivor.index, b"isro"),
+        "null"
+    );
 }
 
 #[test]
 fn a_reader_reads_what_was_applied_and_writes_nothing() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
-    let mut client = survivor.reader();
+    let mut client = survivor.connect_read_only();
     let received = survivor.ask(&mut client, &get("/a", true));
     let Response::Data { data, .. } = received[0].response() else {
         panic!("data")
     };
     assert_eq!(data.as_deref(), Some(&b"1"[..]));
     let at = received[0].zxid();
-    let sync = Request::Sync {
-        path: Some("/".into()),
-    };
+    let sync = sync("/");
     let multi = Request::Write(Op::Multi(Vec::new()));
     for request in [create("/b", b"", 0), set("/a", b"2", -1), sync, multi] {
         let received = survivor.ask(&mut client, &request);
         assert_eq!(
             (received[0].err(), received[0].zxid()),
-            (-119, at),
+            (NOT_READ_ONLY, at),
             "{request:?}"
         );
     }
@@ -116,34 +113,34 @@ fn a_wiped_server_does_not_enter_read_only_mode() {
     *survivor.ensemble.disk(index) = MemoryDisk::default();
     survivor.ensemble.start_server(index);
     survivor.ensemble.advance(UNTIL_READ_ONLY);
-    let (conn, answer) = survivor.handshake(reading());
+    let (conn, answer) = survivor.handshake(read_only_request());
     assert_eq!(answer, b"");
     assert!(!survivor.ensemble.is_open(index, conn));
-    assert_eq!(survivor.ensemble.word(index, b"isro"), "null");
+    assert_eq!(survivor.ensemble.four_letters(index, b"isro"), "null");
 }
 
 #[test]
 fn writers_global_sessions_and_clients_that_are_ahead_are_closed() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
-    let (session, password) = survivor.known.clone();
+    let (session, password) = survivor.earlier_session.clone();
     let writer = ConnectRequest {
         read_only: Some(false),
-        ..reading()
+        ..read_only_request()
     };
     let old_client = ConnectRequest {
         read_only: None,
-        ..reading()
+        ..read_only_request()
     };
-    let known = ConnectRequest {
+    let earlier_session = ConnectRequest {
         session,
         password: Some(&password),
-        ..reading()
+        ..read_only_request()
     };
     let ahead = ConnectRequest {
         last_zxid_seen: Zxid(i64::MAX.cast_unsigned()),
-        ..reading()
+        ..read_only_request()
     };
-    for request in [writer, old_client, known, ahead] {
+    for request in [writer, old_client, earlier_session, ahead] {
         let (conn, answer) = survivor.handshake(request);
         assert_eq!(answer, b"");
         assert!(!survivor.ensemble.is_open(survivor.index, conn));
@@ -153,11 +150,11 @@ fn writers_global_sessions_and_clients_that_are_ahead_are_closed() {
 #[test]
 fn a_read_only_session_resumes_only_with_its_password() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
-    let client = survivor.reader();
+    let client = survivor.connect_read_only();
     let again = ConnectRequest {
         session: client.session,
         password: Some(&client.password),
-        ..reading()
+        ..read_only_request()
     };
     let (_, answer) = survivor.handshake(again);
     let response = ConnectResponse::decode(&answer[4..]).expect("a connect response");
@@ -174,7 +171,7 @@ fn a_read_only_session_resumes_only_with_its_password() {
         let outsider = ConnectRequest {
             session,
             password: Some(&password),
-            ..reading()
+            ..read_only_request()
         };
         let (_, answer) = survivor.handshake(outsider);
         let response = ConnectResponse::decode(&answer[4..]).expect("a connect response");
@@ -185,11 +182,7 @@ fn a_read_only_session_resumes_only_with_its_password() {
 
 #[test]
 fn a_local_session_goes_on_at_its_server_without_a_quorum_and_writes_again_with_one() {
-    let storage = Storage {
-        snapshot_txns: 100_000,
-        window_bytes_max: 1 << 20,
-    };
-    let mut ensemble = Ensemble::start_with(3, storage, 1, |config| {
+    let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
         config.sessions.read_only = ReadOnlyMode::On;
         config.sessions.local = LocalSessions::Always;
         config.session_timeout_max = Duration::from_secs(40);
@@ -197,7 +190,7 @@ fn a_local_session_goes_on_at_its_server_without_a_quorum_and_writes_again_with_
     ensemble.advance(TICK);
     let index = ensemble.leader();
     let client = connect(&mut ensemble, index);
-    let known = (client.session, client.password);
+    let earlier_session = (client.session, client.password);
     for other in [(index + 1) % 3, (index + 2) % 3] {
         ensemble.stop_server(other);
     }
@@ -205,28 +198,28 @@ fn a_local_session_goes_on_at_its_server_without_a_quorum_and_writes_again_with_
     let mut survivor = Survivor {
         ensemble,
         index,
-        known: known.clone(),
+        earlier_session: earlier_session.clone(),
     };
     let (conn, answer) = survivor.handshake(ConnectRequest {
-        session: known.0,
-        password: Some(&known.1),
-        ..reading()
+        session: earlier_session.0,
+        password: Some(&earlier_session.1),
+        ..read_only_request()
     });
     let mut reader = Client::from_response(conn, &answer).expect("the session goes on");
-    assert_eq!(reader.session, known.0);
+    assert_eq!(reader.session, earlier_session.0);
     for _ in 0..3 {
         survivor.ensemble.advance(Duration::from_millis(3_000));
         assert_eq!(survivor.ask(&mut reader, &Request::Ping)[0].err(), 0);
     }
     let received = survivor.ask(&mut reader, &create("/b", b"", 0));
-    assert_eq!(received[0].err(), -119);
+    assert_eq!(received[0].err(), NOT_READ_ONLY);
 
     let ensemble = &mut survivor.ensemble;
     ensemble.start_server((index + 1) % 3);
     ensemble.wait_until_all_serve();
     assert!(!ensemble.is_open(index, conn));
     let mut writer = ensemble
-        .connect(index, known.0, &known.1)
+        .connect(index, earlier_session.0, &earlier_session.1)
         .expect("the session goes on");
     let received = ensemble.ask(index, &mut writer, &create("/b", b"", 0));
     assert_eq!(received[0].err(), 0);
@@ -235,7 +228,7 @@ fn a_local_session_goes_on_at_its_server_without_a_quorum_and_writes_again_with_
 #[test]
 fn a_silent_reader_is_closed_after_its_timeout() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
-    let client = survivor.reader();
+    let client = survivor.connect_read_only();
     survivor.ensemble.advance(Duration::from_millis(3_900));
     assert!(survivor.ensemble.is_open(survivor.index, client.conn));
     survivor.ensemble.advance(Duration::from_millis(1_000));
@@ -245,16 +238,20 @@ fn a_silent_reader_is_closed_after_its_timeout() {
 #[test]
 fn read_only_sessions_end_when_the_quorum_returns() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
-    let client = survivor.reader();
+    let client = survivor.connect_read_only();
     let (index, ensemble) = (survivor.index, &mut survivor.ensemble);
     ensemble.start_server((index + 1) % 3);
     ensemble.wait_until_all_serve();
     assert!(!ensemble.is_open(index, client.conn));
-    assert_eq!(ensemble.word(index, b"isro"), "rw");
+    assert_eq!(ensemble.four_letters(index, b"isro"), "rw");
     let back = ensemble.connect(index, client.session, &client.password);
     assert!(back.is_none());
     let mut writer = ensemble
-        .connect(index, survivor.known.0, &survivor.known.1)
+        .connect(
+            index,
+            survivor.earlier_session.0,
+            &survivor.earlier_session.1,
+        )
         .expect("the session of before is still there");
     let received = ensemble.ask(index, &mut writer, &create("/b", b"", 0));
     assert_eq!(received[0].err(), 0);
@@ -263,15 +260,15 @@ fn read_only_sessions_end_when_the_quorum_returns() {
 #[test]
 fn four_letter_words_report_read_only_mode() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
-    let _client = survivor.reader();
+    let _client = survivor.connect_read_only();
     let (index, ensemble) = (survivor.index, &mut survivor.ensemble);
-    assert_eq!(ensemble.word(index, b"isro"), "ro");
-    let srvr = ensemble.word(index, b"srvr");
+    assert_eq!(ensemble.four_letters(index, b"isro"), "ro");
+    let srvr = ensemble.four_letters(index, b"srvr");
     let lines: Vec<&str> = srvr.lines().collect();
     assert_eq!(lines[1], "READ-ONLY mode; serving only read-only clients");
     assert!(lines.contains(&"Mode: read-only"), "{srvr}");
-    assert!(!ensemble.word(index, b"conf").contains("membership"));
-    let mntr = ensemble.word(index, b"mntr");
+    assert!(!ensemble.four_letters(index, b"conf").contains("membership"));
+    let mntr = ensemble.four_letters(index, b"mntr");
     assert!(mntr.contains("zk_server_state\tread-only\n"), "{mntr}");
     assert!(mntr.contains("zk_local_sessions\t1\n"), "{mntr}");
 }

@@ -14,12 +14,12 @@ const STORAGE: Storage = Storage {
     window_bytes_max: 1_000,
 };
 
-pub(crate) fn joining(number: usize, role: &str) -> String {
+pub(crate) fn server_line(number: usize, role: &str) -> String {
     format!("server.{number}=host{}:2888:3888:{role};2181", number - 1)
 }
 
 /// Sends a `reconfig`, and returns the error code and the new membership as text.
-pub(crate) fn change(
+pub(crate) fn reconfig(
     ensemble: &mut Ensemble,
     index: usize,
     client: &mut Client,
@@ -50,11 +50,11 @@ pub(crate) fn change(
 }
 
 /// Adds a voter, retrying until it has caught up. Returns the new membership as text.
-pub(crate) fn admit(ensemble: &mut Ensemble, index: usize, client: &mut Client) -> String {
-    let line = joining(index + 1, "participant");
+pub(crate) fn add_voter(ensemble: &mut Ensemble, index: usize, client: &mut Client) -> String {
+    let line = server_line(index + 1, "participant");
     for _ in 0..30 {
-        match change(ensemble, 0, client, Some(&line), None) {
-            (-13, _) => ensemble.advance(TICK),
+        match reconfig(ensemble, 0, client, Some(&line), None) {
+            (NEW_CONFIG_NO_QUORUM, _) => ensemble.advance(TICK),
             (code, text) => {
                 assert_eq!(code, 0);
                 return text;
@@ -89,13 +89,13 @@ fn one_server_becomes_three_and_the_first_can_leave() {
             let (_, answer) =
                 ensemble.handshake(index, &connect_request(SessionId::NONE, &[0; 16]));
             assert!(answer.is_empty(), "a non-member serves no clients");
-            let text = admit(&mut ensemble, index, &mut client);
+            let text = add_voter(&mut ensemble, index, &mut client);
             assert!(text.contains(&format!("server.{}=", index + 1)), "{text}");
             write(&mut ensemble, 0, &mut client, &format!("/b{index}"));
             ensemble.wait_until_all_serve();
             connect(&mut ensemble, index);
         }
-        let (code, text) = change(&mut ensemble, 0, &mut client, None, Some("1"));
+        let (code, text) = reconfig(&mut ensemble, 0, &mut client, None, Some("1"));
         assert_eq!(code, 0);
         assert!(!text.contains("server.1="), "{text}");
         ensemble.wait_until_all_serve();
@@ -119,17 +119,17 @@ fn one_server_becomes_three_and_the_first_can_leave() {
 #[test]
 fn a_removed_follower_answers_for_one_more_tick() {
     let mut ensemble = Ensemble::start_growing(3, 3, STORAGE, 3);
-    let gone = (ensemble.leader() + 1) % 3;
-    let mut client = connect(&mut ensemble, gone);
-    let leaving = (gone + 1).to_string();
-    let (code, _) = change(&mut ensemble, gone, &mut client, None, Some(&leaving));
+    let removed = (ensemble.leader() + 1) % 3;
+    let mut client = connect(&mut ensemble, removed);
+    let leaving = (removed + 1).to_string();
+    let (code, _) = reconfig(&mut ensemble, removed, &mut client, None, Some(&leaving));
     assert_eq!(code, 0);
-    write(&mut ensemble, gone, &mut client, "/a");
-    assert!(!ensemble.notices(gone).contains(&Notice::Removed));
+    write(&mut ensemble, removed, &mut client, "/a");
+    assert!(!ensemble.notices(removed).contains(&Notice::Removed));
     ensemble.advance(TICK * 2);
-    assert!(!ensemble.is_open(gone, client.conn));
-    assert!(ensemble.notices(gone).contains(&Notice::Removed));
-    let (_, answer) = ensemble.handshake(gone, &connect_request(SessionId::NONE, &[0; 16]));
+    assert!(!ensemble.is_open(removed, client.conn));
+    assert!(ensemble.notices(removed).contains(&Notice::Removed));
+    let (_, answer) = ensemble.handshake(removed, &connect_request(SessionId::NONE, &[0; 16]));
     assert!(answer.is_empty());
 }
 
@@ -137,13 +137,13 @@ fn a_removed_follower_answers_for_one_more_tick() {
 #[test]
 fn the_last_of_two_starts_again_without_the_other() {
     let mut ensemble = Ensemble::start_growing(2, 2, STORAGE, 2);
-    let (kept, gone) = (ensemble.leader(), 1 - ensemble.leader());
+    let (kept, removed) = (ensemble.leader(), 1 - ensemble.leader());
     let mut client = connect(&mut ensemble, kept);
-    let leaving = (gone + 1).to_string();
-    let (code, _) = change(&mut ensemble, kept, &mut client, None, Some(&leaving));
+    let leaving = (removed + 1).to_string();
+    let (code, _) = reconfig(&mut ensemble, kept, &mut client, None, Some(&leaving));
     assert_eq!(code, 0);
     ensemble.advance(TICK);
-    ensemble.stop_server(gone);
+    ensemble.stop_server(removed);
     ensemble.stop_server(kept);
     ensemble.start_server(kept);
     ensemble.wait_until_all_serve();
@@ -157,7 +157,7 @@ fn members_survive_restarts_of_all_and_a_snapshot() {
     let mut client = connect(&mut ensemble, 0);
     for index in [1, 2] {
         ensemble.start_server(index);
-        admit(&mut ensemble, index, &mut client);
+        add_voter(&mut ensemble, index, &mut client);
     }
     for written in [false, true] {
         if written {
@@ -183,15 +183,11 @@ fn members_survive_restarts_of_all_and_a_snapshot() {
 
 #[test]
 fn peers_repair_a_corrupt_log_even_if_the_config_file_lists_none() {
-    let storage = Storage {
-        snapshot_txns: 100_000,
-        window_bytes_max: 1 << 20,
-    };
-    let mut ensemble = Ensemble::start_growing(1, 3, storage, 1);
+    let mut ensemble = Ensemble::start_growing(1, 3, NO_SNAPSHOTS, 1);
     let mut client = connect(&mut ensemble, 0);
     for index in [1, 2] {
         ensemble.start_server(index);
-        admit(&mut ensemble, index, &mut client);
+        add_voter(&mut ensemble, index, &mut client);
         ensemble.wait_until_all_serve();
     }
     for number in 0..100 {
@@ -213,8 +209,8 @@ fn reconfig_fires_watches_and_checks_the_version() {
     let mut watcher = connect(&mut ensemble, follower);
     let mut client = connect(&mut ensemble, 0);
     ensemble.ask(follower, &mut watcher, &get("/zookeeper/config", true));
-    let line = joining(4, "observer");
-    let (code, text) = change(&mut ensemble, 0, &mut client, Some(&line), None);
+    let line = server_line(4, "observer");
+    let (code, text) = reconfig(&mut ensemble, 0, &mut client, Some(&line), None);
     assert_eq!(code, 0);
     let event = &ensemble.receive(follower, &mut watcher)[0];
     assert_eq!(event_of(event), "NodeDataChanged /zookeeper/config");
@@ -229,7 +225,7 @@ fn reconfig_fires_watches_and_checks_the_version() {
     let ask = |ensemble: &mut Ensemble, client: &mut Client, request: &Reconfig<'static>| {
         ensemble.ask(0, client, &Request::Reconfig(request.clone()))[0].err()
     };
-    assert_eq!(ask(&mut ensemble, &mut client, &request), -103);
+    assert_eq!(ask(&mut ensemble, &mut client, &request), BAD_VERSION);
     request.config_version = version;
     assert_eq!(ask(&mut ensemble, &mut client, &request), 0);
 }
@@ -248,9 +244,13 @@ fn members_that_can_change_begin_with_the_version_of_the_first_epoch() {
     };
     assert!(data.ends_with(b"\nversion=100000000"));
     assert_eq!(stat.mzxid, Zxid(0x1_0000_0000));
-    assert!(ensemble.word(0, b"conf").ends_with("\nversion=100000000"));
+    assert!(
+        ensemble
+            .four_letters(0, b"conf")
+            .ends_with("\nversion=100000000")
+    );
     let request = Request::Reconfig(Reconfig {
-        joining: Some(joining(4, "observer").into()),
+        joining: Some(server_line(4, "observer").into()),
         leaving: None,
         members: None,
         config_version: 0x1_0000_0000,
@@ -262,12 +262,12 @@ fn members_that_can_change_begin_with_the_version_of_the_first_epoch() {
 fn reconfig_needs_a_quorum_of_the_new_members() {
     let mut ensemble = Ensemble::start_growing(1, 3, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
-    let line = joining(2, "participant");
-    let (code, _) = change(&mut ensemble, 0, &mut client, Some(&line), None);
-    assert_eq!(code, -13);
+    let line = server_line(2, "participant");
+    let (code, _) = reconfig(&mut ensemble, 0, &mut client, Some(&line), None);
+    assert_eq!(code, NEW_CONFIG_NO_QUORUM);
     write(&mut ensemble, 0, &mut client, "/still-there");
-    let (code, _) = change(&mut ensemble, 0, &mut client, None, Some("1"));
-    assert_eq!(code, -8, "the last voter stays");
+    let (code, _) = reconfig(&mut ensemble, 0, &mut client, None, Some("1"));
+    assert_eq!(code, BAD_ARGUMENTS, "the last voter stays");
 }
 
 #[test]
@@ -279,8 +279,14 @@ fn a_new_machine_takes_the_place_of_a_dead_one() {
     ensemble.advance(TICK * 6);
     let server = ensemble.leader();
     let mut client = connect(&mut ensemble, server);
-    let (line, gone) = (joining(4, "participant"), (dead + 1).to_string());
-    let (code, _) = change(&mut ensemble, server, &mut client, Some(&line), Some(&gone));
+    let (line, removed) = (server_line(4, "participant"), (dead + 1).to_string());
+    let (code, _) = reconfig(
+        &mut ensemble,
+        server,
+        &mut client,
+        Some(&line),
+        Some(&removed),
+    );
     assert_eq!(code, 0);
     ensemble.advance(TICK * 4);
     let new = ensemble.replicas().last().expect("it runs").summary();
@@ -298,7 +304,7 @@ fn a_standalone_server_starts_from_an_ensembles_log() {
     let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
     ensemble.start_server(1);
-    admit(&mut ensemble, 1, &mut client);
+    add_voter(&mut ensemble, 1, &mut client);
     ensemble.advance(TICK);
     ensemble.stop_server(1);
     ensemble.stop_server(0);
@@ -318,14 +324,14 @@ fn a_refounded_server_uses_the_addresses_in_its_config_file() {
     let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
     ensemble.start_server(1);
-    admit(&mut ensemble, 1, &mut client);
+    add_voter(&mut ensemble, 1, &mut client);
     for number in 0..100 {
         write(&mut ensemble, 0, &mut client, &format!("/{number}"));
     }
     ensemble.stop_server(1);
     ensemble.stop_server(0);
     let mut disk = std::mem::take(ensemble.disk(0));
-    let stated = |disk: &mut MemoryDisk| {
+    let addresses = |disk: &mut MemoryDisk| {
         let text = "server.1=host0:2888:3888;2181\nserver.2=elsewhere:2888:3888;2181";
         let mut settings = Settings::from(config());
         settings.members = Membership::parse(text).expect("it is well formed");
@@ -338,10 +344,10 @@ fn a_refounded_server_uses_the_addresses_in_its_config_file() {
             clients.map(|place| place.port),
         )
     };
-    let of_the_log = (Some("host1".to_owned()), Some(2181));
-    assert_eq!(stated(&mut disk), of_the_log);
+    let logged = (Some("host1".to_owned()), Some(2181));
+    assert_eq!(addresses(&mut disk), logged);
     Wal::refound(&mut disk, ServerId(1)).expect("its data is intact");
-    assert_eq!(stated(&mut disk), (None, None));
+    assert_eq!(addresses(&mut disk), (None, None));
 }
 
 #[test]
@@ -357,8 +363,8 @@ fn an_observer_of_a_follower_becomes_a_voter_while_another_voter_is_down() {
     ensemble.wait_until_all_serve();
     let leader = ensemble.leader();
     let mut client = connect(&mut ensemble, leader);
-    let line = joining(4, "observer");
-    let (code, _) = change(&mut ensemble, leader, &mut client, Some(&line), None);
+    let line = server_line(4, "observer");
+    let (code, _) = reconfig(&mut ensemble, leader, &mut client, Some(&line), None);
     assert_eq!(code, 0);
     ensemble.start_server(3);
     ensemble.wait_until_all_serve();
@@ -380,7 +386,7 @@ fn an_observer_of_a_follower_becomes_a_voter_while_another_voter_is_down() {
     ensemble.stop_server(down.expect("one is left"));
     ensemble.advance(TICK * 2);
     let mut client = connect(&mut ensemble, leader);
-    let line = joining(4, "participant");
+    let line = server_line(4, "participant");
     let request = Request::Reconfig(Reconfig {
         joining: Some(line.into()),
         leaving: None,
@@ -400,8 +406,8 @@ fn an_observer_of_a_follower_becomes_a_voter_while_another_voter_is_down() {
 fn a_stopped_server_shows_the_members_as_it_did_while_it_ran() {
     let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
-    let line = joining(2, "observer");
-    let (code, _) = change(&mut ensemble, 0, &mut client, Some(&line), None);
+    let line = server_line(2, "observer");
+    let (code, _) = reconfig(&mut ensemble, 0, &mut client, Some(&line), None);
     assert_eq!(code, 0);
     let shown = ensemble.replica(0).observe().tree.stat("/zookeeper/config");
     assert_ne!(shown.map(|stat| stat.mtime.0), Some(0));

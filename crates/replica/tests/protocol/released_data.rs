@@ -45,7 +45,7 @@ fn a_0_1_0_directory_opens_and_accepts_writes() {
     for n in 0..60 {
         let received = server.ask(&mut client, &get(&format!("/app/n{n:02}"), false));
         if n >= 50 {
-            assert_eq!(received[0].err(), -101, "it was deleted");
+            assert_eq!(received[0].err(), NO_NODE, "it was deleted");
             continue;
         }
         let Response::Data { data, stat } = received[0].response() else {

@@ -12,14 +12,8 @@ fn closing_a_session_removes_its_ephemerals_and_the_connection() {
     let mut server = Standalone::start();
     let mut owner = server.connect();
     let mut other = server.connect();
-    server.ask(&mut owner, &create("/e", b"", 1));
-    server.ask(
-        &mut other,
-        &Request::Exists {
-            path: Some("/e".into()),
-            watch: true,
-        },
-    );
+    server.ask(&mut owner, &create("/e", b"", EPHEMERAL));
+    server.ask(&mut other, &exists("/e", true));
     let received = server.ask(&mut owner, &Request::Write(Op::CloseSession));
     assert_eq!(received[0].err(), 0);
     assert!(server.closed.contains(&owner.conn));
@@ -35,11 +29,8 @@ fn a_silent_session_expires_after_its_timeout_and_not_before() {
     let mut server = Standalone::start();
     let mut owner = server.connect();
     let mut other = server.connect();
-    server.ask(&mut owner, &create("/e", b"", 1));
-    let exists = Request::Exists {
-        path: Some("/e".into()),
-        watch: false,
-    };
+    server.ask(&mut owner, &create("/e", b"", EPHEMERAL));
+    let exists = exists("/e", false);
     for _ in 0..3 {
         server.advance(Duration::from_secs(3));
         assert_eq!(
@@ -51,7 +42,7 @@ fn a_silent_session_expires_after_its_timeout_and_not_before() {
     server.advance(Duration::from_secs(5));
     assert_eq!(
         server.ask(&mut other, &exists)[0].err(),
-        -101,
+        NO_NODE,
         "past timeout and tick"
     );
     assert!(server.closed.contains(&owner.conn));
@@ -67,7 +58,7 @@ fn receiving_events_does_not_keep_a_session_alive() {
     let mut server = Standalone::start();
     let mut owner = server.connect();
     let mut other = server.connect();
-    server.ask(&mut owner, &create("/e", b"", 1));
+    server.ask(&mut owner, &create("/e", b"", EPHEMERAL));
     server.ask(&mut other, &create("/busy", b"", 0));
     let watch = Request::AddWatch {
         path: Some("/busy".into()),
@@ -78,12 +69,9 @@ fn receiving_events_does_not_keep_a_session_alive() {
         server.advance(Duration::from_secs(1));
         server.ask(&mut other, &set("/busy", b"", -1));
         let sent = server.sent.remove(&owner.conn).unwrap_or_default();
-        server.input(Input::ClientSent {
-            conn: owner.conn,
-            bytes: sent.len(),
-        });
+        server.report_sent(owner.conn, sent.len());
     }
-    assert_eq!(server.ask(&mut other, &get("/e", false))[0].err(), -101);
+    server.assert_code(&mut other, &get("/e", false), NO_NODE);
     assert!(server.closed.contains(&owner.conn));
 }
 
@@ -94,7 +82,7 @@ fn a_process_pause_does_not_expire_active_sessions() {
     server.now += Duration::from_secs(60);
     server.input(Input::Timeout);
     server.run();
-    assert_eq!(server.ask(&mut client, &Request::Ping)[0].err(), 0);
+    server.assert_ok(&mut client, &Request::Ping);
     server.advance(Duration::from_secs(8));
     assert!(
         !server.closed.contains(&client.conn),
@@ -151,19 +139,16 @@ fn a_session_outlives_its_connection_and_its_watches_do_not() {
     let mut server = Standalone::start();
     let client = server.connect();
     let other = server.connect().conn;
-    let ephemeral = [text("/e"), text(""), open(), int(1)];
-    assert_eq!(server.code(client.conn, CREATE, &ephemeral), 0);
-    assert_eq!(
-        server.code(client.conn, GET_DATA, &[text("/e"), vec![1]]),
-        0
-    );
+    let ephemeral = create_record("/e", EPHEMERAL);
+    server.call_ok(client.conn, CREATE, &ephemeral);
+    server.call_ok(client.conn, GET_DATA, &[text("/e"), watch()]);
     server.input(Input::ClientClosed { conn: client.conn });
     server.advance(Duration::from_secs(3));
-    assert_eq!(server.code(other, EXISTS, &[text("/e"), vec![0]]), 0);
+    server.call_ok(other, EXISTS, &[text("/e"), no_watch()]);
     let back = server
         .connect_as(client.session, &client.password)
         .expect("it is resumed");
-    server.put(other, "/e", "x");
+    server.set_data(other, "/e", "x");
     assert!(!server.sent.contains_key(&back.conn), "nothing is watched");
 }
 
@@ -172,28 +157,25 @@ fn expiry_closes_the_connection_and_fires_watches_on_ephemerals() {
     let mut server = Standalone::start();
     let owner = server.connect();
     let other = server.connect();
-    let ephemeral = [text("/e"), text(""), open(), int(1)];
-    assert_eq!(server.code(owner.conn, CREATE, &ephemeral), 0);
-    assert_eq!(
-        server.code(owner.conn, GET_CHILDREN, &[text("/"), vec![1]]),
-        0
-    );
-    assert_eq!(server.code(other.conn, GET_DATA, &[text("/e"), vec![1]]), 0);
+    let ephemeral = create_record("/e", EPHEMERAL);
+    server.call_ok(owner.conn, CREATE, &ephemeral);
+    server.call_ok(owner.conn, GET_CHILDREN, &[text("/"), watch()]);
+    server.call_ok(other.conn, GET_DATA, &[text("/e"), watch()]);
     let mut received = Vec::new();
     for _ in 0..7 {
         server.advance(Duration::from_secs(2));
-        received.extend(server.send(other.conn, &frame(-2, PING, &[])));
+        received.extend(server.send(other.conn, &frame(PING_XID, PING, &[])));
     }
     assert!(server.is_closed(owner.conn));
     let last = server.sent.remove(&owner.conn).unwrap_or_default();
     assert!(
-        replies(&last).iter().all(|frame| frame.xid == -1),
+        replies(&last).iter().all(|frame| frame.xid == EVENT_XID),
         "its own events at most"
     );
     let deleted = [int(2), int(3), text("/e")].concat();
     let events: Vec<_> = replies(&received)
         .into_iter()
-        .filter(|reply| reply.xid == -1)
+        .filter(|reply| reply.xid == EVENT_XID)
         .collect();
     assert_eq!(events.len(), 1);
     assert_eq!(events[0].body, deleted);
@@ -205,7 +187,7 @@ fn every_request_keeps_a_session_alive() {
     let client = server.connect();
     for _ in 0..8 {
         server.advance(Duration::from_secs(8));
-        assert_eq!(server.code(client.conn, EXISTS, &[text("/"), vec![0]]), 0);
+        server.call_ok(client.conn, EXISTS, &[text("/"), no_watch()]);
     }
     assert!(!server.is_closed(client.conn));
 }
@@ -233,6 +215,6 @@ fn a_session_that_is_closed_by_its_new_connection_is_over() {
     let new = server
         .connect_as(client.session, &client.password)
         .expect("it is resumed");
-    assert_eq!(server.code(new.conn, CLOSE_SESSION, &[]), 0);
+    server.call_ok(new.conn, CLOSE_SESSION, &[]);
     assert!(!server.replica.sessions().contains(client.session));
 }

@@ -1,6 +1,6 @@
 //! Servers whose members are outdated, and observers that only their own config file lists.
 
-use crate::reconfig::{admit, change, joining, write};
+use crate::reconfig::{add_voter, reconfig, server_line, write};
 use crate::support::*;
 use quorum_proto::{Decoder, Handshake, Hello, PeerFrame, PortKind};
 use replica::io::{Input, Output};
@@ -13,16 +13,16 @@ const STORAGE: Storage = Storage {
 };
 
 /// The members with these ids, as a config file lists them.
-pub(crate) fn listing(voters: &[usize], observers: &[usize]) -> Membership {
-    let voters = voters.iter().map(|id| joining(*id, "participant"));
-    let lines = voters.chain(observers.iter().map(|id| joining(*id, "observer")));
+pub(crate) fn membership(voters: &[usize], observers: &[usize]) -> Membership {
+    let voters = voters.iter().map(|id| server_line(*id, "participant"));
+    let lines = voters.chain(observers.iter().map(|id| server_line(*id, "observer")));
     Membership::parse(&lines.collect::<Vec<_>>().join("\n")).expect("it is well formed")
 }
 
 fn reconfigure(ensemble: &mut Ensemble, joins: Option<&str>, leaves: Option<&str>) {
     let leader = ensemble.leader();
     let mut client = connect(ensemble, leader);
-    assert_eq!(change(ensemble, leader, &mut client, joins, leaves).0, 0);
+    assert_eq!(reconfig(ensemble, leader, &mut client, joins, leaves).0, 0);
     ensemble.advance(TICK * 4);
 }
 
@@ -34,15 +34,19 @@ fn serves(ensemble: &mut Ensemble, index: usize) -> bool {
 /// Servers 1, 2 and 3 and the observer 5 ran. While 1 and 5 were down, 4 replaced 3, and now leads.
 fn led_by_a_newcomer() -> Ensemble {
     let mut ensemble = Ensemble::start_growing(3, 6, STORAGE, 1);
-    ensemble.set_members(4, listing(&[1, 2, 3], &[5]));
-    reconfigure(&mut ensemble, Some(&joining(5, "observer")), None);
+    ensemble.set_members(4, membership(&[1, 2, 3], &[5]));
+    reconfigure(&mut ensemble, Some(&server_line(5, "observer")), None);
     ensemble.start_server(4);
     ensemble.wait_until_all_serve();
     ensemble.stop_server(0);
     ensemble.stop_server(4);
     ensemble.start_server(3);
     ensemble.wait_until_all_serve();
-    reconfigure(&mut ensemble, Some(&joining(4, "participant")), Some("3"));
+    reconfigure(
+        &mut ensemble,
+        Some(&server_line(4, "participant")),
+        Some("3"),
+    );
     ensemble.stop_server(2);
     ensemble.stop_server(1);
     ensemble.start_server(1);
@@ -84,10 +88,14 @@ fn a_server_that_was_removed_while_it_was_down_learns_that() {
 #[test]
 fn a_new_voter_whose_file_lists_only_a_former_member_joins() {
     let mut ensemble = led_by_a_newcomer();
-    reconfigure(&mut ensemble, Some(&joining(6, "participant")), Some("1"));
+    reconfigure(
+        &mut ensemble,
+        Some(&server_line(6, "participant")),
+        Some("1"),
+    );
     ensemble.start_server(2);
     ensemble.wait_until_all_serve();
-    ensemble.set_members(5, listing(&[1, 3, 6], &[]));
+    ensemble.set_members(5, membership(&[1, 3, 6], &[]));
     ensemble.start_server(5);
     ensemble.wait_until_all_serve();
     assert!(serves(&mut ensemble, 5));
@@ -101,7 +109,7 @@ pub(crate) fn an_observer_that_only_its_file_lists_serves_until_it_is_removed() 
         ensemble.start_server(1);
         ensemble.wait_until_all_serve();
     };
-    ensemble.set_members(1, listing(&[1], &[2]));
+    ensemble.set_members(1, membership(&[1], &[2]));
     // The second time, a new disk reuses the id of the removed observer.
     for path in ["/first", "/second"] {
         ensemble.start_server(1);
@@ -112,7 +120,7 @@ pub(crate) fn an_observer_that_only_its_file_lists_serves_until_it_is_removed() 
             restart(&mut ensemble);
             assert!(serves(&mut ensemble, 1));
         }
-        reconfigure(&mut ensemble, Some(&joining(2, "observer")), None);
+        reconfigure(&mut ensemble, Some(&server_line(2, "observer")), None);
         assert!(serves(&mut ensemble, 1));
         reconfigure(&mut ensemble, None, Some("2"));
         assert!(!serves(&mut ensemble, 1));
@@ -126,12 +134,12 @@ pub(crate) fn an_observer_that_only_its_file_lists_serves_until_it_is_removed() 
 #[test]
 fn a_joining_observer_keeps_its_clients_when_it_becomes_a_voter() {
     let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
-    ensemble.set_members(1, listing(&[1], &[2]));
+    ensemble.set_members(1, membership(&[1], &[2]));
     ensemble.start_server(1);
     ensemble.wait_until_all_serve();
     let mut at_observer = connect(&mut ensemble, 1);
     let mut client = connect(&mut ensemble, 0);
-    admit(&mut ensemble, 1, &mut client);
+    add_voter(&mut ensemble, 1, &mut client);
     write(&mut ensemble, 1, &mut at_observer, "/a");
     assert!(ensemble.notices(1).contains(&Notice::Admitted));
 }
@@ -161,11 +169,7 @@ fn react(reconfig: ReconfigRules, frames: &[PeerFrame]) -> Reaction {
     let mut reaction = Reaction::default();
     let mut decoder = Decoder::new(PortKind::Election, 1 << 20);
     for input in [
-        Input::PeerAccepted {
-            link,
-            port,
-            ip: None,
-        },
+        peer_accepted(link, port),
         Input::PeerBytes { link, bytes },
         Input::BatchEnd,
     ] {
@@ -192,7 +196,7 @@ fn react(reconfig: ReconfigRules, frames: &[PeerFrame]) -> Reaction {
 const ENABLED: ReconfigRules = ReconfigRules::Checked { voters_min: 1 };
 
 fn versioned(voters: &[usize], version: u64) -> Membership {
-    let text = listing(voters, &[])
+    let text = membership(voters, &[])
         .to_string()
         .replace("version=0", &format!("version={version:x}"));
     Membership::parse(&text).expect("it is well formed")

@@ -1,4 +1,4 @@
-//! The view of the ensemble, `top` and evictions.
+//! The ensemble status query, the load report of `vivarium top`, and evictions, in which the super user ends a session.
 
 use crate::support::*;
 use replica::io::{EvictError, Input};
@@ -10,14 +10,14 @@ use std::time::Duration;
 use zk_proto::{Request, Response};
 use zk_types::{ErrorCode, ServerId, SessionId};
 
-const STORAGE: Storage = Storage {
-    snapshot_txns: 100_000,
-    window_bytes_max: 1 << 20,
-};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn login(user_and_password: &str) -> Vec<u8> {
-    frame(-4, AUTH, &[int(0), text("digest"), text(user_and_password)])
+    frame(
+        AUTH_XID,
+        AUTH,
+        &[int(0), text("digest"), text(user_and_password)],
+    )
 }
 
 fn client(ensemble: &mut Ensemble, index: usize, user_and_password: &str) -> Client {
@@ -54,7 +54,7 @@ fn evict(ensemble: &mut Ensemble, index: usize, by: &mut Client, session: Sessio
 
 #[test]
 fn every_server_knows_every_member_even_behind_an_observer_master() {
-    let mut ensemble = Ensemble::start_with_observers(3, 2, STORAGE, 1);
+    let mut ensemble = Ensemble::start_with_observers(3, 2, NO_SNAPSHOTS, 1);
     (0..5).for_each(|index| ensemble.stop_server(index));
     ensemble.use_observer_masters();
     (0..5).for_each(|index| ensemble.start_server(index));
@@ -89,7 +89,7 @@ fn every_server_knows_every_member_even_behind_an_observer_master() {
 
 #[test]
 fn a_server_without_a_leader_shows_other_roles_as_unknown() {
-    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     let first = ensemble.leader();
     ensemble.stop_server(first);
     ensemble.advance(2 * SECOND);
@@ -112,7 +112,7 @@ fn a_server_without_a_leader_shows_other_roles_as_unknown() {
 
 #[test]
 fn a_follower_with_a_hung_disk_shows_its_lag() {
-    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     let leader = ensemble.leader();
     let (slow, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let mut writer = client(&mut ensemble, leader, "a:b");
@@ -126,12 +126,12 @@ fn a_follower_with_a_hung_disk_shows_its_lag() {
 
 #[test]
 fn addresses_are_hidden_where_clients_must_authenticate() {
-    let open = view(&mut Ensemble::start(3, STORAGE, 1), 0);
+    let open = view(&mut Ensemble::start(3, NO_SNAPSHOTS, 1), 0);
     assert_eq!(
         open.members[1].quorum_address.as_deref(),
         Some("host1:2888")
     );
-    let mut ensemble = Ensemble::start_with(3, STORAGE, 1, |config| {
+    let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
         config.auth.enforced_schemes = vec!["digest".into()];
     });
     let members = view(&mut ensemble, 0).members;
@@ -144,7 +144,7 @@ fn addresses_are_hidden_where_clients_must_authenticate() {
 
 #[test]
 fn one_noisy_client_among_500_on_another_server_is_named_with_its_path_within_five_seconds() {
-    let mut ensemble = Ensemble::start_with(3, STORAGE, 1, |config| {
+    let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
         config.connections_per_ip_max = 0;
         config.sessions.local = replica::LocalSessions::UntilEphemeral;
     });
@@ -155,7 +155,7 @@ fn one_noisy_client_among_500_on_another_server_is_named_with_its_path_within_fi
     let mut noisy = client(&mut ensemble, there, "noisy:x");
     ensemble.ask(there, &mut noisy, &create("/hot", &[7; 100], 0));
     for path in ["/e1", "/e2"] {
-        ensemble.ask(there, &mut quiet[0], &create(path, b"", 1));
+        ensemble.ask(there, &mut quiet[0], &create(path, b"", EPHEMERAL));
         ensemble.ask(there, &mut quiet[1], &get(path, true));
     }
     let mut operator = client(&mut ensemble, here, "super:secret");
@@ -221,7 +221,7 @@ fn one_noisy_client_among_500_on_another_server_is_named_with_its_path_within_fi
 fn a_large_tree_is_surveyed_in_steps_and_a_small_one_exactly() {
     let mut server = Standalone::start();
     let mut client = server.connect();
-    let mut make = |server: &mut Standalone, paths: &[String], bytes: usize| {
+    let mut create_all = |server: &mut Standalone, paths: &[String], bytes: usize| {
         let data = vec![0; bytes];
         let part = |path| {
             let Request::Write(op) = create(path, &data, 0) else {
@@ -237,7 +237,7 @@ fn a_large_tree_is_surveyed_in_steps_and_a_small_one_exactly() {
         let subtree = top.subtrees.iter().find(|it| it.path == path).unwrap();
         (subtree.znodes, subtree.bytes)
     };
-    make(
+    create_all(
         &mut server,
         &["/a", "/b", "/big", "/big/x"].map(String::from),
         100_000,
@@ -251,7 +251,7 @@ fn a_large_tree_is_surveyed_in_steps_and_a_small_one_exactly() {
     );
     // Alternating parents would fool samples at a fixed distance.
     let paths = (0..8_180).flat_map(|number| [format!("/a/{number}"), format!("/b/{number}")]);
-    make(&mut server, &paths.collect::<Vec<_>>(), 0);
+    create_all(&mut server, &paths.collect::<Vec<_>>(), 0);
     server.now += SECOND;
     server.run();
     assert!(
@@ -272,7 +272,7 @@ fn a_large_tree_is_surveyed_in_steps_and_a_small_one_exactly() {
 
 #[test]
 fn only_the_super_user_sees_the_load_or_evicts_even_without_acls() {
-    let mut ensemble = Ensemble::start_with(3, STORAGE, 1, |config| config.skip_acl = true);
+    let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| config.skip_acl = true);
     let victim = client(&mut ensemble, 0, "a:b");
     for user in ["super:wrong", "a:b"] {
         let mut other = client(&mut ensemble, 1, user);
@@ -295,10 +295,10 @@ fn only_the_super_user_sees_the_load_or_evicts_even_without_acls() {
 fn a_session_on_any_server_is_evicted_for_good() {
     use replica::LocalSessions::{Always, Never};
     for local in [Never, Always] {
-        let mut ensemble = Ensemble::start_with(3, STORAGE, 1, |it| it.sessions.local = local);
+        let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |it| it.sessions.local = local);
         for (here, there) in [(0, 1), (1, 2), (2, 0), (1, 1)] {
             let mut victim = client(&mut ensemble, there, "a:b");
-            ensemble.ask(there, &mut victim, &create("/lock", b"", 1));
+            ensemble.ask(there, &mut victim, &create("/lock", b"", EPHEMERAL));
             let mut operator = client(&mut ensemble, here, "super:secret");
             assert_eq!(evict(&mut ensemble, here, &mut operator, victim.session), 0);
             assert!(!ensemble.is_open(there, victim.conn) && ensemble.is_open(here, operator.conn));
@@ -348,8 +348,8 @@ fn evictions_are_audited_whether_they_succeed_or_not() {
         server.run();
     }
     assert_eq!(server.evicted, [Ok(()), Err(EvictError::NoSession)]);
-    assert!(server.events.contains(&Notice::SessionEvicted { session }));
-    let entries = server.events.iter().filter_map(|notice| {
+    assert!(server.notices.contains(&Notice::SessionEvicted { session }));
+    let entries = server.notices.iter().filter_map(|notice| {
         let Notice::Audit(entry) = notice else {
             return None;
         };
@@ -373,18 +373,15 @@ fn evictions_are_audited_whether_they_succeed_or_not() {
 
 #[test]
 fn the_stages_of_a_write_and_the_traffic_per_namespace_are_measured() {
-    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     let leader = ensemble.leader();
     let slow = (leader + 1) % 3;
     let mut writer = client(&mut ensemble, leader, "a:b");
     for index in 0..3 {
-        ensemble.word(index, b"srst");
+        ensemble.four_letters(index, b"srst");
     }
     ensemble.set_hung(Some(slow));
-    let children = Request::GetChildren {
-        path: Some("/app".into()),
-        watch: false,
-    };
+    let children = get_children("/app", false);
     for request in [
         create("/app", b"12345", 0),
         get("/app", true),
@@ -401,9 +398,13 @@ fn the_stages_of_a_write_and_the_traffic_per_namespace_are_measured() {
     let ack = format!("max_{}_ack_latency", slow + 1);
     for (index, name, value) in [
         (leader, "cnt_app_write_per_namespace", 3),
-        (leader, "sum_app_write_per_namespace", 3 * 68 + 9 + 5 + 8),
+        (
+            leader,
+            "sum_app_write_per_namespace",
+            3 * STAT_BYTES + 9 + 5 + 8,
+        ),
         (leader, "cnt_app_read_per_namespace", 2),
-        (leader, "sum_app_read_per_namespace", 2 * 68 + 9 + 7),
+        (leader, "sum_app_read_per_namespace", 2 * STAT_BYTES + 9 + 7),
         (leader, "watch_bytes", 36),
         (leader, "cnt_quorum_ack_latency", 3),
         (leader, "max_sync_processor_batch_size", 1),
@@ -417,7 +418,7 @@ fn the_stages_of_a_write_and_the_traffic_per_namespace_are_measured() {
         (slow, "min_proposal_ack_creation_latency", 40),
         (slow, "cnt_commit_propagation_latency", 3),
     ] {
-        let text = ensemble.word(index, b"mntr");
+        let text = ensemble.four_letters(index, b"mntr");
         let line = text
             .lines()
             .find_map(|line| line.strip_prefix(&format!("zk_{name}\t")));

@@ -5,12 +5,11 @@
 
 use crate::support::*;
 use std::collections::{BTreeMap, BTreeSet};
-use zk_proto::Request;
 
 const APACHE: &str = include_str!("transcripts/apache.txt");
 
 /// Lines of `mntr` that Apache ZooKeeper lacks.
-const OWN: [&str; 16] = [
+const VIVARIUM_ONLY: [&str; 16] = [
     "zk_connection_token_deficit",
     "zk_connections_held",
     "zk_corrupt_files_count",
@@ -30,7 +29,7 @@ const OWN: [&str; 16] = [
 ];
 
 /// Gauges and counters of Apache's threads, caches and queues, which have no meaning in Vivarium.
-const JAVA: [&str; 22] = [
+const APACHE_ONLY: [&str; 22] = [
     "add_dead_watcher_stall_time",
     "dead_watchers_cleared",
     "dead_watchers_queued",
@@ -76,30 +75,20 @@ struct Fixture {
 
 impl Fixture {
     fn new(server: &str) -> Self {
-        let storage = Storage {
-            snapshot_txns: 100_000,
-            window_bytes_max: 1 << 20,
-        };
         let count = if server == "alone" { 1 } else { 3 };
-        let mut ensemble = Ensemble::start(count, storage, 1);
+        let mut ensemble = Ensemble::start(count, NO_SNAPSHOTS, 1);
         ensemble.advance(TICK);
         let index = match server {
             "follower" => (ensemble.leader() + 1) % 3,
             _ => ensemble.leader(),
         };
         let mut client = connect(&mut ensemble, index);
-        let data = |path: &'static str| Request::GetData {
-            path: Some(path.into()),
-            watch: true,
-        };
-        let children = Request::GetChildren {
-            path: Some("/a".into()),
-            watch: true,
-        };
+        let data = |path: &'static str| get(path, true);
+        let children = get_children("/a", true);
         let requests = [
             create("/a", b"", 0),
             create("/a/b", b"", 0),
-            create("/e", b"", 1),
+            create("/e", b"", EPHEMERAL),
             data("/a"),
             children,
             data("/a/b"),
@@ -111,14 +100,14 @@ impl Fixture {
         Fixture { ensemble, index }
     }
 
-    fn word(&mut self, word: &str) -> String {
-        self.ensemble.word(self.index, word.as_bytes())
+    fn four_letters(&mut self, word: &str) -> String {
+        self.ensemble.four_letters(self.index, word.as_bytes())
     }
 }
 
 /// Normalises a response by masking numbers, dates, host names and paths.
-fn form(word: &str, text: &str) -> String {
-    let mut lines: Vec<String> = text.split('\n').map(form_of_line).collect();
+fn normalise(word: &str, text: &str) -> String {
+    let mut lines: Vec<String> = text.split('\n').map(normalise_line).collect();
     if word == "cons" {
         // Apache lists connections in the order of a hash table.
         lines.sort_by_key(|line| (line.is_empty(), line.clone()));
@@ -126,7 +115,7 @@ fn form(word: &str, text: &str) -> String {
     lines.join("\n")
 }
 
-fn form_of_line(line: &str) -> String {
+fn normalise_line(line: &str) -> String {
     for (prefix, rest) in [
         ("Zookeeper version: ", "VERSION"),
         ("dataDir=", "PATH"),
@@ -153,22 +142,22 @@ fn form_of_line(line: &str) -> String {
 
 /// Replaces each integer, decimal, dotted address and hexadecimal number with `#`.
 fn without_numbers(line: &str) -> String {
-    let mut form = String::new();
+    let mut masked = String::new();
     let mut rest = line;
     while let Some(first) = rest.chars().next() {
         if let Some(after) = rest.strip_prefix("0x") {
-            form.push_str("0x#");
+            masked.push_str("0x#");
             rest = after.trim_start_matches(|digit: char| digit.is_ascii_hexdigit());
             continue;
         }
         let unsigned = rest.strip_prefix('-').unwrap_or(rest);
         let after = unsigned.trim_start_matches(|digit: char| digit.is_ascii_digit());
         if after.len() == unsigned.len() {
-            form.push(first);
+            masked.push(first);
             rest = &rest[first.len_utf8()..];
             continue;
         }
-        form.push('#');
+        masked.push('#');
         rest = after;
         while let Some(fraction) = rest.strip_prefix('.') {
             let after = fraction.trim_start_matches(|digit: char| digit.is_ascii_digit());
@@ -178,7 +167,7 @@ fn without_numbers(line: &str) -> String {
             rest = after;
         }
     }
-    form
+    masked
 }
 
 #[test]
@@ -191,7 +180,7 @@ fn every_four_letter_word_matches_apaches_format() {
             "ruok", "hash", "crst", "srst",
         ] {
             let expected = &apache[&(word.to_owned(), server.to_owned())];
-            let answer = form(word, &fixture.word(word));
+            let answer = normalise(word, &fixture.four_letters(word));
             assert_eq!(&answer, expected, "{word} of the server that is {server}");
         }
     }
@@ -215,13 +204,13 @@ fn mntr_has_apaches_keys_and_value_types() {
                 }
                 _ => {
                     known.insert(format!("zk_{name}"), kind);
-                    if !JAVA.contains(&name) {
+                    if !APACHE_ONLY.contains(&name) {
                         wanted.insert(format!("zk_{name}"));
                     }
                 }
             }
         }
-        let text = Fixture::new(server).word("mntr");
+        let text = Fixture::new(server).four_letters("mntr");
         let mut shown = BTreeSet::new();
         for line in text.lines() {
             let (key, value) = line.split_once('\t').expect("a tab");
@@ -229,7 +218,7 @@ fn mntr_has_apaches_keys_and_value_types() {
             // The recording leaves out the metrics that are named after a znode or a server.
             let is_keyed = key.ends_with("_per_namespace")
                 || key.ends_with("_ack_latency") && !key.contains("quorum");
-            if OWN.contains(&key) || is_keyed {
+            if VIVARIUM_ONLY.contains(&key) || is_keyed {
                 continue;
             }
             let kind = known.get(key).copied();

@@ -21,7 +21,7 @@ fn new_ensemble() -> Ensemble {
 }
 
 /// The fields of a server's last notice, which must be `Waiting`.
-fn last(ensemble: &mut Ensemble, index: usize) -> (Duration, Vec<u64>, Need) {
+fn last_waiting_notice(ensemble: &mut Ensemble, index: usize) -> (Duration, Vec<u64>, Need) {
     match ensemble.notices(index).pop() {
         Some(Notice::Waiting {
             waited,
@@ -39,7 +39,7 @@ fn a_new_ensemble_waits_for_each_of_its_servers() {
     ensemble.start_server(1);
     ensemble.advance(TICK * 60);
     for index in 0..2 {
-        let (waited, unreachable, need) = last(&mut ensemble, index);
+        let (waited, unreachable, need) = last_waiting_notice(&mut ensemble, index);
         assert!(waited >= TICK * 30, "{waited:?}");
         assert_eq!((unreachable, need), (vec![3], Need::AllMembers));
     }
@@ -56,7 +56,7 @@ fn a_server_without_a_majority_names_those_out_of_reach() {
     ensemble.stop_server(0);
     ensemble.stop_server(1);
     ensemble.advance(TICK * 60);
-    let (_, unreachable, need) = last(&mut ensemble, 2);
+    let (_, unreachable, need) = last_waiting_notice(&mut ensemble, 2);
     assert_eq!(unreachable, [1, 2]);
     assert_eq!(need, Need::Majority { missing: 1 });
 }
@@ -72,7 +72,7 @@ fn losing_a_majority_of_disks_suggests_refound() {
     }
     ensemble.advance(TICK * 60);
     for index in 0..3 {
-        let (_, unreachable, need) = last(&mut ensemble, index);
+        let (_, unreachable, need) = last_waiting_notice(&mut ensemble, index);
         let intact = vec![ServerId(1)];
         assert_eq!((unreachable, need), (vec![], Need::Refounding { intact }));
     }
@@ -87,7 +87,7 @@ fn a_server_whose_disk_hangs_waits_for_its_disk() {
     let client = ensemble.connect(leader, SessionId::NONE, &[0; 16]);
     assert!(client.is_some(), "the others are a majority");
     ensemble.advance(TICK * 30);
-    let (_, _, need) = last(&mut ensemble, follower);
+    let (_, _, need) = last_waiting_notice(&mut ensemble, follower);
     assert!(
         matches!(need, Need::Disk { hangs } if hangs > TICK * 10),
         "{need:?}"

@@ -43,12 +43,12 @@ const GAP: &str = "NodeDeleted /zookeeper/vivarium-watch-gap";
 fn a_thousand_missed_changes_are_replayed_in_order() {
     let mut server = Standalone::start();
     let writer = server.connect().conn;
-    server.make(writer, "/p");
+    server.create_node(writer, "/p");
     let watches = resume_from_now(&server);
-    server.make(writer, "/pp");
+    server.create_node(writer, "/pp");
     let paths: Vec<String> = (0..1_000).map(|number| format!("/p/{number}")).collect();
     for path in &paths {
-        server.make(writer, path);
+        server.create_node(writer, path);
     }
     let expected: Vec<String> = paths
         .iter()
@@ -62,7 +62,7 @@ fn a_thousand_missed_changes_are_replayed_in_order() {
 fn a_replayed_event_also_fires_the_one_shot_watches_on_its_path() {
     let mut server = Standalone::start();
     let writer = server.connect().conn;
-    server.make(writer, "/p");
+    server.create_node(writer, "/p");
     let watches = SetWatches {
         data: vec!["/p".into()],
         child: vec!["/p".into()],
@@ -70,8 +70,8 @@ fn a_replayed_event_also_fires_the_one_shot_watches_on_its_path() {
         persistent_recursive: vec![],
         ..resume_from_now(&server)
     };
-    server.make(writer, "/p/a");
-    server.put(writer, "/p", "x");
+    server.create_node(writer, "/p/a");
+    server.set_data(writer, "/p", "x");
     let expected = ["NodeChildrenChanged /p", "NodeDataChanged /p"];
     assert_eq!(replayed(&mut server, watches), expected);
 }
@@ -80,16 +80,13 @@ fn a_replayed_event_also_fires_the_one_shot_watches_on_its_path() {
 fn the_acl_at_the_time_of_a_change_filters_its_replay() {
     let mut server = Standalone::start();
     let writer = server.connect().conn;
-    server.make(writer, "/p");
+    server.create_node(writer, "/p");
     let watches = resume_from_now(&server);
-    let unreadable = acl(&[(30, "world", "anyone")]);
+    let unreadable = acl(&[(PERM_ALL & !PERM_READ, "world", "anyone")]);
     let create = [text("/p/s"), text(""), unreadable, int(0)];
-    assert_eq!(server.code(writer, CREATE, &create), 0);
-    assert_eq!(
-        server.code(writer, SET_ACL, &[text("/p/s"), open(), int(-1)]),
-        0
-    );
-    server.put(writer, "/p/s", "x");
+    server.call_ok(writer, CREATE, &create);
+    server.call_ok(writer, SET_ACL, &[text("/p/s"), world_acl(), int(-1)]);
+    server.set_data(writer, "/p/s", "x");
     assert_eq!(replayed(&mut server, watches), ["NodeDataChanged /p/s"]);
 }
 
@@ -100,11 +97,11 @@ fn changes_older_than_the_history_are_a_gap_and_the_rest_is_still_replayed() {
         settings.watch_history_bytes = bytes;
         let mut server = Standalone::start_on(Default::default(), settings);
         let writer = server.connect().conn;
-        server.make(writer, "/p");
+        server.create_node(writer, "/p");
         let watches = resume_from_now(&server);
         let since = server.replica.applied();
         for _ in 0..100 {
-            server.put(writer, "/p", "x");
+            server.set_data(writer, "/p", "x");
         }
         let mut events = replayed(&mut server, watches);
         assert_eq!(events.pop().as_deref(), Some(GAP));

@@ -25,24 +25,20 @@ fn a_created_node_is_read_back_with_its_stat() {
 
 /// The Stat of a node, as 68 bytes.
 fn stat(server: &mut Standalone, conn: ConnId, path: &str) -> Vec<u8> {
-    let reply = server.call(conn, EXISTS, &[text(path), vec![0]]);
+    let reply = server.call(conn, EXISTS, &[text(path), no_watch()]);
     assert_eq!(reply.err, 0, "{path} exists");
     reply.body
 }
 
 /// version, cversion, aversion, dataLength and numChildren of a node.
-fn numbers(server: &mut Standalone, conn: ConnId, path: &str) -> [i32; 5] {
+fn stat_counters(server: &mut Standalone, conn: ConnId, path: &str) -> [i32; 5] {
     let stat = stat(server, conn, path);
-    [32, 36, 40, 52, 56].map(|at| int_at(&stat, at))
-}
-
-fn creation(path: &str, flags: i32) -> [Vec<u8>; 4] {
-    [text(path), text(""), open(), int(flags)]
+    [VERSION, CVERSION, AVERSION, DATA_LENGTH, NUM_CHILDREN].map(|at| int_at(&stat, at))
 }
 
 /// The path that a creation was answered with.
 fn created(server: &mut Standalone, conn: ConnId, path: &str, flags: i32) -> String {
-    let reply = server.call(conn, CREATE, &creation(path, flags));
+    let reply = server.call(conn, CREATE, &create_record(path, flags));
     assert_eq!(reply.err, 0, "{path} is created");
     String::from_utf8(reply.body[4..].to_vec()).expect("a path")
 }
@@ -51,16 +47,19 @@ fn created(server: &mut Standalone, conn: ConnId, path: &str, flags: i32) -> Str
 fn a_fresh_server_has_the_documented_nodes() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    assert_eq!(numbers(&mut server, conn, "/"), [0, -1, 0, 0, 1]);
-    assert_eq!(numbers(&mut server, conn, "/zookeeper"), [0, -2, 0, 0, 2]);
-    assert_eq!(numbers(&mut server, conn, "/zookeeper/quota"), [0; 5]);
+    assert_eq!(stat_counters(&mut server, conn, "/"), [0, -1, 0, 0, 1]);
     assert_eq!(
-        numbers(&mut server, conn, "/zookeeper/config"),
+        stat_counters(&mut server, conn, "/zookeeper"),
+        [0, -2, 0, 0, 2]
+    );
+    assert_eq!(stat_counters(&mut server, conn, "/zookeeper/quota"), [0; 5]);
+    assert_eq!(
+        stat_counters(&mut server, conn, "/zookeeper/config"),
         [0, 0, -1, 0, 0]
     );
     for path in ["/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"] {
         let bytes = stat(&mut server, conn, path);
-        assert_eq!(long_at(&bytes, 0), 0, "czxid of {path}");
+        assert_eq!(long_at(&bytes, CZXID), 0, "czxid of {path}");
         let reply = server.call(conn, GET_ACL, &[text(path)]);
         let perms = if path.ends_with("config") { 1 } else { 31 };
         assert_eq!(
@@ -75,108 +74,118 @@ fn a_fresh_server_has_the_documented_nodes() {
 fn built_in_znodes_accept_data_and_children() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    server.put(conn, "/", "x");
-    server.put(conn, "/zookeeper", "x");
-    server.make(conn, "/zookeeper/foo");
+    server.set_data(conn, "/", "x");
+    server.set_data(conn, "/zookeeper", "x");
+    server.create_node(conn, "/zookeeper/foo");
+    server.call_ok(conn, DELETE, &[text("/zookeeper/foo"), int(-1)]);
     assert_eq!(
-        server.code(conn, DELETE, &[text("/zookeeper/foo"), int(-1)]),
-        0
+        stat_counters(&mut server, conn, "/zookeeper"),
+        [1, 0, 0, 1, 2]
     );
-    assert_eq!(numbers(&mut server, conn, "/zookeeper"), [1, 0, 0, 1, 2]);
 }
 
 #[test]
 fn each_write_updates_only_its_documented_stat_fields() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    server.make(conn, "/p");
-    let p = long_at(&stat(&mut server, conn, "/p"), 0);
+    server.create_node(conn, "/p");
+    let p = long_at(&stat(&mut server, conn, "/p"), CZXID);
     let time = wall(server.now).0;
     server.advance(Duration::from_millis(500));
-    server.make(conn, "/p/a");
+    server.create_node(conn, "/p/a");
     let parent = stat(&mut server, conn, "/p");
-    assert_eq!(long_at(&parent, 8), p, "mzxid of the parent stays");
-    assert_eq!(long_at(&parent, 24), time, "and its mtime");
-    assert_eq!(long_at(&parent, 60), p + 1, "its pzxid does not");
-    assert_eq!(numbers(&mut server, conn, "/p"), [0, 1, 0, 0, 1]);
-    let child = stat(&mut server, conn, "/p/a");
-    assert_eq!([0, 8, 60].map(|at| long_at(&child, at)), [p + 1; 3]);
-    assert_eq!([16, 24].map(|at| long_at(&child, at)), [time + 500; 2]);
-
-    server.advance(Duration::from_millis(500));
-    server.put(conn, "/p/a", "");
+    assert_eq!(long_at(&parent, MZXID), p, "mzxid of the parent stays");
+    assert_eq!(long_at(&parent, MTIME), time, "and its mtime");
+    assert_eq!(long_at(&parent, PZXID), p + 1, "its pzxid does not");
+    assert_eq!(stat_counters(&mut server, conn, "/p"), [0, 1, 0, 0, 1]);
     let child = stat(&mut server, conn, "/p/a");
     assert_eq!(
-        [0, 8, 60].map(|at| long_at(&child, at)),
+        [CZXID, MZXID, PZXID].map(|at| long_at(&child, at)),
+        [p + 1; 3]
+    );
+    assert_eq!(
+        [CTIME, MTIME].map(|at| long_at(&child, at)),
+        [time + 500; 2]
+    );
+
+    server.advance(Duration::from_millis(500));
+    server.set_data(conn, "/p/a", "");
+    let child = stat(&mut server, conn, "/p/a");
+    assert_eq!(
+        [CZXID, MZXID, PZXID].map(|at| long_at(&child, at)),
         [p + 1, p + 2, p + 1]
     );
     assert_eq!(
-        [16, 24].map(|at| long_at(&child, at)),
+        [CTIME, MTIME].map(|at| long_at(&child, at)),
         [time + 500, time + 1_000]
     );
     assert_eq!(
-        numbers(&mut server, conn, "/p/a"),
+        stat_counters(&mut server, conn, "/p/a"),
         [1, 0, 0, 0, 0],
         "the same data"
     );
 
-    assert_eq!(
-        server.code(conn, SET_ACL, &[text("/p/a"), open(), int(-1)]),
-        0
-    );
+    server.call_ok(conn, SET_ACL, &[text("/p/a"), world_acl(), int(-1)]);
     let after = stat(&mut server, conn, "/p/a");
-    assert_eq!(int_at(&after, 40), 1);
-    assert_eq!((&after[..40], &after[44..]), (&child[..40], &child[44..]));
+    assert_eq!(int_at(&after, AVERSION), 1);
+    assert_eq!(
+        (&after[..AVERSION], &after[EPHEMERAL_OWNER..]),
+        (&child[..AVERSION], &child[EPHEMERAL_OWNER..])
+    );
 
-    assert_eq!(server.code(conn, DELETE, &[text("/p/a"), int(-1)]), 0);
+    server.call_ok(conn, DELETE, &[text("/p/a"), int(-1)]);
     let parent = stat(&mut server, conn, "/p");
-    assert_eq!(long_at(&parent, 60), p + 4);
-    assert_eq!(numbers(&mut server, conn, "/p"), [0, 2, 0, 0, 0]);
+    assert_eq!(long_at(&parent, PZXID), p + 4);
+    assert_eq!(stat_counters(&mut server, conn, "/p"), [0, 2, 0, 0, 0]);
 }
 
 #[test]
 fn a_suffix_counts_creations_of_any_kind_and_is_shared_by_all_prefixes() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    server.make(conn, "/p");
-    assert_eq!(created(&mut server, conn, "/p/x-", 2), "/p/x-0000000000");
-    server.make(conn, "/p/plain");
-    assert_eq!(server.code(conn, DELETE, &[text("/p/plain"), int(-1)]), 0);
-    assert_eq!(created(&mut server, conn, "/p/y-", 3), "/p/y-0000000002");
-    assert_eq!(created(&mut server, conn, "/p/", 2), "/p/0000000003");
+    server.create_node(conn, "/p");
     assert_eq!(
-        created(&mut server, conn, "/p", 2),
+        created(&mut server, conn, "/p/x-", SEQUENTIAL),
+        "/p/x-0000000000"
+    );
+    server.create_node(conn, "/p/plain");
+    server.call_ok(conn, DELETE, &[text("/p/plain"), int(-1)]);
+    assert_eq!(
+        created(&mut server, conn, "/p/y-", EPHEMERAL_SEQUENTIAL),
+        "/p/y-0000000002"
+    );
+    assert_eq!(
+        created(&mut server, conn, "/p/", SEQUENTIAL),
+        "/p/0000000003"
+    );
+    assert_eq!(
+        created(&mut server, conn, "/p", SEQUENTIAL),
         "/p0000000001",
         "the root's"
     );
-    let failing = [creation("/p/z-", 2).concat(), text("/none")];
-    let head = |opcode: i32| [int(opcode), vec![0], int(-1)].concat();
+    let failing = [create_record("/p/z-", SEQUENTIAL).concat(), text("/none")];
     let parts = [
-        head(CREATE),
+        multi_header(CREATE),
         failing[0].clone(),
-        head(DELETE),
+        multi_header(DELETE),
         failing[1].clone(),
         int(-1),
-        int(-1),
-        vec![1],
-        int(-1),
+        multi_end(),
     ];
     assert_eq!(server.code(conn, MULTI, &parts), 0, "it fails in its parts");
-    assert_eq!(created(&mut server, conn, "/p/z-", 2), "/p/z-0000000004");
-    let five_made_one_gone = [
-        creation("/q", 0).to_vec(),
-        creation("/q/1", 0).to_vec(),
-        creation("/q/2", 0).to_vec(),
-        creation("/q/3", 0).to_vec(),
-        creation("/q/4", 0).to_vec(),
-        creation("/q/5", 0).to_vec(),
-    ];
-    for record in five_made_one_gone {
-        assert_eq!(server.code(conn, CREATE, &record), 0);
+    assert_eq!(
+        created(&mut server, conn, "/p/z-", SEQUENTIAL),
+        "/p/z-0000000004"
+    );
+    for path in ["/q", "/q/1", "/q/2", "/q/3", "/q/4", "/q/5"] {
+        server.call_ok(conn, CREATE, &create_record(path, PERSISTENT));
     }
-    assert_eq!(server.code(conn, DELETE, &[text("/q/1"), int(-1)]), 0);
-    assert_eq!(numbers(&mut server, conn, "/q"), [0, 6, 0, 0, 4]);
-    assert_eq!(created(&mut server, conn, "/q/", 2), "/q/0000000005");
+    server.call_ok(conn, DELETE, &[text("/q/1"), int(-1)]);
+    assert_eq!(stat_counters(&mut server, conn, "/q"), [0, 6, 0, 0, 4]);
+    assert_eq!(
+        created(&mut server, conn, "/q/", SEQUENTIAL),
+        "/q/0000000005"
+    );
 }
 
 #[test]
@@ -184,37 +193,39 @@ fn ephemerals_have_an_owner_and_no_children() {
     let mut server = Standalone::start();
     let client = server.connect();
     let conn = client.conn;
-    assert_eq!(server.code(conn, CREATE, &creation("/e", 1)), 0);
+    server.call_ok(conn, CREATE, &create_record("/e", EPHEMERAL));
     assert_eq!(
-        long_at(&stat(&mut server, conn, "/e"), 44),
+        long_at(&stat(&mut server, conn, "/e"), EPHEMERAL_OWNER),
         client.session.0
     );
     for flags in 0..5 {
-        assert_eq!(server.code(conn, CREATE, &creation("/e/x", flags)), -108);
+        server.call_fails(
+            conn,
+            CREATE,
+            &create_record("/e/x", flags),
+            NO_CHILDREN_FOR_EPHEMERALS,
+        );
     }
-    assert_eq!(server.code(conn, CREATE_CONTAINER, &creation("/c", 0)), 0);
-    assert_eq!(
-        server.code(conn, CREATE, &creation("/c/e", 1)),
-        0,
-        "below a container"
-    );
+    server.call_ok(conn, CREATE_CONTAINER, &create_record("/c", PERSISTENT));
+    let actual = server.code(conn, CREATE, &create_record("/c/e", EPHEMERAL));
+    assert_eq!(actual, 0, "below a container");
 }
 
 #[test]
 fn closing_a_session_deletes_its_ephemerals_in_one_transaction() {
     let mut server = Standalone::start();
     let (owner, other) = (server.connect().conn, server.connect().conn);
-    server.make(other, "/p");
+    server.create_node(other, "/p");
     for path in ["/p/a", "/p/b", "/c"] {
-        assert_eq!(server.code(owner, CREATE, &creation(path, 1)), 0);
+        server.call_ok(owner, CREATE, &create_record(path, EPHEMERAL));
     }
     let end = server.call(owner, CLOSE_SESSION, &[]);
     for path in ["/p/a", "/p/b", "/c"] {
-        assert_eq!(server.code(other, EXISTS, &[text(path), vec![0]]), -101);
+        server.call_fails(other, EXISTS, &[text(path), no_watch()], NO_NODE);
     }
     for path in ["/p", "/"] {
         assert_eq!(
-            long_at(&stat(&mut server, other, path), 60),
+            long_at(&stat(&mut server, other, path), PZXID),
             end.zxid,
             "{path}"
         );
@@ -229,74 +240,66 @@ fn closing_a_session_deletes_its_ephemerals_in_one_transaction() {
 fn containers_and_ttl_nodes_show_no_owner_and_are_reaped_when_due() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    assert_eq!(server.code(conn, CREATE_CONTAINER, &creation("/c", 0)), 0);
-    assert_eq!(server.code(conn, CREATE, &creation("/flag", 4)), 0);
-    let ttl = [text("/t"), text(""), open(), int(5), long(1_000)];
-    assert_eq!(server.code(conn, CREATE_TTL, &ttl), 0);
-    assert_eq!(
-        server.code(conn, CREATE_CONTAINER, &creation("/empty", 0)),
-        0
-    );
+    server.call_ok(conn, CREATE_CONTAINER, &create_record("/c", PERSISTENT));
+    server.call_ok(conn, CREATE, &create_record("/flag", CONTAINER));
+    let ttl = [text("/t"), text(""), world_acl(), int(5), long(1_000)];
+    server.call_ok(conn, CREATE_TTL, &ttl);
+    server.call_ok(conn, CREATE_CONTAINER, &create_record("/empty", PERSISTENT));
     for path in ["/c", "/flag", "/t", "/empty"] {
-        assert_eq!(long_at(&stat(&mut server, conn, path), 44), 0, "{path}");
+        assert_eq!(
+            long_at(&stat(&mut server, conn, path), EPHEMERAL_OWNER),
+            0,
+            "{path}"
+        );
     }
     for parent in ["/c", "/flag", "/t"] {
         let child = format!("{parent}/x");
-        server.make(conn, &child);
+        server.create_node(conn, &child);
     }
     let live_for = |server: &mut Standalone, seconds: u64| {
         for _ in 0..seconds / 5 {
             server.advance(Duration::from_secs(5));
-            server.send(conn, &frame(-2, PING, &[]));
+            server.send(conn, &frame(PING_XID, PING, &[]));
         }
     };
     live_for(&mut server, 125);
     for path in ["/c", "/flag", "/t"] {
-        assert_eq!(
-            server.code(conn, DELETE, &[text(format!("{path}/x")), int(-1)]),
-            0
-        );
+        server.call_ok(conn, DELETE, &[text(format!("{path}/x")), int(-1)]);
     }
-    assert_eq!(server.code(conn, ADD_WATCH, &[text("/c"), int(0)]), 0);
+    server.call_ok(conn, ADD_WATCH, &[text("/c"), int(MODE_PERSISTENT)]);
     live_for(&mut server, 125);
     for path in ["/c", "/flag", "/t"] {
-        assert_eq!(
-            server.code(conn, EXISTS, &[text(path), vec![0]]),
-            -101,
-            "{path}"
-        );
+        let actual = server.code(conn, EXISTS, &[text(path), no_watch()]);
+        assert_eq!(actual, NO_NODE, "{path}");
     }
-    assert_eq!(
-        server.code(conn, EXISTS, &[text("/empty"), vec![0]]),
-        0,
-        "a container that never had a child stays"
-    );
+    let actual = server.code(conn, EXISTS, &[text("/empty"), no_watch()]);
+    assert_eq!(actual, 0, "a container that never had a child stays");
 }
 
 #[test]
 fn a_quota_counts_what_is_below_its_path() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    server.make(conn, "/q");
-    server.make(conn, "/q/before");
-    server.put(conn, "/q/before", "12345");
+    server.create_node(conn, "/q");
+    server.create_node(conn, "/q/before");
+    server.set_data(conn, "/q/before", "12345");
     for path in ["/zookeeper/quota/q", "/zookeeper/quota/q/zookeeper_limits"] {
-        let record = [text(path), text("count=2,bytes=-1"), open(), int(0)];
-        assert_eq!(server.code(conn, CREATE, &record), 0);
+        let record = [text(path), text("count=2,bytes=-1"), world_acl(), int(0)];
+        server.call_ok(conn, CREATE, &record);
     }
     let stats = "/zookeeper/quota/q/zookeeper_stats";
-    let record = [text(stats), text("count=0,bytes=0"), open(), int(0)];
-    assert_eq!(server.code(conn, CREATE, &record), 0);
+    let record = [text(stats), text("count=0,bytes=0"), world_acl(), int(0)];
+    server.call_ok(conn, CREATE, &record);
     let usage = |server: &mut Standalone| {
-        let reply = server.call(conn, GET_DATA, &[text(stats), vec![0]]);
+        let reply = server.call(conn, GET_DATA, &[text(stats), no_watch()]);
         let length = usize::try_from(int_at(&reply.body, 0)).expect("data");
         let stat = &reply.body[4 + length..];
-        assert_eq!(int_at(stat, 32), 0, "its version stays");
+        assert_eq!(int_at(stat, VERSION), 0, "its version stays");
         String::from_utf8(reply.body[4..4 + length].to_vec()).expect("text")
     };
     assert_eq!(usage(&mut server), "count=2,bytes=5");
-    server.make(conn, "/q/more");
-    server.put(conn, "/q/more", "123");
+    server.create_node(conn, "/q/more");
+    server.set_data(conn, "/q/more", "123");
     assert_eq!(
         usage(&mut server),
         "count=3,bytes=8",
@@ -310,23 +313,32 @@ fn a_hard_limit_refuses_where_quotas_are_enforced() {
     config.enforce_quota = true;
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
     let conn = server.connect().conn;
-    server.make(conn, "/q");
-    server.make(conn, "/zookeeper/quota/q");
+    server.create_node(conn, "/q");
+    server.create_node(conn, "/zookeeper/quota/q");
     let limits = "count=-1,bytes=-1=;byteHardLimit=4;countHardLimit=2";
     for (name, data) in [("zookeeper_limits", limits), ("zookeeper_stats", "")] {
         let path = format!("/zookeeper/quota/q/{name}");
-        let record = [text(path), text(data), open(), int(0)];
-        assert_eq!(server.code(conn, CREATE, &record), 0);
+        let record = [text(path), text(data), world_acl(), int(0)];
+        server.call_ok(conn, CREATE, &record);
     }
-    server.make(conn, "/q/a");
-    assert_eq!(server.code(conn, CREATE, &creation("/q/b", 0)), -125);
-    assert_eq!(
-        server.code(conn, SET_DATA, &[text("/q/a"), text("12345"), int(9)]),
-        -125
+    server.create_node(conn, "/q/a");
+    server.call_fails(
+        conn,
+        CREATE,
+        &create_record("/q/b", PERSISTENT),
+        QUOTA_EXCEEDED,
     );
-    assert_eq!(
-        server.code(conn, SET_DATA, &[text("/q/a"), text("1234"), int(9)]),
-        -103
+    server.call_fails(
+        conn,
+        SET_DATA,
+        &[text("/q/a"), text("12345"), int(9)],
+        QUOTA_EXCEEDED,
     );
-    server.put(conn, "/q/a", "1234");
+    server.call_fails(
+        conn,
+        SET_DATA,
+        &[text("/q/a"), text("1234"), int(9)],
+        BAD_VERSION,
+    );
+    server.set_data(conn, "/q/a", "1234");
 }

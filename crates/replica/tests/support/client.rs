@@ -92,7 +92,6 @@ impl Client {
 }
 
 impl Received {
-    /// The error code of a reply.
     pub(crate) fn err(&self) -> i32 {
         match self {
             Received::Reply { header, .. } => header.err,
@@ -100,7 +99,6 @@ impl Received {
         }
     }
 
-    /// The zxid in its header.
     pub(crate) fn zxid(&self) -> Zxid {
         match self {
             Received::Reply { header, .. } => header.zxid,

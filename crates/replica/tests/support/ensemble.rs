@@ -15,7 +15,6 @@ use zab_core::{LinkId, Role};
 use zk_proto::Request;
 use zk_types::{Instant, Membership, ServerId, SessionId, Zxid};
 
-/// The tick of every server.
 pub(crate) const TICK: Duration = Duration::from_millis(500);
 
 /// How servers keep their logs and snapshots.
@@ -25,14 +24,18 @@ pub(crate) struct Storage {
     pub(crate) window_bytes_max: usize,
 }
 
+/// Limits that are too high for an ordinary test to cause a snapshot.
+pub(crate) const NO_SNAPSHOTS: Storage = Storage {
+    snapshot_txns: 100_000,
+    window_bytes_max: 1 << 20,
+};
+
 /// The servers, their links, and a shared clock.
 pub(crate) struct Ensemble {
     servers: Vec<Server>,
     /// Maps each end of a link to the other end.
     links: BTreeMap<(usize, LinkId), (usize, LinkId)>,
-    /// A server that is cut off from the rest.
     partitioned: Option<usize>,
-    /// See [`Ensemble::set_slow`].
     slow: Option<usize>,
     /// A server whose disk does nothing.
     hung: Option<usize>,
@@ -44,7 +47,6 @@ pub(crate) struct Ensemble {
 struct Server {
     config: Config,
     peer_auth: PeerAuthRules,
-    /// Its Kerberos principal.
     principal: String,
     has_masters: bool,
     holds_connections: bool,
@@ -55,7 +57,7 @@ struct Server {
     replica: Option<Replica>,
     disk: MemoryDisk,
     tasks: VecDeque<DiskTask>,
-    inbox: VecDeque<Arrival>,
+    inbox: VecDeque<PeerEvent>,
     accepted: u64,
     starts: u8,
     sent: BTreeMap<ConnId, Vec<u8>>,
@@ -70,7 +72,7 @@ pub(crate) struct Suspended {
     ends: Vec<LinkId>,
 }
 
-enum Arrival {
+enum PeerEvent {
     Accepted(LinkId, PeerPort),
     Connected(LinkId),
     Bytes(LinkId, Vec<u8>),
@@ -111,11 +113,11 @@ impl Ensemble {
         seed: u64,
         configure: impl Fn(&mut Config),
     ) -> Self {
-        let servers = Ensemble::stopped(voters, observers, storage, &configure);
-        Ensemble::of(servers, voters + observers, seed)
+        let servers = Ensemble::new_servers(voters, observers, storage, &configure);
+        Ensemble::from_servers(servers, voters + observers, seed)
     }
 
-    fn stopped(
+    fn new_servers(
         voters: usize,
         observers: usize,
         storage: Storage,
@@ -184,7 +186,7 @@ impl Ensemble {
     /// Creates `count` servers, and starts the first `voters`; the rest can join later. Any client may reconfigure.
     pub(crate) fn start_growing(voters: usize, count: usize, storage: Storage, seed: u64) -> Self {
         let line = |index: usize| format!("server.{}=host{index}:2888:3888;2181\n", index + 1);
-        let mut servers = Ensemble::stopped(count, 0, storage, &|config| {
+        let mut servers = Ensemble::new_servers(count, 0, storage, &|config| {
             config.reconfig = ReconfigRules::Checked { voters_min: 1 };
             config.skip_acl = true;
         });
@@ -193,10 +195,10 @@ impl Ensemble {
             let text: String = others.map(line).collect();
             server.members = Membership::parse(&text).expect("it is well formed");
         }
-        Ensemble::of(servers, voters, seed)
+        Ensemble::from_servers(servers, voters, seed)
     }
 
-    fn of(servers: Vec<Server>, started: usize, seed: u64) -> Self {
+    fn from_servers(servers: Vec<Server>, started: usize, seed: u64) -> Self {
         let mut ensemble = Ensemble {
             servers,
             links: BTreeMap::new(),
@@ -283,7 +285,7 @@ impl Ensemble {
         settings.migrate_from = server.migrate_from.clone();
         let started = Replica::start(settings, &mut server.disk, now, wall(now));
         server.replica = Some(started.expect("it starts from what it wrote"));
-        self.drain(index);
+        self.poll_outputs(index);
         self.run();
     }
 
@@ -332,7 +334,7 @@ impl Ensemble {
         server.inbox.clear();
         server.sent.clear();
         server.open.clear();
-        self.cut_all(index);
+        self.close_links(index);
         self.run();
     }
 
@@ -340,16 +342,16 @@ impl Ensemble {
     pub(crate) fn set_partitioned(&mut self, partitioned: Option<usize>) {
         self.partitioned = partitioned;
         if let Some(index) = partitioned {
-            let ends = self.cut_all(index);
+            let ends = self.close_links(index);
             let inbox = &mut self.servers[index].inbox;
-            inbox.extend(ends.into_iter().map(Arrival::Closed));
+            inbox.extend(ends.into_iter().map(PeerEvent::Closed));
             self.run();
         }
     }
 
     /// Freezes a server: it receives no inputs or timeouts, and its peers see its links close.
     pub(crate) fn suspend(&mut self, index: usize) -> Suspended {
-        let ends = self.cut_all(index);
+        let ends = self.close_links(index);
         let replica = self.servers[index].replica.take();
         Suspended {
             replica: replica.expect("it runs"),
@@ -357,11 +359,11 @@ impl Ensemble {
         }
     }
 
-    /// Resumes a suspended server. Bytes from clients arrive before the news of the lost links.
+    /// Resumes a suspended server. It receives client bytes before it notices that its peer links have closed.
     pub(crate) fn resume(&mut self, index: usize, suspended: Suspended) {
         let server = &mut self.servers[index];
         server.replica = Some(suspended.replica);
-        server.inbox = suspended.ends.into_iter().map(Arrival::Closed).collect();
+        server.inbox = suspended.ends.into_iter().map(PeerEvent::Closed).collect();
     }
 
     /// Limits a server's disk to one background task per call of `advance`. Log writes are not delayed.
@@ -437,7 +439,7 @@ impl Ensemble {
             let index = busy[self.random_below(busy.len())];
             let (arrivals, tasks) = (self.random_below(4), self.random_below(3) + 1);
             for _ in 0..arrivals {
-                self.arrive(index);
+                self.deliver_peer_event(index);
             }
             self.input(index, Input::BatchEnd);
             for _ in 0..tasks {
@@ -512,8 +514,7 @@ impl Ensemble {
         self.receive(index, client)
     }
 
-    /// Runs a four-letter word.
-    pub(crate) fn word(&mut self, index: usize, bytes: &[u8]) -> String {
+    pub(crate) fn four_letters(&mut self, index: usize, bytes: &[u8]) -> String {
         self.next_conn += 1;
         let conn = ConnId(self.next_conn);
         self.servers[index].open.insert(conn);
@@ -538,32 +539,24 @@ impl Ensemble {
         client.decode(&sent)
     }
 
-    fn arrive(&mut self, index: usize) {
+    fn deliver_peer_event(&mut self, index: usize) {
         let Some(arrival) = self.servers[index].inbox.pop_front() else {
             return;
         };
         match arrival {
-            Arrival::Accepted(link, port) => self.input(
-                index,
-                Input::PeerAccepted {
-                    link,
-                    port,
-                    ip: None,
-                },
-            ),
-            Arrival::Connected(link) => self.input(index, Input::PeerConnected { link }),
-            Arrival::Bytes(link, bytes) => {
+            PeerEvent::Accepted(link, port) => self.input(index, peer_accepted(link, port)),
+            PeerEvent::Connected(link) => self.input(index, Input::PeerConnected { link }),
+            PeerEvent::Bytes(link, bytes) => {
                 let bytes = &bytes;
                 self.input(index, Input::PeerBytes { link, bytes });
             }
-            Arrival::Closed(link) => self.input(index, Input::PeerClosed { link }),
-            Arrival::Kerberos(link, answer) => {
+            PeerEvent::Closed(link) => self.input(index, Input::PeerClosed { link }),
+            PeerEvent::Kerberos(link, answer) => {
                 self.input(index, Input::PeerKerberos { link, answer });
             }
         }
     }
 
-    /// Which task the disk of a server does next.
     fn next_task(&self, index: usize) -> Option<usize> {
         if self.hung == Some(index) {
             return None;
@@ -589,11 +582,11 @@ impl Ensemble {
         let now = self.now;
         if let Some(replica) = &mut self.servers[index].replica {
             replica.step(now, wall(now), input);
-            self.drain(index);
+            self.poll_outputs(index);
         }
     }
 
-    fn drain(&mut self, index: usize) {
+    fn poll_outputs(&mut self, index: usize) {
         loop {
             let server = &mut self.servers[index];
             let replica = server.replica.as_mut().expect("it just ran");
@@ -612,15 +605,15 @@ impl Ensemble {
                 Output::PeerSend { link, bytes } => {
                     if let Some(&(other, theirs)) = self.links.get(&(index, link)) {
                         let inbox = &mut self.servers[other].inbox;
-                        inbox.push_back(Arrival::Bytes(theirs, bytes));
+                        inbox.push_back(PeerEvent::Bytes(theirs, bytes));
                     }
                 }
-                Output::PeerClose { link } => self.cut((index, link)),
+                Output::PeerClose { link } => self.close_link((index, link)),
                 Output::PeerKerberos(token) => {
                     let answer = kerberos(&server.principal, &token);
                     server
                         .inbox
-                        .push_back(Arrival::Kerberos(token.link, answer));
+                        .push_back(PeerEvent::Kerberos(token.link, answer));
                 }
                 Output::Restored(outcome) => server.restored = Some(outcome),
                 Output::Notice(notice) if !is_routine(&notice) => server.notices.push(notice),
@@ -630,51 +623,51 @@ impl Ensemble {
     }
 
     fn dial(&mut self, from: (usize, LinkId), to: ServerId, port: PeerPort) {
+        let (source, source_link) = from;
         let target = usize::try_from(to.0 - 1).expect("few servers");
         let is_old = is_old_server(to);
         if is_old
             || !self.is_running(target)
-            || [Some(target), Some(from.0)].contains(&self.partitioned)
+            || [Some(target), Some(source)].contains(&self.partitioned)
         {
-            self.servers[from.0]
+            self.servers[source]
                 .inbox
-                .push_back(Arrival::Closed(from.1));
+                .push_back(PeerEvent::Closed(source_link));
             return;
         }
         let server = &mut self.servers[target];
         server.accepted += 1;
         let link = accepted_link(server.accepted);
-        server.inbox.push_back(Arrival::Accepted(link, port));
-        self.servers[from.0]
+        server.inbox.push_back(PeerEvent::Accepted(link, port));
+        self.servers[source]
             .inbox
-            .push_back(Arrival::Connected(from.1));
+            .push_back(PeerEvent::Connected(source_link));
         self.links.insert(from, (target, link));
         self.links.insert((target, link), from);
     }
 
     /// Breaks all of a server's links, and returns its own ends.
-    fn cut_all(&mut self, index: usize) -> Vec<LinkId> {
+    fn close_links(&mut self, index: usize) -> Vec<LinkId> {
         let ends: Vec<LinkId> = self
             .links
             .range((index, LinkId(0))..=(index, LinkId(u64::MAX)))
             .map(|((_, link), _)| *link)
             .collect();
         for link in &ends {
-            self.cut((index, *link));
+            self.close_link((index, *link));
         }
         ends
     }
 
-    fn cut(&mut self, end: (usize, LinkId)) {
+    fn close_link(&mut self, end: (usize, LinkId)) {
         if let Some(other) = self.links.remove(&end) {
             self.links.remove(&other);
             self.servers[other.0]
                 .inbox
-                .push_back(Arrival::Closed(other.1));
+                .push_back(PeerEvent::Closed(other.1));
         }
     }
 
-    /// A pseudo-random number below `bound`.
     fn random_below(&mut self, bound: usize) -> usize {
         self.seed = self
             .seed
@@ -702,6 +695,11 @@ pub(crate) fn connect(ensemble: &mut Ensemble, index: usize) -> Client {
     ensemble
         .connect(index, SessionId::NONE, &[0; 16])
         .expect("a new session is granted")
+}
+
+pub(crate) fn peer_accepted(link: LinkId, port: PeerPort) -> Input<'static> {
+    let ip = None;
+    Input::PeerAccepted { link, port, ip }
 }
 
 fn leads(replica: &Replica) -> bool {

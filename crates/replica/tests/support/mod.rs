@@ -31,7 +31,7 @@ pub(crate) struct Standalone {
     pub(crate) now: Instant,
     pub(crate) sent: BTreeMap<ConnId, Vec<u8>>,
     pub(crate) closed: Vec<ConnId>,
-    pub(crate) events: Vec<Notice>,
+    pub(crate) notices: Vec<Notice>,
     pub(crate) evicted: Vec<Result<(), replica::io::EvictError>>,
     /// Kerberos tokens of clients.
     pub(crate) tokens: VecDeque<replica::KerberosToken>,
@@ -81,14 +81,14 @@ impl Standalone {
             now,
             sent: BTreeMap::new(),
             closed: Vec::new(),
-            events: Vec::new(),
+            notices: Vec::new(),
             evicted: Vec::new(),
             tokens: VecDeque::new(),
             dialled: None,
             to_peers: Vec::new(),
             next_conn: 0,
         };
-        server.drain();
+        server.poll_outputs();
         server.run();
         server
     }
@@ -105,13 +105,13 @@ impl Standalone {
 
     pub(crate) fn input(&mut self, input: Input<'_>) {
         self.replica.step(self.now, wall(self.now), input);
-        self.drain();
+        self.poll_outputs();
     }
 
     /// The next notice, apart from those about the role and the protocol.
     pub(crate) fn next_notice(&mut self) -> Option<Notice> {
-        let index = self.events.iter().position(|notice| !is_routine(notice))?;
-        Some(self.events.remove(index))
+        let index = self.notices.iter().position(|notice| !is_routine(notice))?;
+        Some(self.notices.remove(index))
     }
 
     /// Ends the batch and runs the disk until nothing is left to do.
@@ -177,6 +177,11 @@ impl Standalone {
         self.input(Input::ClientBytes { conn, bytes });
     }
 
+    /// Reports that a client's socket has accepted this many bytes.
+    pub(crate) fn report_sent(&mut self, conn: ConnId, bytes: usize) {
+        self.input(Input::ClientSent { conn, bytes });
+    }
+
     /// Delivers bytes as one batch, runs until idle, and returns the server's output.
     pub(crate) fn send(&mut self, conn: ConnId, bytes: &[u8]) -> Vec<u8> {
         self.input(Input::ClientBytes { conn, bytes });
@@ -191,7 +196,22 @@ impl Standalone {
         client.decode(&sent)
     }
 
-    /// Runs a four-letter word.
+    #[track_caller]
+    pub(crate) fn assert_ok(&mut self, client: &mut Client, request: &Request<'_>) {
+        self.assert_code(client, request, 0);
+    }
+
+    /// Sends a request, and asserts that the first frame received is a reply with this error code.
+    #[track_caller]
+    pub(crate) fn assert_code(&mut self, client: &mut Client, request: &Request<'_>, code: i32) {
+        assert_eq!(self.ask(client, request)[0].err(), code);
+    }
+
+    /// The error codes of the replies since the last call.
+    pub(crate) fn receive_codes(&mut self, client: &mut Client) -> Vec<i32> {
+        self.receive(client).iter().map(Received::err).collect()
+    }
+
     pub(crate) fn four_letters(&mut self, word: &str) -> String {
         let conn = self.connect_raw();
         String::from_utf8(self.send(conn, word.as_bytes())).expect("text")
@@ -203,7 +223,7 @@ impl Standalone {
         client.decode(&sent)
     }
 
-    fn drain(&mut self) {
+    fn poll_outputs(&mut self) {
         while let Some(output) = self.replica.poll() {
             match output {
                 Output::ClientSend { conn, bytes } => {
@@ -213,7 +233,7 @@ impl Standalone {
                     self.closed.push(conn);
                 }
                 Output::Disk(task) => self.tasks.push_back(task),
-                Output::Notice(event) => self.events.push(event),
+                Output::Notice(notice) => self.notices.push(notice),
                 Output::Evicted { outcome, .. } => self.evicted.push(outcome),
                 Output::PeerDial { link, .. } => self.dialled = Some(link),
                 Output::PeerSend { bytes, .. } => self.to_peers.extend_from_slice(&bytes),

@@ -32,6 +32,75 @@ pub(crate) const COUNT_CHILDREN: i32 = 104;
 pub(crate) const ADD_WATCH: i32 = 106;
 pub(crate) const WHO_AM_I: i32 = 107;
 pub(crate) const CLOSE_SESSION: i32 = -11;
+pub(crate) const CHECK: i32 = 13;
+pub(crate) const SET_WATCHES2: i32 = 105;
+pub(crate) const ERROR_RESULT: i32 = -1;
+pub(crate) const UNKNOWN_OPCODE: i32 = 99;
+
+// Error codes.
+pub(crate) const MARSHALLING_ERROR: i32 = -5;
+pub(crate) const UNIMPLEMENTED: i32 = -6;
+pub(crate) const BAD_ARGUMENTS: i32 = -8;
+pub(crate) const NEW_CONFIG_NO_QUORUM: i32 = -13;
+pub(crate) const NO_NODE: i32 = -101;
+pub(crate) const NO_AUTH: i32 = -102;
+pub(crate) const BAD_VERSION: i32 = -103;
+pub(crate) const NO_CHILDREN_FOR_EPHEMERALS: i32 = -108;
+pub(crate) const NODE_EXISTS: i32 = -110;
+pub(crate) const NOT_EMPTY: i32 = -111;
+pub(crate) const INVALID_ACL: i32 = -114;
+pub(crate) const AUTH_FAILED: i32 = -115;
+pub(crate) const NOT_READ_ONLY: i32 = -119;
+pub(crate) const EPHEMERAL_ON_LOCAL_SESSION: i32 = -120;
+pub(crate) const NO_WATCHER: i32 = -121;
+pub(crate) const RECONFIG_DISABLED: i32 = -123;
+pub(crate) const AUTH_REQUIRED: i32 = -124;
+pub(crate) const QUOTA_EXCEEDED: i32 = -125;
+pub(crate) const THROTTLED: i32 = -127;
+
+pub(crate) const EVENT_XID: i32 = -1;
+pub(crate) const PING_XID: i32 = -2;
+pub(crate) const AUTH_XID: i32 = -4;
+pub(crate) const SET_WATCHES_XID: i32 = -8;
+
+// Create modes.
+pub(crate) const PERSISTENT: i32 = 0;
+pub(crate) const EPHEMERAL: i32 = 1;
+pub(crate) const SEQUENTIAL: i32 = 2;
+pub(crate) const EPHEMERAL_SEQUENTIAL: i32 = 3;
+pub(crate) const CONTAINER: i32 = 4;
+pub(crate) const TTL: i32 = 5;
+pub(crate) const SEQUENTIAL_TTL: i32 = 6;
+
+pub(crate) const PERM_READ: i32 = 1;
+pub(crate) const PERM_WRITE: i32 = 2;
+pub(crate) const PERM_CREATE: i32 = 4;
+pub(crate) const PERM_DELETE: i32 = 8;
+pub(crate) const PERM_ADMIN: i32 = 16;
+pub(crate) const PERM_ALL: i32 = 31;
+
+// The modes of `addWatch`, and the watch kinds of `checkWatches` and `removeWatches`.
+pub(crate) const MODE_PERSISTENT: i32 = 0;
+pub(crate) const MODE_RECURSIVE: i32 = 1;
+pub(crate) const KIND_CHILDREN: i32 = 1;
+pub(crate) const KIND_DATA: i32 = 2;
+pub(crate) const KIND_ANY: i32 = 3;
+pub(crate) const KIND_PERSISTENT: i32 = 4;
+pub(crate) const KIND_RECURSIVE: i32 = 5;
+
+// The field offsets in an encoded Stat, and its size.
+pub(crate) const CZXID: usize = 0;
+pub(crate) const MZXID: usize = 8;
+pub(crate) const CTIME: usize = 16;
+pub(crate) const MTIME: usize = 24;
+pub(crate) const VERSION: usize = 32;
+pub(crate) const CVERSION: usize = 36;
+pub(crate) const AVERSION: usize = 40;
+pub(crate) const EPHEMERAL_OWNER: usize = 44;
+pub(crate) const DATA_LENGTH: usize = 52;
+pub(crate) const NUM_CHILDREN: usize = 56;
+pub(crate) const PZXID: usize = 60;
+pub(crate) const STAT_BYTES: usize = 68;
 
 /// Parses a hex dump, ignoring separators.
 pub(crate) fn hex(dump: &str) -> Vec<u8> {
@@ -77,8 +146,8 @@ pub(crate) fn null() -> Vec<u8> {
 }
 
 /// The ACL `world:anyone` with all permissions.
-pub(crate) fn open() -> Vec<u8> {
-    acl(&[(31, "world", "anyone")])
+pub(crate) fn world_acl() -> Vec<u8> {
+    acl(&[(PERM_ALL, "world", "anyone")])
 }
 
 pub(crate) fn acl(entries: &[(i32, &str, &str)]) -> Vec<u8> {
@@ -87,6 +156,28 @@ pub(crate) fn acl(entries: &[(i32, &str, &str)]) -> Vec<u8> {
         bytes.extend([int(*perms), text(scheme), text(id)].concat());
     }
     bytes
+}
+
+pub(crate) fn watch() -> Vec<u8> {
+    vec![1]
+}
+
+pub(crate) fn no_watch() -> Vec<u8> {
+    vec![0]
+}
+
+/// The fields of a `create` request with empty data and the open ACL.
+pub(crate) fn create_record(path: &str, mode: i32) -> [Vec<u8>; 4] {
+    [text(path), text(""), world_acl(), int(mode)]
+}
+
+/// The header before each operation of a multi: its type, the `done` flag and an unused error code.
+pub(crate) fn multi_header(opcode: i32) -> Vec<u8> {
+    [int(opcode), vec![0], int(-1)].concat()
+}
+
+pub(crate) fn multi_end() -> Vec<u8> {
+    [int(-1), vec![1], int(-1)].concat()
 }
 
 /// A whole frame: its length, header and record.
@@ -142,14 +233,24 @@ impl Standalone {
         self.call(conn, opcode, record).err
     }
 
+    #[track_caller]
+    pub(crate) fn call_ok(&mut self, conn: ConnId, opcode: i32, record: &[Vec<u8>]) {
+        assert_eq!(self.code(conn, opcode, record), 0);
+    }
+
+    #[track_caller]
+    pub(crate) fn call_fails(&mut self, conn: ConnId, opcode: i32, record: &[Vec<u8>], code: i32) {
+        assert_eq!(self.code(conn, opcode, record), code);
+    }
+
     /// Creates a znode with the open ACL.
-    pub(crate) fn make(&mut self, conn: ConnId, path: &str) {
-        let record = [text(path), text(""), open(), int(0)];
+    pub(crate) fn create_node(&mut self, conn: ConnId, path: &str) {
+        let record = [text(path), text(""), world_acl(), int(0)];
         assert_eq!(self.code(conn, CREATE, &record), 0, "{path} is created");
     }
 
     /// Sets a znode's data, without a version check.
-    pub(crate) fn put(&mut self, conn: ConnId, path: &str, data: &str) {
+    pub(crate) fn set_data(&mut self, conn: ConnId, path: &str, data: &str) {
         let record = [text(path), text(data), int(-1)];
         assert_eq!(self.code(conn, SET_DATA, &record), 0, "{path} is set");
     }

@@ -51,3 +51,18 @@ pub(crate) fn event_of(received: &Received) -> &str {
         Received::Reply { .. } => panic!("an event is expected: {received:?}"),
     }
 }
+
+pub(crate) fn exists(path: &str, watch: bool) -> Request<'_> {
+    let path = Some(path.into());
+    Request::Exists { path, watch }
+}
+
+pub(crate) fn get_children(path: &str, watch: bool) -> Request<'_> {
+    let path = Some(path.into());
+    Request::GetChildren { path, watch }
+}
+
+pub(crate) fn sync(path: &str) -> Request<'_> {
+    let path = Some(path.into());
+    Request::Sync { path }
+}

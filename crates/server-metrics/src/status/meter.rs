@@ -29,7 +29,7 @@ impl Meter {
         let (reads, writes) = (counts.read_times, counts.update_times);
         let micros = reads.sum_micros().saturating_add(writes.sum_micros());
         let totals = [reads.count(), writes.count(), micros];
-        // `srst` resets the counters.
+        // The subtraction saturates, because `srst` may have reset the counters.
         let [reads, writes, micros] =
             [0, 1, 2].map(|at| totals[at].saturating_sub(self.totals[at]));
         let elapsed = now.micros_since(self.read_at);

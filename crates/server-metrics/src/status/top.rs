@@ -237,6 +237,7 @@ pub fn largest_subtrees(survey: &znode_tree::Survey) -> Vec<Subtree> {
         all.truncate(count);
     };
     let by_data = |znodes, bytes| (bytes, znodes);
+    // Keep the largest by znode count, add the largest of the rest by bytes, and then order all of them by bytes.
     sort(0, |znodes, bytes| (znodes, bytes), usize::MAX);
     sort(SUBTREES_MAX, by_data, 2 * SUBTREES_MAX);
     sort(0, by_data, usize::MAX);

@@ -1,4 +1,4 @@
-//! Totals since the server's start or the last `srst`.
+//! The `mntr` counters: totals since the server's start or the last `srst`. `order` is the request and reply queue.
 
 use crate::Report;
 use crate::metric::{Metric, counter, gauge};

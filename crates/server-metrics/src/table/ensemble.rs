@@ -29,7 +29,7 @@ pub(super) fn gauges(report: &Report, server: &Server<'_>) -> Vec<Metric> {
     let [followers, observers] = synced(server);
     let synced_observers = gauge("synced_observers", "servers", "Observers that have caught up.", observers);
     if server.leads() {
-        let uptime = server.now.since(report.leading.unwrap_or(server.now)).as_millis();
+        let uptime = server.now.since(report.leading_since.unwrap_or(server.now)).as_millis();
         let [last, min, max] = server.leader.counts.proposals.last_min_max();
         rows.extend([
             gauge("learners", "servers", "Connected followers and observers.", learners),

@@ -1,4 +1,4 @@
-//! The current values of one server.
+//! The `mntr` gauges for a server's identity, traffic, data and quotas. `order` is the request and reply queue.
 
 use crate::Report;
 use crate::metric::{Metric, MetricValue, gauge, row, text};

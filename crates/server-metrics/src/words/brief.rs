@@ -1,4 +1,4 @@
-//! `srvr`, `stat` and `cons`.
+//! Formats the responses to the four-letter words `srvr`, `stat` and `cons`, exactly as Apache does.
 
 use crate::java::decimal;
 use crate::server::{ConnectionShown, Mode, Server};
@@ -9,7 +9,6 @@ use core::fmt::Write;
 /// The maximum number of incomplete restores listed, which bounds the response's length.
 const RESTORES_MAX: usize = 16;
 
-/// Whether the connections are listed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Clients {
     Omitted,

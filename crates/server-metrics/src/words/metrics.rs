@@ -1,4 +1,4 @@
-//! `mntr`: one line for each number.
+//! Formats the response to `mntr`, with one `zk_<name>\t<value>` line for each number.
 
 use crate::java::decimal;
 use crate::metric::{Distribution, Metric, MetricValue};
@@ -6,7 +6,6 @@ use alloc::format;
 use alloc::string::String;
 use core::fmt::{Display, Write};
 
-/// Every metric of the table.
 pub(super) fn all(metrics: &[Metric]) -> String {
     let mut lines = Lines(String::new());
     for metric in metrics {
@@ -16,10 +15,10 @@ pub(super) fn all(metrics: &[Metric]) -> String {
             MetricValue::Gauge(number) => lines.put("", name, number),
             MetricValue::Decimal(number, digits) => lines.put("", name, decimal(*number, *digits)),
             MetricValue::Counter(count) => lines.put("", name, count),
-            MetricValue::Distribution(of) => lines.distribution(name, of),
+            MetricValue::Distribution(summary) => lines.distribution(name, summary),
             MetricValue::DistributionByKey(all) => {
-                for (key, of) in all {
-                    lines.distribution(&format!("{key}_{name}"), of);
+                for (key, summary) in all {
+                    lines.distribution(&format!("{key}_{name}"), summary);
                 }
             }
             // Apache's `mntr` has no histograms, and monitoring tools depend on its format.
@@ -34,8 +33,8 @@ pub(super) fn all(metrics: &[Metric]) -> String {
 struct Lines(String);
 
 impl Lines {
-    fn put(&mut self, before: &str, name: &str, value: impl Display) {
-        let _ = writeln!(self.0, "zk_{before}{name}\t{value}");
+    fn put(&mut self, prefix: &str, name: &str, value: impl Display) {
+        let _ = writeln!(self.0, "zk_{prefix}{name}\t{value}");
     }
 
     fn by_node<N: Display>(&mut self, name: &str, numbers: &[(String, N)]) {
@@ -44,20 +43,23 @@ impl Lines {
         }
     }
 
-    fn distribution(&mut self, name: &str, of: &Distribution) {
-        let mean = of.sum.saturating_mul(10_000).checked_div(of.count);
+    fn distribution(&mut self, name: &str, summary: &Distribution) {
+        let mean = summary
+            .sum
+            .saturating_mul(10_000)
+            .checked_div(summary.count);
         self.put("avg_", name, decimal(mean.unwrap_or(0), 4));
-        self.put("min_", name, of.min);
-        self.put("max_", name, of.max);
-        self.put("cnt_", name, of.count);
-        self.put("sum_", name, of.sum);
-        for (permille, value) in &of.permilles {
-            let share = if permille % 10 == 0 {
+        self.put("min_", name, summary.min);
+        self.put("max_", name, summary.max);
+        self.put("cnt_", name, summary.count);
+        self.put("sum_", name, summary.sum);
+        for (permille, value) in &summary.permilles {
+            let percentile = if permille % 10 == 0 {
                 permille / 10
             } else {
                 *permille
             };
-            self.put(&format!("p{share}_"), name, value);
+            self.put(&format!("p{percentile}_"), name, value);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `dump`, `wchs`, `wchc`, `wchp` and `hash`.
+//! Formats the responses to the four-letter words `dump`, `wchs`, `wchc`, `wchp` and `hash`.
 
 use crate::java::java_date;
 use crate::server::{Server, SessionSet};
@@ -67,7 +67,6 @@ pub(super) fn watches(groups: &[(impl Display, Vec<impl Display>)]) -> String {
     text
 }
 
-/// Digests of the tree at regular zxids.
 pub(super) fn digests(server: &Server<'_>) -> String {
     let mut text = String::new();
     for (zxid, digest) in server.state.digests {

@@ -1,17 +1,16 @@
-//! `conf`, `envi` and `dirs`.
+//! Formats the responses to the four-letter words `conf`, `envi` and `dirs`.
 
 use crate::server::{Mode, Server};
 use alloc::string::String;
 use core::fmt::Write;
 
-/// The configuration in force.
 pub(super) fn configuration(server: &Server<'_>) -> String {
     let config = &server.config;
     let facts = &config.facts;
     let (log_bytes, data_bytes) = server.state.disk_bytes;
     let mut text = String::new();
     // Apache reports server id 0 in standalone mode.
-    let number = if server.is_standalone() {
+    let server_id = if server.is_standalone() {
         0
     } else {
         config.me.0
@@ -28,7 +27,7 @@ pub(super) fn configuration(server: &Server<'_>) -> String {
         config.connections_per_ip_max,
         config.session_timeout_min.as_millis(),
         config.session_timeout_max.as_millis(),
-        number,
+        server_id,
     );
     if !server.is_standalone() {
         let _ = write!(
@@ -49,7 +48,6 @@ pub(super) fn configuration(server: &Server<'_>) -> String {
     text
 }
 
-/// The environment of the process.
 pub(super) fn environment(server: &Server<'_>) -> String {
     let mut text = String::from("Environment:\n");
     for (key, value) in &server.config.facts.environment {
@@ -58,7 +56,6 @@ pub(super) fn environment(server: &Server<'_>) -> String {
     text
 }
 
-/// Bytes of the two directories.
 pub(super) fn directories(server: &Server<'_>) -> String {
     let (log_bytes, data_bytes) = server.state.disk_bytes;
     let mut text = String::new();

@@ -1,4 +1,4 @@
-//! Reading in the loop, for shells whose runtime reports readiness.
+//! Reads sockets in the server loop, for runtimes that report readiness and leave the reading to the caller.
 
 use super::ServerLoop;
 use crate::io::{Connection, Io, Readiness, Received, SocketId};
@@ -12,10 +12,10 @@ impl<I: Io> ServerLoop<I> {
         };
         if connection.set_ready(readiness) {
             connection.writable();
-            self.unflushed.push(id);
+            self.to_flush.push(id);
         }
         if connection.is_unread() {
-            self.unread.push(id);
+            self.to_read.push(id);
         }
         true
     }
@@ -25,28 +25,29 @@ impl<I: Io> ServerLoop<I> {
         // One buffer serves all sockets, so that idle connections hold no memory.
         let mut buffer = mem::take(&mut self.read_buffer);
         buffer.resize(READ_BYTES, 0);
-        let mut unread = mem::take(&mut self.unread);
-        unread.sort_unstable();
-        unread.dedup();
-        let mut endings_left = match self.has_waiting_clients {
-            true => unread.len(),
-            false => ENDINGS_MIN.max(unread.len() / READS_PER_ENDING),
+        let mut to_read = mem::take(&mut self.to_read);
+        to_read.sort_unstable();
+        to_read.dedup();
+        // Disconnects are spread over batches, unless new clients are waiting for their connection slots.
+        let mut disconnects_left = match self.has_waiting_clients {
+            true => to_read.len(),
+            false => DISCONNECTS_MIN.max(to_read.len() / READS_PER_DISCONNECT),
         };
-        for id in unread {
+        for id in to_read {
             let Some(connection) = self.sockets.get_mut(&id) else {
                 continue;
             };
             // Never defer a peer's disconnect: the loss of a leader starts an election.
             if connection.is_ending() && matches!(id, SocketId::Client(_)) {
-                if endings_left == 0 {
-                    self.unread.push(id);
+                if disconnects_left == 0 {
+                    self.to_read.push(id);
                     continue;
                 }
-                endings_left -= 1;
+                disconnects_left -= 1;
             }
             let received = connection.receive(&mut buffer);
             if connection.is_unread() {
-                self.unread.push(id);
+                self.to_read.push(id);
             }
             match received {
                 Received::Nothing => {}
@@ -60,6 +61,6 @@ impl<I: Io> ServerLoop<I> {
 
 const READ_BYTES: usize = 64 * 1024;
 /// A batch handles one disconnected client per this many sockets, so that a mass disconnect does not delay replies.
-const READS_PER_ENDING: usize = 64;
+const READS_PER_DISCONNECT: usize = 64;
 /// The disconnected clients that a batch handles, however few sockets it reads.
-const ENDINGS_MIN: usize = 4;
+const DISCONNECTS_MIN: usize = 4;

@@ -1,4 +1,5 @@
-//! An I/O thread's event loop.
+//! An I/O thread's event loop. It executes the server loop's commands on its client sockets, and reports the bytes received
+//! and sent in a [`Batch`].
 
 use super::Command;
 use crate::batch::{Batch, SENT_BYTES_REPORTED, Unreported};
@@ -25,20 +26,19 @@ pub(super) struct Worker {
     sockets: SocketMap<Socket>,
     closing: Closing<MioStream>,
     /// A queue, without duplicates, of sockets that may have an update for the loop.
-    due: VecDeque<SocketId>,
+    read_queue: VecDeque<SocketId>,
     /// Sockets that have new bytes to send.
-    unflushed: Vec<SocketId>,
+    to_flush: Vec<SocketId>,
     /// Empty batches, ready to be filled.
-    batches: Vec<Batch>,
+    free_batches: Vec<Batch>,
 }
 
-/// A client's socket.
 #[derive(Debug)]
 struct Socket {
     connection: BufferedSocket<MioStream>,
     unreported: Unreported,
-    /// Whether the socket is in [`Worker::due`].
-    is_due: bool,
+    /// Whether the socket is in [`Worker::read_queue`].
+    is_queued: bool,
 }
 
 impl Worker {
@@ -57,13 +57,12 @@ impl Worker {
             to_loop,
             sockets: SocketMap::default(),
             closing: Closing::default(),
-            due: VecDeque::new(),
-            unflushed: Vec::new(),
-            batches: vec![Batch::new(), Batch::new()],
+            read_queue: VecDeque::new(),
+            to_flush: Vec::new(),
+            free_batches: vec![Batch::new(), Batch::new()],
         }
     }
 
-    /// Works until [`Command::Stop`].
     pub(super) fn work(mut self) {
         let _stop_on_panic = StopOnPanic(self.to_loop.clone());
         let mut events = Events::with_capacity(EVENTS_MAX);
@@ -72,7 +71,7 @@ impl Worker {
             self.wait(&mut events);
             for event in &events {
                 if event.token() != WAKER {
-                    self.set_ready(event);
+                    self.on_ready(event);
                 }
             }
             let mut commands = self.commands.take(spare);
@@ -85,7 +84,7 @@ impl Worker {
             // Read first, so that the loop processes requests while this thread writes. The replies are then ready
             // before this thread would sleep, and the loop need not wake it.
             self.send_updates();
-            for id in mem::take(&mut self.unflushed) {
+            for id in mem::take(&mut self.to_flush) {
                 self.flush(id);
             }
         }
@@ -94,8 +93,8 @@ impl Worker {
     fn wait(&mut self, events: &mut Events) {
         let now = self.clock.now();
         let mut timeout = self.closing.expire(now).map(|at| at.since(now));
-        let can_read = !self.due.is_empty() && !self.batches.is_empty();
-        if can_read || !self.commands.fall_asleep() {
+        let can_read = !self.read_queue.is_empty() && !self.free_batches.is_empty();
+        if can_read || !self.commands.prepare_to_sleep() {
             timeout = Some(Duration::ZERO);
         }
         if let Err(error) = self.poll.poll(events, timeout) {
@@ -104,7 +103,7 @@ impl Worker {
         }
     }
 
-    fn set_ready(&mut self, event: &mio::event::Event) {
+    fn on_ready(&mut self, event: &mio::event::Event) {
         let (id, readiness) = decode(event);
         let Some(socket) = self.sockets.get_mut(&id) else {
             self.closing.set_ready(self.clock.now(), id, readiness);
@@ -112,7 +111,7 @@ impl Worker {
         };
         if socket.connection.set_ready(readiness) {
             socket.connection.writable();
-            self.unflushed.push(id);
+            self.to_flush.push(id);
         }
         self.schedule(id);
     }
@@ -123,7 +122,7 @@ impl Worker {
             Command::Send(id, bytes) => {
                 if let Some(socket) = self.sockets.get_mut(&id) {
                     socket.connection.push(bytes);
-                    self.unflushed.push(id);
+                    self.to_flush.push(id);
                 }
             }
             Command::SetReading(id, reading) => {
@@ -145,7 +144,7 @@ impl Worker {
             }
             Command::Reuse(mut batch) => {
                 batch.clear();
-                self.batches.push(batch);
+                self.free_batches.push(batch);
             }
             Command::Stop => return ControlFlow::Break(()),
         }
@@ -159,7 +158,7 @@ impl Worker {
         let socket = Socket {
             connection,
             unreported: Unreported::default(),
-            is_due: false,
+            is_queued: false,
         };
         self.sockets.insert(id, socket);
         self.schedule(id);
@@ -182,27 +181,27 @@ impl Worker {
     /// Queues a socket for the next batch, unless it is queued.
     fn schedule(&mut self, id: SocketId) {
         if let Some(socket) = self.sockets.get_mut(&id)
-            && !mem::replace(&mut socket.is_due, true)
+            && !mem::replace(&mut socket.is_queued, true)
         {
-            self.due.push_back(id);
+            self.read_queue.push_back(id);
         }
     }
 
-    /// Reads each socket that is due once, and hands the updates to the loop.
+    /// Reads each queued socket once, and sends the batch of updates to the server loop.
     fn send_updates(&mut self) {
-        if self.due.is_empty() {
+        if self.read_queue.is_empty() {
             return;
         }
-        let Some(mut batch) = self.batches.pop() else {
+        let Some(mut batch) = self.free_batches.pop() else {
             return;
         };
-        for _ in 0..self.due.len() {
+        for _ in 0..self.read_queue.len() {
             if batch.is_full() {
                 break;
             }
-            let id = self.due.pop_front().expect("the queue is not empty");
+            let id = self.read_queue.pop_front().expect("the queue is not empty");
             if let Some(socket) = self.sockets.get_mut(&id) {
-                socket.is_due = false;
+                socket.is_queued = false;
                 batch.read(id, &mut socket.connection, &mut socket.unreported);
                 if socket.connection.is_unread() {
                     self.schedule(id);
@@ -210,7 +209,7 @@ impl Worker {
             }
         }
         if batch.is_empty() {
-            self.batches.push(batch);
+            self.free_batches.push(batch);
         } else {
             self.to_loop.send(Event::Clients(self.number, batch));
         }

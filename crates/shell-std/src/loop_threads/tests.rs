@@ -1,4 +1,4 @@
-//! Tests the standby's takeover, with a disk whose syncs can be blocked.
+//! Tests that the standby thread takes over the event loop when the loop thread hangs in an fsync.
 
 use super::*;
 use crate::FileDisk;
@@ -14,7 +14,7 @@ mod support;
 
 /// A disk whose syncs wait until the gate is open.
 #[derive(Clone)]
-struct Gated(FileDisk, Arc<Gate>);
+struct GatedDisk(FileDisk, Arc<Gate>);
 
 #[derive(Default)]
 struct Gate {
@@ -40,7 +40,7 @@ impl Gate {
     }
 }
 
-impl Disk for Gated {
+impl Disk for GatedDisk {
     type Error = DiskError;
 
     fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
@@ -59,7 +59,7 @@ impl Disk for Gated {
 fn a_sync_that_hangs_blocks_no_other_client_and_loses_nothing() {
     let home = tempfile::tempdir().unwrap();
     let gate = Arc::new(Gate::default());
-    let disk = |disk| Gated(disk, Arc::clone(&gate));
+    let disk = |disk| GatedDisk(disk, Arc::clone(&gate));
     let mut settings = support::standalone(home.path());
     let ports = settings.bind().unwrap();
     let role = RoleWatch::subscribe(&mut settings);
@@ -72,7 +72,7 @@ fn a_sync_that_hangs_blocks_no_other_client_and_loses_nothing() {
         let stop_guard = StopOnDrop(inbox);
         assert!(role.wait_until_serving(support::TIMEOUT));
         for _ in 0..30 {
-            // The server measures that the disk is fast.
+            // A few fast writes convince the loop thread to sync inline.
             for _ in 0..20 {
                 assert_opened(begin_session(address));
             }
@@ -99,7 +99,7 @@ fn a_server_that_ended_while_a_sync_hung_does_not_start_again() {
     let ports = settings.bind().unwrap();
     let role = RoleWatch::subscribe(&mut settings);
     let (threads, (inbox, address)) =
-        prepare(settings, ports, |disk| Gated(disk, Arc::clone(&gate))).unwrap();
+        prepare(settings, ports, |disk| GatedDisk(disk, Arc::clone(&gate))).unwrap();
     thread::scope(|scope| {
         let handles = [
             scope.spawn(|| threads.work()),
@@ -108,9 +108,9 @@ fn a_server_that_ended_while_a_sync_hung_does_not_start_again() {
         let stop_guard = StopOnDrop(inbox);
         assert!(role.wait_until_serving(support::TIMEOUT));
         // Wait until the loop thread syncs inline, so that it is the one that the gate blocks.
-        while threads.log().inline_batches < 10 {
+        while threads.shared().inline_batches < 10 {
             // Other programs may keep the disk busy.
-            threads.log().average_micros = 0;
+            threads.shared().average_micros = 0;
             assert_opened(begin_session(address));
         }
         let closed = gate.closed.lock().unwrap();
@@ -141,7 +141,7 @@ fn connect(address: SocketAddr) -> TcpStream {
     stream
 }
 
-/// Opening a session is a write: the answer follows the sync.
+/// Sends a raw connect request with a 30 s timeout. Creating a session is a write, so the reply waits for an fsync.
 fn begin_session(address: SocketAddr) -> TcpStream {
     let mut stream = connect(address);
     let mut request = vec![0, 0, 0, 45];

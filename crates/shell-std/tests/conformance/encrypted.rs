@@ -1,6 +1,6 @@
-//! The part of the suite that needs TLS.
+//! TLS tests that `mod.rs` runs on each shell (the server's I/O layer for one runtime).
 
-use super::plain_text::{connect, create, replicate, word};
+use super::plain_text::{connect, create, four_letter_word, replicate};
 use super::shells::Shell;
 use crate::support::tls::{TlsClient, connector, stores, with_tls};
 use crate::support::{connect_request, framed, get_large, reserve_port};
@@ -13,14 +13,14 @@ use tls::Connector;
 fn open_session(address: SocketAddr) -> TlsClient {
     let mut client = TlsClient::new(address, &connector()).handshake().unwrap();
     client.write_all(&connect_request()).unwrap();
-    assert_eq!(client.read_frame().len(), 37);
+    assert_eq!(client.read_frame().len(), 37, "a connect response");
     client
 }
 
 pub(super) async fn a_certificate_is_an_identity_and_plain_text_shares_its_port(shell: Shell) {
     let home = tempfile::tempdir().unwrap();
     let server = shell.serve(with_tls(home.path()));
-    // A stalled handshake delays no other client.
+    // A handshake that stalls within its first TLS record must not delay other clients.
     let mut stalled = TcpStream::connect(server.address).unwrap();
     stalled.write_all(&[0x16, 3, 1]).unwrap();
 
@@ -30,7 +30,7 @@ pub(super) async fn a_certificate_is_an_identity_and_plain_text_shares_its_port(
     let reply = String::from_utf8_lossy(&client.read_frame()).into_owned();
     let name = r"CN=app\, one \#1,OU=A\+B,O=Example,C=DE";
     assert!(reply.contains("x509") && reply.contains(name), "{reply}");
-    assert_eq!(word(&server, "ruok").await, "imok");
+    assert_eq!(four_letter_word(&server, "ruok").await, "imok");
     server.stop();
 }
 
@@ -43,7 +43,7 @@ pub(super) async fn replies_that_exceed_the_socket_buffers_arrive_over_tls(shell
     let requests: Vec<u8> = (1..=16).flat_map(get_large).collect();
     client.write_all(&requests).unwrap();
     // By now the server has filled the socket.
-    assert_eq!(word(&server, "ruok").await, "imok");
+    assert_eq!(four_letter_word(&server, "ruok").await, "imok");
     for xid in 1..=16_i32 {
         let reply = client.read_frame();
         assert!(reply[..4] == xid.to_be_bytes() && reply[20..].starts_with(&large));

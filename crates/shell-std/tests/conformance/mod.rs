@@ -1,4 +1,4 @@
-//! The conformance suite for all shells, over real sockets.
+//! Runs the same tests over real sockets on each shell: the server's I/O layer for std threads, tokio or smol.
 
 mod encrypted;
 mod plain_text;

@@ -1,4 +1,4 @@
-//! The part of the suite that needs no TLS.
+//! Plaintext tests that `mod.rs` runs on each shell (the server's I/O layer for one runtime).
 
 use super::shells::{Server, Shell};
 use crate::support::settings::standalone;
@@ -16,13 +16,20 @@ use wal_fs::{DataDirectories, DirectoryError, WhenMissing};
 use zab_core::Role;
 use zk_types::{Membership, ServerId};
 
+/// The size of a connect response, with its length prefix.
+const ACCEPT_BYTES: usize = 41;
+
 pub(super) async fn a_half_closed_client_gets_its_four_letter_word(shell: Shell) {
     let home = tempfile::tempdir().unwrap();
     let server = shell.serve(standalone(home.path()));
     for _ in 0..20 {
-        assert_eq!(word(&server, "ruok").await, "imok");
+        assert_eq!(four_letter_word(&server, "ruok").await, "imok");
     }
-    assert!(word(&server, "srvr").await.contains("Mode: standalone"));
+    assert!(
+        four_letter_word(&server, "srvr")
+            .await
+            .contains("Mode: standalone")
+    );
     server.stop();
 }
 
@@ -65,14 +72,14 @@ pub(super) async fn a_client_that_does_not_read_is_throttled_and_later_gets_ever
         () = send_all => panic!("the server never stopped reading"),
         () = serve_others => {}
     }
-    greedy.read_exact(&mut [0; 41]).await.unwrap();
+    greedy.read_exact(&mut [0; ACCEPT_BYTES]).await.unwrap();
     for xid in 1..=100_i32 {
         let mut reply = vec![0; usize::try_from(greedy.read_u32().await.unwrap()).unwrap()];
         greedy.read_exact(&mut reply).await.unwrap();
         assert_eq!(reply[..4], xid.to_be_bytes());
     }
     drop(greedy);
-    assert_eq!(word(&server, "ruok").await, "imok");
+    assert_eq!(four_letter_word(&server, "ruok").await, "imok");
     server.stop();
 }
 
@@ -122,7 +129,7 @@ pub(super) async fn a_client_at_the_per_ip_limit_can_replace_all_its_connections
             stream.write_all(&connect_request()).await.unwrap();
         }
         for stream in &mut streams {
-            stream.read_exact(&mut [0; 41]).await.unwrap();
+            stream.read_exact(&mut [0; ACCEPT_BYTES]).await.unwrap();
         }
     }
     server.stop();
@@ -138,7 +145,7 @@ pub(super) async fn a_server_serves_while_another_process_has_its_quorum_port(sh
     let server = shell.serve(settings);
     assert!(reports.iter().any(|is_in_use| is_in_use));
     drop(taken);
-    poll_until_open(quorum.address(), true).await;
+    wait_for_port(quorum.address(), true).await;
     server.stop();
 }
 
@@ -175,7 +182,7 @@ pub(super) async fn a_reconfiguration_moves_the_ports_and_updates_the_member_fil
     assert!(updates.recv().await.unwrap().starts_with(&moved));
     for (ports, is_open) in [(&new, true), (&old, false)] {
         for port in &ports.0 {
-            poll_until_open(port.address(), is_open).await;
+            wait_for_port(port.address(), is_open).await;
         }
     }
     let root = client.exists("/").await.unwrap();
@@ -256,8 +263,8 @@ impl MemberPorts {
     }
 }
 
-/// Nothing announces that a port has opened or closed.
-async fn poll_until_open(address: SocketAddr, is_open: bool) {
+/// Polls until the port is open or closed, as `is_open` demands. The server has no event for that.
+async fn wait_for_port(address: SocketAddr, is_open: bool) {
     let mut interval = tokio::time::interval(Duration::from_millis(10));
     while TcpStream::connect(address).await.is_ok() != is_open {
         interval.tick().await;
@@ -286,7 +293,7 @@ pub(super) async fn create(client: &Client, path: &str, data: &[u8]) {
         .unwrap();
 }
 
-pub(super) async fn word(server: &Server, word: &str) -> String {
+pub(super) async fn four_letter_word(server: &Server, word: &str) -> String {
     let mut stream = TcpStream::connect(server.address).await.unwrap();
     stream.write_all(word.as_bytes()).await.unwrap();
     stream.shutdown().await.unwrap();

@@ -1,4 +1,4 @@
-//! Starts and stops a server on any shell.
+//! Starts and stops a server on any shell: the server's I/O layer for std threads, tokio or smol.
 
 use crate::support::settings::TIMEOUT;
 use shell_core::{Inspector, ServerFailure, ServerSettings, SpawnError, serves};

@@ -24,6 +24,12 @@ pub(crate) fn with_quorum_port(home: &Path, quorum: &BoundPort) -> ServerSetting
     settings
 }
 
+pub(crate) fn serve(settings: ServerSettings) -> shell_std::Server {
+    let server = shell_std::Server::spawn(settings).unwrap();
+    assert!(server.wait_until_serving(settings::TIMEOUT));
+    server
+}
+
 pub(crate) fn framed(body: &[u8]) -> Vec<u8> {
     [&u32::try_from(body.len()).unwrap().to_be_bytes(), body].concat()
 }
@@ -34,7 +40,7 @@ pub(crate) fn connect_request() -> Vec<u8> {
     framed(&[&[0; 12][..], &timeout, &[0; 8], &password, &[0; 17]].concat())
 }
 
-/// `getData("/large")` without a watch.
+/// A `getData("/large")` frame: the xid, opcode 4, the path's length, the path, and no watch.
 pub(crate) fn get_large(xid: i32) -> Vec<u8> {
     let header = [xid, 4, 6].map(i32::to_be_bytes);
     framed(&[header.as_flattened(), b"/large\0"].concat())

@@ -1,10 +1,11 @@
-//! Apache's admin commands, with the same JSON fields and types.
+//! Apache's admin commands, with the same JSON fields and types. Most of them query the [`Replica`], which is the
+//! server's state machine.
 
-use super::addresses::{self, Port, address, described};
-use super::json::{Json, Members, member};
+use super::addresses::{self, Port, address, address_fields};
+use super::json::{Fields, Json, field};
 use super::operation::Operation;
 use super::super_user::{self, Refusal};
-use super::{Admin, answer, failed, monitor, restore, snapshot};
+use super::{Admin, answer, json_error, monitor, restore, snapshot};
 use crate::http::{Body, Method, Request, Response};
 use crate::server_handle::Unavailable;
 use replica::{ClientConnection, Command as ServerCommand, Reading, Replica};
@@ -60,7 +61,7 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
     let mut commands = ALL.iter();
     let command = commands.find(|known| known.name == name || known.aliases.contains(&name));
     let Some(command) = command else {
-        return failed(200, name, &format!("Unknown command: {name}"));
+        return json_error(200, name, &format!("Unknown command: {name}"));
     };
     let name = command.name;
     let call = Call {
@@ -68,14 +69,15 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         name,
         request,
     };
+    // These responses grow with the number of clients, so only a few may be in memory at once.
     let permit = match name {
         "connections" | "dump" | "stats" | "watches" | "watches_by_path" => {
-            let permit = Arc::clone(&admin.long_answers).acquire_owned();
+            let permit = Arc::clone(&admin.large_responses).acquire_owned();
             permit.await.ok()
         }
         _ => None,
     };
-    let members = match name {
+    let fields = match name {
         "configuration" => call.query(configuration).await,
         "connection_stat_reset" => call.execute(ServerCommand::ResetConnections).await,
         "connections" => call
@@ -85,19 +87,19 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         "dirs" => call
             .query(Replica::disk_bytes)
             .await
-            .map(|(log, data)| vec![member("datadir_size", data), member("logdir_size", log)]),
+            .map(|(log, data)| vec![field("datadir_size", data), field("logdir_size", log)]),
         "dump" => call.query(dump).await,
         "environment" => call.environment().await,
         "get_trace_mask" => call.trace_mask().await,
         "hash" => call.query(Replica::digests).await.map(|digests| {
             let digest = |(zxid, digest): &(zk_types::Zxid, u64)| {
                 vec![
-                    member("zxid", zxid.0),
-                    member("digest", digest.cast_signed()),
-                    member("digest_version", 2),
+                    field("zxid", zxid.0),
+                    field("digest", digest.cast_signed()),
+                    field("digest_version", 2),
                 ]
             };
-            vec![member(
+            vec![field(
                 "digests",
                 Json::from_iter(digests.iter().map(digest)),
             )]
@@ -105,36 +107,36 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         "initial_configuration" => call
             .query(|_| ())
             .await
-            .map(|()| vec![member("initial_configuration", admin.process.file.as_str())]),
+            .map(|()| vec![field("initial_configuration", admin.process.file.as_str())]),
         "is_read_only" => call
             .query(Replica::is_read_only)
             .await
-            .map(|read_only| vec![member("read_only", read_only)]),
+            .map(|read_only| vec![field("read_only", read_only)]),
         "last_snapshot" => call.query(Replica::newest_snapshot).await.map(|newest| {
             let zxid = newest.map_or(0, |newest| newest.zxid.0);
             let written = newest.and_then(|newest| admin.snapshots.written_at(newest));
             vec![
-                member("zxid", format!("{zxid:x}")),
-                member("timestamp", written.unwrap_or(-1)),
+                field("zxid", format!("{zxid:x}")),
+                field("timestamp", written.unwrap_or(-1)),
             ]
         }),
         "leader" => call.leader().await,
         "monitor" => call
             .query(Replica::metrics)
             .await
-            .map(|metrics| monitor::members(&[metrics, admin.server.counts().metrics()].concat())),
-        "observer_connection_stat_reset" | "ruok" => call.query(|_| Members::new()).await,
+            .map(|metrics| monitor::fields(&[metrics, admin.server.counts().metrics()].concat())),
+        "observer_connection_stat_reset" | "ruok" => call.query(|_| Fields::new()).await,
         "observers" => call.query(observers).await,
-        "restore" => match call.super_user("restore").await {
+        "restore" => match call.authorize("restore").await {
             Ok(operation) if request.method == Method::Post => {
                 return restore::answer(admin, operation, request, body).await;
             }
-            Ok(_) => Err(failed(405, name, "restore requires POST")),
+            Ok(_) => Err(json_error(405, name, "restore requires POST")),
             Err(refusal) => Err(refusal),
         },
         "server_stats" => call.server_stats().await,
         "set_trace_mask" => call.set_trace_mask().await,
-        "snapshot" => match call.super_user("backup").await {
+        "snapshot" => match call.authorize("backup").await {
             Ok(operation) => {
                 return admin
                     .server
@@ -148,7 +150,7 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         "system_properties" => {
             let properties = admin.process.properties.iter();
             Ok(properties
-                .map(|(name, value)| member(name, value.as_str()))
+                .map(|(name, value)| field(name, value.as_str()))
                 .collect())
         }
         "voting_view" => {
@@ -158,14 +160,14 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
                 addresses::voters(replica.members(), replica.config().me, &own)
             };
             let voters = call.query(voters).await;
-            voters.map(|voters| vec![member("current_config", voters)])
+            voters.map(|voters| vec![field("current_config", voters)])
         }
         "watch_summary" => call.query(Replica::data_watches).await.map(|watches| {
             let [connections, paths, all] = watches;
             vec![
-                member("num_connections", connections),
-                member("num_paths", paths),
-                member("num_total_watches", all),
+                field("num_connections", connections),
+                field("num_paths", paths),
+                field("num_total_watches", all),
             ]
         }),
         "watches" => call
@@ -173,29 +175,29 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             .await
             .map(|watches| {
                 let paths = |(session, paths): (SessionId, Vec<String>)| {
-                    member(&session.0.to_string(), Json::from_iter(paths))
+                    field(&session.0.to_string(), Json::from_iter(paths))
                 };
-                let watches: Members = watches.into_iter().map(paths).collect();
-                vec![member("session_id_to_watched_paths", watches)]
+                let watches: Fields = watches.into_iter().map(paths).collect();
+                vec![field("session_id_to_watched_paths", watches)]
             }),
         "watches_by_path" => call.query(Replica::watches_by_path).await.map(|watches| {
             let sessions =
-                |(path, sessions): (String, Vec<SessionId>)| member(&path, ids(&sessions));
-            let watches: Members = watches.into_iter().map(sessions).collect();
-            vec![member("path_to_session_ids", watches)]
+                |(path, sessions): (String, Vec<SessionId>)| field(&path, ids(&sessions));
+            let watches: Fields = watches.into_iter().map(sessions).collect();
+            vec![field("path_to_session_ids", watches)]
         }),
         "zabstate" => {
             let host = admin.process.client_host.clone();
             let state = move |replica: &Replica| zab_state(replica, host.as_deref());
-            call.query_anyway(state).await
+            call.query_in_any_state(state).await
         }
         _ => unreachable!("every command has an arm above"),
     };
-    match members {
-        Ok(mut members) => {
-            members.push(member("command", name));
-            members.push(member("error", Json::Null));
-            answer(200, members).holding(permit)
+    match fields {
+        Ok(mut fields) => {
+            fields.push(field("command", name));
+            fields.push(field("error", Json::Null));
+            answer(200, fields).holding(permit)
         }
         Err(refusal) => refusal,
     }
@@ -208,47 +210,48 @@ struct Call<'c> {
     request: &'c Request,
 }
 
-type Answered<T> = Result<T, Response>;
+/// The error is the HTTP response to send.
+type CommandResult<T> = Result<T, Response>;
 
 impl Call<'_> {
     /// Queries the replica; fails unless it is serving clients.
     async fn query<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
-    ) -> Answered<T> {
+    ) -> CommandResult<T> {
         let query = move |replica: &Replica| replica.is_serving().then(|| query(replica));
         match self.admin.server.query(query).await {
             Ok(Some(found)) => Ok(found),
             Ok(None) | Err(Unavailable::Starting) => {
-                // Apache answers 200. Commands that answer with a file say 503, so that no client saves the error as a
-                // snapshot.
+                // Apache responds with 200. Commands that transfer a file use 503, so that no client saves the error as
+                // a snapshot.
                 let has_file = matches!(self.name, "snapshot" | "restore");
                 let status = if has_file { 503 } else { 200 };
-                Err(failed(status, self.name, NOT_SERVING))
+                Err(json_error(status, self.name, NOT_SERVING))
             }
             Err(Unavailable::TimedOut) => {
-                Err(failed(503, self.name, "the server is not responding"))
+                Err(json_error(503, self.name, "the server is not responding"))
             }
         }
     }
 
     /// Queries the replica even if it is not serving clients.
-    async fn query_anyway<T: Send + 'static>(
+    async fn query_in_any_state<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
-    ) -> Answered<T> {
+    ) -> CommandResult<T> {
         let found = self.admin.server.query(query).await;
-        found.map_err(|why| failed(503, self.name, why.message()))
+        found.map_err(|why| json_error(503, self.name, why.message()))
     }
 
-    async fn execute(&self, command: ServerCommand) -> Answered<Members> {
+    async fn execute(&self, command: ServerCommand) -> CommandResult<Fields> {
         self.query(|_| ()).await?;
         self.admin.server.command(command);
-        Ok(Members::new())
+        Ok(Fields::new())
     }
 
     /// Authenticates the super user, and rejects all other users.
-    async fn super_user(&self, name: &'static str) -> Answered<Operation> {
+    async fn authorize(&self, name: &'static str) -> CommandResult<Operation> {
         let rules = self.query(|replica| replica.config().auth.clone()).await?;
         let operation = |user| Operation::new(self.admin, self.request, name, user);
         let certificate = self.admin.super_certificate.as_ref();
@@ -259,44 +262,43 @@ impl Call<'_> {
         super_user::check(header, &rules)
             .map(|_| operation(super_user::name(header)))
             .map_err(|refusal| {
-                operation(None).denied();
+                operation(None).log_denial();
                 let (status, why) = match refusal {
                     Refusal::Missing => (401, "Auth info is missing for the command"),
                     Refusal::Unauthenticated => (401, "Not authenticated"),
                     Refusal::Forbidden => (403, "Not authorized"),
                 };
-                failed(status, self.name, why)
+                json_error(status, self.name, why)
             })
     }
 
-    async fn environment(&self) -> Answered<Members> {
+    async fn environment(&self) -> CommandResult<Fields> {
         let facts = |replica: &Replica| replica.config().facts.environment.clone();
-        let facts = self.query_anyway(facts).await?.into_iter();
-        Ok(facts.map(|(name, value)| member(&name, value)).collect())
+        let facts = self.query_in_any_state(facts).await?.into_iter();
+        Ok(facts.map(|(name, value)| field(&name, value)).collect())
     }
 
-    async fn trace_mask(&self) -> Answered<Members> {
-        let mask = self.query_anyway(Replica::trace_mask).await?;
-        Ok(vec![member("tracemask", mask)])
+    async fn trace_mask(&self) -> CommandResult<Fields> {
+        let mask = self.query_in_any_state(Replica::trace_mask).await?;
+        Ok(vec![field("tracemask", mask)])
     }
 
-    async fn set_trace_mask(&self) -> Answered<Members> {
-        let mut query = self.request.query.iter();
-        let wanted = query.find(|(key, _)| key == "traceMask");
-        let why = match wanted.map(|(_, value)| (value, value.parse())) {
+    async fn set_trace_mask(&self) -> CommandResult<Fields> {
+        let parameter = self.request.parameter("traceMask");
+        let why = match parameter.map(|value| (value, value.parse())) {
             Some((_, Ok(mask))) => {
-                self.query_anyway(|_| ()).await?;
+                self.query_in_any_state(|_| ()).await?;
                 self.admin.server.command(ServerCommand::SetTraceMask(mask));
-                return Ok(vec![member("tracemask", mask)]);
+                return Ok(vec![field("tracemask", mask)]);
             }
             Some((value, Err(_))) => format!(", got {value}"),
             None => String::new(),
         };
         let why = format!("setTraceMask requires long traceMask argument{why}");
-        Err(failed(200, self.name, &why))
+        Err(json_error(200, self.name, &why))
     }
 
-    async fn leader(&self) -> Answered<Members> {
+    async fn leader(&self) -> CommandResult<Fields> {
         let leader = self.query(|replica| {
             let me = replica.config().me;
             let leader = match replica.role() {
@@ -309,16 +311,16 @@ impl Call<'_> {
             Some((leader, leader == me, host.unwrap_or_default()))
         });
         let Some((leader, is_leader, host)) = leader.await? else {
-            return Err(failed(200, self.name, "server is not initialized"));
+            return Err(json_error(200, self.name, "server is not initialized"));
         };
         Ok(vec![
-            member("is_leader", is_leader),
-            member("leader_id", leader.0),
-            member("leader_ip", ip_of(host).await),
+            field("is_leader", is_leader),
+            field("leader_id", leader.0),
+            field("leader_ip", resolve_host(host).await),
         ])
     }
 
-    async fn server_stats(&self) -> Answered<Members> {
+    async fn server_stats(&self) -> CommandResult<Fields> {
         let figures = self.query(|replica| {
             let (metrics, durations) = (replica.metrics(), replica.durations());
             (metrics, durations, replica.disk_bytes())
@@ -330,55 +332,55 @@ impl Call<'_> {
         ))
     }
 
-    async fn stats(&self) -> Answered<Members> {
-        let mut members = self.server_stats().await?;
+    async fn stats(&self) -> CommandResult<Fields> {
+        let mut fields = self.server_stats().await?;
         let connections = self.query(Replica::client_connections).await?;
-        members.extend(by_encryption(&connections, brief));
-        Ok(members)
+        fields.extend(by_encryption(&connections, connection_summary));
+        Ok(fields)
     }
 }
 
-fn configuration(replica: &Replica) -> Members {
+fn configuration(replica: &Replica) -> Fields {
     let config = replica.config();
     let facts = &config.facts;
     let millis = |duration: Duration| i128::try_from(duration.as_millis()).unwrap_or(i128::MAX);
     // A standalone server has no ID in Apache's view.
     let is_standalone = replica.members().is_empty();
     vec![
-        member("client_port", facts.client_port),
-        member("data_dir", facts.data_dir.as_str()),
-        member("data_log_dir", facts.data_log_dir.as_str()),
-        member("tick_time", millis(config.tick)),
-        member("max_client_cnxns", config.connections_per_ip_max),
-        member("min_session_timeout", millis(config.session_timeout_min)),
-        member("max_session_timeout", millis(config.session_timeout_max)),
-        member("server_id", if is_standalone { 0 } else { config.me.0 }),
-        member("client_port_listen_backlog", -1),
+        field("client_port", facts.client_port),
+        field("data_dir", facts.data_dir.as_str()),
+        field("data_log_dir", facts.data_log_dir.as_str()),
+        field("tick_time", millis(config.tick)),
+        field("max_client_cnxns", config.connections_per_ip_max),
+        field("min_session_timeout", millis(config.session_timeout_min)),
+        field("max_session_timeout", millis(config.session_timeout_max)),
+        field("server_id", if is_standalone { 0 } else { config.me.0 }),
+        field("client_port_listen_backlog", -1),
     ]
 }
 
-fn dump(replica: &Replica) -> Members {
+fn dump(replica: &Replica) -> Fields {
     let deadlines = replica.deadlines().into_iter();
-    let deadlines: Members = deadlines
-        .map(|(at, sessions)| member(&at.as_millis().to_string(), ids(&sessions)))
+    let deadlines: Fields = deadlines
+        .map(|(at, sessions)| field(&at.as_millis().to_string(), ids(&sessions)))
         .collect();
     let tree = replica.tree();
     let owners = tree.sessions_with_ephemerals();
-    let ephemerals: Members = owners
+    let ephemerals: Fields = owners
         .map(|session| {
             let mut paths = Vec::new();
             tree.ephemerals_of(session, "", &mut |path| paths.push(Json::from(path)));
-            member(&session.0.to_string(), Json::List(paths))
+            field(&session.0.to_string(), Json::List(paths))
         })
         .collect();
     vec![
-        member("expiry_time_to_session_ids", deadlines),
-        member("session_id_to_ephemeral_paths", ephemerals),
+        field("expiry_time_to_session_ids", deadlines),
+        field("session_id_to_ephemeral_paths", ephemerals),
     ]
 }
 
 /// The observers that follow this server and have caught up. Their packets are not counted.
-fn observers(replica: &Replica) -> Members {
+fn observers(replica: &Replica) -> Fields {
     let members = replica.members();
     let describe = |learner: &LearnerSummary| {
         let observer = members.get(learner.server)?;
@@ -388,28 +390,28 @@ fn observers(replica: &Replica) -> Members {
         let at = observer.addresses.first();
         let at = at.map(|at| address(&at.host, at.quorum_port));
         Some(vec![
-            member("remote_socket_address", at),
-            member("sid", learner.server.0),
-            member("last_zxid", learner.acked.0),
+            field("remote_socket_address", at),
+            field("sid", learner.server.0),
+            field("last_zxid", learner.acked.0),
         ])
     };
-    let observers: Vec<Members> = replica
+    let observers: Vec<Fields> = replica
         .summary()
         .learners
         .iter()
         .filter_map(describe)
         .collect();
     vec![
-        member("synced_observers", observers.len()),
-        member("observers", Json::from_iter(observers)),
+        field("synced_observers", observers.len()),
+        field("observers", Json::from_iter(observers)),
     ]
 }
 
 /// The `zabstate` response. `host` is the client port's host, or `None` for all addresses.
-fn zab_state(replica: &Replica, host: Option<&str>) -> Members {
+fn zab_state(replica: &Replica, host: Option<&str>) -> Fields {
     let summary = replica.summary();
     let Some(own) = replica.members().get(summary.me) else {
-        return vec![member("voting", false), member("zabstate", "")];
+        return vec![field("voting", false), field("zabstate", "")];
     };
     let leads = matches!(
         summary.role,
@@ -423,16 +425,16 @@ fn zab_state(replica: &Replica, host: Option<&str>) -> Members {
     };
     let last = replica.applied();
     vec![
-        member("myid", summary.me.0),
-        member("is_leader", leads),
-        member("quorum_address", described(own, Port::Quorum)),
-        member("election_address", described(own, Port::Election)),
-        member("client_address", client_address(replica, host)),
-        member("voting", own.role != PeerRole::Observer),
-        member("last_zxid", last.to_string()),
-        member("zab_epoch", last.epoch().0),
-        member("zab_counter", last.0 & u64::from(u32::MAX)),
-        member("zabstate", phase),
+        field("myid", summary.me.0),
+        field("is_leader", leads),
+        field("quorum_address", address_fields(own, Port::Quorum)),
+        field("election_address", address_fields(own, Port::Election)),
+        field("client_address", client_address(replica, host)),
+        field("voting", own.role != PeerRole::Observer),
+        field("last_zxid", last.to_string()),
+        field("zab_epoch", last.epoch().0),
+        field("zab_counter", last.0 & u64::from(u32::MAX)),
+        field("zabstate", phase),
     ]
 }
 
@@ -449,53 +451,53 @@ fn client_address(replica: &Replica, host: Option<&str>) -> String {
     }
 }
 
-/// The connections in plain text, and those by TLS.
+/// Splits the connections into a plaintext list and a TLS list.
 fn by_encryption(
     connections: &[ClientConnection],
-    describe: fn(&ClientConnection) -> Members,
-) -> Members {
+    describe: fn(&ClientConnection) -> Fields,
+) -> Fields {
     let list = |is_encrypted| {
         let connections = connections.iter();
-        let alike = connections.filter(|one| one.is_encrypted == is_encrypted);
-        Json::from_iter(alike.map(describe))
+        let matching = connections.filter(|one| one.is_encrypted == is_encrypted);
+        Json::from_iter(matching.map(describe))
     };
     vec![
-        member("connections", list(false)),
-        member("secure_connections", list(true)),
+        field("connections", list(false)),
+        field("secure_connections", list(true)),
     ]
 }
 
 /// The connection fields that `stats` and `connections` share.
-fn brief(of: &ClientConnection) -> Members {
+fn connection_summary(conn: &ClientConnection) -> Fields {
     vec![
-        member(
+        field(
             "remote_socket_address",
-            address(&of.ip.to_string(), of.port),
+            address(&conn.ip.to_string(), conn.port),
         ),
-        member("interest_ops", i32::from(of.reading == Reading::Resumed)),
-        member("outstanding_requests", of.queued),
-        member("packets_received", of.received),
-        member("packets_sent", of.sent),
+        field("interest_ops", i32::from(conn.reading == Reading::Resumed)),
+        field("outstanding_requests", conn.queued),
+        field("packets_received", conn.received),
+        field("packets_sent", conn.sent),
     ]
 }
 
-fn connection(of: &ClientConnection) -> Members {
-    let [last, min, mean, max] = of.latency_ms;
-    let mut members = brief(of);
-    members.extend([
-        member("session_id", of.session.map_or(0, |session| session.0)),
-        member("last_operation", of.last_operation),
-        member("established", of.accepted.0),
-        member("session_timeout", of.timeout_ms),
-        member("last_cxid", of.last_cxid),
-        member("last_zxid", of.last_zxid),
-        member("last_response_time", of.last_answer_ms),
-        member("last_latency", last),
-        member("min_latency", min),
-        member("avg_latency", mean),
-        member("max_latency", max),
+fn connection(conn: &ClientConnection) -> Fields {
+    let [last, min, mean, max] = conn.latency_ms;
+    let mut fields = connection_summary(conn);
+    fields.extend([
+        field("session_id", conn.session.map_or(0, |session| session.0)),
+        field("last_operation", conn.last_operation),
+        field("established", conn.accepted.0),
+        field("session_timeout", conn.timeout_ms),
+        field("last_cxid", conn.last_cxid),
+        field("last_zxid", conn.last_zxid),
+        field("last_response_time", conn.last_answer_ms),
+        field("last_latency", last),
+        field("min_latency", min),
+        field("avg_latency", mean),
+        field("max_latency", max),
     ]);
-    members
+    fields
 }
 
 fn ids(sessions: &[SessionId]) -> Json {
@@ -503,7 +505,7 @@ fn ids(sessions: &[SessionId]) -> Json {
 }
 
 /// Resolves a host name, or returns it unchanged if that fails.
-async fn ip_of(host: String) -> String {
+async fn resolve_host(host: String) -> String {
     if host.parse::<IpAddr>().is_ok() {
         return host;
     }

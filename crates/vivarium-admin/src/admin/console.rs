@@ -17,7 +17,7 @@ pub(super) use changes::Writer;
 
 /// Answers the console's requests; `None` for other paths.
 pub(super) async fn serve(admin: &Admin, request: &Request, body: &mut Body) -> Option<Response> {
-    let json = |members| answer(200, members);
+    let json = |fields| answer(200, fields);
     let outcome = match (request.path.as_str(), request.method) {
         ("/console/status", Method::Get) => ensemble::status(admin).await,
         ("/console/top", Method::Get) => ensemble::top(admin, request).await,

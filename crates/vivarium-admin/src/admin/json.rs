@@ -11,13 +11,13 @@ pub(super) enum Json {
     Decimal(String),
     Text(String),
     List(Vec<Json>),
-    Object(Members),
+    Object(Fields),
 }
 
-/// The members of an object, in their order.
-pub(super) type Members = Vec<(String, Json)>;
+/// The fields of an object, in order.
+pub(super) type Fields = Vec<(String, Json)>;
 
-pub(super) fn member(name: &str, value: impl Into<Json>) -> (String, Json) {
+pub(super) fn field(name: &str, value: impl Into<Json>) -> (String, Json) {
     (name.to_owned(), value.into())
 }
 
@@ -43,11 +43,11 @@ impl Json {
                 }
                 f.write_str(if items.is_empty() { "]" } else { " ]" })
             }
-            Json::Object(members) if members.is_empty() => f.write_str("{ }"),
-            Json::Object(members) => {
+            Json::Object(fields) if fields.is_empty() => f.write_str("{ }"),
+            Json::Object(fields) => {
                 f.write_str("{")?;
                 let indent = 2 * (depth + 1);
-                for (index, (name, value)) in members.iter().enumerate() {
+                for (index, (name, value)) in fields.iter().enumerate() {
                     f.write_str(if index > 0 { ",\n" } else { "\n" })?;
                     let name = serde_json::Value::from(name.as_str());
                     write!(f, "{:indent$}{name} : ", "")?;
@@ -69,13 +69,7 @@ macro_rules! integers {
     };
 }
 
-integers!(i32, i64, u16, u32, u64);
-
-impl From<i128> for Json {
-    fn from(value: i128) -> Json {
-        Json::Integer(value)
-    }
-}
+integers!(i32, i64, i128, u16, u32, u64);
 
 impl From<usize> for Json {
     fn from(value: usize) -> Json {
@@ -107,9 +101,9 @@ impl<T: Into<Json>> From<Option<T>> for Json {
     }
 }
 
-impl From<Members> for Json {
-    fn from(members: Members) -> Json {
-        Json::Object(members)
+impl From<Fields> for Json {
+    fn from(fields: Fields) -> Json {
+        Json::Object(fields)
     }
 }
 
@@ -139,18 +133,18 @@ mod tests {
     #[test]
     fn values_are_printed_as_apache_prints_them() {
         let connection = vec![
-            member("remote_socket_address", "127.0.0.1:42500"),
-            member("session_id", 72_058_361_182_093_312_i64),
+            field("remote_socket_address", "127.0.0.1:42500"),
+            field("session_id", 72_058_361_182_093_312_i64),
         ];
-        let members = vec![
-            member("connections", Json::from_iter([connection])),
-            member("secure_connections", Json::List(Vec::new())),
-            member("current_config", Members::new()),
-            member("avg_latency", Json::Decimal("3.8333".to_owned())),
-            member("ids", Json::from_iter([1, 2])),
-            member("error", Json::Null),
+        let fields = vec![
+            field("connections", Json::from_iter([connection])),
+            field("secure_connections", Json::List(Vec::new())),
+            field("current_config", Fields::new()),
+            field("avg_latency", Json::Decimal("3.8333".to_owned())),
+            field("ids", Json::from_iter([1, 2])),
+            field("error", Json::Null),
         ];
-        assert_eq!(Json::Object(members).to_string(), PRINTED);
+        assert_eq!(Json::Object(fields).to_string(), PRINTED);
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! Converts metrics to the JSON of `monitor` and `server_stats`.
 
-use super::json::{Json, Members, member};
+use super::json::{Fields, Json, field};
 use replica::{Distribution, Metric, MetricValue};
 
 /// The metrics of `mntr` without the prefix `zk_`, as members of `monitor`.
-pub(super) fn members(metrics: &[Metric]) -> Members {
-    let mut members = Members::new();
-    let mut put = |name: String, value: Json| members.push((name, value));
+pub(super) fn fields(metrics: &[Metric]) -> Fields {
+    let mut fields = Fields::new();
+    let mut put = |name: String, value: Json| fields.push((name, value));
     for Metric { name, value, .. } in metrics {
         let name = (*name).to_owned();
         match value {
@@ -14,10 +14,10 @@ pub(super) fn members(metrics: &[Metric]) -> Members {
             MetricValue::Gauge(number) => put(name, (*number).into()),
             MetricValue::Decimal(number, digits) => put(name, decimal(*number, *digits)),
             MetricValue::Counter(count) => put(name, (*count).into()),
-            MetricValue::Distribution(of) => distribution(&name, of, &mut put),
+            MetricValue::Distribution(summary) => distribution(&name, summary, &mut put),
             MetricValue::DistributionByKey(all) => {
-                for (key, of) in all {
-                    distribution(&format!("{key}_{name}"), of, &mut put);
+                for (key, summary) in all {
+                    distribution(&format!("{key}_{name}"), summary, &mut put);
                 }
             }
             MetricValue::GaugeByNode(numbers) => {
@@ -34,45 +34,47 @@ pub(super) fn members(metrics: &[Metric]) -> Members {
             MetricValue::Durations(_) | _ => {}
         }
     }
-    members
+    fields
 }
 
-fn distribution(name: &str, of: &Distribution, put: &mut dyn FnMut(String, Json)) {
-    let mean = of.sum.saturating_mul(10_000).checked_div(of.count);
+fn distribution(name: &str, summary: &Distribution, put: &mut dyn FnMut(String, Json)) {
+    let mean = summary
+        .sum
+        .saturating_mul(10_000)
+        .checked_div(summary.count);
     put(format!("avg_{name}"), decimal(mean.unwrap_or(0), 4));
     for (part, number) in [
-        ("min", of.min),
-        ("max", of.max),
-        ("cnt", of.count),
-        ("sum", of.sum),
+        ("min", summary.min),
+        ("max", summary.max),
+        ("cnt", summary.count),
+        ("sum", summary.sum),
     ] {
         put(format!("{part}_{name}"), number.into());
     }
-    for (permille, number) in &of.permilles {
-        let share = permille.to_string();
-        let share = share.strip_suffix('0').unwrap_or(&share);
-        put(format!("p{share}_{name}"), (*number).into());
+    for (permille, number) in &summary.permilles {
+        // Apache's names are `p50`, `p99` and `p999`.
+        let percentile = permille.to_string();
+        let percentile = percentile.strip_suffix('0').unwrap_or(&percentile);
+        put(format!("p{percentile}_{name}"), (*number).into());
     }
 }
 
-/// The answer to `server_stats`, with which the answer to `stats` begins.
+/// The response to `server_stats`. The response to `stats` starts with the same fields.
 pub(super) fn server_stats(
     metrics: &[Metric],
     slow_syncs: u64,
     log_bytes: u64,
     data_bytes: u64,
-) -> Members {
+) -> Fields {
     let find = |name: &str| {
-        let known = members(metrics)
-            .into_iter()
-            .find(|(known, _)| known == name);
+        let known = fields(metrics).into_iter().find(|(known, _)| known == name);
         known.map_or(Json::Null, |(_, value)| value)
     };
     let sizes = |last: &str, min: &str, max: &str| {
         vec![
-            member("last_buffer_size", find(last)),
-            member("min_buffer_size", find(min)),
-            member("max_buffer_size", find(max)),
+            field("last_buffer_size", find(last)),
+            field("min_buffer_size", find(min)),
+            field("max_buffer_size", find(max)),
         ]
     };
     let responses = || {
@@ -83,41 +85,41 @@ pub(super) fn server_stats(
         )
     };
     let stats = vec![
-        member("packets_sent", find("packets_sent")),
-        member("packets_received", find("packets_received")),
-        member("fsync_threshold_exceed_count", slow_syncs),
-        member("client_response_stats", responses()),
-        member("provider_null", false),
-        member("server_state", find("server_state")),
-        member("outstanding_requests", find("outstanding_requests")),
-        member("min_latency", find("min_latency")),
-        member("avg_latency", find("avg_latency")),
-        member("max_latency", find("max_latency")),
-        member("data_dir_size", data_bytes),
-        member("log_dir_size", log_bytes),
-        member("last_processed_zxid", find("last_processed_zxid")),
-        member(
+        field("packets_sent", find("packets_sent")),
+        field("packets_received", find("packets_received")),
+        field("fsync_threshold_exceed_count", slow_syncs),
+        field("client_response_stats", responses()),
+        field("provider_null", false),
+        field("server_state", find("server_state")),
+        field("outstanding_requests", find("outstanding_requests")),
+        field("min_latency", find("min_latency")),
+        field("avg_latency", find("avg_latency")),
+        field("max_latency", find("max_latency")),
+        field("data_dir_size", data_bytes),
+        field("log_dir_size", log_bytes),
+        field("last_processed_zxid", find("last_processed_zxid")),
+        field(
             "num_alive_client_connections",
             find("num_alive_connections"),
         ),
-        member("uptime", find("uptime")),
-        member("auth_failed_count", find("auth_failed_count")),
+        field("uptime", find("uptime")),
+        field("auth_failed_count", find("auth_failed_count")),
         // Apache's serializer splits the name this way.
-        member(
+        field(
             "non_mtlsremote_conn_count",
             find("non_mtls_remote_conn_count"),
         ),
-        member(
+        field(
             "non_mtlslocal_conn_count",
             find("non_mtls_local_conn_count"),
         ),
     ];
     let is_read_only = find("server_state") == Json::from("read-only");
     let mut all = vec![
-        member("version", find("version")),
-        member("read_only", is_read_only),
-        member("server_stats", stats),
-        member("client_response", responses()),
+        field("version", find("version")),
+        field("read_only", is_read_only),
+        field("server_stats", stats),
+        field("client_response", responses()),
     ];
     if find("last_proposal_size") != Json::Null {
         let proposals = sizes(
@@ -125,9 +127,9 @@ pub(super) fn server_stats(
             "min_proposal_size",
             "max_proposal_size",
         );
-        all.push(member("proposal_stats", proposals));
+        all.push(field("proposal_stats", proposals));
     }
-    all.push(member("node_count", find("znode_count")));
+    all.push(field("node_count", find("znode_count")));
     all
 }
 
@@ -138,7 +140,10 @@ pub(super) fn slow_syncs(durations: &[Metric]) -> u64 {
         .find(|metric| metric.name == "vivarium_log_sync_seconds");
     match syncs.map(|syncs| &syncs.value) {
         Some(MetricValue::Durations(syncs)) => {
-            let quick = syncs.buckets.iter().find(|(bound, _)| *bound == 1_000_000);
+            let quick = syncs
+                .buckets
+                .iter()
+                .find(|(bound_us, _)| *bound_us == 1_000_000);
             quick.map_or(0, |(_, quick)| syncs.count - quick)
         }
         _ => 0,

@@ -39,24 +39,24 @@ impl Operation {
         }
     }
 
-    /// Leaves a trail even if the server dies before the end.
-    pub(super) fn started(&self, details: impl Display) {
+    /// Records the start, so that there is a trace even if the server crashes during the operation.
+    pub(super) fn log_start(&self, details: impl Display) {
         self.log.info(format_args!("{self} started: {details}"));
         self.audit(AuditResult::Invoked);
     }
 
-    pub(super) fn completed(&self, details: impl Display) {
+    pub(super) fn log_success(&self, details: impl Display) {
         self.log.info(format_args!("{self} completed: {details}"));
         self.audit(AuditResult::Success);
     }
 
-    pub(super) fn failed(&self, why: impl Display) {
+    pub(super) fn log_failure(&self, why: impl Display) {
         self.log.warn(format_args!("{self} failed: {why}"));
         self.audit(AuditResult::Failure);
     }
 
-    /// Only audited, so that unauthenticated clients cannot fill the log.
-    pub(super) fn denied(&self) {
+    /// Records a denied request in the audit log only, so that unauthenticated clients cannot fill the server log.
+    pub(super) fn log_denial(&self) {
         self.audit(AuditResult::Failure);
     }
 

@@ -13,8 +13,8 @@ pub(super) fn is_loopback(host: Option<&str>) -> bool {
     })
 }
 
-/// Whether a header `Host` has an address or the name `localhost`, or is missing.
-pub(super) fn is_this_machine(host: Option<&str>) -> bool {
+/// Whether the `Host` header is an IP address, `localhost` or absent. DNS rebinding can produce none of these.
+pub(super) fn is_safe_host_header(host: Option<&str>) -> bool {
     let Some(host) = host else {
         return true;
     };
@@ -40,7 +40,7 @@ mod tests {
             "[::1]",
             "10.0.0.1",
         ] {
-            assert!(is_this_machine(Some(host)), "{host}");
+            assert!(is_safe_host_header(Some(host)), "{host}");
         }
         for host in [
             "evil.example:8080",
@@ -48,9 +48,9 @@ mod tests {
             "",
             "127.0.0.1.evil.example",
         ] {
-            assert!(!is_this_machine(Some(host)), "{host}");
+            assert!(!is_safe_host_header(Some(host)), "{host}");
         }
-        assert!(is_this_machine(None));
+        assert!(is_safe_host_header(None));
     }
 
     #[test]

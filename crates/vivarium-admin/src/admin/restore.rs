@@ -1,8 +1,8 @@
 //! The admin command `restore`: receives and verifies a whole backup, then does the I/O for [`ops_core::restore`].
 
-use super::json::{Json, Members, member};
+use super::json::{Fields, Json, field};
 use super::operation::Operation;
-use super::{Admin, failed};
+use super::{Admin, json_error};
 use crate::http::{Body, Request, Response};
 use crate::server_handle::ServerHandle;
 use apache_convert::{NO_BACKUP, may_be_backup, read_backup};
@@ -17,8 +17,8 @@ use tokio::sync::{OwnedMutexGuard, mpsc};
 use tokio::time::{sleep, timeout};
 use zk_types::{ZnodePath, Zxid};
 
-/// The parts of a response that reports progress.
-type Parts = mpsc::Sender<io::Result<Vec<u8>>>;
+/// Sends the chunks of a streamed progress response.
+type ChunkSender = mpsc::Sender<io::Result<Vec<u8>>>;
 
 /// A verified backup, ready to be restored.
 struct Job {
@@ -28,8 +28,8 @@ struct Job {
     _guard: OwnedMutexGuard<()>,
 }
 
-/// Takes a backup and restores it. The parameters are `path`, `to`, `dry_run` and `progress`. With the last, the status is
-/// sent before the restore begins, and the result follows a series of objects with the members `done` and `total`.
+/// Receives a backup and restores it. The query parameters are `path`, `to`, `dry_run` and `progress`. With
+/// `progress=true`, status 200 is sent before the restore starts, then `{done, total}` objects, and then the result.
 pub(super) async fn answer(
     admin: &Admin,
     mut operation: Operation,
@@ -39,20 +39,20 @@ pub(super) async fn answer(
     let job = match prepare(admin, &mut operation, request, body).await {
         Ok(job) => job,
         Err((status, why)) => {
-            operation.failed(&why);
+            operation.log_failure(&why);
             admin.server.count_restore(status, Duration::ZERO);
-            return failed(status, "restore", &why);
+            return json_error(status, "restore", &why);
         }
     };
-    let (parts, on_parts) = mpsc::channel(1);
+    let (chunks, receiver) = mpsc::channel(1);
     let server = admin.server.clone();
-    // In a task of its own, a restore continues when its client goes away.
+    // The restore runs in its own task, so that it continues if the client disconnects.
     if request.parameter("progress") == Some("true") {
         tokio::spawn(async move {
-            let (_, result) = job.run(&server, &operation, Some(&parts)).await;
-            let _ = parts.send(Ok(part(result))).await;
+            let (_, result) = job.run(&server, &operation, Some(&chunks)).await;
+            let _ = chunks.send(Ok(json_chunk(result))).await;
         });
-        return Response::stream("application/json", None, on_parts);
+        return Response::stream("application/json", None, receiver);
     }
     let task = tokio::spawn(async move { job.run(&server, &operation, None).await });
     let (status, result) = task.await.expect("a restore does not panic");
@@ -70,14 +70,14 @@ async fn prepare(
     if !admin.restores {
         return Err((503, "Restore command is disabled".to_owned()));
     }
-    let top = request.parameter("path").unwrap_or("/").to_owned();
+    let subtree = request.parameter("path").unwrap_or("/").to_owned();
     let to = request.parameter("to").map(str::to_owned);
     let is_invalid = |path: &&String| ZnodePath::validate(path).is_err();
-    if let Some(path) = to.iter().chain([&top]).find(is_invalid) {
+    if let Some(path) = to.iter().chain([&subtree]).find(is_invalid) {
         let path = path.escape_debug();
         return Err(invalid(&format!("{path} is not a valid znode path")));
     }
-    operation.path = Some(to.as_ref().unwrap_or(&top).clone());
+    operation.path = Some(to.as_ref().unwrap_or(&subtree).clone());
     let is_dry_run = match request.parameter("dry_run") {
         None | Some("false") => false,
         Some("true") => true,
@@ -95,8 +95,8 @@ async fn prepare(
         let state = read_backup(&file)?;
         drop(file);
         let zxid = state.tree.last_zxid();
-        let missing = |_| format!("the backup has no znode {top}, or it is ephemeral");
-        let mut restoration = Restoration::new(state.tree, &top).map_err(missing)?;
+        let missing = |_| format!("the backup has no znode {subtree}, or it is ephemeral");
+        let mut restoration = Restoration::new(state.tree, &subtree).map_err(missing)?;
         if let Some(to) = to {
             let reserved = |_| {
                 format!("cannot restore to {to}; choose a path other than / and outside /zookeeper")
@@ -122,9 +122,9 @@ impl Job {
         self,
         server: &ServerHandle,
         operation: &Operation,
-        parts: Option<&Parts>,
-    ) -> (u16, Members) {
-        operation.started(format_args!("the backup ends at zxid {}", self.zxid));
+        chunks: Option<&ChunkSender>,
+    ) -> (u16, Fields) {
+        operation.log_start(format_args!("the backup ends at zxid {}", self.zxid));
         let start = if self.is_dry_run {
             Restore::dry_run
         } else {
@@ -133,8 +133,8 @@ impl Job {
         let clock = Clock::start();
         let began = clock.now();
         let machine = start(began, self.restoration, Limits::default());
-        let command = member("command", "restore");
-        let outcome = restore(server, machine, clock, parts).await;
+        let command = field("command", "restore");
+        let outcome = drive_restore(server, machine, clock, chunks).await;
         if !self.is_dry_run {
             let status = if outcome.is_ok() { 200 } else { 503 };
             server.count_restore(status, clock.now().since(began));
@@ -142,46 +142,46 @@ impl Job {
         match outcome {
             Ok((progress, counts)) => {
                 let verb = if self.is_dry_run { "would be" } else { "were" };
-                operation.completed(format_args!(
+                operation.log_success(format_args!(
                     "{} znodes {verb} created, {} changed, {} deleted",
                     counts.created, counts.changed, counts.deleted
                 ));
                 let result = vec![
-                    member("last_zxid", self.zxid.0),
-                    member("transactions", progress.transactions),
-                    member("changes", progress.changes),
-                    member("created", counts.created),
-                    member("changed", counts.changed),
-                    member("deleted", counts.deleted),
+                    field("last_zxid", self.zxid.0),
+                    field("transactions", progress.transactions),
+                    field("changes", progress.changes),
+                    field("created", counts.created),
+                    field("changed", counts.changed),
+                    field("deleted", counts.deleted),
                     command,
-                    member("error", Json::Null),
+                    field("error", Json::Null),
                 ];
                 (200, result)
             }
             Err(failure) => {
-                operation.failed(&failure);
-                (503, vec![command, member("error", failure.to_string())])
+                operation.log_failure(&failure);
+                (503, vec![command, field("error", failure.to_string())])
             }
         }
     }
 }
 
-fn part(members: Members) -> Vec<u8> {
-    format!("{}\n", Json::Object(members)).into_bytes()
+fn json_chunk(fields: Fields) -> Vec<u8> {
+    format!("{}\n", Json::Object(fields)).into_bytes()
 }
 
 /// Buffers the upload in memory, where it is parsed anyway: the server may need its free disk space for the log.
 /// Returns `None`, and discards the rest, if the first bytes are not those of a backup.
 async fn receive(body: &mut Body) -> io::Result<Option<Vec<u8>>> {
     let mut file = Vec::new();
-    let mut is_known = false;
+    let mut is_recognised = false;
     while let Some(part) = body.next().await? {
         file.extend_from_slice(&part);
-        if is_known || file.len() < BEGINNING_BYTES {
+        if is_recognised || file.len() < SNIFF_BYTES {
             continue;
         }
-        is_known = may_be_backup(&file[..BEGINNING_BYTES]);
-        if !is_known {
+        is_recognised = may_be_backup(&file[..SNIFF_BYTES]);
+        if !is_recognised {
             // Drain the body: a client that is still sending would lose the response.
             while body.next().await?.is_some() {}
             return Ok(None);
@@ -191,11 +191,11 @@ async fn receive(body: &mut Body) -> io::Result<Option<Vec<u8>>> {
 }
 
 /// Does the I/O for a [`Restore`] until it has finished.
-async fn restore(
+async fn drive_restore(
     server: &ServerHandle,
     machine: Restore,
     clock: Clock,
-    parts: Option<&Parts>,
+    chunks: Option<&ChunkSender>,
 ) -> Result<(Progress, RestoreCounts), Failure> {
     // The server thread runs the comparisons, so it shares the state machine.
     let shared = Arc::new(Mutex::new(machine));
@@ -209,8 +209,11 @@ async fn restore(
         let input = match output {
             Some(Output::ReadTree { done, total }) => {
                 // A slow client misses some reports, and does not hold up the restore.
-                if let Some(slot) = parts.and_then(|parts| parts.try_reserve().ok()) {
-                    slot.send(Ok(part(vec![member("done", done), member("total", total)])));
+                if let Some(slot) = chunks.and_then(|chunks| chunks.try_reserve().ok()) {
+                    slot.send(Ok(json_chunk(vec![
+                        field("done", done),
+                        field("total", total),
+                    ])));
                 }
                 let shared = Arc::clone(&shared);
                 let compared = server.query_privileged(move |replica| {
@@ -240,4 +243,4 @@ async fn restore(
 }
 
 /// Enough to detect the content type of a compressed file.
-const BEGINNING_BYTES: usize = 64 * 1024;
+const SNIFF_BYTES: usize = 64 * 1024;

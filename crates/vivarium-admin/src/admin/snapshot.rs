@@ -3,9 +3,9 @@
 //! The server writes an ordinary background snapshot. A hard link keeps the file from being purged or recycled until it
 //! has been sent.
 
-use super::json::{Json, member};
+use super::json::{Json, field};
 use super::operation::Operation;
-use super::{Admin, failed};
+use super::{Admin, json_error};
 use crate::http::{PART_BYTES, Request, Response};
 use crate::server_handle::Unavailable;
 use replica::{Command, Replica, is_old_server};
@@ -49,13 +49,13 @@ impl Snapshots {
     }
 
     /// Hard-links the file for the duration of the download.
-    fn keep(&self, id: SnapshotId) -> io::Result<HardLink> {
-        let kept = self.directory.join(wal::kept_snapshot_file().name);
-        match fs::remove_file(&kept) {
+    fn hard_link(&self, id: SnapshotId) -> io::Result<HardLink> {
+        let link = self.directory.join(wal::kept_snapshot_file().name);
+        match fs::remove_file(&link) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => fs::hard_link(self.path(id), &kept)?,
+            _ => fs::hard_link(self.path(id), &link)?,
         }
-        Ok(HardLink(kept))
+        Ok(HardLink(link))
     }
 }
 
@@ -69,11 +69,11 @@ impl Drop for HardLink {
     }
 }
 
-/// Sends a snapshot that has everything the server has applied when it is asked.
+/// Responds with a snapshot that includes every transaction applied before the request.
 pub(super) async fn answer(admin: &Admin, operation: Operation, request: &Request) -> Response {
     let refuse = |status, why: &str| {
-        operation.failed(why);
-        failed(status, "snapshot", why)
+        operation.log_failure(why);
+        json_error(status, "snapshot", why)
     };
     let snapshots = &admin.snapshots;
     if !snapshots.is_enabled {
@@ -82,32 +82,32 @@ pub(super) async fn answer(admin: &Admin, operation: Operation, request: &Reques
     let Ok(download_lock) = Arc::clone(&snapshots.download_lock).try_lock_owned() else {
         return refuse(429, "another snapshot download is in progress");
     };
-    let id = match fresh(admin).await {
+    let id = match wait_for_snapshot(admin).await {
         Ok(id) => id,
         Err(why) => return refuse(503, why),
     };
     let opened = snapshots
-        .keep(id)
-        .and_then(|kept| Ok((File::open(&kept.0)?, kept)));
-    let (file, kept) = match opened {
+        .hard_link(id)
+        .and_then(|link| Ok((File::open(&link.0)?, link)));
+    let (file, link) = match opened {
         Ok(opened) => opened,
         Err(error) => return refuse(500, &format!("the snapshot cannot be read: {error}")),
     };
     let contents = format!("{} bytes up to zxid {}", id.bytes, id.zxid);
     let response = if wants_file(request) {
-        let (parts, on_parts) = mpsc::channel(PARTS_AHEAD);
+        let (parts, receiver) = mpsc::channel(PARTS_AHEAD);
         tokio::task::spawn_blocking(move || {
             match send(file, &parts) {
-                Ok(()) => operation.completed(format_args!("sent {contents}")),
-                Err(why) => operation.failed(why),
+                Ok(()) => operation.log_success(format_args!("sent {contents}")),
+                Err(why) => operation.log_failure(why),
             }
-            drop((kept, download_lock));
+            drop((link, download_lock));
         });
-        Response::stream("application/octet-stream", Some(id.bytes), on_parts)
+        Response::stream("application/octet-stream", Some(id.bytes), receiver)
     } else {
-        operation.completed(format_args!("wrote a snapshot of {contents}"));
-        let members = vec![member("command", "snapshot"), member("error", Json::Null)];
-        super::answer(200, members)
+        operation.log_success(format_args!("wrote a snapshot of {contents}"));
+        let fields = vec![field("command", "snapshot"), field("error", Json::Null)];
+        super::answer(200, fields)
     };
     let headers = [
         ("last_zxid", id.zxid.to_string()),
@@ -116,19 +116,18 @@ pub(super) async fn answer(admin: &Admin, operation: Operation, request: &Reques
     response.with_lowercase(&headers).await
 }
 
-/// Whether the answer is the file itself. Apache reads `streaming` as Java reads a boolean: whatever is not `true` is
-/// false.
+/// Whether to send the file. As in Apache, `streaming` defaults to true, and any value other than `true` is false.
 fn wants_file(request: &Request) -> bool {
-    let streaming = request.query.iter().find(|(key, _)| key == "streaming");
-    streaming.is_none_or(|(_, value)| value.eq_ignore_ascii_case("true"))
+    let streaming = request.parameter("streaming");
+    streaming.is_none_or(|value| value.eq_ignore_ascii_case("true"))
 }
 
-/// A snapshot with everything that is applied now, or why there is none.
-async fn fresh(admin: &Admin) -> Result<SnapshotId, &'static str> {
+/// Triggers a snapshot if necessary, and waits until one includes every transaction applied so far.
+async fn wait_for_snapshot(admin: &Admin) -> Result<SnapshotId, &'static str> {
     let state = |replica: &Replica| (replica.applied(), is_only_in_memory(replica.role()));
     let state = admin.server.query(state).await;
-    let (wanted, has_none) = state.map_err(Unavailable::message)?;
-    if has_none {
+    let (wanted, is_migrating) = state.map_err(Unavailable::message)?;
+    if is_migrating {
         return Err(
             "cannot take a snapshot during a migration, because the data is only in memory; run `vivarium migrate \
              finish` first, or back up the old ensemble",

@@ -21,8 +21,8 @@ pub(super) enum Refusal {
     Forbidden,
 }
 
-/// Checks that a header has the super user's password, and returns the same credentials for a client session. The header
-/// is `digest USER:PASSWORD`, as for Apache's server, or what browsers and `curl -u` send.
+/// Checks that an `Authorization` header has the super user's password, and returns credentials for a client session.
+/// The header is either Apache's `digest USER:PASSWORD` or HTTP Basic authentication.
 pub(super) fn check(header: Option<&str>, rules: &AuthRules) -> Result<Auth, Refusal> {
     let header = header.ok_or(Refusal::Missing)?;
     let login = login(header).ok_or(Refusal::Unauthenticated)?;
@@ -51,12 +51,8 @@ pub(super) fn check(header: Option<&str>, rules: &AuthRules) -> Result<Auth, Ref
 /// The user that a header names.
 pub(super) fn name(header: Option<&str>) -> Option<String> {
     let login = login(header?)?;
-    Some(
-        String::from_utf8_lossy(&login)
-            .split_once(':')?
-            .0
-            .to_owned(),
-    )
+    let login = String::from_utf8_lossy(&login);
+    login.split_once(':').map(|(user, _)| user.to_owned())
 }
 
 /// The `USER:PASSWORD` of a header.

@@ -32,7 +32,7 @@ pub struct Reply {
     unread: Bytes,
     runtime: Runtime,
     timeout: Duration,
-    /// An upload that the server rejected. Dropping it would send its end.
+    /// Keeps a rejected upload open. Dropping the sender would make the truncated body look complete.
     _upload: Option<Upload>,
 }
 
@@ -85,17 +85,17 @@ pub fn request(
         let stream = TokioIo::new(connection.into_async()?);
         let mut builder = Builder::new();
         let handshake = builder.title_case_headers(true).handshake(stream);
-        let (mut sender, connection) = handshake.await.map_err(explain)?;
+        let (mut sender, connection) = handshake.await.map_err(to_io_error)?;
         tokio::spawn(connection);
         let mut response = pin!(sender.send_request(request));
         if let Some(body) = body {
             tokio::select! {
-                early = &mut response => return io::Result::Ok((early.map_err(explain)?, Some(upload))),
-                sent = send(body, &on_proceed, &upload, timeout) => sent?,
+                early = &mut response => return io::Result::Ok((early.map_err(to_io_error)?, Some(upload))),
+                sent = upload_body(body, &on_proceed, &upload, timeout) => sent?,
             }
         }
         drop(upload);
-        Ok((in_time(timeout, response).await?.map_err(explain)?, None))
+        Ok((with_timeout(timeout, response).await?.map_err(to_io_error)?, None))
     })?;
     Ok(Reply {
         status: response.status().as_u16(),
@@ -108,15 +108,15 @@ pub fn request(
     })
 }
 
-async fn send(
+async fn upload_body(
     body: &mut dyn Read,
     proceed: &Notify,
     upload: &Upload,
     timeout: Duration,
 ) -> io::Result<()> {
-    in_time(timeout, proceed.notified()).await?;
+    with_timeout(timeout, proceed.notified()).await?;
     // If the connection fails, the response has the error.
-    while let Ok(slot) = in_time(timeout, upload.reserve()).await? {
+    while let Ok(slot) = with_timeout(timeout, upload.reserve()).await? {
         let mut part = vec![0; UPLOAD_PART_BYTES];
         match body.read(&mut part)? {
             0 => break,
@@ -132,8 +132,8 @@ impl Read for Reply {
         if self.unread.is_empty() {
             let next = self
                 .runtime
-                .block_on(in_time(self.timeout, self.body.next_data()))?;
-            self.unread = next.map_err(explain)?.unwrap_or_default();
+                .block_on(with_timeout(self.timeout, self.body.next_data()))?;
+            self.unread = next.map_err(to_io_error)?.unwrap_or_default();
         }
         let part = self.unread.split_to(buffer.len().min(self.unread.len()));
         buffer[..part.len()].copy_from_slice(&part);
@@ -141,13 +141,13 @@ impl Read for Reply {
     }
 }
 
-async fn in_time<T>(timeout: Duration, work: impl Future<Output = T>) -> io::Result<T> {
+async fn with_timeout<T>(timeout: Duration, work: impl Future<Output = T>) -> io::Result<T> {
     let done = tokio::time::timeout(timeout, work).await;
     done.map_err(|_| ErrorKind::WouldBlock.into())
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
-fn explain(error: hyper::Error) -> io::Error {
+fn to_io_error(error: hyper::Error) -> io::Error {
     let mut causes = std::iter::successors(error.source(), |cause| (*cause).source());
     if let Some(cause) = causes.find_map(|cause| cause.downcast_ref::<io::Error>()) {
         io::Error::new(cause.kind(), cause.to_string())

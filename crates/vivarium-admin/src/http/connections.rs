@@ -1,5 +1,5 @@
-//! The connections of one port. A limit on their number leaves descriptors for clients of the ensemble. At the limit,
-//! the address with the most connections loses its oldest connection.
+//! Limits the connections of an HTTP port, so that file descriptors remain for ZooKeeper clients. At the limit, the
+//! address with the most connections loses its oldest one.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -21,9 +21,10 @@ impl Connections {
         if self.0.len() == CONNECTIONS_MAX {
             let addresses: Vec<IpAddr> = self.0.iter().map(|(ip, _)| *ip).collect();
             let count = |ip| addresses.iter().filter(|other| **other == ip).count();
-            let oldest = (0..CONNECTIONS_MAX).rev();
-            let crowded = oldest.max_by_key(|place| count(addresses[*place]));
-            if let Some((_, task)) = crowded.and_then(|place| self.0.remove(place)) {
+            // `max_by_key` returns the last maximum, which in this order is the oldest connection.
+            let newest_first = (0..CONNECTIONS_MAX).rev();
+            let victim = newest_first.max_by_key(|index| count(addresses[*index]));
+            if let Some((_, task)) = victim.and_then(|index| self.0.remove(index)) {
                 task.abort();
             }
         }
@@ -42,14 +43,14 @@ mod tests {
 
     #[tokio::test]
     async fn the_address_with_the_most_connections_loses_its_oldest() {
-        let (crowd, one) = (Ipv4Addr::new(10, 0, 0, 1), Ipv4Addr::new(10, 0, 0, 2));
+        let (busy, quiet) = (Ipv4Addr::new(10, 0, 0, 1), Ipv4Addr::new(10, 0, 0, 2));
         let mut connections = Connections::default();
-        connections.admit(one.into(), future::pending());
+        connections.admit(quiet.into(), future::pending());
         for _ in 0..2 * CONNECTIONS_MAX {
-            connections.admit(crowd.into(), future::pending());
+            connections.admit(busy.into(), future::pending());
         }
         assert_eq!(connections.0.len(), CONNECTIONS_MAX);
-        assert_eq!(connections.0[0].0, IpAddr::from(one));
+        assert_eq!(connections.0[0].0, IpAddr::from(quiet));
     }
 
     #[tokio::test]

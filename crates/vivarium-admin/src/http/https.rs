@@ -16,7 +16,7 @@ pub(super) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Duplex for S {}
 
-/// What a new connection turned out to be.
+/// A new connection, classified by its first byte.
 pub(super) enum Accepted {
     Stream(Box<dyn Duplex>, Option<CertifiedClient>),
     /// Plain text on a port that accepts both.
@@ -25,7 +25,7 @@ pub(super) enum Accepted {
     NeedsTls(TcpStream),
 }
 
-/// The certificates of a port, as the files hold them now.
+/// The TLS acceptor of a port. It reloads the certificates when their files change.
 pub(super) struct Https {
     accepts: Accepts,
     certificates: Mutex<(Stores, Acceptor)>,

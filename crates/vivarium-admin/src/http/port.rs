@@ -18,7 +18,7 @@ use zoo_cfg::PortTls;
 /// The settings of an HTTP port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Port {
-    /// What the port is for, in the log.
+    /// The port's name in log messages.
     pub(crate) name: &'static str,
     /// The path to show in the log.
     pub(crate) page: String,
@@ -104,8 +104,8 @@ impl Port {
 
     async fn try_listen(&self) -> io::Result<TcpListener> {
         let Some(host) = self.host.clone() else {
-            let every = SocketAddr::from((Ipv6Addr::UNSPECIFIED, self.port));
-            return match TcpListener::bind(every).await {
+            let wildcard = SocketAddr::from((Ipv6Addr::UNSPECIFIED, self.port));
+            return match TcpListener::bind(wildcard).await {
                 Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
                     // The machine has no IPv6.
                     TcpListener::bind((Ipv4Addr::UNSPECIFIED, self.port)).await

@@ -1,3 +1,5 @@
+//! Tests of the HTTP server and client: malformed input, timeouts and body framing.
+
 use super::connection::{HEAD_BYTES_MAX, HEADERS_MAX, serve};
 use super::service::service;
 use super::write_timeout::WriteTimeout;
@@ -28,9 +30,9 @@ impl Handler for Routes {
                 Err(_) => Response::text(400, "bad body"),
             },
             "/cut" => {
-                let (parts, on_parts) = mpsc::channel(1);
+                let (parts, receiver) = mpsc::channel(1);
                 parts.send(Ok(b"half".to_vec())).await.unwrap();
-                Response::stream("text/plain", Some(8), on_parts)
+                Response::stream("text/plain", Some(8), receiver)
             }
             "/lowercase" => {
                 let headers = [("last_zxid", "0x1".to_owned())];
@@ -55,7 +57,7 @@ fn connect(idle: Duration) -> (DuplexStream, Arc<Semaphore>) {
     (client, permits)
 }
 
-async fn rest(mut client: DuplexStream) -> String {
+async fn read_to_end(mut client: DuplexStream) -> String {
     let mut text = String::new();
     let read = tokio::time::timeout(LONG / 2, client.read_to_string(&mut text));
     read.await.expect("the server closes").unwrap();
@@ -66,7 +68,7 @@ async fn rest(mut client: DuplexStream) -> String {
 async fn exchange(request: &str) -> String {
     let (mut client, _) = connect(LONG);
     client.write_all(request.as_bytes()).await.unwrap();
-    rest(client).await
+    read_to_end(client).await
 }
 
 #[tokio::test]
@@ -123,7 +125,7 @@ async fn a_client_that_shuts_down_its_side_is_answered() {
         .await
         .unwrap();
     client.shutdown().await.unwrap();
-    assert!(rest(client).await.ends_with("/a []\n"));
+    assert!(read_to_end(client).await.ends_with("/a []\n"));
 }
 
 #[tokio::test]
@@ -135,7 +137,10 @@ async fn an_idle_connection_is_closed_before_within_and_after_a_request() {
     ] {
         let (mut client, _) = connect(Duration::from_millis(5));
         client.write_all(sent.as_bytes()).await.unwrap();
-        assert_eq!(rest(client).await.matches("200 OK").count(), responses);
+        assert_eq!(
+            read_to_end(client).await.matches("200 OK").count(),
+            responses
+        );
     }
 }
 
@@ -148,7 +153,7 @@ async fn a_response_holds_its_permit_until_the_client_has_read_it() {
         .unwrap();
     client.read_u8().await.unwrap();
     assert_eq!(permits.available_permits(), 0);
-    assert!(rest(client).await.ends_with("long \n"));
+    assert!(read_to_end(client).await.ends_with("long \n"));
     assert_eq!(permits.available_permits(), 1);
 }
 

@@ -10,7 +10,7 @@ use tokio::time::{Instant, Sleep, sleep};
 
 /// A client must read this much within the timeout.
 pub(crate) const PART_BYTES: usize = 64 * 1024;
-/// It must also read a whole response at this rate, plus the timeout.
+/// The minimum average read rate for a whole response. The timeout is added as a grace period.
 const BYTES_PER_MS_MIN: u64 = 256;
 
 /// A stream whose writes time out.
@@ -18,12 +18,13 @@ pub(super) struct WriteTimeout {
     stream: Box<dyn Duplex>,
     timeout: Duration,
     timer: Pin<Box<Sleep>>,
-    /// `None` while everything is flushed.
-    unflushed: Option<Progress>,
+    /// The deadlines of the response being written; `None` once it is flushed.
+    progress: Option<Progress>,
 }
 
 struct Progress {
-    deadline: Instant,
+    total_deadline: Instant,
+    /// When `part_bytes` must have reached [`PART_BYTES`].
     part_deadline: Instant,
     part_bytes: usize,
 }
@@ -34,7 +35,7 @@ impl WriteTimeout {
             stream,
             timeout,
             timer: Box::pin(sleep(timeout)),
-            unflushed: None,
+            progress: None,
         }
     }
 
@@ -46,15 +47,16 @@ impl WriteTimeout {
         written: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         let part_deadline = Instant::now() + self.timeout;
-        let progress = self.unflushed.get_or_insert(Progress {
-            deadline: part_deadline + Duration::from_millis(pending as u64 / BYTES_PER_MS_MIN),
+        let progress = self.progress.get_or_insert(Progress {
+            total_deadline: part_deadline
+                + Duration::from_millis(pending as u64 / BYTES_PER_MS_MIN),
             part_deadline,
             part_bytes: 0,
         });
         let Poll::Ready(written) = written? else {
             self.timer
                 .as_mut()
-                .reset(progress.deadline.min(progress.part_deadline));
+                .reset(progress.total_deadline.min(progress.part_deadline));
             ready!(self.timer.as_mut().poll(cx));
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         };
@@ -72,7 +74,7 @@ impl WriteTimeout {
         flushed: Poll<io::Result<()>>,
     ) -> Poll<io::Result<()>> {
         ready!(self.check(cx, 0, flushed.map_ok(|()| 0)))?;
-        self.unflushed = None;
+        self.progress = None;
         Poll::Ready(Ok(()))
     }
 }

@@ -1,4 +1,4 @@
-//! The metrics of what happens outside the replica.
+//! Counts failed TLS handshakes, and the outcomes of backups and restores, for the metrics.
 
 use super::ServerHandle;
 use crate::http::Response;

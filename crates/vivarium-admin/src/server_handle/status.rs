@@ -1,4 +1,4 @@
-//! The ensemble, its load and evictions, for the console. The caller checks who may ask.
+//! Ensemble status, load statistics and session eviction for the web console. The caller must authorise the request.
 
 use super::{ServerHandle, TIMEOUT, Unavailable};
 use replica::io::EvictError;

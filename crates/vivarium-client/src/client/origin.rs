@@ -1,7 +1,7 @@
-//! Starts a session, and its successors.
+//! Starts sessions. A successor is a new session with the same settings, which replaces one that has ended.
 
 use super::Client;
-use crate::driver::{Command, Driver, Known};
+use crate::driver::{Command, Driver, Published};
 use crate::error::OpenError;
 use crate::runtime::Handle;
 use crate::{Addresses, ConnectSettings, ServerList};
@@ -14,7 +14,7 @@ use zk_types::Instant;
 
 /// The settings that a session's handles share, and that a successor session inherits.
 #[derive(Debug)]
-pub(super) struct Origin {
+pub(super) struct Shared {
     addresses: Addresses,
     /// The server list, shared with predecessor and successor sessions.
     roster: watch::Sender<Roster>,
@@ -23,37 +23,36 @@ pub(super) struct Origin {
     pub(super) runtime: Handle,
     /// The credentials from the settings and from [`Client::add_auth`].
     auths: Mutex<Vec<Auth>>,
-    next: Mutex<Option<Next>>,
+    successor: Mutex<Option<Successor>>,
     /// A single permit, which serialises session lease renewals. A tokio mutex would make `Client` not unwind safe.
-    asking: Semaphore,
-    /// When the last renewal was answered.
-    answered: Mutex<Option<Instant>>,
+    renewal_lock: Semaphore,
+    last_renewal: Mutex<Option<Instant>>,
 }
 
 /// A weak handle on the successor session that recipes share. It closes with its last recipe.
 #[derive(Debug)]
-struct Next {
+struct Successor {
     commands: mpsc::WeakSender<Command>,
-    known: watch::Receiver<Known>,
-    origin: Arc<Origin>,
+    latest: watch::Receiver<Published>,
+    origin: Arc<Shared>,
 }
 
-impl Origin {
+impl Shared {
     fn new(
         addresses: Addresses,
         roster: watch::Sender<Roster>,
         settings: ConnectSettings,
         runtime: Handle,
-    ) -> Origin {
-        Origin {
+    ) -> Shared {
+        Shared {
             addresses,
             roster,
             auths: Mutex::new(settings.auths.clone()),
             settings,
             runtime,
-            next: Mutex::new(None),
-            asking: Semaphore::new(1),
-            answered: Mutex::new(None),
+            successor: Mutex::new(None),
+            renewal_lock: Semaphore::new(1),
+            last_renewal: Mutex::new(None),
         }
     }
 
@@ -65,8 +64,8 @@ impl Origin {
     pub(super) fn remember_auth(&self, auth: &Auth) {
         let mut auths = lock(&self.auths);
         // A connection has only one SASL user.
-        let is_replaced = |known: &Auth| known.scheme == SASL && auth.scheme == SASL;
-        auths.retain(|known| known != auth && !is_replaced(known));
+        let is_replaced = |old: &Auth| old.scheme == SASL && auth.scheme == SASL;
+        auths.retain(|old| old != auth && !is_replaced(old));
         auths.push(auth.clone());
     }
 }
@@ -79,8 +78,8 @@ impl Client {
             return Err(OpenError::SessionTimeout);
         }
         let roster = watch::Sender::new(Roster::new(&addresses.servers));
-        let origin = Origin::new(addresses, roster, settings, Handle::current());
-        Ok(Client::run(origin))
+        let origin = Shared::new(addresses, roster, settings, Handle::current());
+        Ok(Client::spawn_driver(origin))
     }
 
     /// Starts a new session with the same servers and settings, typically after this one has ended. It connects in the
@@ -94,24 +93,24 @@ impl Client {
         }
         let runtime = self.runtime().clone();
         let (addresses, roster) = (self.origin.addresses.clone(), self.origin.roster.clone());
-        let origin = Origin::new(addresses, roster, settings, runtime);
-        self.with_same_view(Client::run(origin))
+        let origin = Shared::new(addresses, roster, settings, runtime);
+        self.with_same_view(Client::spawn_driver(origin))
     }
 
     /// The successor session, for recipes that survive expiry. They all share it, because servers limit the connections
     /// per address.
     pub(crate) fn next_session(&self) -> Self {
-        let mut next = lock(&self.origin.next);
-        let client = match next.as_ref().and_then(Next::client) {
+        let mut successor = lock(&self.origin.successor);
+        let client = match successor.as_ref().and_then(Successor::client) {
             Some(client) if matches!(client.session().state, ConnectionState::Over(_)) => {
                 client.next_session()
             }
             Some(client) => client,
             None => {
                 let client = self.new_session();
-                *next = Some(Next {
+                *successor = Some(Successor {
                     commands: client.commands.downgrade(),
-                    known: client.known.clone(),
+                    latest: client.latest.clone(),
                     origin: Arc::clone(&client.origin),
                 });
                 client
@@ -120,16 +119,16 @@ impl Client {
         self.with_same_view(client)
     }
 
-    /// Waits until no other task is renewing the session lease.
+    /// Waits until no other task is renewing the session lease; see `recipes/renewal.rs`.
     pub(crate) async fn renewal_permit(&self) -> SemaphorePermit<'_> {
-        let turn = self.origin.asking.acquire().await;
-        turn.expect("the semaphore is never closed")
+        let permit = self.origin.renewal_lock.acquire().await;
+        permit.expect("the semaphore is never closed")
     }
 
     /// When the leader last confirmed this session to a holder of a lock or lease.
     pub(crate) fn last_renewal(&self) -> MutexGuard<'_, Option<Instant>> {
-        let answered = self.origin.answered.lock();
-        answered.unwrap_or_else(PoisonError::into_inner)
+        let last_renewal = self.origin.last_renewal.lock();
+        last_renewal.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Gives `client` this handle's chroot and retry setting.
@@ -141,8 +140,7 @@ impl Client {
         }
     }
 
-    /// Starts the task of a session.
-    fn run(mut origin: Origin) -> Client {
+    fn spawn_driver(mut origin: Shared) -> Client {
         let runtime = origin.runtime.clone();
         let settings = origin.settings.clone();
         let tls = settings.tls.clone();
@@ -154,7 +152,7 @@ impl Client {
             core = core.following_members();
         }
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
-        let (driver, known) = Driver::new(
+        let (driver, latest) = Driver::new(
             core,
             runtime.clone(),
             origin.roster.clone(),
@@ -166,7 +164,7 @@ impl Client {
         origin.settings.session = None;
         Client {
             commands,
-            known,
+            latest,
             root: Chroot::default(),
             repeats_reads: false,
             tls,
@@ -175,12 +173,11 @@ impl Client {
     }
 }
 
-impl Next {
-    /// A handle, unless the last one is gone.
+impl Successor {
     fn client(&self) -> Option<Client> {
         Some(Client {
             commands: self.commands.upgrade()?,
-            known: self.known.clone(),
+            latest: self.latest.clone(),
             root: Chroot::default(),
             repeats_reads: false,
             tls: self.origin.settings.tls.clone(),

@@ -20,7 +20,7 @@ impl Client {
         roster.send_modify(|roster| roster.replace(&servers));
         let (done, is_done) = oneshot::channel();
         // If the driver has stopped, the list still applies to the next session.
-        let _ = self.commands.send(Command::Settle(done)).await;
+        let _ = self.commands.send(Command::Barrier(done)).await;
         let _ = is_done.await;
         Ok(())
     }

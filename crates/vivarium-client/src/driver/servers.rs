@@ -1,4 +1,4 @@
-//! A task's copy of the roster that sessions share.
+//! One session's copy of the server list (the [`Roster`]), which it shares with the sessions that replace it.
 
 use crate::Tls;
 use client_core::{Roster, Transport};
@@ -52,7 +52,7 @@ impl Servers {
         self.copy();
     }
 
-    /// Copies a change; returns false without one.
+    /// Copies the shared list if it has changed, and returns whether it had.
     pub(super) fn refresh(&mut self) -> bool {
         let has_changed = self.changes.has_changed().expect(SENDER_KEPT);
         if has_changed {

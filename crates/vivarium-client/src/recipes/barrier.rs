@@ -51,16 +51,16 @@ impl Barrier {
     /// # Errors
     /// When the session ends, or a request is refused.
     pub async fn wait(&self) -> Result<(), Error> {
-        let waiting = Waiting(RecipeHandle::start(&self.client, Gate::new(&self.path)));
-        let passed = waiting.0.until(Gate::outcome).await;
+        let gate = CancelOnDrop(RecipeHandle::start(&self.client, Gate::new(&self.path)));
+        let passed = gate.0.until(Gate::outcome).await;
         let passed = passed.unwrap_or(Err(ClientError::Closed));
         passed.map_err(|cause| failed("wait", &self.path, cause))
     }
 }
 
-struct Waiting(RecipeHandle<Gate>);
+struct CancelOnDrop(RecipeHandle<Gate>);
 
-impl Drop for Waiting {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.update(Gate::give_up);
     }
@@ -100,7 +100,7 @@ impl DoubleBarrier {
         }
     }
 
-    /// The data of this client's node.
+    /// Sets the name that is stored in this client's znode.
     #[must_use]
     pub fn named(mut self, name: &str) -> DoubleBarrier {
         name.clone_into(&mut self.name);

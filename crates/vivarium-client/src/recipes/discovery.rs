@@ -109,7 +109,6 @@ fn nothing<P>() -> Option<P> {
     None
 }
 
-/// Milliseconds since 1970.
 fn wall_ms() -> i64 {
     let since_1970 = runtime::system_time().duration_since(UNIX_EPOCH);
     let millis = since_1970.unwrap_or_default().as_millis();
@@ -143,7 +142,7 @@ impl Discovery {
         instance: &Instance<P>,
     ) -> Result<Registration, ValueError> {
         let path = format!("{}/{}/{}", self.path, instance.name, instance.id);
-        let data = data_of(&path, instance)?;
+        let data = to_json(&path, instance)?;
         let client = self.client().clone();
         let node = KeptNode::create(&client, &path, &data, &Acl::open()).await?;
         Ok(Registration { node, path })
@@ -155,7 +154,7 @@ impl Discovery {
     /// See [`Error`].
     pub async fn services(&self) -> Result<Vec<String>, Error> {
         let list = |client: Client| async move { client.get_children(&self.path).await };
-        match self.in_any_session(list).await {
+        match self.retry_on_expiry(list).await {
             Ok(children) => Ok(children.names),
             Err(error) if error.code() == Some(ErrorCode::NoNode) => Ok(Vec::new()),
             Err(error) => Err(error),
@@ -170,7 +169,7 @@ impl Discovery {
         &self,
         service: &str,
     ) -> Result<Vec<Instance<P>>, ValueError> {
-        let cache = self.follow(service).await?;
+        let cache = self.watch_service(service).await?;
         instances(&cache)
     }
 
@@ -183,27 +182,29 @@ impl Discovery {
         service: &str,
         known: &[Instance<P>],
     ) -> Result<Vec<Instance<P>>, ValueError> {
-        let mut cache = self.follow(service).await?;
+        let mut cache = self.watch_service(service).await?;
         loop {
             let instances = instances(&cache)?;
             if instances != known {
                 return Ok(instances);
             }
             match cache.changed().await {
-                Err(error) if ends_session(error.cause) => cache = self.follow(service).await?,
+                Err(error) if ends_session(error.cause) => {
+                    cache = self.watch_service(service).await?;
+                }
                 changed => changed?,
             }
         }
     }
 
-    async fn follow(&self, service: &str) -> Result<CachedTree, Error> {
+    async fn watch_service(&self, service: &str) -> Result<CachedTree, Error> {
         let path = &format!("{}/{service}", self.path);
         let copy = |client: Client| async move { CachedTree::children(&client, path).await };
-        self.in_any_session(copy).await
+        self.retry_on_expiry(copy).await
     }
 
     /// Runs a read, and retries it in the next session after each expiry.
-    async fn in_any_session<T, F>(&self, read: impl Fn(Client) -> F) -> Result<T, Error>
+    async fn retry_on_expiry<T, F>(&self, read: impl Fn(Client) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
     {
@@ -231,7 +232,7 @@ fn instances<P: DeserializeOwned>(cache: &CachedTree) -> Result<Vec<Instance<P>>
     instances.collect()
 }
 
-fn data_of<P: Serialize>(path: &str, instance: &Instance<P>) -> Result<Vec<u8>, ValueError> {
+fn to_json<P: Serialize>(path: &str, instance: &Instance<P>) -> Result<Vec<u8>, ValueError> {
     let data = serde_json::to_vec(instance);
     data.map_err(|source| ValueError::Json {
         path: path.to_owned(),
@@ -252,7 +253,7 @@ impl Registration {
     /// # Errors
     /// [`ValueError::Json`] if the payload cannot be serialized.
     pub fn update<P: Serialize>(&self, instance: &Instance<P>) -> Result<(), ValueError> {
-        self.node.set_data(&data_of(&self.path, instance)?);
+        self.node.set_data(&to_json(&self.path, instance)?);
         Ok(())
     }
 

@@ -73,12 +73,12 @@ impl Group {
         let membership = Membership {
             recipe: RecipeHandle::start(&self.client, presence),
         };
-        let settled = |presence: &Presence| {
+        let join_outcome = |presence: &Presence| {
             let seat = presence.seat();
-            let is_open = matches!(seat, Seat::Missing | Seat::Occupied);
-            (!is_open).then_some(seat)
+            let is_pending = matches!(seat, Seat::Missing | Seat::Occupied);
+            (!is_pending).then_some(seat)
         };
-        let seat = membership.recipe.until(settled).await;
+        let seat = membership.recipe.until(join_outcome).await;
         if seat == Some(Seat::Present) {
             return Ok(membership);
         }

@@ -1,4 +1,5 @@
-//! An ephemeral node that outlasts sessions.
+//! An ephemeral node that survives session expiry. A background task runs the [`Presence`] recipe in one session after
+//! another, and publishes the node's state, a [`Seat`].
 
 use super::renewal::sync_with_leader;
 use super::task::RecipeHandle;
@@ -25,7 +26,7 @@ pub struct KeptNode {
 #[derive(Clone)]
 struct Desired {
     data: Vec<u8>,
-    is_kept: bool,
+    should_exist: bool,
 }
 
 impl KeptNode {
@@ -41,15 +42,15 @@ impl KeptNode {
     ) -> Result<KeptNode, Error> {
         let (desired, updates) = watch::channel(Desired {
             data: data.to_vec(),
-            is_kept: true,
+            should_exist: true,
         });
-        let (seats, seat) = watch::channel(Seat::Missing);
+        let (state_sender, seat) = watch::channel(Seat::Missing);
         let keeper = Keeper {
             client: client.clone(),
             path: path.to_owned(),
             acl: acl.to_vec(),
             updates,
-            seats,
+            state_sender,
             accepted: None,
         };
         client.runtime().spawn(keeper.run());
@@ -77,8 +78,9 @@ impl KeptNode {
 
     /// Deletes the node, and waits until other clients can see the deletion.
     pub async fn delete(mut self) {
-        self.desired.send_modify(|desired| desired.is_kept = false);
-        // Without a session the node is gone as well.
+        self.desired
+            .send_modify(|desired| desired.should_exist = false);
+        // An error means that the session has ended, which also removes the node.
         let _ = self.wait_for(Seat::Left).await;
     }
 
@@ -108,58 +110,58 @@ struct Keeper {
     path: String,
     acl: Vec<Acl>,
     updates: watch::Receiver<Desired>,
-    seats: watch::Sender<Seat>,
-    /// The data that the node had in the session before.
+    state_sender: watch::Sender<Seat>,
+    /// The last data that a server accepted in the previous session. It is the fallback if newer data is rejected.
     accepted: Option<Vec<u8>>,
 }
 
 impl Keeper {
     async fn run(mut self) {
-        while ended_with_session(self.keep().await) {
+        while has_expired(self.run_session().await) {
             self.client = self.client.next_session();
         }
     }
 
     /// Keeps the node for one session. Returns how it ended.
-    async fn keep(&mut self) -> Seat {
+    async fn run_session(&mut self) -> Seat {
         // There is no node to delete yet, so a deletion need not wait for a server.
         let reached = tokio::select! {
             biased;
-            () = unwanted(&mut self.updates) => return self.publish(Seat::Left),
-            reached = reach_ensemble(&self.client) => reached,
+            () = deleted_or_dropped(&mut self.updates) => return self.publish(Seat::Left),
+            reached = wait_for_quorum(&self.client) => reached,
         };
         if let Err(error) = reached {
             return self.publish(Seat::Failed(error));
         }
         let session = self.client.session().id;
-        let Desired { data, is_kept } = self.updates.borrow_and_update().clone();
-        if !is_kept {
+        let Desired { data, should_exist } = self.updates.borrow_and_update().clone();
+        if !should_exist {
             return self.publish(Seat::Left);
         }
         let presence = Presence::new(&self.path, data, self.acl.clone(), session);
         let presence = presence.or_older(self.accepted.take());
         let recipe = RecipeHandle::start(&self.client, presence);
-        let mut known = Seat::Missing;
+        let mut last_state = Seat::Missing;
         loop {
             // Read both under one lock: the recipe may finish on another thread in between.
             let change = |presence: &Presence| {
                 let (seat, is_over) = (presence.seat(), presence.is_over());
-                (seat != known || is_over).then_some((seat, is_over))
+                (seat != last_state || is_over).then_some((seat, is_over))
             };
             tokio::select! {
                 biased;
                 change = recipe.until(change) => {
                     let (seat, is_over) = change.unwrap_or((Seat::Failed(ClientError::Closed), true));
-                    known = self.publish(seat);
+                    last_state = self.publish(seat);
                     if is_over {
                         let accepted = |presence: &Presence| presence.accepted().map(<[u8]>::to_vec);
                         self.accepted = recipe.inspect(accepted);
-                        return known;
+                        return last_state;
                     }
                 }
                 changed = self.updates.changed() => {
                     let desired = self.updates.borrow_and_update().clone();
-                    if changed.is_err() || !desired.is_kept {
+                    if changed.is_err() || !desired.should_exist {
                         recipe.update(Presence::leave);
                         let over = |presence: &Presence| presence.is_over().then(|| presence.seat());
                         let seat = recipe.until(over).await;
@@ -173,19 +175,19 @@ impl Keeper {
 
     /// Publishes the node's state. Expiry is shown as `Missing`, because a new session follows.
     fn publish(&self, seat: Seat) -> Seat {
-        let shown = if ended_with_session(seat) {
+        let shown = if has_expired(seat) {
             Seat::Missing
         } else {
             seat
         };
-        self.seats.send_replace(shown);
+        self.state_sender.send_replace(shown);
         seat
     }
 }
 
 /// Waits for a session with a quorum, which a sync confirms without needing read permission. Sessions on a read-only
 /// server cannot own nodes.
-async fn reach_ensemble(client: &Client) -> Result<(), ClientError> {
+async fn wait_for_quorum(client: &Client) -> Result<(), ClientError> {
     loop {
         match sync_with_leader(client).await {
             Err(ClientError::Server(ErrorCode::NotReadOnly)) => {
@@ -196,14 +198,13 @@ async fn reach_ensemble(client: &Client) -> Result<(), ClientError> {
     }
 }
 
-fn ended_with_session(seat: Seat) -> bool {
+fn has_expired(seat: Seat) -> bool {
     matches!(seat, Seat::Failed(error) if ends_session(error))
 }
 
-/// Waits until the [`KeptNode`] is deleted or dropped.
-async fn unwanted(updates: &mut watch::Receiver<Desired>) {
-    // The desired state of a dropped node no longer changes.
-    let _ = updates.wait_for(|desired| !desired.is_kept).await;
+async fn deleted_or_dropped(updates: &mut watch::Receiver<Desired>) {
+    // An error means that the `KeptNode` was dropped.
+    let _ = updates.wait_for(|desired| !desired.should_exist).await;
 }
 
 const READ_ONLY_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -242,9 +243,9 @@ mod tests {
         let zk = zk.unwrap();
         let (_desired, updates) = watch::channel(Desired {
             data: Vec::new(),
-            is_kept: true,
+            should_exist: true,
         });
-        let (seats, mut seat) = watch::channel(Seat::Missing);
+        let (state_sender, mut seat) = watch::channel(Seat::Missing);
         let waker = Waker::from(Arc::new(Closer(zk.clone())));
         let mut changed = pin!(seat.changed());
         let polled = changed.as_mut().poll(&mut Context::from_waker(&waker));
@@ -254,9 +255,12 @@ mod tests {
             path: "/here".to_owned(),
             acl: Acl::open().to_vec(),
             updates,
-            seats,
+            state_sender,
             accepted: None,
         };
-        assert_eq!(zk.wait(keeper.keep()), Seat::Failed(ClientError::Closed));
+        assert_eq!(
+            zk.wait(keeper.run_session()),
+            Seat::Failed(ClientError::Closed)
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! A distributed lock.
+//! A distributed lock: the async API over the [`Contender`] state machine, whose state is a [`Standing`].
 
 use super::renewal::LeaseRenewal;
 use super::task::RecipeHandle;
@@ -70,16 +70,16 @@ impl Lock {
             recipe: RecipeHandle::start(&self.client, Contender::new(place)),
             renewal: LeaseRenewal::new(&self.client),
         };
-        let settled = |contender: &Contender| {
+        let done_waiting = |contender: &Contender| {
             let standing = contender.standing();
             (standing != Standing::Waiting).then_some(standing)
         };
-        let standing = held.recipe.until(settled).await;
+        let standing = held.recipe.until(done_waiting).await;
         if let Some(Standing::Held { fence, .. }) = standing {
             let node = |contender: &Contender| contender.node().map(str::to_owned);
             let node = held.recipe.inspect(node).unwrap_or_default();
-            let kept = held.renewal.start().await;
-            kept.map_err(|cause| failed("acquire", &self.path, cause))?;
+            let renewed = held.renewal.start().await;
+            renewed.map_err(|cause| failed("acquire", &self.path, cause))?;
             let held = Arc::new(held);
             return Ok(LockGuard { held, fence, node });
         }

@@ -90,17 +90,17 @@ impl Queue {
         let backlog = mem::take(&mut *self.backlog());
         let (free, puts) = backlog.check(&self.client, &self.path).await;
         let consumer = Consumer::with_free(&self.path, &token(), self.acl.clone(), free);
-        let taking = Taking(RecipeHandle::start(&self.client, consumer));
-        let settled = |consumer: &Consumer| {
+        let claim = ReturnOnDrop(RecipeHandle::start(&self.client, consumer));
+        let done_waiting = |consumer: &Consumer| {
             let delivery = consumer.delivery();
             (delivery != recipes::Delivery::Waiting).then_some(delivery)
         };
-        let delivery = taking.0.until(settled).await;
+        let delivery = claim.0.until(done_waiting).await;
         if let Some(recipes::Delivery::Taken(item)) = delivery {
             let backlog = |consumer: &Consumer| Backlog::new(consumer.free(), puts);
-            *self.backlog() = taking.0.inspect(backlog);
+            *self.backlog() = claim.0.inspect(backlog);
             let (data, path) = (item.data, self.path.clone());
-            return Ok(Delivery { taking, data, path });
+            return Ok(Delivery { claim, data, path });
         }
         Err(failed("take", &self.path, cause(delivery.as_ref())))
     }
@@ -112,12 +112,12 @@ impl Queue {
 
 /// An item that is hidden from other consumers until it is given back. Dropping the value gives the item back.
 pub struct Delivery {
-    taking: Taking,
+    claim: ReturnOnDrop,
     data: Vec<u8>,
     path: String,
 }
 
-struct Taking(RecipeHandle<Consumer>);
+struct ReturnOnDrop(RecipeHandle<Consumer>);
 
 impl Delivery {
     /// The data of the item.
@@ -130,8 +130,8 @@ impl Delivery {
     /// # Errors
     /// When the session ended before. Another consumer may get the item.
     pub async fn acknowledge(self) -> Result<(), Error> {
-        self.taking.0.update(Consumer::acknowledge);
-        let delivery = self.end().await;
+        self.claim.0.update(Consumer::acknowledge);
+        let delivery = self.final_state().await;
         if delivery == Some(recipes::Delivery::Acknowledged) {
             return Ok(());
         }
@@ -140,13 +140,13 @@ impl Delivery {
 
     /// Gives the item back, and waits until other consumers can take the item.
     pub async fn give_back(self) {
-        self.taking.0.update(Consumer::give_back);
-        self.end().await;
+        self.claim.0.update(Consumer::give_back);
+        self.final_state().await;
     }
 
-    async fn end(&self) -> Option<recipes::Delivery> {
+    async fn final_state(&self) -> Option<recipes::Delivery> {
         let over = |consumer: &Consumer| consumer.is_over().then(|| consumer.delivery());
-        self.taking.0.until(over).await
+        self.claim.0.until(over).await
     }
 }
 
@@ -159,7 +159,7 @@ impl fmt::Debug for Delivery {
     }
 }
 
-impl Drop for Taking {
+impl Drop for ReturnOnDrop {
     fn drop(&mut self) {
         self.0.update(Consumer::give_back);
     }

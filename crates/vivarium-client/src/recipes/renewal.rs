@@ -1,4 +1,5 @@
-//! Renews the session lease with periodic syncs while a lock or semaphore is held.
+//! Renews the session lease (the time before which the session cannot expire) with syncs, while a lock or semaphore is
+//! held.
 
 use super::THROTTLE_DELAY;
 use crate::Client;
@@ -60,10 +61,10 @@ impl Drop for LeaseRenewal {
 /// Syncs if the lease needs it and there was no recent sync. One sync serves all of a session's holders, of which there
 /// may be thousands.
 async fn renew(client: &Client) -> Result<(), ClientError> {
-    let _turn = client.renewal_permit().await;
+    let _permit = client.renewal_permit().await;
     let ((now, certain_until), timeout) = (client.session_lease(), client.session().timeout);
-    let answered = *client.last_renewal();
-    let is_recent = answered.is_some_and(|at| now.since(at) < timeout / RENEWALS_MAX);
+    let last_renewal = *client.last_renewal();
+    let is_recent = last_renewal.is_some_and(|at| now.since(at) < timeout / RENEWALS_MAX);
     if needs_renewal(now, certain_until, timeout) && !is_recent {
         sync_with_leader(client).await?;
         *client.last_renewal() = Some(client.session_lease().0);

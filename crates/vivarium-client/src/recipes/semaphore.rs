@@ -1,4 +1,4 @@
-//! A distributed semaphore.
+//! A distributed semaphore: the async API over the [`recipes::Lease`] state machine, whose state is a [`Tenure`].
 
 use super::renewal::LeaseRenewal;
 use super::task::RecipeHandle;

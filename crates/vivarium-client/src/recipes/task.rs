@@ -1,4 +1,5 @@
-//! Runs a recipe's state machine as a background task.
+//! Runs a recipe's state machine as a background task. An [`Ask`] is the ID of one of its requests, and of that request's
+//! watch.
 
 use super::THROTTLE_DELAY;
 use crate::Client;
@@ -33,7 +34,7 @@ impl<M: Recipe + Send + 'static> RecipeHandle<M> {
             machine: Arc::clone(&machine),
             updated: Arc::clone(&updated),
             changes,
-            forgotten: BTreeSet::new(),
+            cancelled: BTreeSet::new(),
             watches: BTreeMap::new(),
         };
         client.runtime().spawn(task.run());
@@ -80,7 +81,7 @@ struct RecipeTask<M> {
     updated: Arc<Notify>,
     changes: watch::Sender<()>,
     /// In-flight requests whose watch the recipe has already cancelled.
-    forgotten: BTreeSet<Ask>,
+    cancelled: BTreeSet<Ask>,
     watches: BTreeMap<Ask, AbortHandle>,
 }
 
@@ -108,7 +109,7 @@ impl<M: Recipe> RecipeTask<M> {
                     }
                     Output::Unwatch { ask } => match self.watches.remove(&ask) {
                         Some(watch) => watch.abort(),
-                        None => drop(self.forgotten.insert(ask)),
+                        None => drop(self.cancelled.insert(ask)),
                     },
                 }
             }
@@ -138,7 +139,7 @@ impl<M: Recipe> RecipeTask<M> {
     /// Passes an answer on. Returns the events of the request's watch.
     fn on_reply(&mut self, ask: Ask, answer: Answer) -> Option<Events> {
         let Answer { result, watch } = answer;
-        let is_wanted = !self.forgotten.remove(&ask);
+        let is_wanted = !self.cancelled.remove(&ask);
         lock(&self.machine).handle(Input::Answer { ask, result });
         let watch = watch.filter(|_| is_wanted)?;
         let events = watch.map(move |event| (ask, Some(event)));

@@ -1,4 +1,4 @@
-//! A shared runtime, and the one that is current on this thread.
+//! A shared handle to a [`Runtime`], and the thread-local that holds the current runtime.
 
 use super::Runtime;
 use super::on_tokio::Tokio;
@@ -20,7 +20,7 @@ thread_local! {
 #[derive(Clone)]
 pub(crate) struct Handle(Arc<dyn Runtime>);
 
-// As for tokio's handle. Without these, `Client` could not be used within `catch_unwind`.
+// Tokio's handle declares these too. Without them, `Client` could not be used within `catch_unwind`.
 impl UnwindSafe for Handle {}
 impl RefUnwindSafe for Handle {}
 

@@ -23,13 +23,13 @@ pub(super) const STAT: Stat = Stat {
 };
 
 /// A request that the server received.
-pub(super) struct Seen<'a> {
+pub(super) struct Received<'a> {
     pub(super) xid: Xid,
     opcode: i32,
     body: &'a [u8],
 }
 
-impl Seen<'_> {
+impl Received<'_> {
     pub(super) fn request(&self) -> Request<'_> {
         Request::decode(self.opcode, self.body, usize::MAX).unwrap()
     }
@@ -41,7 +41,7 @@ pub(super) enum Reaction {
     HangUp,
 }
 
-type Handler = fn(&Seen<'_>, &mut Vec<u8>) -> Reaction;
+type Handler = fn(&Received<'_>, &mut Vec<u8>) -> Reaction;
 
 pub(super) struct FakeServer {
     port: u16,
@@ -60,7 +60,7 @@ impl FakeServer {
     }
 
     /// An address on which nothing listens.
-    pub(super) async fn absent() -> String {
+    pub(super) async fn unused_address() -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         listener.local_addr().unwrap().to_string()
     }
@@ -71,7 +71,7 @@ impl FakeServer {
     }
 
     /// The address of a server that sends `banner`, answers `srvr`, and closes the connection.
-    pub(super) async fn unserving(banner: &'static str, srvr: &'static str) -> String {
+    pub(super) async fn without_sessions(banner: &'static str, srvr: &'static str) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         tokio::spawn(async move {
@@ -92,7 +92,7 @@ impl FakeServer {
     }
 
     /// The next request that reached the server, pings aside.
-    pub(super) async fn seen(&mut self) -> OpCode {
+    pub(super) async fn next_opcode(&mut self) -> OpCode {
         self.seen.recv().await.unwrap()
     }
 
@@ -164,7 +164,7 @@ fn answer(
     // The test may have dropped the receiver.
     let _ = seen.send(OpCode::from_code(header.opcode).unwrap());
     handler(
-        &Seen {
+        &Received {
             xid: header.xid,
             opcode: header.opcode,
             body,

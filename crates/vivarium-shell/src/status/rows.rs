@@ -13,14 +13,15 @@ pub(super) struct Row {
     pub(super) status: Result<Status, String>,
     /// False if it is unknown whether the server is serving.
     pub(super) is_known: bool,
-    /// Its ID in an ensemble, and by how many transactions it is behind.
+    /// The server ID; `None` if it is unknown or the server is standalone.
     pub(super) id: Option<ServerId>,
+    /// The server's lag, in transactions.
     pub(super) behind: Option<u64>,
 }
 
 impl Row {
     /// A server that was asked directly, with its own view of the ensemble.
-    pub(super) fn of_named(
+    pub(super) fn queried(
         server: String,
         status: Result<Status, String>,
         view: Option<&EnsembleView>,
@@ -42,17 +43,17 @@ impl Row {
 
     /// A member as another server describes it.
     pub(super) fn of_member(member: &MemberView, view: &EnsembleView) -> Row {
-        let (id, asked) = (member.id, view.server);
+        let (id, reporter) = (member.id, view.server);
         let status = match member.role {
             MemberRole::Leader
             | MemberRole::Follower
             | MemberRole::Observer
             | MemberRole::Standalone => Ok(status_of(member)),
             MemberRole::Unknown if view.leaderless_ms.is_some() => {
-                Err(format!("server {asked} has no leader to tell it"))
+                Err(format!("server {reporter} has no leader to tell it"))
             }
             MemberRole::Unknown => Err(format!(
-                "server {asked} follows a server of an earlier release; name this one with -s"
+                "server {reporter} follows a server of an earlier release; name this one with -s"
             )),
             MemberRole::Unreachable => Err(format!("the leader cannot reach server {id}")),
             MemberRole::Syncing => Err(format!("server {id} is catching up with the leader")),
@@ -103,6 +104,7 @@ pub(super) fn as_table(rows: &[Row]) -> String {
         "VERSION",
     ];
     let has_members = rows.iter().any(|row| row.id.is_some());
+    // Without membership data, omit ID, BEHIND and VERSION.
     let columns = if has_members { header.len() } else { 6 };
     let mut cells = vec![header.map(str::to_owned)[..columns].to_vec()];
     for row in rows {

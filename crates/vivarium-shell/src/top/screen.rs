@@ -10,6 +10,7 @@ const ROWS: usize = 10;
 /// Longer user names are cut off, so that the path stays on the screen.
 const USER_LETTERS_MAX: usize = 24;
 
+/// A title and rows of cells. The first row is the header.
 type Table = (&'static str, Vec<Vec<String>>);
 
 /// The view, cut to the terminal's width and height if they are given.
@@ -61,7 +62,7 @@ fn table(header: &[&str], rows: impl Iterator<Item = Vec<String>>) -> Vec<Vec<St
     [header].into_iter().chain(rows).collect()
 }
 
-/// The cells that say whose session it is.
+/// The cells that identify a session and its client.
 fn client(session: &SessionLoad) -> Vec<String> {
     let user = printable(&session.user);
     vec![
@@ -79,8 +80,8 @@ fn sessions(top: &Top) -> Vec<Vec<String>> {
     let row = |session: &SessionLoad| {
         let load = [
             session.requests_per_second.to_string(),
-            bytes(session.received_bytes_per_second),
-            bytes(session.sent_bytes_per_second),
+            format_bytes(session.received_bytes_per_second),
+            format_bytes(session.sent_bytes_per_second),
             printable(session.path.as_deref().unwrap_or("-")),
         ];
         client(session).into_iter().chain(load).collect()
@@ -108,7 +109,7 @@ fn paths(top: &Top) -> Vec<Vec<String>> {
 }
 
 fn subtrees(top: &Top) -> Vec<Vec<String>> {
-    // Many empty znodes fill the memory too.
+    // The approximate overhead per znode, so that subtrees with many empty znodes also rank as large.
     const ZNODE_BYTES: u64 = 128;
     let mut largest: Vec<_> = top.subtrees.iter().collect();
     largest.sort_by_key(|it| {
@@ -120,13 +121,13 @@ fn subtrees(top: &Top) -> Vec<Vec<String>> {
     });
     let about = if top.subtrees_estimated { "~" } else { "" };
     let rows = largest.into_iter().map(|one| {
-        let data = format!("{about}{}", bytes(one.bytes));
+        let data = format!("{about}{}", format_bytes(one.bytes));
         vec![format!("{about}{}", one.znodes), data, printable(&one.path)]
     });
     table(&["ZNODES", "DATA", "PATH"], rows)
 }
 
-fn bytes(count: u64) -> String {
+fn format_bytes(count: u64) -> String {
     let units = [(30, "GiB"), (20, "MiB"), (10, "KiB")];
     match units.into_iter().find(|(bits, _)| count >> bits > 0) {
         Some((bits, unit)) => format!("{:.1} {unit}", count as f64 / f64::from(1 << bits)),

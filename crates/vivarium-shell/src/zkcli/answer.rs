@@ -45,6 +45,10 @@ impl Answer {
         }
     }
 
+    pub(crate) fn with_stat_if(self, wanted: bool, stat: &Stat) -> Answer {
+        if wanted { self.with_stat(stat) } else { self }
+    }
+
     /// Appends a znode's Stat.
     pub fn with_stat(mut self, stat: &Stat) -> Answer {
         if !self.out.is_empty() {

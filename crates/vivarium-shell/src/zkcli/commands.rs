@@ -71,12 +71,12 @@ impl Call {
             hint: None,
         };
         let mut words = words.iter();
-        let mut flags_may_come = true;
+        let mut accepts_flags = true;
         while let Some(word) = words.next() {
-            match word.strip_prefix('-').filter(|_| flags_may_come) {
-                Some("-") => flags_may_come = false,
+            match word.strip_prefix('-').filter(|_| accepts_flags) {
+                Some("-") => accepts_flags = false,
                 Some(flag) if !flag.is_empty() && flag.parse::<f64>().is_err() => {
-                    call.take_flag(flag, &mut words)?;
+                    call.parse_flag(flag, &mut words)?;
                 }
                 Some(_) | None => call.arguments.push(word.clone()),
             }
@@ -100,15 +100,15 @@ impl Call {
                 "'ls2 path' has been deprecated. Please use 'ls [-s] path' instead."
             }
             (Verb::Get, _, [_, watch]) if is_watch(watch) => {
-                self.watch();
+                self.convert_watch_argument();
                 "'get path [watch]' has been deprecated. Please use 'get [-s] [-w] path' instead."
             }
             (Verb::Ls, _, [_, watch]) if is_watch(watch) => {
-                self.watch();
+                self.convert_watch_argument();
                 "'ls path [watch]' has been deprecated. Please use 'ls [-w] path' instead."
             }
             (Verb::Stat, _, [_, watch]) if is_watch(watch) => {
-                self.watch();
+                self.convert_watch_argument();
                 "'stat path [watch]' has been deprecated. Please use 'stat [-w] path' instead."
             }
             (Verb::Delete, _, [_, version]) if is_version(version) => {
@@ -128,8 +128,8 @@ impl Call {
         self.hint = Some(hint);
     }
 
-    /// Turns the second argument into the switch for a watch.
-    fn watch(&mut self) {
+    /// Replaces the deprecated `watch` argument with `-w`.
+    fn convert_watch_argument(&mut self) {
         self.arguments.truncate(1);
         self.switches.push("w");
     }
@@ -139,7 +139,7 @@ impl Call {
         self.hint
     }
 
-    fn take_flag<'a>(
+    fn parse_flag<'a>(
         &mut self,
         flag: &str,
         words: &mut impl Iterator<Item = &'a String>,

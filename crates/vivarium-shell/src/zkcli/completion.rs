@@ -1,7 +1,7 @@
 //! Completes commands, and paths as the server knows them.
 
 use crate::zkcli::commands::COMMANDS;
-use crate::zkcli::session::Sessions;
+use crate::zkcli::session::ShellSession;
 use rustyline::completion::{Completer, Pair};
 use rustyline::highlight::Highlighter;
 use rustyline::hint::Hinter;
@@ -12,7 +12,7 @@ use std::rc::Rc;
 
 /// Completes the last word of what was entered.
 pub(crate) struct Completion {
-    sessions: Rc<RefCell<Sessions>>,
+    session: Rc<RefCell<ShellSession>>,
 }
 
 impl Helper for Completion {}
@@ -26,8 +26,8 @@ impl Hinter for Completion {
 impl Validator for Completion {}
 
 impl Completion {
-    pub(crate) fn new(sessions: Rc<RefCell<Sessions>>) -> Completion {
-        Completion { sessions }
+    pub(crate) fn new(session: Rc<RefCell<ShellSession>>) -> Completion {
+        Completion { session }
     }
 }
 
@@ -65,7 +65,7 @@ impl Completion {
     fn paths(&self, word: &str) -> Vec<String> {
         let cut = word.rfind('/').expect("a path begins with a slash");
         let parent = if cut == 0 { "/" } else { &word[..cut] };
-        let children = self.sessions.borrow().children(parent);
+        let children = self.session.borrow().children(parent);
         let parent = parent.trim_end_matches('/');
         let paths = children.iter().map(|name| format!("{parent}/{name}"));
         let mut paths: Vec<String> = paths.filter(|path| path.starts_with(word)).collect();

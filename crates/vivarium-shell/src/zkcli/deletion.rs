@@ -8,9 +8,6 @@ use serde_json::json;
 use std::io::{self, IsTerminal, Write};
 
 /// Asks for confirmation before deleting the whole tree. Scripts pass `--yes`.
-///
-/// # Errors
-/// If the deletion is not confirmed.
 pub(crate) fn confirm(servers: &str, call: &Call) -> Result<(), Failure> {
     if call.spec.verb != Verb::DeleteAll || call.argument(0) != "/" || call.has("-yes") {
         return Ok(());
@@ -39,10 +36,10 @@ pub(crate) async fn delete_all(handles: &Handles, call: &Call) -> Result<Answer,
             "{root} is a system node and cannot be deleted; specify a node below it"
         )));
     }
-    let mut paths = handles.view.subtree(root).await?;
+    let mut paths = handles.chrooted.subtree(root).await?;
     paths.retain(|path| !is_kept(path));
     paths.reverse();
-    handles.view.delete_many(&paths, batch).await?;
+    handles.chrooted.delete_many(&paths, batch).await?;
     let deleted = paths.len();
     Ok(Answer {
         json: json!({ "ok": true, "deleted": deleted }),

@@ -3,7 +3,7 @@
 use crate::zkcli::answer::{self, Answer};
 use crate::zkcli::commands::Call;
 use crate::zkcli::failure::Failure;
-use crate::zkcli::watches::keep;
+use crate::zkcli::watches::keep_watch;
 use serde_json::json;
 use std::fs;
 use vivarium_client::{Client, Node};
@@ -13,7 +13,7 @@ use zoo_cfg::parse_properties;
 pub(crate) async fn config(client: &Client, call: &Call) -> Result<Answer, Failure> {
     let Node { data, stat } = if call.has("w") {
         let (node, watch) = client.get_data_and_watch(CONFIG).await?;
-        keep(watch);
+        keep_watch(watch);
         node
     } else {
         client.get_data(CONFIG).await?
@@ -25,11 +25,7 @@ pub(crate) async fn config(client: &Client, call: &Call) -> Result<Answer, Failu
         text
     };
     let answer = Answer::of(text.clone(), json!({ "config": text }));
-    Ok(if call.has("s") {
-        answer.with_stat(&stat)
-    } else {
-        answer
-    })
+    Ok(answer.with_stat_if(call.has("s"), &stat))
 }
 
 pub(crate) async fn reconfig(client: &Client, call: &Call) -> Result<Answer, Failure> {
@@ -52,11 +48,7 @@ pub(crate) async fn reconfig(client: &Client, call: &Call) -> Result<Answer, Fai
         out,
         json!({ "config": text, "stat": answer::stat_json(&stat) }),
     );
-    Ok(if call.has("s") {
-        answer.with_stat(&stat)
-    } else {
-        answer
-    })
+    Ok(answer.with_stat_if(call.has("s"), &stat))
 }
 
 /// The entries of a members file, separated by commas.
@@ -79,7 +71,7 @@ fn members_of(bytes: &[u8]) -> Result<String, String> {
     if members.is_empty() {
         return Err("the file lists no servers".to_owned());
     }
-    // The server would answer only that the arguments are not valid.
+    // Validate locally, because the server would only reply with `BadArguments`.
     Membership::of_entries(entries).map_err(|error| error.to_string())?;
     Ok(members)
 }
@@ -97,11 +89,8 @@ fn joined(text: &str) -> String {
 /// The client addresses of a configuration. A wildcard host is replaced with the server's quorum host.
 fn connect_string(config: &str) -> String {
     let client = |line: &str| {
-        let (peer, client) = line
-            .strip_prefix("server.")?
-            .split_once('=')?
-            .1
-            .split_once(';')?;
+        let (_, addresses) = line.strip_prefix("server.")?.split_once('=')?;
+        let (peer, client) = addresses.split_once(';')?;
         let client = client
             .split(';')
             .next()

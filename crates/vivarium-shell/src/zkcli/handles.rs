@@ -1,33 +1,31 @@
-//! How commands reach the session.
+//! The two clients that share the shell's session: one applies the chroot, and the other ignores it.
 
 use crate::zkcli::failure::Failure;
 use vivarium_client::{BlockingClient, Chroot, Client, ErrorCode, ZnodePath};
 
-/// Two handles on one session.
 pub(crate) struct Handles {
     /// Ignores the chroot, for the znodes under `/zookeeper`.
     pub(crate) root: BlockingClient,
-    /// The tree below the chroot.
-    pub(crate) view: Client,
+    pub(crate) chrooted: Client,
     chroot: ZnodePath,
 }
 
 impl Handles {
     pub(crate) fn new(root: BlockingClient, chroot: ZnodePath) -> Handles {
         Handles {
-            view: root.below(&chroot),
+            chrooted: root.below(&chroot),
             root,
             chroot,
         }
     }
 
-    /// The path in the whole tree.
+    /// Prepends the chroot to `path`.
     pub(crate) fn server_path(&self, path: &str) -> String {
         let chroot = Chroot::new(Some(self.chroot.clone()));
         chroot.add(path).into_owned()
     }
 
-    /// The failure that names the chroot, if the chroot does not exist.
+    /// Returns an explanatory error if the chroot znode does not exist.
     pub(crate) async fn missing_chroot(&self) -> Option<Failure> {
         let chroot = self.chroot.as_str();
         let found = self.root.exists(chroot).await.ok()?;

@@ -1,11 +1,11 @@
-//! Commands from a terminal or a pipe, until it ends.
+//! The shell's command loop, which reads from a terminal or a pipe. Watch events are printed as they arrive.
 
 use crate::zkcli::answer::Answer;
 use crate::zkcli::commands::{Call, Verb};
 use crate::zkcli::completion::Completion;
 use crate::zkcli::failure::Failure;
-use crate::zkcli::session::Sessions;
-use crate::zkcli::{Printer, Style, deletion, err, out, without_session, words};
+use crate::zkcli::session::ShellSession;
+use crate::zkcli::{Printer, Style, deletion, err, out, run_local_command, words};
 use futures::StreamExt;
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
@@ -23,13 +23,13 @@ use vivarium_client::{KeeperState, WatchedEvent};
 
 /// Runs commands until the input ends. Returns the exit code of the last failure for commands from a pipe, and
 /// 0 for commands from a terminal.
-pub(crate) fn run(sessions: &Rc<RefCell<Sessions>>, printer: Printer, version: &str) -> u8 {
+pub(crate) fn run(session: &Rc<RefCell<ShellSession>>, printer: Printer, version: &str) -> u8 {
     let prints_watches = Arc::new(AtomicBool::new(true));
     let shell = Interactive {
-        sessions: Rc::clone(sessions),
+        session: Rc::clone(session),
         printer,
         prints_watches,
-        entered: Vec::new(),
+        history: Vec::new(),
         version: version.to_owned(),
     };
     if io::stdin().is_terminal() {
@@ -40,10 +40,10 @@ pub(crate) fn run(sessions: &Rc<RefCell<Sessions>>, printer: Printer, version: &
 }
 
 struct Interactive {
-    sessions: Rc<RefCell<Sessions>>,
+    session: Rc<RefCell<ShellSession>>,
     printer: Printer,
     prints_watches: Arc<AtomicBool>,
-    entered: Vec<String>,
+    history: Vec<String>,
     version: String,
 }
 
@@ -76,7 +76,7 @@ impl Interactive {
                     break;
                 }
             };
-            match self.enter(&line, &mut || pipe_sink(style)) {
+            match self.run_line(&line, &mut || pipe_sink(style)) {
                 Ok(Next::Continue) => {}
                 Ok(Next::Quit) => break,
                 Err(failure) => {
@@ -100,7 +100,7 @@ impl Interactive {
                 return self.run_pipe();
             }
         };
-        terminal.set_helper(Some(Completion::new(Rc::clone(&self.sessions))));
+        terminal.set_helper(Some(Completion::new(Rc::clone(&self.session))));
         let history = history_file();
         if let Some(file) = &history {
             // The history file does not exist on first use.
@@ -108,10 +108,10 @@ impl Interactive {
         }
         out(&format!(
             "Connecting to {}",
-            self.sessions.borrow().servers()
+            self.session.borrow().servers()
         ));
         out("Welcome to ZooKeeper!");
-        if let Err(failure) = self.connect(sink(&mut terminal)) {
+        if let Err(failure) = self.connect(terminal_sink(&mut terminal)) {
             self.printer.failure(&failure);
         }
         self.read_lines(&mut terminal);
@@ -134,10 +134,10 @@ impl Interactive {
                 }
             };
             if !line.trim().is_empty() && !has_credentials(&line) {
-                // A repeated line is refused.
+                // The history is best effort; for example, it skips a repeated line.
                 let _ = terminal.add_history_entry(&line);
             }
-            match self.enter(&line, &mut || sink(terminal)) {
+            match self.run_line(&line, &mut || terminal_sink(terminal)) {
                 Ok(Next::Continue) => {}
                 Ok(Next::Quit) => return,
                 Err(failure) => self.printer.failure(&failure),
@@ -146,22 +146,22 @@ impl Interactive {
     }
 
     fn prompt(&self) -> String {
-        let sessions = self.sessions.borrow();
+        let session = self.session.borrow();
         format!(
             "[zk: {}({}) {}] ",
-            sessions.servers(),
-            sessions.state(),
-            self.entered.len()
+            session.servers(),
+            session.state(),
+            self.history.len()
         )
     }
 
     /// Runs a line, or the earlier line that `redo` names.
-    fn enter(&mut self, line: &str, sink: &mut dyn FnMut() -> Sink) -> Result<Next, Failure> {
+    fn run_line(&mut self, line: &str, sink: &mut dyn FnMut() -> Sink) -> Result<Next, Failure> {
         let words = words::split(line);
         if words.is_empty() || words[0].starts_with('#') {
             return Ok(Next::Continue);
         }
-        self.entered.push(line.to_owned());
+        self.history.push(line.to_owned());
         let Some(call) = Call::parse(&words)? else {
             return Ok(Next::Continue);
         };
@@ -170,11 +170,11 @@ impl Interactive {
         }
         if call.spec.verb == Verb::Redo {
             let number = call.argument(0).parse::<usize>().ok();
-            let earlier = number.and_then(|number| self.entered.get(number)).cloned();
+            let earlier = number.and_then(|number| self.history.get(number)).cloned();
             let earlier = earlier
                 .filter(|line| !line.trim_start().starts_with("redo"))
                 .ok_or_else(|| Failure::Sentence("Command index out of range".to_owned()))?;
-            return self.enter(&earlier, sink);
+            return self.run_line(&earlier, sink);
         }
         self.perform(&call, sink)
     }
@@ -182,10 +182,10 @@ impl Interactive {
     fn perform(&mut self, call: &Call, sink: &mut dyn FnMut() -> Sink) -> Result<Next, Failure> {
         match call.spec.verb {
             Verb::Quit => return Ok(Next::Quit),
-            Verb::Close => self.sessions.borrow_mut().end_session(),
+            Verb::Close => self.session.borrow_mut().end_session(),
             Verb::Connect => {
                 if !call.arguments.is_empty() {
-                    self.sessions.borrow_mut().set_servers(call.argument(0));
+                    self.session.borrow_mut().set_servers(call.argument(0));
                 }
                 self.connect(sink())?;
             }
@@ -215,7 +215,7 @@ impl Interactive {
             | Verb::Sync
             | Verb::Version
             | Verb::WhoAmI => {
-                let answer = match without_session(call, &self.version)? {
+                let answer = match run_local_command(call, &self.version)? {
                     Some(answer) => answer,
                     None => self.run(call)?,
                 };
@@ -227,21 +227,21 @@ impl Interactive {
 
     /// At a terminal, fails at once if no server is available: the user can fix that and retry.
     fn run(&self, call: &Call) -> Result<Answer, Failure> {
-        let sessions = self.sessions.borrow();
+        let session = self.session.borrow();
         if io::stdin().is_terminal() {
-            sessions.connected()?;
+            session.wait_connected()?;
         }
-        deletion::confirm(sessions.servers(), call)?;
-        sessions.run(call)
+        deletion::confirm(session.servers(), call)?;
+        session.run(call)
     }
 
     fn show_history(&self) {
-        let first = self.entered.len().saturating_sub(HISTORY_LINES);
-        let lines = self.entered.iter().enumerate().skip(first);
+        let first = self.history.len().saturating_sub(HISTORY_LINES);
+        let lines = self.history.iter().enumerate().skip(first);
         let text = lines.map(|(number, line)| format!("{number} - {line}\n"));
         self.printer.answer(&Answer {
             out: text.collect(),
-            json: json!(self.entered[first..]),
+            json: json!(self.history[first..]),
             ..Answer::default()
         });
     }
@@ -266,19 +266,19 @@ impl Interactive {
 
     /// Opens a session and prints its events. Even if connecting fails, an event reports when it later succeeds.
     fn connect(&mut self, mut sink: Sink) -> Result<(), Failure> {
-        let mut sessions = self.sessions.borrow_mut();
-        let connected = sessions.connect();
-        let Some(mut events) = sessions.events() else {
+        let mut session = self.session.borrow_mut();
+        let connected = session.connect();
+        let Some(mut events) = session.events() else {
             return connected;
         };
         let prints_watches = Arc::clone(&self.prints_watches);
         let style = self.printer.style;
-        sessions.show(async move {
+        session.spawn_event_printer(async move {
             while let Some(event) = events.next().await {
                 // `Closed` only follows the user's own command.
                 let is_relevant = event.state != KeeperState::Closed;
                 if is_relevant && prints_watches.load(Ordering::Relaxed) {
-                    sink(show(&event, style));
+                    sink(format_event(&event, style));
                 }
             }
         });
@@ -306,7 +306,7 @@ fn pipe_sink(style: Style) -> Sink {
 type Sink = Box<dyn FnMut(String) + Send>;
 
 /// Shows events above the line that the user is entering.
-fn sink(terminal: &mut Terminal) -> Sink {
+fn terminal_sink(terminal: &mut Terminal) -> Sink {
     match terminal.create_external_printer() {
         Ok(mut printer) => Box::new(move |text| {
             // A closed terminal shows nothing.
@@ -316,7 +316,7 @@ fn sink(terminal: &mut Terminal) -> Sink {
     }
 }
 
-fn show(event: &WatchedEvent, style: Style) -> String {
+fn format_event(event: &WatchedEvent, style: Style) -> String {
     let zxid = event.zxid.map(|zxid| zxid.0);
     match style {
         Style::Text => {

@@ -10,7 +10,7 @@ use serde_json::json;
 use std::fmt;
 use vivarium_client::{Acl, Client, CreateMode, ErrorCode};
 
-/// What `zookeeper_limits` holds; −1 is no limit.
+/// The contents of a `zookeeper_limits` znode, where -1 means unlimited. `zookeeper_stats` has the same format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Limits {
     count: i64,
@@ -38,9 +38,9 @@ pub(crate) async fn set(handles: &Handles, call: &Call) -> Result<Answer, Failur
     for (flag, value) in given {
         let value = value.parse::<i64>().map_err(|_| call.spec.misuse())?;
         // The znode itself counts, so a count limit must be at least 1.
-        let least = i64::from(flag.eq_ignore_ascii_case("n"));
-        if value < least {
-            let why = format!("the quota -{flag} must be at least {least}");
+        let minimum = i64::from(flag.eq_ignore_ascii_case("n"));
+        if value < minimum {
+            let why = format!("the quota -{flag} must be at least {minimum}");
             return Err(Failure::Sentence(why));
         }
         wanted.push((flag, value));
@@ -53,10 +53,10 @@ pub(crate) async fn set(handles: &Handles, call: &Call) -> Result<Answer, Failur
     }
     refuse_nesting(client, path).await?;
     let node = limits_node(path);
-    let before = read(client, &node).await?;
+    let before = read_limits(client, &node).await?;
     let mut limits = before.unwrap_or(Limits::NONE);
     for (flag, value) in wanted {
-        *limits.of(flag) = value;
+        *limits.field_for_flag(flag) = value;
     }
     if before.is_some() {
         client
@@ -66,7 +66,7 @@ pub(crate) async fn set(handles: &Handles, call: &Call) -> Result<Answer, Failur
         create_with_parents(client, &node, &limits.to_string()).await?;
         create_with_parents(client, &stats_node(path), "count=0,bytes=0").await?;
     }
-    let usage = read(client, &stats_node(path)).await?;
+    let usage = read_limits(client, &stats_node(path)).await?;
     let remark = usage.map_or_else(String::new, |usage| limits.warning(usage));
     Ok(Answer {
         remark,
@@ -79,10 +79,12 @@ pub(crate) async fn list(handles: &Handles, call: &Call) -> Result<Answer, Failu
     let path = &handles.server_path(shown);
     let client = &handles.root;
     let node = limits_node(path);
-    let limits = text(client, &node).await?;
+    let limits = read_text(client, &node).await?;
     let missing = || Failure::Sentence(format!("quota for {shown} does not exist."));
     let limits = limits.ok_or_else(missing)?;
-    let usage = text(client, &stats_node(path)).await?.unwrap_or_default();
+    let usage = read_text(client, &stats_node(path))
+        .await?
+        .unwrap_or_default();
     let out = format!("Output quota for {shown} {limits}\nOutput stat for {shown} {usage}");
     let parsed = Limits::parse(&limits);
     let mut answer = Answer::of(
@@ -107,10 +109,10 @@ pub(crate) async fn delete(handles: &Handles, call: &Call) -> Result<Answer, Fai
     let client = &handles.root;
     let node = limits_node(path);
     let missing = || Failure::Sentence(format!("quota for {path} does not exist."));
-    let mut limits = read(client, &node).await?.ok_or_else(missing)?;
+    let mut limits = read_limits(client, &node).await?.ok_or_else(missing)?;
     let chosen: Vec<&str> = FLAGS.into_iter().filter(|flag| call.has(flag)).collect();
     for flag in &chosen {
-        *limits.of(flag) = -1;
+        *limits.field_for_flag(flag) = -1;
     }
     if !chosen.is_empty() && limits != Limits::NONE {
         client
@@ -121,7 +123,7 @@ pub(crate) async fn delete(handles: &Handles, call: &Call) -> Result<Answer, Fai
     for node in [node, stats_node(path)] {
         ignoring(ErrorCode::NoNode, client.delete(&node, None).await)?;
     }
-    trim(client, path).await?;
+    delete_empty_ancestors(client, path).await?;
     Ok(Answer::done())
 }
 
@@ -157,7 +159,7 @@ async fn refuse_nesting(client: &Client, path: &str) -> Result<(), Failure> {
 }
 
 /// Deletes the ancestors of a deleted quota that hold no other quota.
-async fn trim(client: &Client, path: &str) -> Result<(), Failure> {
+async fn delete_empty_ancestors(client: &Client, path: &str) -> Result<(), Failure> {
     let mut node = format!("{ROOT}{}", path.trim_end_matches('/'));
     while node != ROOT {
         match client.delete(&node, None).await {
@@ -190,7 +192,7 @@ fn ignoring(code: ErrorCode, outcome: Result<(), vivarium_client::Error>) -> Res
     }
 }
 
-async fn text(client: &Client, node: &str) -> Result<Option<String>, Failure> {
+async fn read_text(client: &Client, node: &str) -> Result<Option<String>, Failure> {
     match client.get_data(node).await {
         Ok(node) => Ok(Some(String::from_utf8_lossy(&node.data).into_owned())),
         Err(error) if error.code() == Some(ErrorCode::NoNode) => Ok(None),
@@ -198,8 +200,10 @@ async fn text(client: &Client, node: &str) -> Result<Option<String>, Failure> {
     }
 }
 
-async fn read(client: &Client, node: &str) -> Result<Option<Limits>, Failure> {
-    Ok(text(client, node).await?.map(|text| Limits::parse(&text)))
+async fn read_limits(client: &Client, node: &str) -> Result<Option<Limits>, Failure> {
+    Ok(read_text(client, node)
+        .await?
+        .map(|text| Limits::parse(&text)))
 }
 
 fn limits_node(path: &str) -> String {
@@ -256,7 +260,7 @@ impl Limits {
         lines.join("\n")
     }
 
-    fn of(&mut self, flag: &str) -> &mut i64 {
+    fn field_for_flag(&mut self, flag: &str) -> &mut i64 {
         match flag {
             "n" => &mut self.count,
             "b" => &mut self.bytes,

@@ -5,7 +5,7 @@ use crate::zkcli::answer::{self, Answer};
 use crate::zkcli::commands::{Call, Verb};
 use crate::zkcli::failure::Failure;
 use crate::zkcli::handles::Handles;
-use crate::zkcli::watches::keep;
+use crate::zkcli::watches::keep_watch;
 use crate::zkcli::{deletion, ensemble, quota};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -13,11 +13,8 @@ use serde_json::{Value, json};
 use vivarium_client::{Acl, AddWatchMode, Client, CreateMode, ErrorCode, Node, Stat, WatcherType};
 
 /// Runs a command that needs a session.
-///
-/// # Errors
-/// When the server refuses the command, or an argument is wrong.
 pub(crate) async fn run(handles: &Handles, call: &Call) -> Result<Answer, Failure> {
-    let client = &handles.view;
+    let client = &handles.chrooted;
     match call.spec.verb {
         Verb::Create => create(client, call).await,
         Verb::Get => get(client, call).await,
@@ -106,7 +103,7 @@ async fn get(client: &Client, call: &Call) -> Result<Answer, Failure> {
     let path = call.argument(0);
     let Node { data, stat } = if call.has("w") {
         let (node, watch) = client.get_data_and_watch(path).await?;
-        keep(watch);
+        keep_watch(watch);
         node
     } else {
         client.get_data(path).await?
@@ -124,27 +121,16 @@ async fn get(client: &Client, call: &Call) -> Result<Answer, Failure> {
         )
     };
     let mut answer = Answer::of(out, json);
-    if call.has("s") {
-        if answer.out.is_empty() {
-            answer.out.push('\n');
-        }
-        return Ok(with_stat_after_data(answer, &stat));
+    let is_blank = matches!(answer.out.as_str(), "" | "\n");
+    if is_blank {
+        answer.out.clear();
     }
-    // Even empty data has its line.
-    if answer.out.is_empty() {
-        answer.out.push('\n');
+    answer = answer.with_stat_if(call.has("s"), &stat);
+    // Empty data is printed as one blank line.
+    if is_blank {
+        answer.out.insert(0, '\n');
     }
     Ok(answer)
-}
-
-/// Appends the Stat, without a second newline after empty data.
-fn with_stat_after_data(mut answer: Answer, stat: &Stat) -> Answer {
-    if answer.out == "\n" {
-        answer.out.push_str(&answer::stat_text(stat));
-        answer.json["stat"] = answer::stat_json(stat);
-        return answer;
-    }
-    answer.with_stat(stat)
 }
 
 async fn set(client: &Client, call: &Call) -> Result<Answer, Failure> {
@@ -173,7 +159,7 @@ async fn stat(client: &Client, call: &Call) -> Result<Answer, Failure> {
     let path = call.argument(0);
     let stat = if call.has("w") {
         let (stat, watch) = client.exists_and_watch(path).await?;
-        keep(watch);
+        keep_watch(watch);
         stat
     } else {
         client.exists(path).await?
@@ -188,7 +174,7 @@ async fn ls(client: &Client, call: &Call) -> Result<Answer, Failure> {
         let paths = client.subtree(path).await?;
         if call.has("w") {
             for path in &paths {
-                keep(client.get_children_and_watch(path).await?.1);
+                keep_watch(client.get_children_and_watch(path).await?.1);
             }
         }
         return Ok(Answer::of(
@@ -198,7 +184,7 @@ async fn ls(client: &Client, call: &Call) -> Result<Answer, Failure> {
     }
     let children = if call.has("w") {
         let (children, watch) = client.get_children_and_watch(path).await?;
-        keep(watch);
+        keep_watch(watch);
         children
     } else {
         client.get_many_children(path).await?
@@ -209,11 +195,7 @@ async fn ls(client: &Client, call: &Call) -> Result<Answer, Failure> {
         answer::list_text(&names),
         json!({ "path": path, "children": names }),
     );
-    Ok(if call.has("s") {
-        answer.with_stat(&children.stat)
-    } else {
-        answer
-    })
+    Ok(answer.with_stat_if(call.has("s"), &children.stat))
 }
 
 async fn delete(client: &Client, call: &Call) -> Result<Answer, Failure> {
@@ -226,11 +208,7 @@ async fn get_acl(client: &Client, call: &Call) -> Result<Answer, Failure> {
     let (list, stat) = client.get_acl(path).await?;
     let lines: Vec<String> = list.iter().map(acl::show).collect();
     let answer = Answer::of(lines.join("\n"), answer::acl_json(path, &list));
-    Ok(if call.has("s") {
-        answer.with_stat(&stat)
-    } else {
-        answer
-    })
+    Ok(answer.with_stat_if(call.has("s"), &stat))
 }
 
 async fn set_acl(client: &Client, call: &Call) -> Result<Answer, Failure> {
@@ -306,7 +284,7 @@ async fn add_watch(client: &Client, call: &Call) -> Result<Answer, Failure> {
         Some("PERSISTENT") => AddWatchMode::Persistent,
         Some(_) => return Err(call.spec.misuse().into()),
     };
-    keep(client.add_watch(call.argument(0), mode).await?);
+    keep_watch(client.add_watch(call.argument(0), mode).await?);
     Ok(Answer::done())
 }
 

@@ -1,4 +1,4 @@
-//! The session of a shell.
+//! Opens, replaces and closes the shell's ZooKeeper session, and runs commands on it with a timeout.
 
 use crate::arguments::ShellArguments;
 use crate::options::SessionOptions;
@@ -16,8 +16,7 @@ use vivarium_client::{
     OpenError, ZnodePath,
 };
 
-/// At most one session at a time.
-pub(crate) struct Sessions {
+pub(crate) struct ShellSession {
     servers: String,
     settings: ConnectSettings,
     /// Whether to keep retrying while no server is available.
@@ -26,17 +25,17 @@ pub(crate) struct Sessions {
     event_task: Option<JoinHandle<()>>,
 }
 
-impl Sessions {
+impl ShellSession {
     pub(crate) fn new(
         arguments: &ShellArguments,
         options: &SessionOptions,
-    ) -> Result<Sessions, Failure> {
+    ) -> Result<ShellSession, Failure> {
         let timeout = Duration::from_millis(u64::from(arguments.timeout.max(1)));
         let mut settings = ConnectSettings::default();
         settings.session_timeout = timeout;
         settings.connect_within = timeout;
         options.apply(&mut settings).map_err(Failure::Sentence)?;
-        Ok(Sessions {
+        Ok(ShellSession {
             servers: arguments.server.clone(),
             settings,
             waits: options.wait,
@@ -74,14 +73,11 @@ impl Sessions {
         let root = BlockingClient::start(&servers, self.settings.clone())?;
         let chroot = addresses.chroot.unwrap_or_else(ZnodePath::root);
         self.handles = Some(Handles::new(root, chroot));
-        self.connected()
+        self.wait_connected()
     }
 
-    /// Waits until the session is connected.
-    ///
-    /// # Errors
-    /// When every server failed, or the session has ended.
-    pub(crate) fn connected(&self) -> Result<(), Failure> {
+    /// Blocks until the session is connected. Fails if no server is available or the session has ended.
+    pub(crate) fn wait_connected(&self) -> Result<(), Failure> {
         let client = &self.handles()?.root;
         let attempts = async {
             let deadline = time::Instant::now() + self.settings.connect_within;
@@ -108,7 +104,7 @@ impl Sessions {
     /// The events of the session; `None` without a session.
     pub(crate) fn events(&self) -> Option<Events> {
         let handles = self.handles.as_ref()?;
-        Some(handles.root.wait(handles.view.events()))
+        Some(handles.root.wait(handles.chrooted.events()))
     }
 
     /// Runs the task that shows the events of the session.
@@ -116,7 +112,7 @@ impl Sessions {
         clippy::async_yields_async,
         reason = "the task is spawned here and awaited later"
     )]
-    pub(crate) fn show(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn_event_printer(&mut self, task: impl Future<Output = ()> + Send + 'static) {
         let handles = self.handles.as_ref();
         self.event_task = handles.map(|handles| handles.root.wait(async { tokio::spawn(task) }));
     }
@@ -124,6 +120,7 @@ impl Sessions {
     pub(crate) fn run(&self, call: &Call) -> Result<Answer, Failure> {
         let handles = self.handles()?;
         let timeout = self.settings.connect_within;
+        // A recursive command may exceed the timeout as long as the session stays connected.
         let keep_waiting = || {
             let state = handles.root.session().state;
             let is_served = matches!(
@@ -161,13 +158,13 @@ impl Sessions {
         work.await
     }
 
-    /// The children of a node for the completion of paths, none when the server is slow.
+    /// Lists a znode's children for tab completion. Returns nothing on an error or a timeout.
     pub(crate) fn children(&self, path: &str) -> Vec<String> {
         let Some(handles) = &self.handles else {
             return Vec::new();
         };
         let asked = handles.root.wait(async {
-            time::timeout(COMPLETION_TIMEOUT, handles.view.get_children(path)).await
+            time::timeout(COMPLETION_TIMEOUT, handles.chrooted.get_children(path)).await
         });
         asked
             .ok()
@@ -183,7 +180,7 @@ impl Sessions {
         };
         let event_task = self.event_task.take();
         handles.root.wait(async {
-            // Without an answer the server lets the session expire.
+            // A timeout is harmless: the server then lets the session expire.
             let end = async {
                 handles.root.close().await;
                 if let Some(event_task) = event_task {

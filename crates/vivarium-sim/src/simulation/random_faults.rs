@@ -13,11 +13,11 @@ impl Simulation {
     /// Calm periods alternate with one to three overlapping faults. Many outlast the longest session timeout, so
     /// sessions expire; choose a duration of at least ten timeouts.
     pub fn run_with_faults(&mut self, duration: Duration) {
-        let end = self.after(duration);
+        let end = self.deadline_after(duration);
         let mut timeout = 10 * SECOND;
         while self.environment.now() < end {
             let calm = self.rng.range(timeout / 10, timeout);
-            self.pass(calm, end);
+            self.advance(calm, end);
             timeout = self.longest_session_timeout().unwrap_or(timeout);
             for _ in 0..self.rng.pick(&[1, 1, 2, 3]) {
                 if self.environment.now() < end {
@@ -28,13 +28,13 @@ impl Simulation {
                 } else {
                     self.rng.log_uniform(SECOND / 100, timeout)
                 };
-                self.pass(length, end);
+                self.advance(length, end);
             }
             self.inflict(Fault::Heal);
         }
     }
 
-    fn pass(&mut self, micros: Micros, end: Micros) {
+    fn advance(&mut self, micros: Micros, end: Micros) {
         self.run_until(end.min(self.environment.now() + micros), &|_| false);
     }
 
@@ -111,7 +111,7 @@ impl Simulation {
         }
         let active = self.last_active;
         let delay = self.rng.log_uniform(10, 20_000);
-        self.pass(delay, end);
+        self.advance(delay, end);
         active
     }
 }

@@ -31,7 +31,7 @@ impl RotatingFile {
         })
     }
 
-    fn old(&self, number: u32) -> PathBuf {
+    fn rotated(&self, number: u32) -> PathBuf {
         let mut name = OsString::from(&self.path);
         name.push(format!(".{number}"));
         name.into()
@@ -42,11 +42,11 @@ impl RotatingFile {
     fn rotate(&mut self) -> io::Result<()> {
         // An external tool may have moved the file already.
         if self.path.exists() {
-            let free = (1..OLD_FILES).find(|number| !self.old(*number).exists());
+            let free = (1..OLD_FILES).find(|number| !self.rotated(*number).exists());
             for number in (1..free.unwrap_or(OLD_FILES)).rev() {
-                fs::rename(self.old(number), self.old(number + 1))?;
+                fs::rename(self.rotated(number), self.rotated(number + 1))?;
             }
-            fs::rename(&self.path, self.old(1))?;
+            fs::rename(&self.path, self.rotated(1))?;
         }
         *self = RotatingFile::with_limit(&self.path, self.bytes_max)?;
         Ok(())
@@ -54,7 +54,7 @@ impl RotatingFile {
 }
 
 impl Write for RotatingFile {
-    /// The bytes of a call stay together in a file.
+    /// Never splits `bytes` across two files.
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.length >= self.bytes_max {
             // If rotation fails, exceed the size limit rather than lose lines.

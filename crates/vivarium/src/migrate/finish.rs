@@ -1,4 +1,5 @@
-//! The I/O of `vivarium migrate finish`. [`Finish`] makes every decision.
+//! Does the I/O for `vivarium migrate finish`, the cutover from an old Apache ensemble to the new servers. The
+//! [`Finish`] state machine makes every decision.
 
 #![expect(
     clippy::disallowed_methods,
@@ -84,7 +85,9 @@ fn execute(request: Output, transport: &Transport, auth: &[String]) -> Input {
             let identity = identify(transport, &server, auth);
             Input::Identified((server, identity))
         }
-        Output::Write { servers, write } => Input::Written(send(transport, &servers, auth, write)),
+        Output::Write { servers, write } => {
+            Input::Written(write_cutover_znode(transport, &servers, auth, write))
+        }
         Output::Progress(_) | Output::Finished(_) | _ => {
             unreachable!("this output is not a request")
         }
@@ -92,7 +95,7 @@ fn execute(request: Output, transport: &Transport, auth: &[String]) -> Input {
 }
 
 fn identify(transport: &Transport, server: &str, auth: &[String]) -> Result<Identity, String> {
-    // Credentials are never sent in plain text if TLS was requested, and reading the members rarely needs them.
+    // Retry without credentials, which are never sent in plain text if TLS was requested and are rarely needed here.
     let client = transport
         .connect_to_either(server, auth)
         .or_else(|why| match auth {
@@ -105,7 +108,7 @@ fn identify(transport: &Transport, server: &str, auth: &[String]) -> Result<Iden
     Ok(Identity::new(session, &config))
 }
 
-fn send(
+fn write_cutover_znode(
     transport: &Transport,
     servers: &[String],
     auth: &[String],
@@ -130,6 +133,7 @@ fn send(
     });
     match result {
         Err(error) if error.code() == Some(ErrorCode::NoAuth) => Err(WriteError::NoAuth),
+        // `Finish` learns whether the write took effect by polling the servers.
         Ok(()) | Err(_) => Ok(()),
     }
 }

@@ -1,4 +1,4 @@
-//! The messages that depend only on the event itself.
+//! The text of the log messages that need no state. The caller prefixes each with the server's name.
 
 use replica::{Limit, Measure, Need, QuotaPassed, Unproven, Unserved, is_old_server};
 use vivarium_log::Level;
@@ -11,6 +11,7 @@ use zk_types::{ServerId, SessionId, Standing};
 pub(super) const UNDESCRIBED: &str =
     "an event occurred that has no log message; please report this as a bug";
 
+/// Explains what a server that is not serving clients is waiting for.
 pub(super) fn need_message(need: &Need, unreachable: &[ServerId]) -> String {
     let absent = servers(unreachable);
     match need {
@@ -93,14 +94,14 @@ pub(super) fn close_reason(why: Unserved) -> String {
     }
 }
 
-/// One message per log line. The last one counts the sessions that are not listed.
+/// Splits the IDs in `first` over log lines. `count` sessions expired in all; the last line counts the unlisted ones.
 pub(super) fn expired_messages(first: &[SessionId], count: usize) -> Vec<String> {
     let mut left = count;
     let mut messages = Vec::new();
-    for (index, some) in first.chunks(EXPIRED_IN_LINE_MAX).enumerate() {
+    for (index, chunk) in first.chunks(EXPIRED_IN_LINE_MAX).enumerate() {
         let is_last = (index + 1) * EXPIRED_IN_LINE_MAX >= first.len();
-        let covered = if is_last { left } else { some.len() };
-        messages.push(expired_message(some, covered));
+        let covered = if is_last { left } else { chunk.len() };
+        messages.push(expired_message(chunk, covered));
         left -= covered;
     }
     messages

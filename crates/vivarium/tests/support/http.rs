@@ -21,7 +21,11 @@ pub(crate) fn connect(port: &str) -> TcpStream {
     stream
 }
 
-/// Status, head and body of the answer to a `GET`.
+pub(crate) fn get_status(port: &str, path: &str, headers: &str) -> u16 {
+    get(port, path, headers).0
+}
+
+/// Sends a `GET`, and returns the response's status, headers and body.
 pub(crate) fn get(port: &str, path: &str, headers: &str) -> (u16, String, String) {
     let request =
         format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}\r\n");

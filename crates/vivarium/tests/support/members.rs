@@ -1,35 +1,33 @@
 //! Ensembles whose members may change.
 
-use super::{Home, Running, free_ports, run, shell};
-use std::fs;
+use super::{Process, TestDir, free_ports, run, shell_ok};
 
 /// A server with its files.
 pub(crate) struct Machine {
-    pub(crate) running: Running,
-    _home: Home,
+    pub(crate) process: Process,
+    _home: TestDir,
 }
 
 impl Machine {
     /// Starts server `id` with these `server.N` lines.
     pub(crate) fn start(id: usize, lines: &[String]) -> Machine {
-        let home = Home::new();
-        fs::create_dir_all(home.data()).unwrap();
-        fs::write(home.data().join("myid"), id.to_string()).unwrap();
+        let home = TestDir::new();
+        home.write_myid(id);
         let lines = lines.join("\n");
         let file = home.config(&format!(
             "dataDir=DATA\ntickTime=200\ninitLimit=50\nsyncLimit=25\nreconfigEnabled=true\n\
              skipACL=yes\nstandaloneEnabled=false\n{lines}\n"
         ));
-        let mut running = Running::start(&["serve", &file]);
-        running.wait_for_client_port();
+        let mut process = Process::start(&["serve", &file]);
+        process.wait_for_client_port();
         Machine {
-            running,
+            process,
             _home: home,
         }
     }
 
     pub(crate) fn address(&self) -> String {
-        self.running.address()
+        self.process.address()
     }
 
     /// Runs `vivarium members` with this server alone: exit code, standard output, standard error.
@@ -73,8 +71,7 @@ pub(crate) fn ensemble(lines: &[String]) -> Vec<Machine> {
     let start = |id| Machine::start(id, lines);
     let machines: Vec<Machine> = (1..=lines.len()).map(start).collect();
     for machine in &machines {
-        let (code, _, stderr) = shell(&machine.address(), &["--wait", "ls", "/"]);
-        assert_eq!(code, Some(0), "{stderr}");
+        shell_ok(&machine.address(), &["--wait", "ls", "/"]);
     }
     machines
 }

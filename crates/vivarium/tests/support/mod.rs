@@ -17,13 +17,13 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 const PROGRAM: &str = env!("CARGO_BIN_EXE_vivarium");
 
 /// A directory for a server or an ensemble.
-pub(crate) struct Home {
+pub(crate) struct TestDir {
     directory: tempfile::TempDir,
 }
 
-impl Home {
-    pub(crate) fn new() -> Home {
-        Home {
+impl TestDir {
+    pub(crate) fn new() -> TestDir {
+        TestDir {
             directory: tempfile::tempdir().unwrap(),
         }
     }
@@ -34,6 +34,11 @@ impl Home {
 
     pub(crate) fn data(&self) -> PathBuf {
         self.path().join("data")
+    }
+
+    pub(crate) fn write_myid(&self, id: impl std::fmt::Display) {
+        fs::create_dir_all(self.data()).unwrap();
+        fs::write(self.data().join("myid"), id.to_string()).unwrap();
     }
 
     /// Writes a configuration, in which `DATA` stands for the data directory.
@@ -56,17 +61,17 @@ impl Home {
 }
 
 /// A background process, which is killed on drop.
-pub(crate) struct Running {
+pub(crate) struct Process {
     child: Child,
     out: BufReader<ChildStdout>,
     errors: tempfile::NamedTempFile,
     port: String,
-    /// The offset in standard error at which [`Running::wait_for_next_log`] continues.
+    /// The offset in standard error at which [`Process::wait_for_next_log`] continues.
     log_offset: usize,
 }
 
-impl Running {
-    pub(crate) fn start(arguments: &[&str]) -> Running {
+impl Process {
+    pub(crate) fn start(arguments: &[&str]) -> Process {
         let errors = tempfile::NamedTempFile::new().unwrap();
         let mut child = Command::new(PROGRAM)
             .args(arguments)
@@ -75,7 +80,7 @@ impl Running {
             .spawn()
             .unwrap();
         let out = BufReader::new(child.stdout.take().unwrap());
-        Running {
+        Process {
             child,
             out,
             errors,
@@ -85,19 +90,19 @@ impl Running {
     }
 
     /// Starts a server and waits until its client port is open.
-    pub(crate) fn serve(config: &str) -> Running {
-        Running::serve_with(config, &[])
+    pub(crate) fn serve(config: &str) -> Process {
+        Process::serve_with(config, &[])
     }
 
     /// The same with more arguments.
-    pub(crate) fn serve_with(config: &str, more: &[&str]) -> Running {
-        let mut running = Running::start(&[&["serve", config][..], more].concat());
-        running.port = running.wait_for("client port: ");
-        running
+    pub(crate) fn serve_with(config: &str, more: &[&str]) -> Process {
+        let mut process = Process::start(&[&["serve", config][..], more].concat());
+        process.port = process.wait_for_stdout("client port: ");
+        process
     }
 
     /// Waits for a line with this beginning, and returns the rest of the line.
-    pub(crate) fn wait_for(&mut self, beginning: &str) -> String {
+    pub(crate) fn wait_for_stdout(&mut self, beginning: &str) -> String {
         loop {
             let mut line = String::new();
             let read = self.out.read_line(&mut line).unwrap();
@@ -112,7 +117,7 @@ impl Running {
     pub(crate) fn wait_for_log(&mut self, text: &str) {
         let clock = shell_std::Clock::start();
         while !self.standard_error().contains(text) {
-            self.keep_waiting(clock, text);
+            self.check_alive_and_yield(clock, text);
         }
     }
 
@@ -125,12 +130,12 @@ impl Running {
                 self.log_offset += at + text.len();
                 return;
             }
-            self.keep_waiting(clock, text);
+            self.check_alive_and_yield(clock, text);
         }
     }
 
     /// Fails the test if the process has exited, or a minute has passed.
-    fn keep_waiting(&mut self, clock: shell_std::Clock, text: &str) {
+    fn check_alive_and_yield(&mut self, clock: shell_std::Clock, text: &str) {
         let is_running = self.child.try_wait().unwrap().is_none();
         let is_in_time = clock.now().as_millis() < 60_000;
         assert!(
@@ -142,7 +147,7 @@ impl Running {
     }
 
     /// Waits for a line on standard error that contains `text`, and returns the rest of it.
-    pub(crate) fn logged(&mut self, text: &str) -> String {
+    pub(crate) fn wait_for_log_suffix(&mut self, text: &str) -> String {
         loop {
             let stderr = self.standard_error();
             let whole = stderr.rsplit_once('\n').map_or("", |(lines, _)| lines);
@@ -156,7 +161,7 @@ impl Running {
 
     /// Waits until a server with a fixed client port has opened it.
     pub(crate) fn wait_for_client_port(&mut self) {
-        self.port = self.logged("listens for clients on port ");
+        self.port = self.wait_for_log_suffix("listens for clients on port ");
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -191,7 +196,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for Process {
     fn drop(&mut self) {
         // The process may have exited already.
         let _ = self.child.kill();
@@ -215,6 +220,22 @@ pub(crate) fn shell(servers: &str, command: &[&str]) -> (Option<i32>, String, St
     let mut arguments = vec!["shell", "--server", servers];
     arguments.extend(command);
     run(&arguments)
+}
+
+/// Runs a shell command that must succeed, and returns its standard output.
+#[track_caller]
+pub(crate) fn shell_ok(servers: &str, command: &[&str]) -> String {
+    let (code, stdout, stderr) = shell(servers, command);
+    assert_eq!(code, Some(0), "{command:?}: {stderr}");
+    stdout
+}
+
+/// Runs the binary, checks its exit code, and returns its standard error.
+#[track_caller]
+pub(crate) fn expect_exit(expected: i32, arguments: &[&str]) -> String {
+    let (code, _, stderr) = run(arguments);
+    assert_eq!(code, Some(expected), "{stderr}");
+    stderr
 }
 
 /// Ports that are free now.

@@ -1,4 +1,10 @@
-//! A frame is the encoding of one record in a segment.
+//! A frame is the encoding of one record in a log segment. Its header has these fields, by byte offset:
+//!
+//! ```text
+//! 0 crc32 | 4 body length | 8 incarnation | 12 kind | 16 zxid | 24 committed_upto | 32 durable_upto | 40 chain
+//! ```
+//!
+//! The *incarnation* counts the log's truncations and restarts. The *chain* is the hash of the log up to this record.
 //!
 //! The checksum is seeded with the storage id, which no client knows, and with the segment's generation. It therefore
 //! rejects frames from an earlier use of the file, frames from another server, and client data that imitates a frame.
@@ -12,6 +18,9 @@ pub(crate) const FRAME_HEADER_BYTES: usize = 48;
 
 /// Frames start at multiples of this in a segment, so that a scan can find one again.
 pub(crate) const FRAME_ALIGNMENT: usize = 8;
+const KIND_MARKER: u8 = 1;
+const KIND_TXN: u8 = 2;
+const KIND_CONFIG: u8 = 3;
 
 /// The start value of a segment's checksums.
 #[derive(Clone, Debug)]
@@ -40,9 +49,9 @@ pub(crate) fn frame_bytes(body: usize) -> usize {
 /// Appends a frame to `out`. [`seal`] fills in the remaining fields.
 pub(crate) fn push(out: &mut Vec<u8>, record: &Record) {
     let (kind, body): (u8, &[u8]) = match &record.body {
-        RecordBody::Marker => (1, &[]),
-        RecordBody::Txn(bytes) => (2, bytes),
-        RecordBody::Config(bytes) => (3, bytes),
+        RecordBody::Marker => (KIND_MARKER, &[]),
+        RecordBody::Txn(bytes) => (KIND_TXN, bytes),
+        RecordBody::Config(bytes) => (KIND_CONFIG, bytes),
     };
     let length = u32::try_from(body.len()).expect("a record is shorter than 4 GiB");
     let start = out.len();
@@ -89,7 +98,7 @@ impl<'a> Frame<'a> {
         let length = u64::from(take_u32(&mut rest)?);
         let word = take(&mut rest)?;
         // This rejects most garbage without computing a checksum.
-        if !Frame::has_valid_kind(word) || (word[4] == 1 && length != 0) {
+        if !Frame::has_valid_kind(word) || (word[4] == KIND_MARKER && length != 0) {
             return None;
         }
         Some((as_u64(FRAME_HEADER_BYTES) + length).next_multiple_of(as_u64(FRAME_ALIGNMENT)))
@@ -98,7 +107,7 @@ impl<'a> Frame<'a> {
     /// Whether these bytes, at offsets 8 to 16 of a header, hold a known kind and zero padding.
     pub(crate) fn has_valid_kind(word: [u8; 8]) -> bool {
         let [_, _, _, _, kind, reserved @ ..] = word;
-        (1..=3).contains(&kind) && reserved == [0; 3]
+        (KIND_MARKER..=KIND_CONFIG).contains(&kind) && reserved == [0; 3]
     }
 
     /// The incarnation and the zxid in the header at the start of `bytes`, unverified.
@@ -152,21 +161,15 @@ impl<'a> Frame<'a> {
     /// The record, whose chain is not checked yet.
     pub(crate) fn record(&self) -> Record {
         let body = match self.kind {
-            1 => RecordBody::Marker,
-            2 => RecordBody::Txn(Bytes::from(self.body)),
+            KIND_MARKER => RecordBody::Marker,
+            KIND_TXN => RecordBody::Txn(Bytes::from(self.body)),
             _ => RecordBody::Config(Bytes::from(self.body)),
         };
-        let Frame {
-            zxid,
-            committed_upto,
-            chain,
-            ..
-        } = *self;
         Record {
-            zxid,
-            committed_upto,
+            zxid: self.zxid,
+            committed_upto: self.committed_upto,
             body,
-            chain,
+            chain: self.chain,
         }
     }
 }

@@ -1,17 +1,18 @@
-//! The manifest lists the valid segments and snapshots, and records where the log was last cut.
+//! The manifest lists the valid log segments and snapshots. It also records the last *cut*: the point at which a
+//! truncation, a snapshot install or recovery ended the log.
 //!
 //! Recovery ignores files that the manifest excludes, whatever they contain. Records that a truncation or an install
 //! removed therefore cannot reappear from a stale file or stale bytes.
 
 use super::slots::SlotKind;
-use super::{take_u32, take_u64};
+use super::{RecordId, take_u32, take_u64};
 use crate::WalConfig;
 use alloc::vec::Vec;
 use zk_types::{Chain, SnapshotId, Zxid};
 
-/// A manifest entry for a segment: the number in its file name, and its length.
+/// A segment's *generation* (the number in its file name, which is never reused) and its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Named {
+pub(crate) struct SegmentId {
     pub(crate) generation: u64,
     pub(crate) bytes: u64,
 }
@@ -25,13 +26,13 @@ pub(crate) struct Manifest {
     /// Incremented whenever the log is cut: by a truncation, an install or recovery.
     pub(crate) incarnation: u32,
     /// The last record that the latest cut kept. Later records are valid only if they have the current incarnation.
-    pub(crate) cut: (Zxid, Chain),
+    pub(crate) cut: RecordId,
     /// A record that was durable when the manifest was written.
     pub(crate) durable_upto: Zxid,
     /// The segment that receives appends.
-    pub(crate) current: Option<Named>,
+    pub(crate) current: Option<SegmentId>,
     /// The segment prepared to follow the current one.
-    pub(crate) next: Option<Named>,
+    pub(crate) next: Option<SegmentId>,
     /// The snapshots, oldest first.
     pub(crate) snapshots: Vec<SnapshotId>,
 }
@@ -43,7 +44,7 @@ impl Manifest {
             floor_generation: 1,
             next_generation: 1,
             incarnation: 1,
-            cut: (Zxid::ZERO, Chain::default()),
+            cut: RecordId::ZERO,
             durable_upto: Zxid::ZERO,
             current: None,
             next: None,
@@ -60,17 +61,12 @@ impl Manifest {
         bytes.extend_from_slice(&self.floor_generation.to_be_bytes());
         bytes.extend_from_slice(&self.next_generation.to_be_bytes());
         bytes.extend_from_slice(&self.incarnation.to_be_bytes());
-        bytes.extend_from_slice(&self.cut.0.0.to_be_bytes());
-        bytes.extend_from_slice(&self.cut.1.0.to_be_bytes());
+        bytes.extend_from_slice(&self.cut.zxid.0.to_be_bytes());
+        bytes.extend_from_slice(&self.cut.chain.0.to_be_bytes());
         bytes.extend_from_slice(&self.durable_upto.0.to_be_bytes());
-        for named in [self.current, self.next] {
-            let Named {
-                generation,
-                bytes: length,
-            } = named.unwrap_or(Named {
-                generation: 0,
-                bytes: 0,
-            });
+        for id in [self.current, self.next] {
+            // Generation 0 stands for no segment.
+            let (generation, length) = id.map_or((0, 0), |id| (id.generation, id.bytes));
             bytes.extend_from_slice(&generation.to_be_bytes());
             bytes.extend_from_slice(&length.to_be_bytes());
         }
@@ -89,10 +85,10 @@ impl Manifest {
         let floor_generation = take_u64(from)?;
         let next_generation = take_u64(from)?;
         let incarnation = take_u32(from)?;
-        let cut = (Zxid(take_u64(from)?), Chain(take_u64(from)?));
+        let cut = RecordId::new(Zxid(take_u64(from)?), Chain(take_u64(from)?));
         let durable_upto = Zxid(take_u64(from)?);
-        let current = take_named(from)?;
-        let next = take_named(from)?;
+        let current = take_segment_id(from)?;
+        let next = take_segment_id(from)?;
         let count = usize::try_from(take_u32(from)?).ok()?;
         if count > snapshots_max() {
             return None;
@@ -131,9 +127,9 @@ fn snapshots_max() -> usize {
     usize::try_from(WalConfig::SNAPSHOTS_KEPT_MAX).expect("a small number")
 }
 
-fn take_named(bytes: &mut &[u8]) -> Option<Option<Named>> {
+fn take_segment_id(bytes: &mut &[u8]) -> Option<Option<SegmentId>> {
     let (generation, length) = (take_u64(bytes)?, take_u64(bytes)?);
-    Some((generation != 0).then_some(Named {
+    Some((generation != 0).then_some(SegmentId {
         generation,
         bytes: length,
     }))
@@ -154,9 +150,9 @@ mod tests {
             floor_generation: 2,
             next_generation: 9,
             incarnation: 4,
-            cut: (Zxid(8), Chain(5)),
+            cut: RecordId::new(Zxid(8), Chain(5)),
             durable_upto: Zxid(11),
-            current: Some(Named {
+            current: Some(SegmentId {
                 generation: 7,
                 bytes: 4096,
             }),

@@ -1,4 +1,4 @@
-//! File names.
+//! Builds and parses file names. Files that are *set aside* hold a diverged history, and are kept under a prefix.
 
 use crate::{Directory, File};
 use alloc::format;
@@ -17,7 +17,7 @@ pub(crate) enum Name {
     /// A temporary file.
     Unfinished,
     /// An identity, the promise or the manifest.
-    Small,
+    Metadata,
 }
 
 pub(crate) fn identity() -> File {
@@ -33,6 +33,7 @@ pub(crate) fn log_identity() -> File {
     data_file("log-identity")
 }
 
+/// Holds the accepted epoch and the voter state.
 pub(crate) fn promise() -> File {
     log_file("promise")
 }
@@ -68,6 +69,7 @@ pub(crate) fn kept() -> File {
     data_file("kept.tmp")
 }
 
+/// A snapshot that is being received from the leader.
 pub(crate) fn staged() -> File {
     data_file("staged.tmp")
 }
@@ -104,7 +106,7 @@ pub(crate) fn parse(file: &File) -> Option<Name> {
     let name = file.name.as_str();
     match file.directory {
         Directory::Log => match name {
-            "identity" | "promise" | "manifest" => Some(Name::Small),
+            "identity" | "promise" | "manifest" => Some(Name::Metadata),
             "identity.tmp" => Some(Name::Unfinished),
             _ => name
                 .strip_prefix("log.")
@@ -113,7 +115,7 @@ pub(crate) fn parse(file: &File) -> Option<Name> {
                 .or_else(|| name.strip_prefix("spare.").and_then(hex).map(Name::Spare)),
         },
         Directory::Data => match name {
-            "log-identity" => Some(Name::Small),
+            "log-identity" => Some(Name::Metadata),
             "snapshot.tmp" | "staged.tmp" | "kept.tmp" => Some(Name::Unfinished),
             _ => {
                 let (zxid, checksum) = name.strip_prefix("snapshot.")?.split_once('-')?;
@@ -169,7 +171,7 @@ mod tests {
             assert_eq!(parse(&unfinished), Some(Name::Unfinished));
         }
         for small in [identity(), log_identity(), promise(), manifest()] {
-            assert_eq!(parse(&small), Some(Name::Small));
+            assert_eq!(parse(&small), Some(Name::Metadata));
         }
         for foreign in [
             "myid",

@@ -1,4 +1,4 @@
-//! The encoding of the promise: the accepted epoch and the voter state.
+//! Encodes the *promise*: a server's accepted epoch and its `Standing`, which determines whether its vote counts.
 
 use super::slots::SlotKind;
 use super::{take, take_u32};
@@ -50,6 +50,7 @@ pub(crate) fn is_standalone(bytes: &[u8]) -> bool {
 pub(crate) fn decode(mut bytes: &[u8]) -> Option<Promise> {
     let accepted = Epoch(take_u32(&mut bytes)?);
     let standing = match take::<1>(&mut bytes)?[0] {
+        // Only these two states can have the `STANDALONE` flag.
         1 | 0x11 => Standing::Fresh,
         2 | 0x12 => Standing::Member,
         3 => Standing::Damaged,

@@ -1,6 +1,6 @@
 //! The header of a log segment.
 
-use super::{take, take_u32, take_u64};
+use super::{RecordId, take, take_u32, take_u64};
 use alloc::vec::Vec;
 use zk_types::{Chain, Zxid};
 
@@ -13,12 +13,12 @@ const VERSION: u32 = 1;
 /// The header of a segment: its generation, and the record before its first one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SegmentHeader {
-    /// The log's incarnation when the header was written.
+    /// The manifest's incarnation, which counts truncations and restarts, when the header was written.
     pub(crate) incarnation: u32,
     /// The number of the segment, as in its name.
     pub(crate) generation: u64,
     /// The last record before the segment; durable when the header was written.
-    pub(crate) previous: (Zxid, Chain),
+    pub(crate) previous: RecordId,
     /// Length of the file.
     pub(crate) bytes: u64,
     pub(crate) storage_id: u64,
@@ -41,8 +41,8 @@ impl SegmentHeader {
         bytes.extend_from_slice(&VERSION.to_be_bytes());
         bytes.extend_from_slice(&self.incarnation.to_be_bytes());
         bytes.extend_from_slice(&self.generation.to_be_bytes());
-        bytes.extend_from_slice(&self.previous.0.0.to_be_bytes());
-        bytes.extend_from_slice(&self.previous.1.0.to_be_bytes());
+        bytes.extend_from_slice(&self.previous.zxid.0.to_be_bytes());
+        bytes.extend_from_slice(&self.previous.chain.0.to_be_bytes());
         bytes.extend_from_slice(&self.bytes.to_be_bytes());
         bytes.extend_from_slice(&self.storage_id.to_be_bytes());
         bytes.extend_from_slice(&[0; 4]);
@@ -58,8 +58,7 @@ impl SegmentHeader {
             Some((version, header))
                 if header.generation == generation && header.storage_id == storage_id =>
             {
-                let known = version == VERSION;
-                if known {
+                if version == VERSION {
                     HeaderRead::Good(header)
                 } else {
                     HeaderRead::UnknownVersion(version)
@@ -86,7 +85,7 @@ fn try_read(bytes: &[u8]) -> Option<(u32, SegmentHeader)> {
     let version = take_u32(&mut rest)?;
     let incarnation = take_u32(&mut rest)?;
     let generation = take_u64(&mut rest)?;
-    let previous = (Zxid(take_u64(&mut rest)?), Chain(take_u64(&mut rest)?));
+    let previous = RecordId::new(Zxid(take_u64(&mut rest)?), Chain(take_u64(&mut rest)?));
     let bytes = take_u64(&mut rest)?;
     let storage_id = take_u64(&mut rest)?;
     take::<4>(&mut rest)?;
@@ -112,7 +111,7 @@ mod tests {
         SegmentHeader {
             incarnation: 3,
             generation: 9,
-            previous: (Zxid(5), Chain(6)),
+            previous: RecordId::new(Zxid(5), Chain(6)),
             bytes: 4096,
             storage_id: 77,
         }

@@ -1,5 +1,5 @@
-//! The format of the small files (identity, promise, manifest): two checksummed copies in separate blocks. It survives
-//! a torn write, or corruption of one copy.
+//! The format of the small metadata files (`identity`, `promise`, `manifest`): two checksummed copies in separate
+//! blocks, called *slots*. It survives a torn write, or corruption of one copy.
 //!
 //! A value is written to the first copy, synced, written to the second, synced, and acknowledged
 //! only then. After an acknowledgement both copies hold it, so one bad copy does no harm, and two
@@ -107,7 +107,7 @@ impl SlotKind {
     pub(crate) fn read(self, bytes: &[u8]) -> Slots {
         let second = bytes.get(SLOT_BYTES..).unwrap_or(&[]);
         match (self.read_copy(bytes), self.read_copy(second)) {
-            (Copy::Good(a, first), Copy::Good(b, second)) => {
+            (Slot::Good(a, first), Slot::Good(b, second)) => {
                 let stale = match a.cmp(&b) {
                     core::cmp::Ordering::Less => Some(behind(0)),
                     core::cmp::Ordering::Equal if first == second => None,
@@ -120,28 +120,28 @@ impl SlotKind {
                     stale,
                 }
             }
-            (Copy::UnknownVersion(version), _) | (_, Copy::UnknownVersion(version)) => {
+            (Slot::UnknownVersion(version), _) | (_, Slot::UnknownVersion(version)) => {
                 Slots::UnknownVersion(version)
             }
-            (Copy::Good(sequence, payload), Copy::Bad) => Slots::Value {
+            (Slot::Good(sequence, payload), Slot::Bad) => Slots::Value {
                 sequence,
                 payload: payload.to_vec(),
                 stale: Some(bad(1)),
             },
-            (Copy::Bad, Copy::Good(sequence, payload)) => Slots::Value {
+            (Slot::Bad, Slot::Good(sequence, payload)) => Slots::Value {
                 sequence,
                 payload: payload.to_vec(),
                 stale: Some(bad(0)),
             },
-            (Copy::Bad, Copy::Bad) => Slots::Lost,
+            (Slot::Bad, Slot::Bad) => Slots::Lost,
         }
     }
 
-    fn read_copy(self, bytes: &[u8]) -> Copy<'_> {
-        self.try_copy(bytes).unwrap_or(Copy::Bad)
+    fn read_copy(self, bytes: &[u8]) -> Slot<'_> {
+        self.try_copy(bytes).unwrap_or(Slot::Bad)
     }
 
-    fn try_copy(self, bytes: &[u8]) -> Option<Copy<'_>> {
+    fn try_copy(self, bytes: &[u8]) -> Option<Slot<'_>> {
         let block = bytes.get(..SLOT_BYTES)?;
         let mut rest = block;
         let magic: [u8; 8] = take(&mut rest)?;
@@ -155,11 +155,10 @@ impl SlotKind {
         if magic != self.magic || !is_valid {
             return None;
         }
-        let known = version == VERSION;
-        Some(if known {
-            Copy::Good(sequence, payload)
+        Some(if version == VERSION {
+            Slot::Good(sequence, payload)
         } else {
-            Copy::UnknownVersion(version)
+            Slot::UnknownVersion(version)
         })
     }
 
@@ -201,7 +200,7 @@ pub(crate) fn write_copy(file: &File, slot: usize, bytes: Vec<u8>) -> Vec<DiskOp
     alloc::vec![write, DiskOp::Sync { file: file.clone() }]
 }
 
-enum Copy<'a> {
+enum Slot<'a> {
     Good(u64, &'a [u8]),
     UnknownVersion(u32),
     Bad,

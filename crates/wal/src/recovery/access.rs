@@ -1,9 +1,10 @@
-//! Recovery's view of the disk. It caches the file list, collects findings and adds context to errors.
+//! Recovery's wrapper around the disk. It caches the file list, adds context to errors, and collects *findings*:
+//! problems and repairs to report to the operator.
 
 use super::{Finding, RecoveryError};
 use crate::format::as_u64;
 use crate::format::slots::{self, SlotKind, Slots, Stale, StaleReason};
-use crate::wal::Room;
+use crate::wal::DiskSpace;
 use crate::{Directory, Disk, DiskOp, File, FreeSpace, WalConfig};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -17,7 +18,7 @@ pub(super) struct Access<'a, D: Disk> {
     pub(super) files: BTreeMap<File, u64>,
     pub(super) findings: Vec<Finding>,
     /// The free space that the disk reported.
-    pub(super) room: Room,
+    pub(super) room: DiskSpace,
 }
 
 impl<'a, D: Disk> Access<'a, D> {
@@ -61,7 +62,7 @@ impl<'a, D: Disk> Access<'a, D> {
             read_bytes,
             files,
             findings: Vec::new(),
-            room: Room::default(),
+            room: DiskSpace::default(),
         }
     }
 
@@ -77,12 +78,10 @@ impl<'a, D: Disk> Access<'a, D> {
             DiskOp::Rename { from, .. } | DiskOp::Recycle { from, .. } => ("rename", Some(from)),
             DiskOp::Truncate { file, .. } => ("truncate", Some(file)),
             DiskOp::Remove { file } => ("remove", Some(file)),
-            DiskOp::SyncDirectory {
-                directory: Directory::Log,
-            } => ("sync the log directory", None),
-            DiskOp::SyncDirectory {
-                directory: Directory::Data,
-            } => ("sync the data directory", None),
+            DiskOp::SyncDirectory { directory } => match directory {
+                Directory::Log => ("sync the log directory", None),
+                Directory::Data => ("sync the data directory", None),
+            },
             DiskOp::Read { file, .. } => ("read", Some(file)),
         };
         let file = file.cloned();
@@ -110,10 +109,16 @@ impl<'a, D: Disk> Access<'a, D> {
     }
 
     pub(super) fn sync_directories(&mut self) -> Result<(), RecoveryError<D::Error>> {
-        for directory in [Directory::Log, Directory::Data] {
-            self.run(&DiskOp::SyncDirectory { directory })?;
-        }
-        Ok(())
+        self.sync_directory(Directory::Log)?;
+        self.sync_directory(Directory::Data)
+    }
+
+    pub(super) fn sync_directory(
+        &mut self,
+        which: Directory,
+    ) -> Result<(), RecoveryError<D::Error>> {
+        self.run(&DiskOp::SyncDirectory { directory: which })
+            .map(drop)
     }
 
     /// Reads at most `read_bytes` from the start of `range`.
@@ -169,8 +174,9 @@ impl<'a, D: Disk> Access<'a, D> {
         Ok(all)
     }
 
-    /// Reads a small file and rewrites both copies: after a failed sync, the value may exist only in page cache pages
-    /// that are marked clean. The copies are synced one by one, so that a crash cannot tear both.
+    /// Reads a metadata file, which stores its value twice, and rewrites both copies: after a failed sync, the value
+    /// may exist only in cached pages that are marked clean. Each copy is synced separately, so a crash cannot tear
+    /// both.
     pub(super) fn read_slots(
         &mut self,
         kind: SlotKind,

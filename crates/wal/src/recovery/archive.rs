@@ -3,10 +3,10 @@
 use super::access::Access;
 use super::segments::{self, SegmentFile, Status};
 use super::standalone::peek;
-use super::walk::{Log, Walk};
+use super::walk::{Log, LogScanner};
 use super::{Finding, RecoveryError, base, open};
 use crate::format::manifest::{self, Manifest};
-use crate::format::{names, promise};
+use crate::format::{RecordId, names, promise};
 use crate::{Disk, SnapshotSink, Wal, WalConfig};
 use alloc::vec::Vec;
 use zk_types::{Record, SnapshotId, Zxid};
@@ -54,7 +54,7 @@ impl<'d, D: Disk> Archive<'d, D> {
         let files = segments::list(&mut access, storage_id)?;
         let mut bases: Vec<_> = manifest.snapshots.iter().rev().copied().map(Some).collect();
         let is_first = |file: &SegmentFile| match file.status(&manifest) {
-            Status::Alive(header) => header.previous == base::EMPTY_HISTORY,
+            Status::Alive(header) => header.previous == RecordId::ZERO,
             Status::Dead | Status::Unwritten => false,
         };
         if files.iter().any(is_first) {
@@ -79,10 +79,10 @@ impl<'d, D: Disk> Archive<'d, D> {
         state: &mut dyn SnapshotSink,
     ) -> Result<Option<Span>, RecoveryError<D::Error>> {
         while let Some(snapshot) = self.bases.pop() {
-            let mut start = base::EMPTY_HISTORY;
+            let mut start = RecordId::ZERO;
             if let Some(id) = snapshot {
                 match base::read(&mut self.access, id, state)? {
-                    Ok(meta) => start = (meta.zxid, meta.chain),
+                    Ok(meta) => start = RecordId::new(meta.zxid, meta.chain),
                     Err(why) => {
                         state.discard();
                         let file = names::snapshot(id);
@@ -97,17 +97,20 @@ impl<'d, D: Disk> Archive<'d, D> {
                 manifest: &self.manifest,
                 files: &self.files,
             };
-            let records = Walk::new(&mut self.access, log).run(start)?.records;
-            let last = records.last().map_or(start.0, |record| record.zxid);
+            let records = LogScanner::new(&mut self.access, log).run(start)?.records;
+            let last = records.last().map_or(start.zxid, |record| record.zxid);
             self.bases.retain(|id| id.is_some_and(|id| id.zxid > last));
             // A snapshot holds only committed state, and a standalone server is its own quorum.
             let snapshots = self.manifest.snapshots.iter().map(|id| id.zxid);
-            let stated = records.iter().map(|record| record.committed_upto);
-            let proven = stated.chain(snapshots).fold(start.0, Zxid::max).min(last);
+            let commit_points = records.iter().map(|record| record.committed_upto);
+            let committed = commit_points
+                .chain(snapshots)
+                .fold(start.zxid, Zxid::max)
+                .min(last);
             return Ok(Some(Span {
-                base: start.0,
+                base: start.zxid,
                 records,
-                committed: if self.is_standalone { last } else { proven },
+                committed: if self.is_standalone { last } else { committed },
             }));
         }
         Ok(None)

@@ -1,13 +1,13 @@
-//! Loads the base: the newest usable snapshot.
+//! Loads the *base*: the newest usable snapshot, on top of which the log is replayed.
 
 use super::access::Access;
 use super::open::LoadedManifest;
 use super::{Finding, RecoveryError};
-use crate::format::{as_u64, names};
+use crate::format::{RecordId, as_u64, names};
 use crate::snapshot::{HEADER_BYTES_MAX, read_header};
 use crate::{Disk, SnapshotError, SnapshotReader, SnapshotSink};
 use alloc::vec::Vec;
-use zk_types::{Chain, SnapshotId, SnapshotMeta, Zxid};
+use zk_types::{SnapshotId, SnapshotMeta};
 
 /// The state on which the log is replayed.
 pub(super) struct Base {
@@ -17,29 +17,24 @@ pub(super) struct Base {
     pub(super) usable: Vec<SnapshotId>,
 }
 
-/// The last record of a history, and its chain.
-pub(super) type End = (Zxid, Chain);
-
-pub(super) const EMPTY_HISTORY: End = (Zxid::ZERO, Chain(0));
-
 /// The last record that the newest snapshot covers; `None` if its header cannot be read.
 pub(super) fn expected_end<D: Disk>(
     access: &mut Access<'_, D>,
     loaded: &LoadedManifest,
-) -> Result<Option<End>, RecoveryError<D::Error>> {
+) -> Result<Option<RecordId>, RecoveryError<D::Error>> {
     let Some(newest) = loaded.manifest.snapshots.last() else {
-        return Ok(Some(EMPTY_HISTORY));
+        return Ok(Some(RecordId::ZERO));
     };
     let head = access.read(&names::snapshot(*newest), as_u64(HEADER_BYTES_MAX))?;
-    Ok(read_header(&head).map(|meta| (meta.zxid, meta.chain)))
+    Ok(read_header(&head).map(|meta| RecordId::new(meta.zxid, meta.chain)))
 }
 
 impl Base {
     /// The last record that the base covers.
-    pub(super) fn end(&self) -> End {
-        self.newest
-            .as_ref()
-            .map_or(EMPTY_HISTORY, |(_, meta)| (meta.zxid, meta.chain))
+    pub(super) fn end(&self) -> RecordId {
+        self.newest.as_ref().map_or(RecordId::ZERO, |(_, meta)| {
+            RecordId::new(meta.zxid, meta.chain)
+        })
     }
 
     pub(super) fn load<D: Disk>(
@@ -101,6 +96,7 @@ fn drop_missing<D: Disk>(access: &mut Access<'_, D>, ids: &mut Vec<SnapshotId>) 
     });
 }
 
+/// Streams a snapshot into `state`. The outer error is a disk failure, and the inner one an invalid snapshot.
 pub(super) fn read<D: Disk>(
     access: &mut Access<'_, D>,
     id: SnapshotId,

@@ -1,10 +1,9 @@
-//! Bootstraps a data directory from an imported snapshot.
+//! Bootstraps a data directory from an imported snapshot. The API calls this *founding*, as in founding a city.
 
 use super::access::Access;
 use super::{RecoveryError, open};
 use crate::format::manifest::Manifest;
-use crate::format::slots::{self, Slots};
-use crate::format::{as_u64, identity, names};
+use crate::format::{RecordId, as_u64, names};
 use crate::snapshot::write_snapshot;
 use crate::{DataIdentity, Directory, Disk, DiskOp, File, Wal, WalConfig};
 use alloc::vec::Vec;
@@ -66,12 +65,10 @@ impl Wal {
             from: file,
             to: names::snapshot(id),
         })?;
-        access.run(&DiskOp::SyncDirectory {
-            directory: Directory::Data,
-        })?;
+        access.sync_directory(Directory::Data)?;
 
         let manifest = Manifest {
-            cut: (meta.zxid, meta.chain),
+            cut: RecordId::new(meta.zxid, meta.chain),
             durable_upto: meta.zxid,
             snapshots: [id].to_vec(),
             ..Manifest::first()
@@ -98,13 +95,9 @@ impl Wal {
         if access.length(&file).is_none() {
             return Ok(None);
         }
-        match identity::KIND.read(&access.read(&file, slots::FILE_BYTES)?) {
-            Slots::Value { payload, .. } => match identity::decode(&payload) {
-                Some(identity) => Ok(Some(identity)),
-                None => Err(RecoveryError::IdentityDamaged { file }),
-            },
-            Slots::UnknownVersion(version) => Err(RecoveryError::UnknownVersion { file, version }),
-            Slots::Lost => Err(RecoveryError::IdentityDamaged { file }),
-        }
+        let identity = open::read_identity(&mut access, &file)?;
+        identity
+            .map(Some)
+            .ok_or(RecoveryError::IdentityDamaged { file })
     }
 }

@@ -1,4 +1,4 @@
-//! A buffered cursor over the frames of one segment.
+//! A buffered cursor over the frames (encoded records) of one log segment.
 
 use super::RecoveryError;
 use super::access::Access;
@@ -102,21 +102,20 @@ impl Cursor {
         Frame::read_within(self.ahead(), &self.seed, budget)
     }
 
-    /// If the frame at the cursor was written after `last`, returns its length, and whether a record after `last` was
-    /// already durable by then. For `budget`, see [`Frame::read_within`].
+    /// The frame at the cursor, if it was written after record `last` and since the log was last truncated or restarted
+    /// (in the current *incarnation*). For `budget`, see [`Frame::read_within`].
     pub(super) fn later_frame(
         &self,
         current_incarnation: u32,
         last: Zxid,
         budget: &mut u64,
-    ) -> Option<(u64, bool)> {
+    ) -> Option<Frame<'_>> {
         // The header is enough to rule out stale frames, which saves computing their checksums.
         let (incarnation, zxid) = Frame::stated_position(self.ahead())?;
         if incarnation < current_incarnation || zxid <= last {
             return None;
         }
-        let frame = self.frame_within(budget)?;
-        Some((frame.bytes(), frame.durable_upto > last))
+        self.frame_within(budget)
     }
 
     /// Moves past a frame.

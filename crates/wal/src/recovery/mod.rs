@@ -1,4 +1,5 @@
-//! Crash recovery: turns the files on a disk into a log that accepts appends.
+//! Crash recovery: turns the files on a disk into a log that accepts appends. It loads the *promise* (the accepted
+//! epoch and voter state), the *base* (the newest usable snapshot) and the records after the base.
 //!
 //! The order matters. Data is synced before anything claims that it is durable. A downgraded voter state is durable
 //! before the evidence of damage is removed. A file is removed only when nothing refers to it. Recovery therefore
@@ -25,7 +26,7 @@ use crate::{Disk, Repair, SnapshotSink, WalConfig};
 use access::Access;
 use base::Base;
 use open::LoadedManifest;
-use walk::{Log, Walk, Walked};
+use walk::{Log, LogScanner, ScannedLog};
 use zk_types::{Record, ServerId, Standing, Zxid};
 
 pub use archive::{Archive, Span};
@@ -92,9 +93,9 @@ fn recover<D: Disk>(
         manifest: &loaded.manifest,
         files: &files,
     };
-    let (base, walked) = load_base_and_log(&mut access, &loaded, state, log)?;
+    let (base, scanned) = load_base_and_log(&mut access, &loaded, state, log)?;
 
-    let damaged = walked.damaged || loaded.lost;
+    let damaged = scanned.damaged || loaded.lost;
     if !ownership.is_linked {
         // Repairing the log discards records, so first make sure that the snapshots' disk is mounted.
         if base::all_snapshots_missing(&access, &loaded) {
@@ -105,7 +106,7 @@ fn recover<D: Disk>(
         open::write_log_identity(&mut access, ownership.identity)?;
     }
     // An earlier recovery discarded the whole log as damaged, including any records that listed other voters.
-    let lost_all = walked.records.is_empty()
+    let lost_all = scanned.records.is_empty()
         && base.newest.is_none()
         && loaded.manifest.incarnation > Manifest::first().incarnation;
     let voters_unknown = config.repair == Repair::Nobody && promised.is_none() && lost_all;
@@ -118,10 +119,11 @@ fn recover<D: Disk>(
             findings: access.findings,
         });
     }
-    persist::sync(&mut access, &base, &walked)?;
-    let last_epoch = walked.history.tail().zxid.epoch();
+    persist::sync(&mut access, &base, &scanned)?;
+    let last_epoch = scanned.history.tail().zxid.epoch();
+    // A standalone server can replace a lost promise, because no peer relies on the old one.
     let promised = match promised {
-        None if config.repair == Repair::Nobody && !state.has_other_voters(&walked.records) => {
+        None if config.repair == Repair::Nobody && !state.has_other_voters(&scanned.records) => {
             let file = names::promise();
             access.findings.push(Finding::Missing { file });
             Some(refound::promise_later_epoch(
@@ -135,22 +137,22 @@ fn recover<D: Disk>(
         known => known,
     };
     let (promise, promise_sequence) =
-        persist::promise(&mut access, storage_id, promised, last_epoch, damaged)?;
-    let kept = persist::manifest(
+        persist::write_promise(&mut access, storage_id, promised, last_epoch, damaged)?;
+    let kept = persist::write_manifest(
         &mut access,
         config,
         storage_id,
         &loaded,
         &base,
         &files,
-        &walked,
+        &scanned,
     )?;
     let recovered = Recovered {
         identity: ownership.identity,
         promise,
-        committed: committed(&base, &walked),
+        committed: committed(&base, &scanned),
         base: base.newest.clone(),
-        records: walked.records,
+        records: scanned.records,
         findings: access.findings,
         fresh: ownership.fresh,
     };
@@ -158,7 +160,7 @@ fn recover<D: Disk>(
         storage_id,
         manifest_sequence: kept.manifest_sequence,
         promise_sequence,
-        history: walked.history,
+        history: scanned.history,
         segments: kept.segments,
         newest: base.newest,
         snapshots: kept.snapshots,
@@ -175,33 +177,33 @@ fn load_base_and_log<D: Disk>(
     loaded: &LoadedManifest,
     state: &mut dyn SnapshotSink,
     log: Log<'_>,
-) -> Result<(Base, Walked), RecoveryError<D::Error>> {
+) -> Result<(Base, ScannedLog), RecoveryError<D::Error>> {
     let expected = base::expected_end(access, loaded)?;
-    let ((base, found), (speculative, found_in_log)) = access.both(
+    let ((base, base_findings), (speculative, log_findings)) = access.both(
         |access| Base::load(access, loaded, state),
-        |access| expected.map(|end| Walk::new(access, log).run(end)),
+        |access| expected.map(|end| LogScanner::new(access, log).run(end)),
     );
     let base = base?;
-    access.findings.extend(found);
-    let walked = match speculative {
-        Some(walked) if expected == Some(base.end()) => {
-            access.findings.extend(found_in_log);
-            walked?
+    access.findings.extend(base_findings);
+    let scanned = match speculative {
+        Some(scanned) if expected == Some(base.end()) => {
+            access.findings.extend(log_findings);
+            scanned?
         }
         stale => {
             drop(stale);
-            Walk::new(access, log).run(base.end())?
+            LogScanner::new(access, log).run(base.end())?
         }
     };
-    Ok((base, walked))
+    Ok((base, scanned))
 }
 
-fn committed(base: &Base, walked: &Walked) -> Zxid {
-    let stated = walked
+fn committed(base: &Base, scanned: &ScannedLog) -> Zxid {
+    let commit_points = scanned
         .records
         .iter()
         .map(|record: &Record| record.committed_upto);
-    let proven = stated.fold(base.end().0, Zxid::max);
-    let last = walked.history.tail().zxid;
-    zk_types::mutant!("commit-point-guessed", proven.min(last), last)
+    let highest = commit_points.fold(base.end().zxid, Zxid::max);
+    let last = scanned.history.tail().zxid;
+    zk_types::mutant!("commit-point-guessed", highest.min(last), last)
 }

@@ -1,4 +1,5 @@
-//! Reads the identity, the promise and the manifest, or creates them on the first start.
+//! Reads the metadata files, or creates them on the first start: `identity` (which server owns the data), `promise`
+//! (its accepted epoch and voter state) and `manifest` (which segments and snapshots are valid).
 
 use super::access::Access;
 use super::{Finding, RecoveryError};
@@ -7,7 +8,6 @@ use crate::format::names::Name;
 use crate::format::slots::{self, Slots};
 use crate::format::{identity, names, promise};
 use crate::{DataIdentity, Directory, Disk, DiskOp, File};
-use alloc::vec::Vec;
 use zk_types::{Promise, ServerId};
 
 /// The owner of the directories.
@@ -47,15 +47,7 @@ pub(super) fn identity<D: Disk>(
             is_linked: true,
         });
     }
-    // Read without repairing: the data may belong to another server.
-    let identity = match identity::KIND.read(&access.read(&file, slots::FILE_BYTES)?) {
-        Slots::Value { payload, .. } => identity::decode(&payload),
-        Slots::UnknownVersion(version) => {
-            return Err(RecoveryError::UnknownVersion { file, version });
-        }
-        Slots::Lost => None,
-    };
-    let Some(identity) = identity else {
+    let Some(identity) = read_identity(access, &file)? else {
         return Err(RecoveryError::IdentityDamaged { file });
     };
     if identity.server != me {
@@ -78,21 +70,28 @@ pub(super) fn has_log_identity<D: Disk>(
     identity: DataIdentity,
 ) -> Result<bool, RecoveryError<D::Error>> {
     let file = names::log_identity();
-    let bytes = match access.length(&file) {
-        Some(_) => access.read(&file, slots::FILE_BYTES)?,
-        None => Vec::new(),
-    };
-    let recorded = match identity::KIND.read(&bytes) {
-        Slots::Value { payload, .. } => identity::decode(&payload),
-        Slots::UnknownVersion(version) => {
-            return Err(RecoveryError::UnknownVersion { file, version });
-        }
-        Slots::Lost => None,
-    };
-    match recorded {
+    if access.length(&file).is_none() {
+        return Ok(false);
+    }
+    match read_identity(access, &file)? {
         Some(recorded) if recorded == identity => Ok(true),
         Some(_) => Err(RecoveryError::OtherLog { found: file }),
         None => Ok(false),
+    }
+}
+
+/// Reads an identity file without repairing it, because it may belong to another server. `None` if it is corrupt.
+pub(super) fn read_identity<D: Disk>(
+    access: &mut Access<'_, D>,
+    file: &File,
+) -> Result<Option<DataIdentity>, RecoveryError<D::Error>> {
+    match identity::KIND.read(&access.read(file, slots::FILE_BYTES)?) {
+        Slots::Value { payload, .. } => Ok(identity::decode(&payload)),
+        Slots::UnknownVersion(version) => Err(RecoveryError::UnknownVersion {
+            file: file.clone(),
+            version,
+        }),
+        Slots::Lost => Ok(None),
     }
 }
 
@@ -104,9 +103,7 @@ pub(super) fn write_log_identity<D: Disk>(
 ) -> Result<(), RecoveryError<D::Error>> {
     let file = names::log_identity();
     access.run_all(&identity::KIND.create(&file, &identity::encode(identity)))?;
-    access.run(&DiskOp::SyncDirectory {
-        directory: Directory::Data,
-    })?;
+    access.sync_directory(Directory::Data)?;
     access.files.insert(file, slots::FILE_BYTES);
     Ok(())
 }
@@ -119,7 +116,7 @@ pub(super) fn initialize<D: Disk>(
     first_promise: Promise,
     first_manifest: &Manifest,
 ) -> Result<(), RecoveryError<D::Error>> {
-    if let Some(refusal) = not_empty(access) {
+    if let Some(refusal) = error_if_not_empty(access) {
         return Err(refusal);
     }
     let storage_id = identity.storage_id;
@@ -127,9 +124,7 @@ pub(super) fn initialize<D: Disk>(
     access.run_all(&promise::kind(storage_id).create(&promise, &first))?;
     let (manifest, first) = (names::manifest(), first_manifest.encode());
     access.run_all(&manifest::kind(storage_id).create(&manifest, &first))?;
-    access.run(&DiskOp::SyncDirectory {
-        directory: Directory::Log,
-    })?;
+    access.sync_directory(Directory::Log)?;
 
     let unfinished = names::identity_unfinished();
     access.run(&DiskOp::Remove {
@@ -140,9 +135,7 @@ pub(super) fn initialize<D: Disk>(
         from: unfinished.clone(),
         to: names::identity(),
     })?;
-    access.run(&DiskOp::SyncDirectory {
-        directory: Directory::Log,
-    })?;
+    access.sync_directory(Directory::Log)?;
 
     access.files.remove(&unfinished);
     access.files.insert(promise, slots::FILE_BYTES);
@@ -151,7 +144,7 @@ pub(super) fn initialize<D: Disk>(
 }
 
 /// The error to report if directories without an identity are not empty.
-fn not_empty<D: Disk>(access: &Access<'_, D>) -> Option<RecoveryError<D::Error>> {
+fn error_if_not_empty<D: Disk>(access: &Access<'_, D>) -> Option<RecoveryError<D::Error>> {
     let files = &access.files;
     // If both directories are the same, every file is listed in both.
     let is_elsewhere = |file: &&File| {
@@ -161,7 +154,7 @@ fn not_empty<D: Disk>(access: &Access<'_, D>) -> Option<RecoveryError<D::Error>>
         };
         let is_log_file = matches!(
             names::parse(&in_log_directory),
-            Some(Name::Segment(_) | Name::Small)
+            Some(Name::Segment(_) | Name::Metadata)
         );
         file.directory == Directory::Data && is_log_file && !files.contains_key(&in_log_directory)
     };
@@ -170,7 +163,7 @@ fn not_empty<D: Disk>(access: &Access<'_, D>) -> Option<RecoveryError<D::Error>>
     }
     let is_data = |file: &&File| match names::parse(file) {
         Some(Name::Segment(_) | Name::Spare(_) | Name::Snapshot(..)) => true,
-        Some(Name::Unfinished | Name::Small) | None => false,
+        Some(Name::Unfinished | Name::Metadata) | None => false,
     };
     let recorded = names::log_identity();
     match files.keys().find(is_data).cloned() {
@@ -226,7 +219,7 @@ pub(super) fn without_manifest<D: Disk>(access: &mut Access<'_, D>) -> LoadedMan
                 };
                 manifest.snapshots.push(id);
             }
-            Some(Name::Unfinished | Name::Small) | None => {}
+            Some(Name::Unfinished | Name::Metadata) | None => {}
         }
     }
     manifest.next_generation = manifest.floor_generation;

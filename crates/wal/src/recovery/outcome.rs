@@ -1,4 +1,5 @@
-//! The result of recovery, its findings, and the reasons to refuse a start.
+//! The result of recovery, and the reasons to refuse a start. The *base* is the snapshot that the log follows. The
+//! *promise* is the accepted epoch and voter state. The *manifest* lists the valid files.
 
 use crate::format::identity::DataIdentity;
 use crate::{File, SnapshotError};

@@ -1,15 +1,17 @@
-//! Makes the recovered log and snapshots durable, and removes obsolete files.
+//! The last step of recovery: makes the recovered data durable, updates the *promise* (accepted epoch and voter state)
+//! and the *manifest* (the list of valid files), and *retires* obsolete segments by deleting them or keeping them as
+//! spares. Every start *cuts* the log, which invalidates anything after its last valid record.
 
 use super::access::Access;
 use super::base::Base;
 use super::open::{LoadedManifest, Promised};
 use super::segments::{SegmentFile, Status};
-use super::walk::Walked;
+use super::walk::ScannedLog;
 use super::{Finding, RecoveryError};
-use crate::format::manifest::{self, Manifest, Named};
+use crate::format::manifest::{self, Manifest, SegmentId};
 use crate::format::names::{self, Name};
-use crate::format::promise as promise_format;
-use crate::wal::segments::{Next, Rest, SPARES_MAX, Segment, Segments};
+use crate::format::{RecordId, promise as promise_format};
+use crate::wal::segments::{Next, SPARES_MAX, Segment, Segments, UnusedSpace};
 use crate::{Disk, DiskOp, File, WalConfig};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -20,14 +22,14 @@ use zk_types::{Epoch, Promise, SnapshotId, Standing, mutant};
 pub(super) fn sync<D: Disk>(
     access: &mut Access<'_, D>,
     base: &Base,
-    walked: &Walked,
+    scanned: &ScannedLog,
 ) -> Result<(), RecoveryError<D::Error>> {
     if mutant!("recovery-does-not-sync", false, true) {
         return Ok(());
     }
-    write_unproven(access, walked)?;
-    for segment in &walked.live {
-        access.sync(&names::segment(segment.named.generation))?;
+    rewrite_unsynced(access, scanned)?;
+    for segment in &scanned.live {
+        access.sync(&names::segment(segment.id.generation))?;
     }
     for id in &base.usable {
         access.sync(&names::snapshot(*id))?;
@@ -36,21 +38,21 @@ pub(super) fn sync<D: Disk>(
 }
 
 /// Rewrites the records that are not known to be durable, and the header of any segment that starts with one.
-fn write_unproven<D: Disk>(
+fn rewrite_unsynced<D: Disk>(
     access: &mut Access<'_, D>,
-    walked: &Walked,
+    scanned: &ScannedLog,
 ) -> Result<(), RecoveryError<D::Error>> {
     if mutant!("recovery-trusts-the-cache", false, true) {
         return Ok(());
     }
-    let end = walked.history.tail().end;
-    let from = walked.history.end_of(walked.proven);
-    for (at, segment) in walked.live.iter().enumerate() {
-        let segment_end = walked.live.get(at + 1).map_or(end, |next| next.start);
+    let end = scanned.history.tail().end;
+    let from = scanned.history.end_of(scanned.durable_upto);
+    for (at, segment) in scanned.live.iter().enumerate() {
+        let segment_end = scanned.live.get(at + 1).map_or(end, |next| next.start);
         if segment_end <= from {
             continue;
         }
-        let file = names::segment(segment.named.generation);
+        let file = names::segment(segment.id.generation);
         let start = if segment.start < from {
             segment.offset(from)
         } else {
@@ -68,14 +70,14 @@ fn write_unproven<D: Disk>(
 
 /// Durably downgrades the voter state if the promise was lost or the log is damaged. Returns the promise and its
 /// sequence number.
-pub(super) fn promise<D: Disk>(
+pub(super) fn write_promise<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
     promised: Promised,
     last_epoch: Epoch,
     damaged: bool,
 ) -> Result<(Promise, u64), RecoveryError<D::Error>> {
-    let lost = mutant!("promise-from-log", Standing::Amnesiac, Standing::Member);
+    let standing_if_lost = mutant!("promise-from-log", Standing::Amnesiac, Standing::Member);
     let standing = match promised {
         // If the log has a later epoch than the promise, a newer promise was lost.
         Some((_, promise))
@@ -85,17 +87,16 @@ pub(super) fn promise<D: Disk>(
                 promise.accepted > last_epoch
             ) =>
         {
-            lost
+            standing_if_lost
         }
-        Some((
-            _,
-            Promise {
-                standing: Standing::Fresh | Standing::Member,
-                ..
-            },
-        )) if mutant!("damage-keeps-its-vote", damaged, false) => Standing::Damaged,
+        Some((_, promise))
+            if matches!(promise.standing, Standing::Fresh | Standing::Member)
+                && mutant!("damage-keeps-its-vote", damaged, false) =>
+        {
+            Standing::Damaged
+        }
         Some((_, promise)) => promise.standing,
-        None => lost,
+        None => standing_if_lost,
     };
     let accepted = promised.map_or(last_epoch, |(_, promise)| promise.accepted.max(last_epoch));
     let promise = Promise { accepted, standing };
@@ -103,7 +104,7 @@ pub(super) fn promise<D: Disk>(
     if promised.is_some_and(|(_, before)| before == promise) {
         return Ok((promise, sequence));
     }
-    if standing == lost {
+    if standing == standing_if_lost {
         access.findings.push(Finding::PromiseLost);
     }
     let payload = promise_format::encode(promise);
@@ -123,23 +124,23 @@ pub(super) struct Kept {
 }
 
 /// Writes a manifest that cuts the log at its end, so that later records never reappear. Removes stray files.
-pub(super) fn manifest<D: Disk>(
+pub(super) fn write_manifest<D: Disk>(
     access: &mut Access<'_, D>,
     config: &WalConfig,
     storage_id: u64,
-    named: &LoadedManifest,
+    loaded: &LoadedManifest,
     base: &Base,
     files: &[SegmentFile],
-    walked: &Walked,
+    scanned: &ScannedLog,
 ) -> Result<Kept, RecoveryError<D::Error>> {
-    let mut segments = segments(config, &named.manifest, files, walked);
+    let mut segments = recovered_segments(config, &loaded.manifest, files, scanned);
     let excess = base.usable.len().saturating_sub(config.snapshots_to_keep());
     let snapshots = base.usable[excess..].to_vec();
 
     // Retire the previous cut's dead segments first: the manifest can identify only those of the latest cut.
-    let dead = |file: &&SegmentFile| file.status(&named.manifest) == Status::Dead;
-    let already_dead: Vec<Named> = files.iter().filter(dead).map(|file| file.named).collect();
-    let unfinished = remove_strays(access, &mut segments, named)?;
+    let dead = |file: &&SegmentFile| file.status(&loaded.manifest) == Status::Dead;
+    let already_dead: Vec<SegmentId> = files.iter().filter(dead).map(|file| file.id).collect();
+    let unfinished = remove_strays(access, &mut segments, loaded)?;
     retire(access, &mut segments, &already_dead)?;
     access.sync_directories()?;
 
@@ -148,20 +149,20 @@ pub(super) fn manifest<D: Disk>(
         next_generation: segments.next_generation,
         incarnation: segments.incarnation,
         cut: segments.cut,
-        durable_upto: segments.cut.0,
-        current: segments.live.back().map(|segment| segment.named),
-        next: segments.next.named(),
+        durable_upto: segments.cut.zxid,
+        current: segments.live.back().map(|segment| segment.id),
+        next: segments.next.id(),
         snapshots: snapshots.clone(),
     };
-    let manifest_sequence = named.sequence + 1;
+    let manifest_sequence = loaded.sequence + 1;
     let kind = manifest::kind(storage_id);
     access.run_all(&kind.replace(&names::manifest(), manifest_sequence, &manifest.encode()))?;
 
-    let unused = files.iter().map(|file| file.named).filter(|named| {
-        let live = segments.live.iter().any(|segment| segment.named == *named);
-        !live && !already_dead.contains(named)
+    let unused = files.iter().map(|file| file.id).filter(|id| {
+        let live = segments.live.iter().any(|segment| segment.id == *id);
+        !live && !already_dead.contains(id)
     });
-    let unused: Vec<Named> = unused.collect();
+    let unused: Vec<SegmentId> = unused.collect();
     retire(access, &mut segments, &unused)?;
     remove_snapshots(access, &snapshots)?;
     access.sync_directories()?;
@@ -173,20 +174,20 @@ pub(super) fn manifest<D: Disk>(
     })
 }
 
-fn segments(
+fn recovered_segments(
     config: &WalConfig,
     before: &Manifest,
     files: &[SegmentFile],
-    walked: &Walked,
+    scanned: &ScannedLog,
 ) -> Segments {
-    let tail = walked.history.tail();
+    let tail = scanned.history.tail();
     // As with every cut, a segment that begins exactly at the cut is dead.
     let has_records = |segment: &&Segment| segment.previous < tail.zxid;
-    let mut live: VecDeque<Segment> = walked.live.iter().filter(has_records).copied().collect();
+    let mut live: VecDeque<Segment> = scanned.live.iter().filter(has_records).copied().collect();
     if let Some(current) = live.back_mut() {
-        current.rest = Rest::Dead;
+        current.unused = UnusedSpace::Stale;
     }
-    let last = files.last().map_or(0, |file| file.named.generation);
+    let last = files.last().map_or(0, |file| file.id.generation);
     let incarnation = before
         .incarnation
         .checked_add(1)
@@ -196,11 +197,11 @@ fn segments(
         floor_generation: before.floor_generation,
         next_generation: before.next_generation.max(last.saturating_add(1)),
         incarnation: mutant!("start-does-not-cut", incarnation, before.incarnation),
-        cut: (tail.zxid, tail.chain),
+        cut: RecordId::new(tail.zxid, tail.chain),
         live,
         // A crash may have left frames without a header in the preallocated segment. A new generation invalidates them.
         next: Next::None,
-        outgrown: None,
+        too_small: None,
         spares: Vec::new(),
     }
 }
@@ -210,7 +211,7 @@ fn segments(
 fn remove_strays<D: Disk>(
     access: &mut Access<'_, D>,
     segments: &mut Segments,
-    named: &LoadedManifest,
+    loaded: &LoadedManifest,
 ) -> Result<Vec<File>, RecoveryError<D::Error>> {
     let (mut strays, mut unfinished) = (Vec::new(), Vec::new());
     for (file, bytes) in &access.files {
@@ -224,16 +225,12 @@ fn remove_strays<D: Disk>(
             }
             Some(Name::Unfinished) => unfinished.push(file.clone()),
             Some(Name::Snapshot(..)) => {
-                let is_named = named
-                    .manifest
-                    .snapshots
-                    .iter()
-                    .any(|id| names::snapshot(*id) == *file);
-                if !is_named {
+                let mut listed = loaded.manifest.snapshots.iter();
+                if !listed.any(|id| names::snapshot(*id) == *file) {
                     strays.push(file.clone());
                 }
             }
-            Some(Name::Segment(_) | Name::Small) | None => {}
+            Some(Name::Segment(_) | Name::Metadata) | None => {}
         }
     }
     for file in strays {
@@ -251,11 +248,11 @@ fn remove_strays<D: Disk>(
 fn retire<D: Disk>(
     access: &mut Access<'_, D>,
     segments: &mut Segments,
-    dead: &[Named],
+    dead: &[SegmentId],
 ) -> Result<(), RecoveryError<D::Error>> {
-    let (ops, spared) = segments.retire(dead, SPARES_MAX);
+    let (ops, new_spares) = segments.retire(dead, SPARES_MAX);
     access.run_all(&ops)?;
-    segments.spares.extend(spared);
+    segments.spares.extend(new_spares);
     Ok(())
 }
 
@@ -264,13 +261,14 @@ fn remove_snapshots<D: Disk>(
     access: &mut Access<'_, D>,
     kept: &[SnapshotId],
 ) -> Result<(), RecoveryError<D::Error>> {
-    let gone: Vec<File> = access
+    let obsolete: Vec<File> = access
         .files
         .keys()
         .filter(|file| matches!(names::parse(file), Some(Name::Snapshot(..))))
         .filter(|file| !kept.iter().any(|id| names::snapshot(*id) == **file))
         .cloned()
         .collect();
-    gone.into_iter()
+    obsolete
+        .into_iter()
         .try_for_each(|file| access.run(&DiskOp::Remove { file }).map(drop))
 }

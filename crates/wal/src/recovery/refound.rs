@@ -1,4 +1,5 @@
-//! Bootstraps a new ensemble from one server's data.
+//! `refound` bootstraps a new ensemble from one server's data. It does so by rewriting the server's *promise*: its
+//! accepted epoch and its voter state (`Standing`).
 
 use super::access::Access;
 use super::{Recovered, RecoveryError, open, recover};

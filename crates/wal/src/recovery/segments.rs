@@ -1,10 +1,10 @@
-//! The segment files on the disk, and their headers.
+//! Lists the log's segment files, and checks their headers against the manifest, which records the valid files.
 
 use super::RecoveryError;
 use super::access::Access;
 use crate::Disk;
 use crate::format::as_u64;
-use crate::format::manifest::{Manifest, Named};
+use crate::format::manifest::{Manifest, SegmentId};
 use crate::format::names::{self, Name};
 use crate::format::segment::{HEADER_BYTES, HeaderRead, SegmentHeader};
 use alloc::vec::Vec;
@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SegmentFile {
     /// Its generation, and its present length.
-    pub(super) named: Named,
+    pub(super) id: SegmentId,
     /// Its header; `None` if the header is missing or of an earlier use of the file.
     pub(super) header: Option<SegmentHeader>,
 }
@@ -30,14 +30,15 @@ pub(super) enum Status {
 
 impl SegmentFile {
     pub(super) fn status(&self, manifest: &Manifest) -> Status {
-        if self.named.generation < manifest.floor_generation {
+        if self.id.generation < manifest.floor_generation {
             return Status::Dead;
         }
         let Some(header) = self.header else {
             return Status::Unwritten;
         };
+        // The segment was started before the latest truncation (`cut`), and lies entirely in the removed part.
         let older = header.incarnation < manifest.incarnation;
-        if older && header.previous.0 >= manifest.cut.0 {
+        if older && header.previous.zxid >= manifest.cut.zxid {
             Status::Dead
         } else {
             Status::Alive(header)
@@ -50,28 +51,28 @@ pub(super) fn list<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
 ) -> Result<Vec<SegmentFile>, RecoveryError<D::Error>> {
-    let mut found: Vec<Named> = Vec::new();
+    let mut found: Vec<SegmentId> = Vec::new();
     for (file, bytes) in &access.files {
         if let Some(Name::Segment(generation)) = names::parse(file) {
-            found.push(Named {
+            found.push(SegmentId {
                 generation,
                 bytes: *bytes,
             });
         }
     }
     let mut files = Vec::with_capacity(found.len());
-    for named in found {
-        let file = names::segment(named.generation);
+    for id in found {
+        let file = names::segment(id.generation);
         let bytes = access.read(&file, as_u64(HEADER_BYTES))?;
-        let header = match SegmentHeader::read(&bytes, named.generation, storage_id) {
+        let header = match SegmentHeader::read(&bytes, id.generation, storage_id) {
             HeaderRead::Good(header) => Some(header),
             HeaderRead::None => None,
             HeaderRead::UnknownVersion(version) => {
                 return Err(RecoveryError::UnknownVersion { file, version });
             }
         };
-        files.push(SegmentFile { named, header });
+        files.push(SegmentFile { id, header });
     }
-    files.sort_unstable_by_key(|file| file.named.generation);
+    files.sort_unstable_by_key(|file| file.id.generation);
     Ok(files)
 }

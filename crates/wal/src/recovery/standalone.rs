@@ -1,4 +1,5 @@
-//! Directories that no other server relies on: those of a standalone server, and those that were never used.
+//! Reassigns or empties directories that no other server relies on: a standalone server's, or unused ones. The
+//! *promise* file holds the accepted epoch, and records whether the server ran standalone.
 
 use super::access::{Access, Value};
 use super::{RecoveryError, open};
@@ -71,7 +72,7 @@ fn is_unused<D: Disk>(
     }
     let read = peek(access, manifest::kind(found.storage_id), &names::manifest())?;
     let manifest = read.and_then(|(_, payload)| Manifest::decode(&payload));
-    Ok(manifest.is_some_and(|manifest| manifest.cut.0 == Zxid::ZERO))
+    Ok(manifest.is_some_and(|manifest| manifest.cut.zxid == Zxid::ZERO))
 }
 
 /// Changes the server id. `log-identity` is removed first, so that the two identity files never disagree. Recovery
@@ -82,13 +83,13 @@ fn change_owner<D: Disk>(
     found: DataIdentity,
     server: ServerId,
 ) -> Result<(), RecoveryError<D::Error>> {
+    // This fails if the snapshots belong to another log.
     open::has_log_identity(access, found)?;
     // Both copies must be good before one of them is overwritten.
     access.read_slots(identity::KIND, &names::identity())?;
     let file = names::log_identity();
     access.run(&DiskOp::Remove { file })?;
-    let directory = Directory::Data;
-    access.run(&DiskOp::SyncDirectory { directory })?;
+    access.sync_directory(Directory::Data)?;
     let payload = identity::encode(DataIdentity { server, ..found });
     access.run_all(&identity::KIND.replace(&names::identity(), sequence + 1, &payload))
 }

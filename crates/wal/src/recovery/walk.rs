@@ -1,30 +1,29 @@
-//! Reads the records after the base snapshot, and decides whether the log ends cleanly, in a torn write or in
-//! corruption.
+//! Reads the records after the *base* (the snapshot's last record), and decides whether the log ends cleanly, in a torn
+//! write or in corruption. It is corruption if the manifest or a later frame shows that a missing record had been
+//! durable. A *frame* is an encoded record. The *cut* is where the log last ended at a truncation or restart.
 
 use super::access::Access;
-use super::base::End;
 use super::cursor::Cursor;
 use super::segments::{SegmentFile, Status};
 use super::{Finding, RecoveryError};
-use crate::format::as_u64;
 use crate::format::frame::{Frame, Seed};
 use crate::format::manifest::Manifest;
-use crate::format::names;
 use crate::format::segment::HEADER_BYTES;
-use crate::wal::history::{History, Place};
-use crate::wal::segments::{Rest, Segment};
+use crate::format::{RecordId, as_u64, names};
+use crate::wal::history::{History, IndexEntry};
+use crate::wal::segments::{Segment, UnusedSpace};
 use crate::{Disk, File};
 use alloc::vec::Vec;
 use zk_types::{Record, Zxid, mutant};
 
 /// The valid prefix of the log.
-pub(super) struct Walked {
+pub(super) struct ScannedLog {
     pub(super) records: Vec<Record>,
     pub(super) history: History,
     /// The segments of the log, oldest first.
     pub(super) live: Vec<Segment>,
     /// The last record that is known to be durable, from the base, the manifest or a later frame.
-    pub(super) proven: Zxid,
+    pub(super) durable_upto: Zxid,
     /// Whether durable records are missing.
     pub(super) damaged: bool,
 }
@@ -36,7 +35,7 @@ pub(super) struct Log<'w> {
     pub(super) files: &'w [SegmentFile],
 }
 
-pub(super) struct Walk<'w, 'a, D: Disk> {
+pub(super) struct LogScanner<'w, 'a, D: Disk> {
     access: &'w mut Access<'a, D>,
     log: Log<'w>,
     /// The file and the offset of damage before the base.
@@ -52,9 +51,9 @@ struct Continuation {
     durable_upto: Zxid,
 }
 
-impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
+impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
     pub(super) fn new(access: &'w mut Access<'a, D>, log: Log<'w>) -> Self {
-        Walk {
+        LogScanner {
             access,
             log,
             damage: None,
@@ -62,37 +61,29 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     }
 
     /// Reads the records after `end`, the last record that the base covers.
-    pub(super) fn run(mut self, end: End) -> Result<Walked, RecoveryError<D::Error>> {
+    pub(super) fn run(mut self, end: RecordId) -> Result<ScannedLog, RecoveryError<D::Error>> {
         let Some((mut cursor, oldest)) = self.find_base(end)? else {
-            let floor = Place {
-                zxid: end.0,
-                chain: end.1,
-                end: 0,
-            };
-            let damaged = self.classify(None, end)?;
+            let floor = IndexEntry::new(end.zxid, end.chain, 0);
+            let damaged = self.classify_end(None, end)?;
             let history = History::starting_at(floor);
-            return Ok(Walked {
+            return Ok(ScannedLog {
                 records: Vec::new(),
                 history,
                 live: Vec::new(),
-                proven: end.0,
+                durable_upto: end.zxid,
                 damaged,
             });
         };
         let mut position = cursor.offset() - as_u64(HEADER_BYTES);
-        let floor = Place {
-            zxid: end.0,
-            chain: end.1,
-            end: position,
-        };
-        let mut walked = Walked {
+        let floor = IndexEntry::new(end.zxid, end.chain, position);
+        let mut scanned = ScannedLog {
             records: Vec::new(),
             history: History::starting_at(floor),
-            live: self.segments_between(oldest, cursor.segment, end.0),
-            proven: end
-                .0
+            live: self.segments_between(oldest, cursor.segment, end.zxid),
+            durable_upto: end
+                .zxid
                 .max(self.log.manifest.durable_upto)
-                .max(self.log.manifest.cut.0),
+                .max(self.log.manifest.cut.zxid),
             damaged: false,
         };
         let mut last = end;
@@ -102,41 +93,41 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
                 let record = next.record;
                 cursor.advance(next.bytes);
                 position += next.bytes;
-                last = (record.zxid, record.chain);
-                walked.proven = walked.proven.max(next.durable_upto);
-                walked.history.push(Place {
-                    zxid: last.0,
-                    chain: last.1,
-                    end: position,
-                });
-                if walked.records.len() == walked.records.capacity() {
+                last = RecordId::new(record.zxid, record.chain);
+                scanned.durable_upto = scanned.durable_upto.max(next.durable_upto);
+                let entry = IndexEntry::new(last.zxid, last.chain, position);
+                scanned.history.push(entry);
+                if scanned.records.len() == scanned.records.capacity() {
                     // Reserving memory that is never touched is cheaper than moving a million records.
-                    walked.records.reserve(cursor.frames_left_max(next.bytes));
+                    scanned.records.reserve(cursor.frames_left_max(next.bytes));
                 }
-                walked.records.push(record);
-            } else if let Some(at) = self.following(cursor.segment, last) {
-                cursor = self.begin(at);
-                let named = self.log.files[at].named;
-                walked.live.push(Segment {
-                    named,
-                    previous: last.0,
+                scanned.records.push(record);
+            } else if let Some(at) = self.next_segment(cursor.segment, last) {
+                cursor = self.cursor_at_start(at);
+                let id = self.log.files[at].id;
+                scanned.live.push(Segment {
+                    id,
+                    previous: last.zxid,
                     start: position,
-                    rest: Rest::Clean,
+                    unused: UnusedSpace::Clean,
                 });
             } else {
                 break;
             }
         }
-        walked.damaged = self.classify(Some(&mut cursor), last)?;
-        if mutant!("snapshot-without-log-suffix", false, end.0 > Zxid::ZERO) {
-            (walked.records, walked.damaged) = (Vec::new(), false);
-            walked.history = History::starting_at(floor);
+        scanned.damaged = self.classify_end(Some(&mut cursor), last)?;
+        if mutant!("snapshot-without-log-suffix", false, end.zxid > Zxid::ZERO) {
+            (scanned.records, scanned.damaged) = (Vec::new(), false);
+            scanned.history = History::starting_at(floor);
         }
-        Ok(walked)
+        Ok(scanned)
     }
 
     /// Returns a cursor just after the base, and the index of the oldest segment that is contiguous with it.
-    fn find_base(&mut self, base: End) -> Result<Option<(Cursor, usize)>, RecoveryError<D::Error>> {
+    fn find_base(
+        &mut self,
+        base: RecordId,
+    ) -> Result<Option<(Cursor, usize)>, RecoveryError<D::Error>> {
         let previous = |file: &SegmentFile| match file.status(self.log.manifest) {
             Status::Alive(header) => Some(header.previous),
             Status::Dead | Status::Unwritten => None,
@@ -144,33 +135,31 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         let newest = |starts: &dyn Fn(Zxid) -> bool| {
             let mut files = self.log.files.iter().enumerate().rev();
             files.find_map(|(at, file)| {
-                let previous = previous(file).filter(|previous| starts(previous.0))?;
+                let previous = previous(file).filter(|previous| starts(previous.zxid))?;
                 Some((at, previous))
             })
         };
         // A segment that starts right after the base may be empty, and is then dropped. The log would end in the
         // previous segment, so start there to learn its end offset.
-        let before = newest(&|previous| previous < base.0);
-        let start = before.or_else(|| newest(&|previous| previous == base.0));
+        let before = newest(&|previous| previous < base.zxid);
+        let start = before.or_else(|| newest(&|previous| previous == base.zxid));
         let Some((at, mut last)) = start else {
             return self.search_lost_headers(base);
         };
-        let mut cursor = self.begin(at);
-        while last.0 < base.0 {
+        let mut cursor = self.cursor_at_start(at);
+        while last.zxid < base.zxid {
             cursor.fill_buffer(self.access)?;
             let Some(next) = self.next_record(&cursor, last) else {
                 break;
             };
             cursor.advance(next.bytes);
-            last = (next.record.zxid, next.record.chain);
+            last = RecordId::new(next.record.zxid, next.record.chain);
         }
         if last == base {
             return Ok(Some((cursor, 0)));
         }
-        let (file, offset) = (
-            names::segment(self.log.files[at].named.generation),
-            cursor.offset(),
-        );
+        let file = names::segment(self.log.files[at].id.generation);
+        let offset = cursor.offset();
         self.access
             .findings
             .push(Finding::DamageBelowBase { file, offset });
@@ -188,18 +177,18 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     /// is the first in its segment.
     fn search_lost_headers(
         &mut self,
-        base: End,
+        base: RecordId,
     ) -> Result<Option<(Cursor, usize)>, RecoveryError<D::Error>> {
         let mut budget = SEARCH_BYTES_MAX;
         for at in 0..self.log.files.len() {
             if self.log.files[at].status(self.log.manifest) != Status::Unwritten {
                 continue;
             }
-            let mut cursor = self.begin(at);
+            let mut cursor = self.cursor_at_start(at);
             loop {
                 cursor.fill_buffer(self.access)?;
                 let found = cursor.frame_within(&mut budget);
-                match found.map(|frame| ((frame.zxid, frame.chain), frame.bytes())) {
+                match found.map(|frame| (RecordId::new(frame.zxid, frame.chain), frame.bytes())) {
                     Some((found, bytes)) => {
                         let follows = cursor.offset() > as_u64(HEADER_BYTES)
                             && self.next_record(&cursor, base).is_some();
@@ -207,7 +196,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
                             cursor.advance(bytes);
                         }
                         if follows || found == base {
-                            let file = names::segment(self.log.files[at].named.generation);
+                            let file = names::segment(self.log.files[at].id.generation);
                             self.access
                                 .findings
                                 .push(Finding::DamageBelowBase { file, offset: 0 });
@@ -230,7 +219,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     fn search_base(
         &mut self,
         mut cursor: Cursor,
-        base: End,
+        base: RecordId,
     ) -> Result<Option<Cursor>, RecoveryError<D::Error>> {
         let mut budget = SEARCH_BYTES_MAX;
         loop {
@@ -240,7 +229,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
                     continue;
                 };
                 let bytes = frame.bytes();
-                if (frame.zxid, frame.chain) == base {
+                if RecordId::new(frame.zxid, frame.chain) == base {
                     cursor.advance(bytes);
                     return Ok(Some(cursor));
                 }
@@ -252,7 +241,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
             if next == self.log.files.len() {
                 return Ok(None);
             }
-            cursor = self.begin(next);
+            cursor = self.cursor_at_start(next);
             cursor.fill_buffer(self.access)?;
             if self.next_record(&cursor, base).is_some() {
                 return Ok(Some(cursor));
@@ -261,10 +250,11 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     }
 
     /// The record at the cursor, if it continues the log.
-    fn next_record(&self, cursor: &Cursor, last: End) -> Option<Continuation> {
+    fn next_record(&self, cursor: &Cursor, last: RecordId) -> Option<Continuation> {
         let frame = cursor.frame()?;
         let current = self.log.manifest.incarnation;
-        let belongs = if last.0 < self.log.manifest.cut.0 {
+        // Each cut increments the incarnation, so an older frame after the cut is a truncated record.
+        let belongs = if last.zxid < self.log.manifest.cut.zxid {
             frame.incarnation <= current
         } else {
             mutant!(
@@ -273,11 +263,11 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
                 true
             )
         };
-        if !belongs || !last.0.is_followed_by(frame.zxid) {
+        if !belongs || !last.zxid.is_followed_by(frame.zxid) {
             return None;
         }
         let record = frame.record();
-        let chained = mutant!("torn-record-accepted", record.continues(last.1), true);
+        let chained = mutant!("torn-record-accepted", record.continues(last.chain), true);
         chained.then(|| Continuation {
             record,
             bytes: frame.bytes(),
@@ -286,7 +276,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     }
 
     /// The index of the segment that starts after record `last`.
-    fn following(&self, at: usize, last: End) -> Option<usize> {
+    fn next_segment(&self, at: usize, last: RecordId) -> Option<usize> {
         let begins = |file: &SegmentFile| match file.status(self.log.manifest) {
             Status::Alive(header) => header.previous == last,
             Status::Dead | Status::Unwritten => false,
@@ -300,17 +290,17 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         let mut before = None;
         for file in self.log.files[oldest..=at].iter().rev() {
             let previous = match file.status(self.log.manifest) {
-                Status::Alive(header) => header.previous.0,
+                Status::Alive(header) => header.previous.zxid,
                 // The base was found in this segment by scanning.
                 Status::Dead | Status::Unwritten if before.is_none() => base,
                 Status::Dead | Status::Unwritten => continue,
             };
             if before.is_none_or(|later| previous < later) {
                 live.push(Segment {
-                    named: file.named,
+                    id: file.id,
                     previous,
                     start: 0,
-                    rest: Rest::Clean,
+                    unused: UnusedSpace::Clean,
                 });
                 before = Some(previous);
             }
@@ -320,20 +310,23 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     }
 
     /// Records a finding if the log ends in corruption or a torn write. Returns true for corruption.
-    fn classify(
+    fn classify_end(
         &mut self,
         cursor: Option<&mut Cursor>,
-        last: End,
+        last: RecordId,
     ) -> Result<bool, RecoveryError<D::Error>> {
-        let place = cursor.as_ref().map(|cursor| {
-            let file = names::segment(self.log.files[cursor.segment].named.generation);
+        let end_position = cursor.as_ref().map(|cursor| {
+            let file = names::segment(self.log.files[cursor.segment].id.generation);
             (file, cursor.offset())
         });
-        let ends_early = last.0
+        let ends_early = last.zxid
             < zk_types::mutant!(
                 "manifest-durable-point-ignored",
-                self.log.manifest.durable_upto.max(self.log.manifest.cut.0),
-                self.log.manifest.cut.0
+                self.log
+                    .manifest
+                    .durable_upto
+                    .max(self.log.manifest.cut.zxid),
+                self.log.manifest.cut.zxid
             );
         let missing = self.report_missing(cursor.as_deref());
         let mut trailing = self.scan_trailing(cursor, last)?;
@@ -348,7 +341,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
             trailing == Trailing::ClaimedDurable,
             false
         );
-        let (file, offset) = place.unwrap_or_else(|| (self.first_segment(), 0));
+        let (file, offset) = end_position.unwrap_or_else(|| (self.first_segment(), 0));
         if ends_early || missing || claimed {
             self.access.findings.push(Finding::Damage { file, offset });
             return Ok(true);
@@ -366,8 +359,8 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         let manifest = self.log.manifest;
         let files = self.log.files.iter();
         let usable = files.filter(|file| file.status(manifest) != Status::Dead);
-        let named = usable.map(|file| file.named).chain(manifest.current);
-        let first = named.map(|named| named.generation).min();
+        let ids = usable.map(|file| file.id).chain(manifest.current);
+        let first = ids.map(|id| id.generation).min();
         first.map_or_else(names::manifest, names::segment)
     }
 
@@ -376,26 +369,24 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     fn report_missing(&mut self, cursor: Option<&Cursor>) -> bool {
         let mut missing = Vec::new();
         let (current, next) = (self.log.manifest.current, self.log.manifest.next);
-        let all_named = || current.into_iter().chain(next);
-        for named in all_named() {
-            let exists = self.log.files.iter().any(|file| {
-                file.named.generation == named.generation && file.named.bytes >= named.bytes
-            });
-            if !exists {
-                missing.push(named.generation);
+        let all_listed = || current.into_iter().chain(next);
+        for id in all_listed() {
+            let mut on_disk = self.log.files.iter().map(|file| file.id);
+            if !on_disk.any(|file| file.generation == id.generation && file.bytes >= id.bytes) {
+                missing.push(id.generation);
             }
         }
         // Prefer the length in the manifest, which is newer than that in the header. A shortened file is then reported
         // only once, by the recovery that cuts it.
-        let unnamed = cursor
+        let unlisted = cursor
             .map(|cursor| self.log.files[cursor.segment])
-            .filter(|file| all_named().all(|named| named.generation != file.named.generation));
-        if let Some(file) = unnamed
+            .filter(|file| all_listed().all(|id| id.generation != file.id.generation));
+        if let Some(file) = unlisted
             && file
                 .header
-                .is_some_and(|header| file.named.bytes < header.bytes)
+                .is_some_and(|header| file.id.bytes < header.bytes)
         {
-            missing.push(file.named.generation);
+            missing.push(file.id.generation);
         }
         let findings = missing.iter().map(|generation| names::segment(*generation));
         self.access
@@ -408,7 +399,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     fn scan_trailing(
         &mut self,
         cursor: Option<&mut Cursor>,
-        last: End,
+        last: RecordId,
     ) -> Result<Trailing, RecoveryError<D::Error>> {
         let mut worst = Trailing::None;
         let later = cursor.as_ref().map_or(0, |cursor| cursor.segment + 1);
@@ -418,13 +409,13 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         for at in later..self.log.files.len() {
             match self.log.files[at].status(self.log.manifest) {
                 Status::Dead => continue,
-                Status::Alive(header) if header.previous.0 > last.0 => {
+                Status::Alive(header) if header.previous.zxid > last.zxid => {
                     worst = Trailing::ClaimedDurable;
                 }
                 Status::Alive(_) | Status::Unwritten => {}
             }
             if worst != Trailing::ClaimedDurable {
-                worst = worst.max(self.scan_trailing_from(&mut self.begin(at), last)?);
+                worst = worst.max(self.scan_trailing_from(&mut self.cursor_at_start(at), last)?);
             }
         }
         Ok(worst)
@@ -433,12 +424,12 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     fn scan_trailing_from(
         &mut self,
         cursor: &mut Cursor,
-        last: End,
+        last: RecordId,
     ) -> Result<Trailing, RecoveryError<D::Error>> {
         let current = self.log.manifest.incarnation;
         cursor.fill_buffer(self.access)?;
-        let begun = Frame::starts_successor(cursor.ahead(), current, last.0);
-        let mut worst = if begun {
+        let has_next_header = Frame::starts_successor(cursor.ahead(), current, last.zxid);
+        let mut worst = if has_next_header {
             Trailing::Torn
         } else {
             Trailing::None
@@ -446,11 +437,11 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         let mut budget = SEARCH_BYTES_MAX;
         // A complete record is directly followed by the next one. Its body is searched only if no
         // record follows, because a client may have written a body that looks like frames.
-        if begun && let Some(bytes) = Frame::stated_bytes(cursor.ahead()) {
+        if has_next_header && let Some(bytes) = Frame::stated_bytes(cursor.ahead()) {
             let mut successor = self.cursor(cursor.segment, cursor.offset() + bytes);
             successor.fill_buffer(self.access)?;
             if successor
-                .later_frame(current, last.0, &mut budget)
+                .later_frame(current, last.zxid, &mut budget)
                 .is_some()
             {
                 *cursor = successor;
@@ -458,11 +449,13 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         }
         loop {
             cursor.fill_buffer(self.access)?;
-            match cursor.later_frame(current, last.0, &mut budget) {
-                Some((_, true)) => return Ok(Trailing::ClaimedDurable),
-                Some((bytes, false)) => {
+            match cursor.later_frame(current, last.zxid, &mut budget) {
+                Some(frame) if frame.durable_upto > last.zxid => {
+                    return Ok(Trailing::ClaimedDurable);
+                }
+                Some(frame) => {
                     worst = Trailing::Torn;
-                    cursor.advance(bytes);
+                    cursor.advance(frame.bytes());
                 }
                 None => {
                     if !cursor.skip() {
@@ -474,15 +467,15 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     }
 
     /// A cursor at the first frame of a segment.
-    fn begin(&self, at: usize) -> Cursor {
+    fn cursor_at_start(&self, at: usize) -> Cursor {
         self.cursor(at, as_u64(HEADER_BYTES))
     }
 
     fn cursor(&self, at: usize, offset: u64) -> Cursor {
-        let named = self.log.files[at].named;
-        let file = names::segment(named.generation);
-        let end = self.access.length(&file).unwrap_or(0).min(named.bytes);
-        let seed = Seed::new(self.log.storage_id, named.generation);
+        let id = self.log.files[at].id;
+        let file = names::segment(id.generation);
+        let end = self.access.length(&file).unwrap_or(0).min(id.bytes);
+        let seed = Seed::new(self.log.storage_id, id.generation);
         Cursor::new(at, file, seed, offset, end)
     }
 }

@@ -1,4 +1,4 @@
-//! Reads a snapshot file that arrives in pieces.
+//! Parses a snapshot file that arrives in pieces: a header, metadata, checksummed chunks and a footer.
 
 use super::{
     CHUNK_BYTES_MAX, CHUNK_HEAD_BYTES, FOOTER_REST_BYTES, HEAD_BYTES, MAGIC, VERSION,
@@ -32,8 +32,8 @@ pub trait SnapshotSink {
     /// Discards everything loaded so far, because the snapshot is corrupt.
     fn discard(&mut self);
 
-    /// Whether the snapshot or the log after it lists other voters. Called if the promise is lost under
-    /// [`crate::Repair::Nobody`], because it may have been made to a server that appears only in the log.
+    /// Whether the snapshot or the log after it lists other voters. Called if the accepted epoch is lost under
+    /// [`crate::Repair::Nobody`], because it may have been promised to a server that appears only in the log.
     fn has_other_voters(&self, _log: &[Record]) -> bool {
         false
     }

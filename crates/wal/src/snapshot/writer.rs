@@ -39,6 +39,7 @@ impl SnapshotWriter {
     pub(crate) fn begin(meta: &SnapshotMeta) -> (Self, Vec<u8>) {
         let lasts = meta.segments.lasts();
         let count = u32::try_from(lasts.len()).expect("the number of epochs is bounded");
+        // The zxid, the history hash (chain) and the count take 20 bytes. The last zxid of each epoch follows.
         let meta_bytes = 20 + 8 * count;
         let mut bytes = Vec::with_capacity(HEAD_BYTES + 8 * lasts.len() + 24);
         bytes.extend_from_slice(&MAGIC);
@@ -57,7 +58,7 @@ impl SnapshotWriter {
             hasher: Xxh3Default::new(),
             length: 0,
         };
-        writer.count(&bytes);
+        writer.hash_and_advance(&bytes);
         (writer, bytes)
     }
 
@@ -71,26 +72,24 @@ impl SnapshotWriter {
             bytes.extend_from_slice(&chunk_checksum(length, part).to_be_bytes());
             bytes.extend_from_slice(part);
         }
-        self.count(&bytes);
+        self.hash_and_advance(&bytes);
         bytes
     }
 
     /// Ends the file, and returns its ID and footer.
     pub(crate) fn finish(mut self) -> (SnapshotId, Vec<u8>) {
         let mut bytes = [0; CHUNK_HEAD_BYTES].to_vec();
-        let length = self.length + 24;
+        let length = self.length + as_u64(CHUNK_HEAD_BYTES + super::FOOTER_REST_BYTES);
         bytes.extend_from_slice(&length.to_be_bytes());
-        self.count(&bytes);
+        self.hash_and_advance(&bytes);
         let checksum = self.hasher.digest();
         bytes.extend_from_slice(&checksum.to_be_bytes());
-        (
-            SnapshotId {
-                zxid: self.zxid,
-                bytes: length,
-                checksum,
-            },
-            bytes,
-        )
+        let id = SnapshotId {
+            zxid: self.zxid,
+            bytes: length,
+            checksum,
+        };
+        (id, bytes)
     }
 
     /// Length of the file so far.
@@ -98,7 +97,7 @@ impl SnapshotWriter {
         self.length
     }
 
-    fn count(&mut self, bytes: &[u8]) {
+    fn hash_and_advance(&mut self, bytes: &[u8]) {
         self.hasher.update(bytes);
         self.length += as_u64(bytes.len());
     }

@@ -1,13 +1,14 @@
-//! Issues the writes that acknowledgements wait for, one request at a time.
+//! Drives the *log lane*: the disk queue for writes that acknowledgements wait for. It runs one request at a time,
+//! which writes records, the *promise* (accepted epoch) or the *manifest* (the list of valid files).
 
-use super::history::{History, Place};
+use super::history::{History, IndexEntry};
 use super::segments::Next;
 use super::work::{AfterManifest, Batch, InFlight, Staged, Work};
 use super::{Flush, Wal};
 use crate::format::frame::{self, Seed};
 use crate::format::manifest::{self, Manifest};
 use crate::format::segment::{HEADER_BYTES, SegmentHeader};
-use crate::format::{as_u64, names, promise};
+use crate::format::{RecordId, as_u64, names, promise};
 use crate::{Directory, DiskOp, DiskTask, Lane, Settled, Ticket};
 use alloc::vec::Vec;
 use zk_types::{Chain, Promise, SnapshotId, SnapshotMeta, Zxid, mutant};
@@ -24,17 +25,17 @@ impl Wal {
     /// Issues the next request, unless one is in flight.
     ///
     /// A pending manifest goes first, because the next request may wait for a file that it lists.
-    pub(super) fn pump(&mut self) {
+    pub(super) fn issue_next(&mut self) {
         if self.in_flight.is_some() {
             return;
         }
-        if !self.manifest_wanted.is_empty() {
-            let after = core::mem::take(&mut self.manifest_wanted);
+        if !self.after_next_manifest.is_empty() {
+            let after = core::mem::take(&mut self.after_next_manifest);
             let ops = self.manifest_ops();
             self.issue_log(ops, InFlight::Manifest(after));
             return;
         }
-        if self.flush == Flush::Gathering {
+        if self.flush == Flush::Batching {
             return;
         }
         if let Some(work) = self.queue.pop_front() {
@@ -57,7 +58,7 @@ impl Wal {
             );
         }
         if self.queue.is_empty() {
-            self.flush = Flush::Gathering;
+            self.flush = Flush::Batching;
         }
     }
 
@@ -68,8 +69,8 @@ impl Wal {
             | InFlight::SetAside(ticket) => {
                 self.settled.push_back(Settled::Written(ticket));
             }
-            InFlight::Truncate { ticket, spared } => {
-                self.segments.spares.extend(spared);
+            InFlight::Truncate { ticket, new_spares } => {
+                self.segments.spares.extend(new_spares);
                 self.settled.push_back(Settled::Written(ticket));
             }
             InFlight::Manifest(after) => {
@@ -82,12 +83,12 @@ impl Wal {
 
     fn after_manifest(&mut self, step: AfterManifest) {
         match step {
-            AfterManifest::SegmentNamed(named) => {
-                self.segments.next = Next::Ready(named);
-                let outgrown = self.segments.outgrown.take();
-                self.retire(outgrown.as_slice());
+            AfterManifest::SegmentListed(id) => {
+                self.segments.next = Next::Ready(id);
+                let too_small = self.segments.too_small.take();
+                self.retire(too_small.as_slice());
             }
-            AfterManifest::SnapshotNamed { id, meta, dropped } => {
+            AfterManifest::SnapshotListed { id, meta, dropped } => {
                 self.on_snapshot_listed(id, meta, &dropped);
             }
             AfterManifest::SnapshotsDropped(dropped) => {
@@ -112,6 +113,7 @@ impl Wal {
         let tail = self.history.tail();
         let mut ops = Vec::new();
         let mut fitting = batch.fitting(self.segments.room(tail.end));
+        // The current segment is full, so roll over to the preallocated one.
         if fitting == 0 {
             let (_, first) = batch.records.first().expect("a batch holds a record");
             let needed = as_u64(HEADER_BYTES + frame::frame_bytes(first.body_length()));
@@ -120,23 +122,23 @@ impl Wal {
                 self.prepare_segment(needed);
                 return Issued::Waiting;
             }
-            ops.extend(self.segments.seal(tail.end));
-            let named = self
+            ops.extend(self.segments.zero_stale_frames(tail.end));
+            let id = self
                 .segments
                 .roll(tail.zxid, tail.end)
                 .expect("can_roll was checked");
             let header = SegmentHeader {
                 incarnation: self.segments.incarnation,
-                generation: named.generation,
+                generation: id.generation,
                 previous: mutant!(
                     "segment-continues-nothing",
-                    (tail.zxid, tail.chain),
-                    (tail.zxid, Chain::default())
+                    RecordId::new(tail.zxid, tail.chain),
+                    RecordId::new(tail.zxid, Chain::default())
                 ),
-                bytes: named.bytes,
+                bytes: id.bytes,
                 storage_id: self.storage_id,
             };
-            let file = names::segment(named.generation);
+            let file = names::segment(id.generation);
             if mutant!("segment-header-not-written", true, false) {
                 ops.push(DiskOp::Write {
                     file,
@@ -146,21 +148,21 @@ impl Wal {
             }
             fitting = batch.fitting(self.segments.room(tail.end));
         }
-        let now = if fitting == batch.records.len() {
+        let first_part = if fitting == batch.records.len() {
             batch
         } else {
-            let now = batch.split(fitting);
+            let first_part = batch.split(fitting);
             self.queue.push_front(Work::Append(batch));
-            now
+            first_part
         };
-        self.write_batch(now, ops);
+        self.write_batch(first_part, ops);
         self.prepare_segment(0);
         Issued::Yes
     }
 
     /// Writes records that fit into the current segment.
     fn write_batch(&mut self, mut batch: Batch, mut ops: Vec<DiskOp>) {
-        let Place {
+        let IndexEntry {
             zxid: after,
             end: start,
             ..
@@ -177,7 +179,7 @@ impl Wal {
         );
         let durable_upto = mutant!("durable-underclaimed", durable_upto, zk_types::Zxid::ZERO);
         let segment = *self.segments.live.back().expect("a segment has space");
-        let seed = Seed::new(self.storage_id, segment.named.generation);
+        let seed = Seed::new(self.storage_id, segment.id.generation);
         let mut bytes = core::mem::take(&mut self.buffer);
         if bytes.capacity() < batch.bytes {
             // Growing would copy the old contents.
@@ -193,20 +195,20 @@ impl Wal {
                 self.segments.incarnation,
                 durable_upto,
             );
-            self.history.push(Place {
-                zxid: record.zxid,
-                chain: record.chain,
-                end: start + as_u64(bytes.len()),
-            });
+            self.history.push(IndexEntry::new(
+                record.zxid,
+                record.chain,
+                start + as_u64(bytes.len()),
+            ));
         }
         assert_eq!(bytes.len(), batch.bytes, "the batch length is exact");
         self.records = batch.into_buffer();
         let offset = segment.offset(start);
         assert!(
-            offset + as_u64(bytes.len()) <= segment.named.bytes,
+            offset + as_u64(bytes.len()) <= segment.id.bytes,
             "no file grows"
         );
-        let file = names::segment(segment.named.generation);
+        let file = names::segment(segment.id.generation);
         ops.push(DiskOp::Write {
             file: file.clone(),
             offset,
@@ -229,19 +231,19 @@ impl Wal {
     /// The manifest makes the truncation durable. The dead segments are retired in the same request, so that dead
     /// segments from two cuts never coexist.
     fn issue_truncate(&mut self, ticket: Ticket, to: Zxid, chain: Chain) -> Issued {
-        let place = self.history.find(to).expect("checked when it was queued");
-        assert_eq!(place.chain, chain, "the chain is as it was when queued");
-        self.history.truncate(place);
+        let entry = self.history.find(to).expect("checked when it was queued");
+        assert_eq!(entry.chain, chain, "the chain is as it was when queued");
+        self.history.truncate(entry);
         let old = (self.segments.incarnation, self.segments.cut);
         let dead = self.segments.cut(to, chain);
         if mutant!("truncate-not-neutralised", false, true) {
             (self.segments.incarnation, self.segments.cut) = old;
         }
         let mut ops = self.manifest_ops();
-        let (retire, spared) = self.segments.retire(&dead, self.spares_max(dead.len()));
+        let (retire, new_spares) = self.segments.retire(&dead, self.spares_max(dead.len()));
         let at = mutant!("segments-gone-before-the-cut", ops.len(), 0);
         ops.splice(at..at, retire);
-        self.issue_log(ops, InFlight::Truncate { ticket, spared });
+        self.issue_log(ops, InFlight::Truncate { ticket, new_spares });
         Issued::Yes
     }
 
@@ -266,7 +268,7 @@ impl Wal {
         meta: SnapshotMeta,
         staged: Staged,
     ) -> Issued {
-        if staged == Staged::Moving {
+        if staged == Staged::Syncing {
             self.queue.push_front(Work::Install {
                 ticket,
                 id,
@@ -277,11 +279,7 @@ impl Wal {
         }
         let dead = self.segments.restart(meta.zxid, meta.chain);
         let end = self.history.tail().end;
-        self.history = History::starting_at(Place {
-            zxid: meta.zxid,
-            chain: meta.chain,
-            end,
-        });
+        self.history = History::starting_at(IndexEntry::new(meta.zxid, meta.chain, end));
         let dropped = self.snapshots.replace_all(id);
         self.scrub.on_rewritten(id);
         let ops = self.manifest_ops();
@@ -320,19 +318,19 @@ impl Wal {
             incarnation: self.segments.incarnation,
             cut: self.segments.cut,
             durable_upto: self.history.tail().zxid,
-            current: self.segments.live.back().map(|segment| segment.named),
+            current: self.segments.live.back().map(|segment| segment.id),
             next: match self.segments.next {
                 Next::None | Next::Preparing(_) => None,
-                Next::Naming(named) | Next::Ready(named) => Some(named),
+                Next::AwaitingManifest(id) | Next::Ready(id) => Some(id),
             },
             snapshots: self.snapshots.ids().to_vec(),
         }
     }
 
     /// Takes dead segments out of use, on the background lane.
-    pub(super) fn retire(&mut self, dead: &[manifest::Named]) {
-        let (ops, spared) = self.segments.retire(dead, self.spares_max(dead.len()));
-        self.segments.spares.extend(spared);
+    pub(super) fn retire(&mut self, dead: &[manifest::SegmentId]) {
+        let (ops, new_spares) = self.segments.retire(dead, self.spares_max(dead.len()));
+        self.segments.spares.extend(new_spares);
         self.issue_removal(Directory::Log, ops);
     }
 }

@@ -1,4 +1,6 @@
-//! The log of one server: requests in, disk operations out.
+//! The log of one server, as a state machine: requests go in, and disk operations come out. A *lane* is an ordered disk
+//! queue. A request *settles* when it is complete. The *promise* is the accepted epoch and voter state, and a record's
+//! *chain* is the hash of the log up to that record.
 //!
 //! ```text
 //!  append ─┐                            ┌─ log lane, one request in flight:
@@ -20,15 +22,14 @@ pub(crate) mod set_aside;
 mod snapshots;
 mod work;
 
-use crate::format::as_u64;
-use crate::format::slots;
+use crate::format::{RecordId, as_u64, slots};
 use crate::{
     Directory, DiskOp, DiskTask, File, FreeSpace, Lane, Misuse, Settled, TaskId, Ticket, WalConfig,
 };
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use history::History;
-pub(crate) use room::Room;
+pub(crate) use room::DiskSpace;
 use scrub::Scrub;
 pub use scrub::Scrubbed;
 use segments::{Next, Segments};
@@ -52,7 +53,7 @@ pub struct Wal {
     in_flight: Option<(TaskId, InFlight)>,
     background: VecDeque<(TaskId, Background)>,
     /// Steps to run after the next manifest write. A write is due whenever this is not empty.
-    manifest_wanted: Vec<AfterManifest>,
+    after_next_manifest: Vec<AfterManifest>,
     manifest_sequence: u64,
     promise_sequence: u64,
     is_standalone: bool,
@@ -60,13 +61,13 @@ pub struct Wal {
     segments: Segments,
     snapshots: Snapshots,
     /// The end of the history once everything in the queue is done.
-    tail: (Zxid, Chain),
+    tail: RecordId,
     /// A write buffer that the caller returned for reuse.
     buffer: Vec<u8>,
     /// Memory for the records of the next batch.
     records: Vec<(Ticket, Record)>,
     /// The free space on the volumes.
-    room: Room,
+    room: DiskSpace,
     scrub: Scrub,
 }
 
@@ -76,7 +77,7 @@ const BUFFER_BYTES_MAX: usize = 1 << 20;
 /// Whether the queue may be issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Flush {
-    Gathering,
+    Batching,
     Wanted,
 }
 
@@ -92,7 +93,7 @@ pub(crate) struct Opened {
     pub(crate) snapshots: Vec<SnapshotId>,
     /// Files that are to be removed.
     pub(crate) unfinished: Vec<File>,
-    pub(crate) room: Room,
+    pub(crate) room: DiskSpace,
 }
 
 impl Wal {
@@ -105,17 +106,17 @@ impl Wal {
             settled: VecDeque::new(),
             tasks_issued: 0,
             queue: VecDeque::new(),
-            flush: Flush::Gathering,
+            flush: Flush::Batching,
             in_flight: None,
             background: VecDeque::new(),
-            manifest_wanted: Vec::new(),
+            after_next_manifest: Vec::new(),
             manifest_sequence: opened.manifest_sequence,
             promise_sequence: opened.promise_sequence,
             is_standalone: false,
             history: opened.history,
             segments: opened.segments,
             snapshots: Snapshots::new(opened.snapshots, opened.newest),
-            tail: (tail.zxid, tail.chain),
+            tail: RecordId::new(tail.zxid, tail.chain),
             buffer: Vec::new(),
             records: Vec::new(),
             room: opened.room,
@@ -138,8 +139,8 @@ impl Wal {
     /// When the record does not continue the log. Within a batch, a release build checks only the zxid: the
     /// caller has computed or checked the chain.
     pub fn try_append(&mut self, ticket: Ticket, record: Record) -> Result<(), Misuse> {
-        let (last, chain) = self.tail;
-        let tail @ (zxid, _) = (record.zxid, record.chain);
+        let (zxid, last, chain) = (record.zxid, self.tail.zxid, self.tail.chain);
+        let tail = RecordId::new(record.zxid, record.chain);
         if !last.is_followed_by(zxid) {
             return Err(Misuse::Gap { zxid, last });
         }
@@ -191,7 +192,7 @@ impl Wal {
     /// Queues a truncation without checking it against unfinished snapshots.
     pub(crate) fn queue_truncate(&mut self, ticket: Ticket, to: Zxid) -> Result<(), Misuse> {
         let chain = self.chain_at(to).ok_or(Misuse::NotInLog(to))?;
-        self.tail = (to, chain);
+        self.tail = RecordId::new(to, chain);
         self.queue.push_back(Work::Truncate { ticket, to, chain });
         Ok(())
     }
@@ -211,7 +212,7 @@ impl Wal {
         if !self.queue.is_empty() {
             self.flush = Flush::Wanted;
         }
-        self.pump();
+        self.issue_next();
     }
 
     /// The next task for the disk.
@@ -219,7 +220,7 @@ impl Wal {
         self.tasks.pop_front()
     }
 
-    /// Completes a task with the `bytes` that the disk returned. After a write, a shell may instead pass the cleared
+    /// Completes a task with the `bytes` that the disk returned. After a write, the caller may instead pass the cleared
     /// write buffer for reuse.
     ///
     /// # Errors
@@ -245,15 +246,15 @@ impl Wal {
                 let at = at.ok_or(Misuse::UnknownTask(id))?;
                 let (_, kind) = &tasks[at];
                 let mut before = tasks.iter().take(at);
-                let may_pass = matches!(kind, Background::Removed(_));
-                if !may_pass && before.any(|(_, other)| other.directory() == kind.directory()) {
+                let may_overtake = matches!(kind, Background::Removed(_));
+                if !may_overtake && before.any(|(_, other)| other.directory() == kind.directory()) {
                     return Err(Misuse::TaskOutOfOrder(id));
                 }
                 let (_, kind) = tasks.remove(at).expect("it was just found");
                 self.on_background_done(kind, bytes);
             }
         }
-        self.pump();
+        self.issue_next();
         Ok(())
     }
 
@@ -301,7 +302,7 @@ impl Wal {
                 Work::Truncate { .. } | Work::Promise { .. } | Work::Install { .. } => {}
             }
         }
-        self.history.find(zxid).map(|place| place.chain)
+        self.history.find(zxid).map(|entry| entry.chain)
     }
 
     /// Issues operations for a lane; the completion of the last one is reported.
@@ -339,19 +340,19 @@ impl Wal {
     /// nothing and a later call tries again.
     fn prepare_segment(&mut self, needed: u64) {
         match self.segments.next {
-            Next::Preparing(_) | Next::Naming(_) => return,
-            Next::Ready(named) if named.bytes >= needed => return,
+            Next::Preparing(_) | Next::AwaitingManifest(_) => return,
+            Next::Ready(id) if id.bytes >= needed => return,
             Next::Ready(_) | Next::None => {}
         }
         let Some(bytes) = self.segment_bytes(needed) else {
             return;
         };
-        if let Next::Ready(named) = self.segments.next {
-            self.segments.outgrown = Some(named);
+        if let Next::Ready(id) = self.segments.next {
+            self.segments.too_small = Some(id);
         }
-        let (named, ops) = self.segments.prepare(bytes);
-        self.segments.next = Next::Preparing(named);
-        self.issue_background(ops, Background::Segment(named));
+        let (id, ops) = self.segments.prepare(bytes);
+        self.segments.next = Next::Preparing(id);
+        self.issue_background(ops, Background::Segment(id));
     }
 
     fn on_background_done(&mut self, kind: Background, bytes: Vec<u8>) {
@@ -362,26 +363,28 @@ impl Wal {
             | Background::StagedBytes(_) => {}
             Background::Removed(_) | Background::Segment(_) => self.measure(&bytes),
             Background::StagedComplete(_) | Background::SnapshotComplete { .. } => {
-                self.snapshots.completed();
+                self.snapshots.on_renamed();
                 self.measure(&bytes);
             }
         }
         match kind {
             Background::Removed(_) => self.room.removals -= 1,
-            Background::Segment(named) => {
-                self.segments.next = Next::Naming(named);
-                self.manifest_wanted
-                    .push(AfterManifest::SegmentNamed(named));
+            Background::Segment(id) => {
+                self.segments.next = Next::AwaitingManifest(id);
+                self.after_next_manifest
+                    .push(AfterManifest::SegmentListed(id));
             }
             Background::SnapshotBytes(written) => self.snapshots.backlog_bytes -= written,
             Background::StagedBytes(written) => {
                 self.snapshots.backlog_bytes -= written;
                 self.settled.push_back(Settled::Staged);
             }
-            Background::SnapshotComplete { era, id, meta } => {
-                self.on_snapshot_complete(era, id, meta)
-            }
-            Background::StagedComplete(ticket) => self.staged_is_durable(ticket),
+            Background::SnapshotComplete {
+                install_count,
+                id,
+                meta,
+            } => self.on_snapshot_complete(install_count, id, meta),
+            Background::StagedComplete(ticket) => self.on_staged_durable(ticket),
             Background::Read(ticket) => self.settled.push_back(Settled::Read { ticket, bytes }),
             Background::Scrub(_) => self.on_scrub_read(&bytes),
         }

@@ -26,7 +26,7 @@ const REUSE_BYTES: u64 = 2 << 30;
 
 /// The free space that disks reported, and the removals under way.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Room {
+pub(crate) struct DiskSpace {
     log: Option<Measured>,
     data: Option<Measured>,
     /// Removals under way.
@@ -46,7 +46,7 @@ struct Measured {
 
 /// The inputs of the policy, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Space {
+pub(super) struct Budget {
     /// The free space that the log may use while leaving room for the next snapshot.
     log_share: u64,
     /// The size of the log after the newest snapshot, or of the segment being preallocated if that is larger.
@@ -57,7 +57,7 @@ pub(super) struct Space {
     snapshot: u64,
 }
 
-impl Room {
+impl DiskSpace {
     /// Records a disk's report. `unfinished` is the space that incomplete snapshots already use.
     pub(crate) fn measure(&mut self, free: FreeSpace, unfinished: u64) {
         let measured = |unfinished| Measured {
@@ -88,14 +88,14 @@ impl Room {
     }
 
     /// `None` unless both volumes have reported a limit.
-    pub(super) fn space(&self, snapshot: u64, log_since_snapshot: u64) -> Option<Space> {
+    pub(super) fn budget(&self, snapshot: u64, log_since_snapshot: u64) -> Option<Budget> {
         let (log, data) = (self.log?, self.data?);
         let shared = if log.volume == data.volume {
             snapshot
         } else {
             0
         };
-        Some(Space {
+        Some(Budget {
             log_share: log.bytes.saturating_sub(shared),
             log_since_snapshot,
             data: data.bytes,
@@ -104,7 +104,7 @@ impl Room {
     }
 }
 
-impl Space {
+impl Budget {
     /// Whether files must be removed.
     pub(super) fn is_short(&self) -> bool {
         let is_short = self.is_log_short() || self.data < self.snapshot;
@@ -138,7 +138,7 @@ impl Wal {
     pub fn make_room(&mut self, applied: Zxid, state_bytes: u64) -> bool {
         self.room.state_bytes = state_bytes;
         self.remove_ahead_of_manifest();
-        let Some(space) = self.space().filter(Space::is_short) else {
+        let Some(budget) = self.budget().filter(Budget::is_short) else {
             return false;
         };
         if self.room.removals > 0 || self.drops_snapshots() {
@@ -151,17 +151,17 @@ impl Wal {
         }
         if let Some(oldest) = self.snapshots.drop_oldest() {
             let dropped = AfterManifest::SnapshotsDropped(alloc::vec![oldest]);
-            self.manifest_wanted.push(dropped);
-            self.pump();
+            self.after_next_manifest.push(dropped);
+            self.issue_next();
             self.remove_ahead_of_manifest();
             return false;
         }
         !self.snapshots.is_under_way()
-            && space.has_room_for_snapshot()
+            && budget.has_room_for_snapshot()
             && self.segments.can_purge(applied)
     }
 
-    /// If the log lane waits for space, no manifest can be written, so this removes dropped snapshots without waiting
+    /// If a log write waits for space, no manifest can be written, so this removes dropped snapshots without waiting
     /// for one. Recovery tolerates a missing older snapshot. The newest one in the on-disk manifest must stay, because
     /// recovery would ignore a newer file.
     fn remove_ahead_of_manifest(&mut self) {
@@ -172,17 +172,10 @@ impl Wal {
         let newest = mutant!("newest-named-snapshot-goes-for-space", newest, None);
         let in_flight = match &mut self.in_flight {
             Some((_, InFlight::Manifest(after))) => after.as_mut_slice(),
-            Some((
-                _,
-                InFlight::Append { .. }
-                | InFlight::Promise(_)
-                | InFlight::SetAside(_)
-                | InFlight::Truncate { .. },
-            ))
-            | None => &mut [],
+            Some(_) | None => &mut [],
         };
         let mut removed = Vec::new();
-        for after in in_flight.iter_mut().chain(&mut self.manifest_wanted) {
+        for after in in_flight.iter_mut().chain(&mut self.after_next_manifest) {
             if let AfterManifest::SnapshotsDropped(dropped) = after
                 && newest.is_none_or(|newest| !dropped.contains(&newest))
             {
@@ -196,16 +189,9 @@ impl Wal {
     pub(super) fn drops_snapshots(&self) -> bool {
         let in_flight = match &self.in_flight {
             Some((_, InFlight::Manifest(after))) => after.as_slice(),
-            Some((
-                _,
-                InFlight::Append { .. }
-                | InFlight::Promise(_)
-                | InFlight::SetAside(_)
-                | InFlight::Truncate { .. },
-            ))
-            | None => &[],
+            Some(_) | None => &[],
         };
-        let mut after = in_flight.iter().chain(&self.manifest_wanted);
+        let mut after = in_flight.iter().chain(&self.after_next_manifest);
         after.any(|after| {
             matches!(after, AfterManifest::SnapshotsDropped(dropped) if !dropped.is_empty())
         })
@@ -213,14 +199,14 @@ impl Wal {
 
     /// Whether the log after the newest snapshot, with its queued records, is larger than the space left for it.
     pub fn is_log_space_short(&self) -> bool {
-        self.space().is_some_and(|space| space.is_log_short())
+        self.budget().is_some_and(|space| space.is_log_short())
     }
 
     /// Whether a leader's snapshot of this size would not fit beside the unfinished snapshots.
     pub fn lacks_room_for(&self, snapshot_bytes: u64) -> bool {
         let both = self.snapshots.under_way_bytes() + snapshot_bytes;
-        let space = self.room.space(both, 0);
-        space.is_some_and(|space| !space.has_room_for_snapshot())
+        let budget = self.room.budget(both, 0);
+        budget.is_some_and(|budget| !budget.has_room_for_snapshot())
     }
 
     /// Whether queued requests are blocked until this directory has space.
@@ -259,7 +245,7 @@ impl Wal {
     /// Reports the free space after a task failed for lack of it, so that the log can remove files it no longer needs.
     pub fn on_free_space(&mut self, free: FreeSpace) {
         self.measure(&free.to_bytes());
-        self.pump();
+        self.issue_next();
     }
 
     /// An upper bound on the next snapshot's size. The state cannot have grown by more than the log has.
@@ -275,14 +261,14 @@ impl Wal {
     pub(super) fn segment_bytes(&self, needed: u64) -> Option<u64> {
         let needed = needed.next_multiple_of(4096);
         let usual = self.segments.next_bytes();
-        let Some(space) = self.space() else {
+        let Some(budget) = self.budget() else {
             return Some(usual.max(needed));
         };
-        let bytes = usual.min(space.segment_bytes_max());
+        let bytes = usual.min(budget.segment_bytes_max());
         let bytes = bytes.max(needed).max(WalConfig::SEGMENT_BYTES_MIN);
         let is_freeing_space =
             self.room.removals > 0 || self.drops_snapshots() || self.snapshots.is_being_written();
-        let may_allocate = space.has_room_for_segment(bytes) || !is_freeing_space;
+        let may_allocate = budget.has_room_for_segment(bytes) || !is_freeing_space;
         mutant!("log-takes-the-place-of-the-snapshot", may_allocate, true).then_some(bytes)
     }
 
@@ -291,7 +277,7 @@ impl Wal {
     pub(super) fn spares_max(&self, dead: usize) -> usize {
         // A segment that is being prepared may wait for the space of these.
         let is_preparing = matches!(self.segments.next, Next::Preparing(_));
-        if self.space().is_some_and(|space| space.is_short()) {
+        if self.budget().is_some_and(|budget| budget.is_short()) {
             0
         } else if self.room.is_ample(Directory::Log) {
             SPARES_MAX.max(dead)
@@ -316,10 +302,10 @@ impl Wal {
 
     /// Whether the disks report their free space.
     pub(super) fn has_limits(&self) -> bool {
-        self.space().is_some()
+        self.budget().is_some()
     }
 
-    fn space(&self) -> Option<Space> {
+    fn budget(&self) -> Option<Budget> {
         let snapshot = if self.snapshots.is_under_way() {
             self.snapshots.under_way_bytes()
         } else {
@@ -328,16 +314,11 @@ impl Wal {
         // A segment was sized for the space that was free when its preparation began.
         let preparing = match self.segments.next {
             Next::Preparing(next) => next.bytes,
-            Next::None | Next::Naming(_) | Next::Ready(_) => 0,
+            Next::None | Next::AwaitingManifest(_) | Next::Ready(_) => 0,
         };
-        self.room.space(
-            snapshot,
-            self.log_bytes_since_snapshot().max(zk_types::mutant!(
-                "no-room-for-a-waiting-segment",
-                preparing,
-                0
-            )),
-        )
+        let preparing = mutant!("no-room-for-a-waiting-segment", preparing, 0);
+        let log_bytes = self.log_bytes_since_snapshot().max(preparing);
+        self.room.budget(snapshot, log_bytes)
     }
 }
 
@@ -346,37 +327,40 @@ mod tests {
     use super::*;
 
     const MIB: u64 = 1 << 20;
+    const SHARED: u64 = 1;
+    const SEPARATE: u64 = 2;
 
-    fn reported(log: (u64, u64), data: (u64, u64), unfinished: u64) -> Room {
-        let mut room = Room::default();
-        room.measure(FreeSpace::new(Directory::Log, log.0, log.1), unfinished);
-        room.measure(FreeSpace::new(Directory::Data, data.0, data.1), unfinished);
+    /// The log is on volume `SHARED`. The snapshots are on `volume`, which has `free` bytes left.
+    fn reported(volume: u64, log_free: u64, free: u64, unfinished: u64) -> DiskSpace {
+        let mut room = DiskSpace::default();
+        room.measure(FreeSpace::new(Directory::Log, SHARED, log_free), unfinished);
+        room.measure(FreeSpace::new(Directory::Data, volume, free), unfinished);
         room
     }
 
     #[test]
     fn volumes_without_reports_are_unlimited() {
-        assert_eq!(Room::default().space(1, 1), None);
-        assert!(Room::default().is_ample(Directory::Log));
+        assert_eq!(DiskSpace::default().budget(1, 1), None);
+        assert!(DiskSpace::default().is_ample(Directory::Log));
     }
 
     #[test]
     fn space_is_reserved_for_the_next_snapshot_on_a_shared_volume() {
-        let room = reported((1, 100 * MIB), (1, 100 * MIB), 0);
-        let short = |snapshot, log| room.space(snapshot, log).unwrap().is_short();
+        let room = reported(SHARED, 100 * MIB, 100 * MIB, 0);
+        let short = |snapshot, log| room.budget(snapshot, log).unwrap().is_short();
         assert!(!short(60 * MIB, 40 * MIB));
         assert!(short(60 * MIB, 40 * MIB + 1));
         assert!(short(100 * MIB + 1, 0));
-        let space = room.space(60 * MIB, 0).unwrap();
-        assert!(space.has_room_for_segment(40 * MIB));
-        assert!(!space.has_room_for_segment(40 * MIB + 1));
-        assert_eq!(space.segment_bytes_max(), 5 * MIB);
+        let budget = room.budget(60 * MIB, 0).unwrap();
+        assert!(budget.has_room_for_segment(40 * MIB));
+        assert!(!budget.has_room_for_segment(40 * MIB + 1));
+        assert_eq!(budget.segment_bytes_max(), 5 * MIB);
     }
 
     #[test]
     fn separate_volumes_run_short_independently() {
-        let room = reported((1, 40 * MIB), (2, 60 * MIB), 0);
-        let short = |snapshot, log| room.space(snapshot, log).unwrap().is_short();
+        let room = reported(SEPARATE, 40 * MIB, 60 * MIB, 0);
+        let short = |snapshot, log| room.budget(snapshot, log).unwrap().is_short();
         assert!(!short(60 * MIB, 40 * MIB));
         assert!(short(60 * MIB, 40 * MIB + 1));
         assert!(short(60 * MIB + 1, 0));
@@ -384,9 +368,9 @@ mod tests {
 
     #[test]
     fn space_used_by_an_unfinished_snapshot_is_not_reserved_twice() {
-        let room = reported((1, 70 * MIB), (1, 70 * MIB), 30 * MIB);
-        assert!(!room.space(60 * MIB, 40 * MIB).unwrap().is_short());
-        let apart = reported((1, 70 * MIB), (2, 70 * MIB), 30 * MIB);
-        assert!(apart.space(60 * MIB, 70 * MIB + 1).unwrap().is_short());
+        let room = reported(SHARED, 70 * MIB, 70 * MIB, 30 * MIB);
+        assert!(!room.budget(60 * MIB, 40 * MIB).unwrap().is_short());
+        let apart = reported(SEPARATE, 70 * MIB, 70 * MIB, 30 * MIB);
+        assert!(apart.budget(60 * MIB, 70 * MIB + 1).unwrap().is_short());
     }
 }

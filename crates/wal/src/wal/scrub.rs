@@ -1,4 +1,4 @@
-//! Rereads the snapshots and the log while the server runs, one background read at a time.
+//! The *scrub* detects corruption early by rereading the snapshots and the log, one background read at a time.
 
 mod check;
 
@@ -162,7 +162,7 @@ impl Wal {
             .corrupt_segments
             .retain(|generation, _| segments.find(*generation).is_some());
         let live = segments.live.iter();
-        let live = live.map(|segment| Target::Segment(segment.named.generation));
+        let live = live.map(|segment| Target::Segment(segment.id.generation));
         live.chain(ids.iter().copied().map(Target::Snapshot))
             .collect()
     }
@@ -188,9 +188,9 @@ impl Wal {
         });
         (start.after < last).then(|| {
             // The offsets of records before the newest snapshot are not known.
-            let place = self.history.find(last);
+            let entry = self.history.find(last);
             let end = Position {
-                offset: place.map_or(segment.named.bytes, |place| segment.offset(place.end)),
+                offset: entry.map_or(segment.id.bytes, |entry| segment.offset(entry.end)),
                 after: last,
             };
             Check::of_segment(self.storage_id, generation, start, end)

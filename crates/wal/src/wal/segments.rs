@@ -1,9 +1,9 @@
-//! Tracks the live segments, the preallocated next segment, and spares for reuse.
+//! Tracks the log's segment files: the live ones, the preallocated next one, and *spares* (old files kept for reuse). A
+//! *generation* is a segment's file number. A *cut* ends the log at a record, as a truncation or a restart does.
 
-use crate::format::as_u64;
-use crate::format::manifest::Named;
-use crate::format::names;
+use crate::format::manifest::SegmentId;
 use crate::format::segment::HEADER_BYTES;
+use crate::format::{RecordId, as_u64, names};
 use crate::{Directory, DiskOp, WalConfig};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -21,22 +21,22 @@ const GROWTH: u64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Segment {
-    pub(crate) named: Named,
+    pub(crate) id: SegmentId,
     /// The last record before it.
     pub(crate) previous: Zxid,
-    /// Where its first frame starts, counted as in [`super::history::Place`].
+    /// Where its first frame starts, counted as in [`super::history::IndexEntry`].
     pub(crate) start: u64,
-    pub(crate) rest: Rest,
+    pub(crate) unused: UnusedSpace,
 }
 
 /// The contents of a segment after its last frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rest {
+pub(crate) enum UnusedSpace {
     /// Zeros, or bytes of an earlier use of the file.
     Clean,
     /// Possibly truncated frames. Their incarnation identifies them only until the next cut, so they must be zeroed
     /// before the log rolls to another segment.
-    Dead,
+    Stale,
 }
 
 impl Segment {
@@ -52,18 +52,18 @@ pub(crate) enum Next {
     /// Nothing is under way.
     None,
     /// It is being zero-filled or renamed.
-    Preparing(Named),
+    Preparing(SegmentId),
     /// It is on the disk, and the manifest does not name it yet.
-    Naming(Named),
+    AwaitingManifest(SegmentId),
     /// It may be written.
-    Ready(Named),
+    Ready(SegmentId),
 }
 
 impl Next {
-    pub(crate) fn named(self) -> Option<Named> {
+    pub(crate) fn id(self) -> Option<SegmentId> {
         match self {
             Next::None => None,
-            Next::Preparing(named) | Next::Naming(named) | Next::Ready(named) => Some(named),
+            Next::Preparing(id) | Next::AwaitingManifest(id) | Next::Ready(id) => Some(id),
         }
     }
 }
@@ -79,12 +79,12 @@ pub(crate) struct Segments {
     /// How often the log was cut.
     pub(crate) incarnation: u32,
     /// The last record that the latest cut kept.
-    pub(crate) cut: (Zxid, Chain),
+    pub(crate) cut: RecordId,
     /// The segments of the log, oldest first; records are appended to the last.
     pub(crate) live: VecDeque<Segment>,
     pub(crate) next: Next,
-    /// A prepared segment that was too short for the next record; retired once its successor is named.
-    pub(crate) outgrown: Option<Named>,
+    /// A prepared segment that was too short for the next record; retired once its successor is listed.
+    pub(crate) too_small: Option<SegmentId>,
     /// Generations of the spares, all of the usual length.
     pub(crate) spares: Vec<u64>,
 }
@@ -93,45 +93,51 @@ impl Segments {
     /// Bytes that can still be appended to the current segment after `end`.
     pub(crate) fn room(&self, end: u64) -> u64 {
         self.live.back().map_or(0, |segment| {
-            segment.named.bytes.saturating_sub(segment.offset(end))
+            segment.id.bytes.saturating_sub(segment.offset(end))
         })
     }
 
     /// The index of a segment in `live`.
     pub(crate) fn find(&self, generation: u64) -> Option<usize> {
         let mut live = self.live.iter();
-        live.position(|segment| segment.named.generation == generation)
+        live.position(|segment| segment.id.generation == generation)
+    }
+
+    fn record_cut(&mut self, zxid: Zxid, chain: Chain) {
+        let next = self.incarnation.checked_add(1);
+        self.incarnation = next.expect("the log is cut rarely");
+        self.cut = RecordId::new(zxid, chain);
     }
 
     /// Cuts the log after `to`, and returns the segments that became dead.
-    pub(crate) fn cut(&mut self, to: Zxid, chain: Chain) -> Vec<Named> {
-        self.incarnation = self
-            .incarnation
-            .checked_add(1)
-            .expect("the log is cut rarely");
-        self.cut = (to, chain);
+    pub(crate) fn cut(&mut self, to: Zxid, chain: Chain) -> Vec<SegmentId> {
+        self.record_cut(to, chain);
         let mut dead = Vec::new();
         // A segment that begins exactly at the cut is dead, too: its header is of the old incarnation.
         while let Some(segment) = self.live.pop_back_if(|segment| segment.previous >= to) {
-            dead.push(segment.named);
+            dead.push(segment.id);
         }
         if let Some(segment) = self.live.back_mut() {
-            segment.rest = Rest::Dead;
+            segment.unused = UnusedSpace::Stale;
         }
         dead
     }
 
     /// The operations that zero any truncated frames after position `end` in the current segment.
-    pub(crate) fn seal(&self, end: u64) -> Vec<DiskOp> {
+    pub(crate) fn zero_stale_frames(&self, end: u64) -> Vec<DiskOp> {
         let Some(segment) = self.live.back() else {
             return Vec::new();
         };
-        let rest = mutant!("dead-rest-survives-roll", segment.rest, Rest::Clean);
+        let unused = mutant!(
+            "dead-rest-survives-roll",
+            segment.unused,
+            UnusedSpace::Clean
+        );
         let room = usize::try_from(self.room(end)).expect("a segment fits in memory");
-        if rest == Rest::Clean || room == 0 {
+        if unused == UnusedSpace::Clean || room == 0 {
             return Vec::new();
         }
-        let file = names::segment(segment.named.generation);
+        let file = names::segment(segment.id.generation);
         let (offset, bytes) = (segment.offset(end), alloc::vec![0; room]);
         let write = DiskOp::Write {
             file: file.clone(),
@@ -142,17 +148,13 @@ impl Segments {
     }
 
     /// Restarts the log after `base` in an unwritten segment, and returns all old segments.
-    pub(crate) fn restart(&mut self, base: Zxid, chain: Chain) -> Vec<Named> {
-        let dead = self.live.drain(..).map(|segment| segment.named).collect();
-        self.incarnation = self
-            .incarnation
-            .checked_add(1)
-            .expect("the log is cut rarely");
-        self.cut = (base, chain);
+    pub(crate) fn restart(&mut self, base: Zxid, chain: Chain) -> Vec<SegmentId> {
+        let dead = self.live.drain(..).map(|segment| segment.id).collect();
+        self.record_cut(base, chain);
         let unwritten = self
             .next
-            .named()
-            .map_or(self.next_generation, |named| named.generation);
+            .id()
+            .map_or(self.next_generation, |id| id.generation);
         self.floor_generation =
             mutant!("old-log-survives-install", unwritten, self.floor_generation);
         dead
@@ -163,36 +165,36 @@ impl Segments {
     pub(crate) fn next_bytes(&self) -> u64 {
         let grown = match self.live.back() {
             None => (self.bytes / FIRST_SEGMENT_DIVISOR).next_multiple_of(4096),
-            Some(current) => current.named.bytes.saturating_mul(GROWTH),
+            Some(current) => current.id.bytes.saturating_mul(GROWTH),
         };
         grown.clamp(WalConfig::SEGMENT_BYTES_MIN.min(self.bytes), self.bytes)
     }
 
     /// Whether a segment of at least `needed` bytes is ready.
     pub(crate) fn can_roll(&self, needed: u64) -> bool {
-        matches!(self.next, Next::Ready(named) if named.bytes >= needed)
+        matches!(self.next, Next::Ready(id) if id.bytes >= needed)
     }
 
     /// Makes the next segment current, if it is ready. `previous` is the last record before it.
-    pub(crate) fn roll(&mut self, previous: Zxid, start: u64) -> Option<Named> {
-        let Next::Ready(named) = self.next else {
+    pub(crate) fn roll(&mut self, previous: Zxid, start: u64) -> Option<SegmentId> {
+        let Next::Ready(id) = self.next else {
             return None;
         };
         self.next = Next::None;
         self.live.push_back(Segment {
-            named,
+            id,
             previous,
             start,
-            rest: Rest::Clean,
+            unused: UnusedSpace::Clean,
         });
-        Some(named)
+        Some(id)
     }
 
     /// Assigns a generation to a new segment, and returns the operations that create its file.
-    pub(crate) fn prepare(&mut self, bytes: u64) -> (Named, Vec<DiskOp>) {
+    pub(crate) fn prepare(&mut self, bytes: u64) -> (SegmentId, Vec<DiskOp>) {
         let generation = self.next_generation;
         self.next_generation += 1;
-        let named = Named { generation, bytes };
+        let id = SegmentId { generation, bytes };
         let file = names::segment(generation);
         let spare = if bytes == self.bytes {
             self.spares.pop()
@@ -211,23 +213,23 @@ impl Segments {
             ],
             None => alloc::vec![DiskOp::Allocate { file, bytes }],
         };
-        (named, ops)
+        (id, ops)
     }
 
     /// The operations that turn dead segments into spares, up to `spares_max` in total, and remove the rest. Also
     /// returns the generations of the new spares.
-    pub(crate) fn retire(&self, dead: &[Named], spares_max: usize) -> (Vec<DiskOp>, Vec<u64>) {
+    pub(crate) fn retire(&self, dead: &[SegmentId], spares_max: usize) -> (Vec<DiskOp>, Vec<u64>) {
         let mut ops = Vec::new();
-        let mut spared = Vec::new();
-        for named in dead {
-            let file = names::segment(named.generation);
-            let kept = self.spares.len() + spared.len() < spares_max
-                && !self.spares.contains(&named.generation);
-            if kept && named.bytes == self.bytes {
-                spared.push(named.generation);
+        let mut new_spares = Vec::new();
+        for id in dead {
+            let file = names::segment(id.generation);
+            let kept = self.spares.len() + new_spares.len() < spares_max
+                && !self.spares.contains(&id.generation);
+            if kept && id.bytes == self.bytes {
+                new_spares.push(id.generation);
                 ops.push(DiskOp::Rename {
                     from: file,
-                    to: names::spare(named.generation),
+                    to: names::spare(id.generation),
                 });
             } else {
                 ops.push(DiskOp::Remove { file });
@@ -238,7 +240,7 @@ impl Segments {
                 directory: Directory::Log,
             });
         }
-        (ops, spared)
+        (ops, new_spares)
     }
 
     /// Makes the next manifest invalidate the segments before the one that holds `oldest`, so that they can be removed
@@ -246,7 +248,7 @@ impl Segments {
     pub(crate) fn raise_floor(&mut self, oldest: Zxid) {
         let holder = self.live.iter().rfind(|segment| segment.previous < oldest);
         if let Some(holder) = holder {
-            self.floor_generation = self.floor_generation.max(holder.named.generation);
+            self.floor_generation = self.floor_generation.max(holder.id.generation);
         }
     }
 
@@ -266,20 +268,20 @@ impl Segments {
     }
 
     /// Removes and returns the segments that hold nothing after `oldest`.
-    pub(crate) fn purge(&mut self, oldest: Zxid) -> Vec<Named> {
+    pub(crate) fn purge(&mut self, oldest: Zxid) -> Vec<SegmentId> {
         let is_before = |later: &&Segment| later.previous <= oldest;
         let count = self.live.iter().skip(1).take_while(is_before).count();
         let dead = self.live.drain(..count);
-        dead.map(|segment| segment.named).collect()
+        dead.map(|segment| segment.id).collect()
     }
 
     /// The bytes of all segments and spares.
     pub(crate) fn all_bytes(&self) -> u64 {
-        let live: u64 = self.live.iter().map(|segment| segment.named.bytes).sum();
-        let ahead: u64 = [self.next.named(), self.outgrown]
+        let live: u64 = self.live.iter().map(|segment| segment.id.bytes).sum();
+        let ahead: u64 = [self.next.id(), self.too_small]
             .iter()
             .flatten()
-            .map(|named| named.bytes)
+            .map(|id| id.bytes)
             .sum();
         live + ahead + as_u64(self.spares.len()) * self.bytes
     }

@@ -1,4 +1,5 @@
-//! Empties the log and keeps its files under other names.
+//! *Sets aside* a history that has diverged from the ensemble's: empties the log, and keeps its files under other names
+//! for the operator. The manifest is the list of valid files, and the promise is the accepted epoch.
 //!
 //! 1. Copies of the identity and the manifest are written. The manifest's copy has a temporary name.
 //! 2. The manifest is replaced by an empty one.
@@ -9,11 +10,11 @@
 //! first, so no crash loses a file.
 
 use super::Wal;
-use super::history::{History, Place};
+use super::history::{History, IndexEntry};
 use super::log_lane::Issued;
 use super::work::{InFlight, Work};
 use crate::format::manifest::{self, Manifest};
-use crate::format::{identity, names};
+use crate::format::{RecordId, identity, names};
 use crate::{DataIdentity, Directory, DiskOp, File, Ticket};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -27,8 +28,8 @@ impl Wal {
     pub fn set_aside(&mut self, ticket: Ticket) -> String {
         self.abandon_snapshot();
         self.abandon_staged();
-        let prefix = names::set_aside_prefix(self.tail.0, self.segments.incarnation);
-        self.tail = (Zxid::ZERO, Chain::default());
+        let prefix = names::set_aside_prefix(self.tail.zxid, self.segments.incarnation);
+        self.tail = RecordId::ZERO;
         self.queue.push_back(Work::SetAside {
             ticket,
             prefix: prefix.clone(),
@@ -41,11 +42,11 @@ impl Wal {
             self.queue.push_front(Work::SetAside { ticket, prefix });
             return Issued::Waiting;
         }
-        let mut ops = self.copy_small_files(&prefix);
+        let mut ops = self.copy_metadata_files(&prefix);
         let (zxid, chain, end) = (Zxid::ZERO, Chain::default(), self.history.tail().end);
-        self.history = History::starting_at(Place { zxid, chain, end });
+        self.history = History::starting_at(IndexEntry { zxid, chain, end });
         let segments = self.segments.restart(zxid, chain).into_iter();
-        let segments = segments.map(|named| names::segment(named.generation));
+        let segments = segments.map(|id| names::segment(id.generation));
         let snapshots = self.snapshots.clear().into_iter().map(names::snapshot);
         ops.extend(self.manifest_ops());
         ops.extend(renames(&prefix, segments.chain(snapshots).collect()));
@@ -53,7 +54,7 @@ impl Wal {
         Issued::Yes
     }
 
-    fn copy_small_files(&self, prefix: &str) -> Vec<DiskOp> {
+    fn copy_metadata_files(&self, prefix: &str) -> Vec<DiskOp> {
         let (server, storage_id) = (self.config.me, self.storage_id);
         let identity = identity::encode(DataIdentity { server, storage_id });
         let copy = names::set_aside(prefix, &names::identity());

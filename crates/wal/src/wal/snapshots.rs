@@ -1,17 +1,19 @@
-//! Writes this server's own snapshots, stages and installs a leader's, and removes old ones.
+//! Writes *local* snapshots of this server's state, and removes old ones. A leader's snapshot is first *staged* in a
+//! temporary file, and then *installed* in place of the whole log. A snapshot is valid once the manifest lists it. A
+//! request *settles* when its completion is reported.
 
 mod base;
 
 use super::Wal;
-use super::work::{AfterManifest, Background, Era, InFlight, Staged, Work};
-use crate::format::{as_u64, names};
+use super::work::{AfterManifest, Background, InFlight, InstallCount, Staged, Work};
+use crate::format::{RecordId, as_u64, names};
 use crate::snapshot::{SnapshotWriter, Unread};
 use crate::{Directory, DiskOp, File, Misuse, Settled, SnapshotReader, Ticket};
 use alloc::vec::Vec;
 use zk_types::{SnapshotId, SnapshotMeta, Zxid, mutant};
 
 /// The sync interval for a local snapshot. It is small, because a log sync also waits for these unsynced bytes.
-const OWN_SYNC_BYTES: u64 = 128 << 10;
+const LOCAL_SYNC_BYTES: u64 = 128 << 10;
 
 /// The sync interval once the snapshot outgrows its recycled file, and each sync needs a journal commit.
 const GROWTH_SYNC_BYTES: u64 = 512 << 10;
@@ -25,26 +27,26 @@ pub(super) struct Snapshots {
     /// Oldest first.
     ids: Vec<SnapshotId>,
     newest: Option<(SnapshotId, SnapshotMeta)>,
-    own: Option<Own>,
+    local: Option<LocalSnapshot>,
     /// The length of a finished snapshot that waits for its final sync and rename.
     completing: Option<u64>,
     /// The last record in the newest finished local snapshot.
     finished: Zxid,
     incoming: Option<Incoming>,
-    era: Era,
+    install_count: InstallCount,
     /// The length of the recycled file that the next local snapshot overwrites; too high if an operator removed it.
-    room_bytes: u64,
+    recycled_bytes: u64,
     pub(super) backlog_bytes: u64,
 }
 
 /// An unfinished snapshot of this server's own state.
 #[derive(Clone, Debug)]
-struct Own {
+struct LocalSnapshot {
     meta: SnapshotMeta,
     writer: SnapshotWriter,
     unsynced_bytes: u64,
-    /// The era in which it began.
-    era: Era,
+    /// The count when the snapshot began. A later install makes the snapshot obsolete.
+    install_count: InstallCount,
     /// Its final length, at most.
     bytes_max: u64,
 }
@@ -56,14 +58,8 @@ struct Incoming {
     reader: SnapshotReader,
     length: u64,
     unsynced_bytes: u64,
-    flaw: Flaw,
-}
-
-/// Whether a staged snapshot has a gap or invalid bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Flaw {
-    None,
-    Found,
+    /// Whether the received bytes have a gap or are corrupt.
+    is_invalid: bool,
 }
 
 impl Snapshots {
@@ -71,12 +67,12 @@ impl Snapshots {
         Snapshots {
             ids,
             newest,
-            own: None,
+            local: None,
             completing: None,
             finished: Zxid::ZERO,
             incoming: None,
-            era: Era(0),
-            room_bytes: 0,
+            install_count: InstallCount(0),
+            recycled_bytes: 0,
             backlog_bytes: 0,
         }
     }
@@ -86,19 +82,21 @@ impl Snapshots {
     }
 
     pub(super) fn all_bytes(&self) -> u64 {
-        let written = self.own.as_ref().map_or(0, |own| own.writer.length());
-        let named: u64 = self.ids.iter().map(|id| id.bytes).sum();
-        named + self.room_bytes.max(written)
+        let written = self.local.as_ref().map_or(0, |local| local.writer.length());
+        let listed: u64 = self.ids.iter().map(|id| id.bytes).sum();
+        listed + self.recycled_bytes.max(written)
     }
 
     /// The last record that a local snapshot covers, including an unfinished one.
     pub(super) fn covered(&self) -> Zxid {
-        self.own.as_ref().map_or(self.finished, |own| own.meta.zxid)
+        self.local
+            .as_ref()
+            .map_or(self.finished, |local| local.meta.zxid)
     }
 
     /// Whether an unfinished snapshot will shorten the log.
     pub(super) fn is_being_written(&self) -> bool {
-        self.own.is_some() || self.completing.is_some()
+        self.local.is_some() || self.completing.is_some()
     }
 
     /// Whether a snapshot is being written or received.
@@ -108,29 +106,29 @@ impl Snapshots {
 
     /// The final length of unfinished snapshots, at most.
     pub(super) fn under_way_bytes(&self) -> u64 {
-        let own = self
-            .own
+        let local = self
+            .local
             .as_ref()
-            .map_or(0, |own| own.bytes_max.max(own.writer.length()));
+            .map_or(0, |local| local.bytes_max.max(local.writer.length()));
         let incoming = self
             .incoming
             .as_ref()
             .map_or(0, |incoming| incoming.id.bytes);
-        own + self.completing.unwrap_or(0) + incoming
+        local + self.completing.unwrap_or(0) + incoming
     }
 
     /// The bytes of unfinished snapshots on the disk.
     pub(super) fn unfinished_bytes(&self) -> u64 {
-        let own = self.own.as_ref().map_or(0, |own| own.writer.length());
+        let local = self.local.as_ref().map_or(0, |local| local.writer.length());
         let incoming = self.incoming.as_ref().map_or(0, |incoming| incoming.length);
-        let submitted = own + self.completing.unwrap_or(0) + incoming;
+        let submitted = local + self.completing.unwrap_or(0) + incoming;
         submitted
             .saturating_sub(self.backlog_bytes)
-            .max(self.room_bytes)
+            .max(self.recycled_bytes)
     }
 
     /// Records that a finished snapshot was renamed to its final name.
-    pub(super) fn completed(&mut self) {
+    pub(super) fn on_renamed(&mut self) {
         self.completing = None;
     }
 
@@ -144,14 +142,14 @@ impl Snapshots {
     pub(super) fn replace_all(&mut self, id: SnapshotId) -> Vec<SnapshotId> {
         let mut dropped = core::mem::replace(&mut self.ids, alloc::vec![id]);
         dropped.retain(|old| *old != id);
-        self.era.0 += 1;
+        self.install_count.0 += 1;
         dropped
     }
 
     /// Forgets all snapshots, and returns them.
     pub(super) fn clear(&mut self) -> Vec<SnapshotId> {
         (self.newest, self.finished) = (None, Zxid::ZERO);
-        self.era.0 += 1;
+        self.install_count.0 += 1;
         core::mem::take(&mut self.ids)
     }
 
@@ -184,16 +182,16 @@ impl Wal {
         if self.chain_at(meta.zxid).is_none() {
             return Err(Misuse::NotInLog(meta.zxid));
         }
-        self.begin_own(meta)
+        self.begin_local(meta)
     }
 
     /// Starts a snapshot without checking it against queued requests.
-    pub(crate) fn begin_own(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
-        let place = self.history.find(meta.zxid);
-        if place.ok_or(Misuse::NotInLog(meta.zxid))?.chain != meta.chain {
+    pub(crate) fn begin_local(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
+        let entry = self.history.find(meta.zxid);
+        if entry.ok_or(Misuse::NotInLog(meta.zxid))?.chain != meta.chain {
             return Err(Misuse::OtherHistory(meta.zxid));
         }
-        self.open_own(meta)
+        self.open_local(meta)
     }
 
     fn is_installing(&self) -> bool {
@@ -203,19 +201,19 @@ impl Wal {
         is_being_written || self.queue.iter().any(is_queued)
     }
 
-    fn open_own(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
-        if self.snapshots.own.is_some() {
+    fn open_local(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
+        if self.snapshots.local.is_some() {
             return Err(Misuse::SnapshotOpen);
         }
         let (writer, header) = SnapshotWriter::begin(&meta);
-        self.snapshots.own = Some(Own {
+        self.snapshots.local = Some(LocalSnapshot {
             meta,
             writer,
             unsynced_bytes: 0,
-            era: self.snapshots.era,
+            install_count: self.snapshots.install_count,
             bytes_max: self.next_snapshot_bytes(),
         });
-        self.write_own(0, header);
+        self.write_local(0, header);
         Ok(())
     }
 
@@ -224,18 +222,25 @@ impl Wal {
     /// # Errors
     /// When none is open.
     pub fn try_snapshot_chunk(&mut self, body: &[u8]) -> Result<(), Misuse> {
-        let own = self.snapshots.own.as_mut().ok_or(Misuse::NoSnapshotOpen)?;
-        let offset = own.writer.length();
-        let bytes = own.writer.chunk(body);
-        let sync_bytes = if own.writer.length() <= self.snapshots.room_bytes {
-            OWN_SYNC_BYTES
+        let local = self
+            .snapshots
+            .local
+            .as_mut()
+            .ok_or(Misuse::NoSnapshotOpen)?;
+        let offset = local.writer.length();
+        let bytes = local.writer.chunk(body);
+        let sync_bytes = if local.writer.length() <= self.snapshots.recycled_bytes {
+            LOCAL_SYNC_BYTES
         } else {
             GROWTH_SYNC_BYTES
         };
-        let sync = sync_is_due(&mut own.unsynced_bytes, bytes.len(), sync_bytes);
+        let needs_sync = add_unsynced(&mut local.unsynced_bytes, bytes.len(), sync_bytes);
         if !bytes.is_empty() {
-            self.write_own(offset, bytes);
-            self.issue_unreported(sync_ops(sync, names::snapshot_unfinished()));
+            self.write_local(offset, bytes);
+            if needs_sync {
+                let file = names::snapshot_unfinished();
+                self.issue_unreported(alloc::vec![DiskOp::Sync { file }]);
+            }
         }
         Ok(())
     }
@@ -246,25 +251,31 @@ impl Wal {
     /// # Errors
     /// When none is open.
     pub fn try_finish_snapshot(&mut self) -> Result<(), Misuse> {
-        let Own {
-            meta, writer, era, ..
-        } = self.snapshots.own.take().ok_or(Misuse::NoSnapshotOpen)?;
+        let local = self.snapshots.local.take().ok_or(Misuse::NoSnapshotOpen)?;
+        let (meta, writer, install_count) = (local.meta, local.writer, local.install_count);
         self.snapshots.finished = meta.zxid;
         let offset = writer.length();
         let (id, footer) = writer.finish();
-        self.write_own(offset, footer);
-        self.snapshots.room_bytes = 0;
+        self.write_local(offset, footer);
+        self.snapshots.recycled_bytes = 0;
         self.snapshots.completing = Some(id.bytes);
-        let ops = complete(names::snapshot_unfinished(), id);
-        self.issue_background(ops, Background::SnapshotComplete { era, id, meta });
+        let ops = sync_and_rename(names::snapshot_unfinished(), id);
+        self.issue_background(
+            ops,
+            Background::SnapshotComplete {
+                install_count,
+                id,
+                meta,
+            },
+        );
         Ok(())
     }
 
     /// Abandons the open snapshot, if any, as [`Wal::install`] does. The next snapshot reuses its file.
     pub fn abandon_snapshot(&mut self) {
-        if let Some(own) = self.snapshots.own.take() {
-            let room_bytes = &mut self.snapshots.room_bytes;
-            *room_bytes = (*room_bytes).max(own.writer.length());
+        if let Some(local) = self.snapshots.local.take() {
+            let recycled_bytes = &mut self.snapshots.recycled_bytes;
+            *recycled_bytes = (*recycled_bytes).max(local.writer.length());
         }
     }
 
@@ -282,7 +293,7 @@ impl Wal {
                 reader: SnapshotReader::new(),
                 length: 0,
                 unsynced_bytes: 0,
-                flaw: Flaw::None,
+                is_invalid: false,
             });
         }
         let Some(incoming) = &mut self.snapshots.incoming else {
@@ -290,17 +301,20 @@ impl Wal {
         };
         let continues = incoming.id == id && incoming.length == offset;
         if !continues || incoming.reader.push(bytes, &mut Unread).is_err() {
-            incoming.flaw = Flaw::Found;
+            incoming.is_invalid = true;
         }
-        if incoming.flaw == Flaw::Found || bytes.is_empty() {
+        if incoming.is_invalid || bytes.is_empty() {
             return self.settled.push_back(Settled::Staged);
         }
         let length = as_u64(bytes.len());
         incoming.length += length;
-        let sync = sync_is_due(&mut incoming.unsynced_bytes, bytes.len(), STAGED_SYNC_BYTES);
+        let needs_sync = add_unsynced(&mut incoming.unsynced_bytes, bytes.len(), STAGED_SYNC_BYTES);
         let written = Background::StagedBytes(length);
         self.write_snapshot(names::staged(), offset, bytes.to_vec(), written);
-        self.issue_unreported(sync_ops(sync, names::staged()));
+        if needs_sync {
+            let file = names::staged();
+            self.issue_unreported(alloc::vec![DiskOp::Sync { file }]);
+        }
     }
 
     /// Abandons a partly received snapshot, because the server caught up from the log instead.
@@ -313,8 +327,8 @@ impl Wal {
 
     /// Stages a leader's snapshot in the file kept for the next local snapshot, to save disk space.
     fn recycle_for_staging(&mut self) {
-        if self.snapshots.own.is_none() {
-            self.snapshots.room_bytes = 0;
+        if self.snapshots.local.is_none() {
+            self.snapshots.recycled_bytes = 0;
             self.issue_unreported(alloc::vec![DiskOp::Recycle {
                 from: names::snapshot_unfinished(),
                 to: names::staged(),
@@ -331,7 +345,7 @@ impl Wal {
     pub fn install(&mut self, ticket: Ticket, id: SnapshotId, meta: &SnapshotMeta) {
         self.abandon_snapshot();
         let is_valid = self.snapshots.incoming.take().is_some_and(|incoming| {
-            incoming.flaw == Flaw::None
+            !incoming.is_invalid
                 && incoming.reader.finished() == Some(id)
                 && incoming.reader.meta() == Some(meta)
         });
@@ -344,18 +358,18 @@ impl Wal {
             return;
         }
         self.issue_background(
-            complete(names::staged(), id),
+            sync_and_rename(names::staged(), id),
             Background::StagedComplete(ticket),
         );
         self.snapshots.completing = Some(id.bytes);
         self.snapshots.finished = Zxid::ZERO;
-        self.tail = (meta.zxid, meta.chain);
+        self.tail = RecordId::new(meta.zxid, meta.chain);
         let meta = meta.clone();
         self.queue.push_back(Work::Install {
             ticket,
             id,
             meta,
-            staged: Staged::Moving,
+            staged: Staged::Syncing,
         });
     }
 
@@ -384,8 +398,13 @@ impl Wal {
     }
 
     /// Adds a complete local snapshot to the next manifest, unless an install has made it obsolete.
-    pub(super) fn on_snapshot_complete(&mut self, era: Era, id: SnapshotId, meta: SnapshotMeta) {
-        if era != self.snapshots.era {
+    pub(super) fn on_snapshot_complete(
+        &mut self,
+        install_count: InstallCount,
+        id: SnapshotId,
+        meta: SnapshotMeta,
+    ) {
+        if install_count != self.snapshots.install_count {
             if !self.snapshots.ids.contains(&id) {
                 self.remove_snapshots(&[id]);
             }
@@ -397,8 +416,8 @@ impl Wal {
         if mutant!("snapshot-gone-before-the-next", false, true) {
             self.remove_snapshots(&core::mem::take(&mut dropped));
         }
-        self.manifest_wanted
-            .push(AfterManifest::SnapshotNamed { id, meta, dropped });
+        self.after_next_manifest
+            .push(AfterManifest::SnapshotListed { id, meta, dropped });
     }
 
     /// Settles a snapshot that the manifest now lists, and removes the files that it made obsolete.
@@ -432,11 +451,11 @@ impl Wal {
     pub(super) fn remove_snapshots(&mut self, ids: &[SnapshotId]) {
         let mut ids = ids.iter();
         let mut ops = Vec::new();
-        if self.snapshots.own.is_none()
+        if self.snapshots.local.is_none()
             && self.room.is_ample(Directory::Data)
             && let Some(id) = ids.next()
         {
-            self.snapshots.room_bytes = id.bytes;
+            self.snapshots.recycled_bytes = id.bytes;
             ops.push(DiskOp::Recycle {
                 from: names::snapshot(*id),
                 to: names::snapshot_unfinished(),
@@ -453,7 +472,7 @@ impl Wal {
         self.issue_removal(Directory::Data, ops);
     }
 
-    pub(super) fn staged_is_durable(&mut self, done: Ticket) {
+    pub(super) fn on_staged_durable(&mut self, done: Ticket) {
         for work in &mut self.queue {
             if let Work::Install { ticket, staged, .. } = work
                 && *ticket == done
@@ -463,7 +482,7 @@ impl Wal {
         }
     }
 
-    fn write_own(&mut self, offset: u64, bytes: Vec<u8>) {
+    fn write_local(&mut self, offset: u64, bytes: Vec<u8>) {
         let written = Background::SnapshotBytes(as_u64(bytes.len()));
         self.write_snapshot(names::snapshot_unfinished(), offset, bytes, written);
     }
@@ -480,7 +499,7 @@ impl Wal {
 }
 
 /// Syncs a snapshot, then renames it, so that a file with a final name is always durable.
-fn complete(unfinished: File, id: SnapshotId) -> Vec<DiskOp> {
+fn sync_and_rename(unfinished: File, id: SnapshotId) -> Vec<DiskOp> {
     let end = DiskOp::Truncate {
         file: unfinished.clone(),
         bytes: mutant!("snapshot-end-not-cut", id.bytes, u64::MAX),
@@ -499,24 +518,12 @@ fn complete(unfinished: File, id: SnapshotId) -> Vec<DiskOp> {
     )
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SyncDue {
-    No,
-    Yes,
-}
-
-fn sync_is_due(unsynced_bytes: &mut u64, more: usize, due: u64) -> SyncDue {
-    *unsynced_bytes += as_u64(more);
-    if *unsynced_bytes < due {
-        return SyncDue::No;
+/// Counts written bytes. Returns true, and resets the count, when it is time to sync.
+fn add_unsynced(unsynced_bytes: &mut u64, written: usize, limit: u64) -> bool {
+    *unsynced_bytes += as_u64(written);
+    let needs_sync = *unsynced_bytes >= limit;
+    if needs_sync {
+        *unsynced_bytes = 0;
     }
-    *unsynced_bytes = 0;
-    SyncDue::Yes
-}
-
-fn sync_ops(due: SyncDue, file: File) -> Vec<DiskOp> {
-    match due {
-        SyncDue::No => Vec::new(),
-        SyncDue::Yes => alloc::vec![DiskOp::Sync { file }],
-    }
+    needs_sync
 }

@@ -1,15 +1,16 @@
-//! Requests that wait for the disk, and operations in flight.
+//! The log's queued and in-flight requests. A *lane* is an ordered disk queue: the log lane has the writes that
+//! acknowledgements wait for, and background lanes have the rest. A `Ticket` is the caller's ID for a request.
 
 use crate::format::frame::frame_bytes;
-use crate::format::manifest::Named;
+use crate::format::manifest::SegmentId;
 use crate::{Directory, Ticket};
 use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::{Chain, Promise, Record, SnapshotId, SnapshotMeta, Zxid};
 
-/// Counts installs. A local snapshot that began in an earlier era is obsolete.
+/// Counts installs of leaders' snapshots. A local snapshot that began before the latest install is obsolete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Era(pub(crate) u64);
+pub(crate) struct InstallCount(pub(crate) u64);
 
 /// A queued request for the log lane.
 #[derive(Clone, Debug)]
@@ -30,6 +31,7 @@ pub(crate) enum Work {
         meta: SnapshotMeta,
         staged: Staged,
     },
+    /// Empties the log, and keeps its files with this prefix added to their names.
     SetAside {
         ticket: Ticket,
         prefix: String,
@@ -39,7 +41,7 @@ pub(crate) enum Work {
 /// Whether a staged snapshot has been synced and renamed to its final name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Staged {
-    Moving,
+    Syncing,
     Durable,
 }
 
@@ -105,17 +107,17 @@ pub(crate) enum InFlight {
     Manifest(Vec<AfterManifest>),
     Truncate {
         ticket: Ticket,
-        spared: Vec<u64>,
+        new_spares: Vec<u64>,
     },
 }
 
 /// A step to run once a manifest is durable.
 #[derive(Clone, Debug)]
 pub(crate) enum AfterManifest {
-    SegmentNamed(Named),
+    SegmentListed(SegmentId),
     /// The manifest no longer lists these snapshots.
     SnapshotsDropped(Vec<SnapshotId>),
-    SnapshotNamed {
+    SnapshotListed {
         id: SnapshotId,
         meta: SnapshotMeta,
         dropped: Vec<SnapshotId>,
@@ -124,7 +126,7 @@ pub(crate) enum AfterManifest {
         ticket: Ticket,
         id: SnapshotId,
         meta: SnapshotMeta,
-        dead: Vec<Named>,
+        dead: Vec<SegmentId>,
         dropped: Vec<SnapshotId>,
     },
 }
@@ -132,12 +134,12 @@ pub(crate) enum AfterManifest {
 /// An operation of a background lane.
 #[derive(Clone, Debug)]
 pub(crate) enum Background {
-    Segment(Named),
+    Segment(SegmentId),
     SnapshotBytes(u64),
     /// A write to a leader's snapshot.
     StagedBytes(u64),
     SnapshotComplete {
-        era: Era,
+        install_count: InstallCount,
         id: SnapshotId,
         meta: SnapshotMeta,
     },

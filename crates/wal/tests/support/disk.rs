@@ -22,6 +22,7 @@ pub(crate) struct MemDisk {
     inodes: BTreeMap<u64, Inode>,
     names: BTreeMap<File, u64>,
     durable_names: BTreeMap<File, u64>,
+    /// Directory changes that are not synced yet.
     name_ops: Vec<NameOp>,
     inodes_made: u64,
     /// Operations until the disk fails; `None` for a disk that never fails.
@@ -34,7 +35,7 @@ pub(crate) struct MemDisk {
 struct Inode {
     durable: Vec<u8>,
     visible: Vec<u8>,
-    pending: Vec<(usize, Vec<u8>)>,
+    unsynced: Vec<(usize, Vec<u8>)>,
 }
 
 #[derive(Clone, Debug)]
@@ -82,11 +83,7 @@ impl Disk for MemDisk {
         match op {
             DiskOp::Allocate { file, bytes } => {
                 let zeros = vec![0; usize::try_from(*bytes).unwrap()];
-                let inode = self.new_inode(Inode {
-                    durable: zeros.clone(),
-                    visible: zeros,
-                    pending: Vec::new(),
-                });
+                let inode = self.new_inode(Inode::synced(zeros));
                 self.apply(NameOp::Link(file.clone(), inode));
                 self.sync_directory(file.directory);
             }
@@ -106,7 +103,7 @@ impl Disk for MemDisk {
                 let inode = self.inodes.get_mut(&inode).unwrap();
                 let offset = usize::try_from(*offset).unwrap();
                 overwrite(&mut inode.visible, offset, bytes);
-                inode.pending.push((offset, bytes.clone()));
+                inode.unsynced.push((offset, bytes.clone()));
             }
             DiskOp::Sync { file } => {
                 let inode = self.names[file];
@@ -171,11 +168,11 @@ impl MemDisk {
         }
         self.name_ops = later;
         let (names, durable) = (&self.names, &self.durable_names);
-        let pending = &self.name_ops;
+        let unsynced = &self.name_ops;
         self.inodes.retain(|inode, _| {
             names.values().any(|used| used == inode)
                 || durable.values().any(|used| used == inode)
-                || pending.iter().any(|op| op.inode() == Some(*inode))
+                || unsynced.iter().any(|op| op.inode() == Some(*inode))
         });
     }
 
@@ -185,7 +182,7 @@ impl MemDisk {
         disk.ops_left = None;
         if how == Crash::SyncsFailed {
             for inode in disk.inodes.values_mut() {
-                inode.pending.clear();
+                inode.unsynced.clear();
             }
         }
         if matches!(how, Crash::ProcessKilled | Crash::SyncsFailed) {
@@ -204,7 +201,7 @@ impl MemDisk {
         }
         for inode in disk.inodes.values_mut() {
             let mut found = inode.durable.clone();
-            for (offset, bytes) in std::mem::take(&mut inode.pending) {
+            for (offset, bytes) in std::mem::take(&mut inode.unsynced) {
                 if how == Crash::Torn {
                     keep_sectors(&mut found, offset, &bytes, rng);
                 }
@@ -215,11 +212,7 @@ impl MemDisk {
         if let (Crash::Torn, Some(DiskOp::Allocate { file, bytes })) = (how, unfinished) {
             let length = rng.below(usize::try_from(*bytes).unwrap());
             let zeros = vec![0; length];
-            let inode = disk.new_inode(Inode {
-                durable: zeros.clone(),
-                visible: zeros,
-                pending: Vec::new(),
-            });
+            let inode = disk.new_inode(Inode::synced(zeros));
             names.insert(file.clone(), inode);
         }
         disk.names = names.clone();
@@ -237,11 +230,7 @@ impl MemDisk {
 
     /// Replaces a file durably, to inject corruption.
     pub(crate) fn replace(&mut self, file: &File, bytes: Vec<u8>) {
-        let inode = self.new_inode(Inode {
-            durable: bytes.clone(),
-            visible: bytes,
-            pending: Vec::new(),
-        });
+        let inode = self.new_inode(Inode::synced(bytes));
         self.names.insert(file.clone(), inode);
         self.durable_names.insert(file.clone(), inode);
     }
@@ -276,8 +265,16 @@ impl MemDisk {
 }
 
 impl Inode {
+    fn synced(bytes: Vec<u8>) -> Self {
+        Inode {
+            durable: bytes.clone(),
+            visible: bytes,
+            unsynced: Vec::new(),
+        }
+    }
+
     fn sync(&mut self) {
-        for (offset, bytes) in std::mem::take(&mut self.pending) {
+        for (offset, bytes) in std::mem::take(&mut self.unsynced) {
             overwrite(&mut self.durable, offset, &bytes);
         }
     }

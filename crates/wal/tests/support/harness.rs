@@ -1,4 +1,6 @@
-//! Drives a log on an in-memory disk, and checks recovery from crashes between operations against the model.
+//! Drives a log on an in-memory disk, and checks recovery from crashes between operations against the model. Each
+//! request has a *ticket*, and *settles* when it is durable. A *lane* is a disk queue, and a *promise* an accepted
+//! epoch.
 
 use super::disk::{Crash, MemDisk};
 use super::model::{Model, Sink, State, body_of, member, txn};
@@ -17,14 +19,16 @@ pub(crate) struct Harness {
     pub(crate) rng: Rng,
     lanes: BTreeMap<Lane, VecDeque<DiskTask>>,
     tickets: u64,
+    /// For each pending request, the index in `model.states` that it leads to.
     log_tickets: BTreeMap<Ticket, usize>,
     promise_tickets: BTreeMap<Ticket, usize>,
     reads: BTreeMap<Ticket, Vec<u8>>,
     /// The zxid of the latest snapshot or install, finished or not. Truncations never go below it.
     floor: Zxid,
-    /// Snapshots must wait while the base is changing.
+    /// The number of pending installs. No local snapshot may begin during one.
     installing: u32,
-    open: Option<(SnapshotMeta, usize)>,
+    /// The snapshot being written, and how many bytes of its body are written.
+    open_snapshot: Option<(SnapshotMeta, usize)>,
     /// Crashes are checked after one in this many operations, on average.
     pub(crate) crash_every: usize,
     pub(crate) crashes: u64,
@@ -69,7 +73,7 @@ impl Harness {
             reads: BTreeMap::new(),
             floor: Zxid::ZERO,
             installing: 0,
-            open: None,
+            open_snapshot: None,
             crash_every: 1,
             crashes: 0,
             allocations: 0,
@@ -128,19 +132,19 @@ impl Harness {
     pub(crate) fn begin_snapshot(&mut self, meta: SnapshotMeta) {
         self.floor = self.floor.max(meta.zxid);
         self.wal.try_begin_snapshot(meta.clone()).unwrap();
-        self.open = Some((meta, 0));
+        self.open_snapshot = Some((meta, 0));
     }
 
     /// Adds a piece to the open snapshot, or finishes it.
     pub(crate) fn continue_snapshot(&mut self) {
-        let Some((meta, done)) = self.open.take() else {
+        let Some((meta, done)) = self.open_snapshot.take() else {
             return;
         };
         let body = body_of(&meta);
         if done < body.len() {
             let end = (done + 1 + self.rng.below(200)).min(body.len());
             self.wal.try_snapshot_chunk(&body[done..end]).unwrap();
-            self.open = Some((meta, end));
+            self.open_snapshot = Some((meta, end));
         } else {
             self.wal.try_finish_snapshot().unwrap();
         }
@@ -149,7 +153,7 @@ impl Harness {
     pub(crate) fn take_snapshot(&mut self, zxid: Zxid) {
         let meta = self.model.states[self.model.settled].meta_at(zxid).unwrap();
         self.begin_snapshot(meta);
-        while self.open.is_some() {
+        while self.open_snapshot.is_some() {
             self.continue_snapshot();
         }
     }
@@ -165,7 +169,7 @@ impl Harness {
         }
         let ticket = self.log_ticket();
         self.wal.install(ticket, id, &meta);
-        self.open = None;
+        self.open_snapshot = None;
         self.floor = meta.zxid;
         self.installing += 1;
         self.model.states.push(State {
@@ -260,14 +264,7 @@ impl Harness {
                 assert!(offset + bytes.len() as u64 <= length, "{file:?} would grow");
             }
             DiskOp::Allocate { .. } => self.allocations += 1,
-            DiskOp::Write { .. }
-            | DiskOp::Sync { .. }
-            | DiskOp::Truncate { .. }
-            | DiskOp::Rename { .. }
-            | DiskOp::Recycle { .. }
-            | DiskOp::Remove { .. }
-            | DiskOp::SyncDirectory { .. }
-            | DiskOp::Read { .. } => {}
+            _ => {}
         }
     }
 
@@ -301,7 +298,7 @@ impl Harness {
         }
         match self.rng.below(12) {
             0 => self.crash_within_recovery(&image, &first),
-            1..=3 => self.expect_again(&disk, &first, "run twice"),
+            1..=3 => self.assert_recovers_same(&disk, &first, "run twice"),
             4 => self.check_appends_after_crash(disk, &first),
             _ => {}
         }
@@ -366,7 +363,7 @@ impl Harness {
         }
     }
 
-    fn expect_again(&mut self, disk: &MemDisk, first: &Recovered, when: &str) {
+    fn assert_recovers_same(&mut self, disk: &MemDisk, first: &Recovered, when: &str) {
         let mut disk = disk.crash(Crash::PowerLost, &mut self.rng, None);
         let (_, second, _) = recover(&self.config, &mut disk);
         assert_same(first, &second, when);
@@ -403,7 +400,7 @@ impl Harness {
         self.promise_tickets.clear();
         self.reads.clear();
         self.installing = 0;
-        self.open = None;
+        self.open_snapshot = None;
     }
 
     /// Makes a random request.
@@ -478,7 +475,7 @@ impl Harness {
     }
 
     fn random_snapshot(&mut self) {
-        if self.open.is_some() || self.installing > 0 {
+        if self.open_snapshot.is_some() || self.installing > 0 {
             return;
         }
         let last = self.model.last();

@@ -1,4 +1,5 @@
-//! The reference model. After a crash, the log must reflect a prefix of the requests that includes all settled ones.
+//! The reference model. After a crash, the log must reflect a prefix of the requests that includes all *settled*
+//! (acknowledged) ones. The same holds for *promises*, which are writes of the accepted epoch.
 
 use wal::{Finding, Recovered, Refused, SnapshotSink};
 use zk_types::{
@@ -79,7 +80,7 @@ impl State {
 pub(crate) struct Model {
     /// The state after each operation, in order.
     pub(crate) states: Vec<State>,
-    /// The last settled request.
+    /// The index in `states` of the last settled request.
     pub(crate) settled: usize,
     pub(crate) promises: Vec<Promise>,
     pub(crate) promise_settled: usize,

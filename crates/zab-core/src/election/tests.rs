@@ -1,5 +1,8 @@
+//! Tests of vote ordering and counting. `Leaning` means that a quorum agrees, but a better vote may still arrive.
+
 use super::*;
 use crate::quorum::Majority;
+use PeerState::{Following, Leading, Looking};
 use std::vec::Vec;
 use zk_types::{Epoch, Zxid};
 
@@ -24,8 +27,15 @@ fn notification(state: PeerState, round: u64, vote: Vote) -> Notification {
     }
 }
 
+/// Round 1 at server `me`, among `count` voters.
 fn election(me: u64, count: u64, own: Vote) -> Election {
     Election::new(ServerId(me), voters(count), Standing::Member, 1, Some(own))
+}
+
+impl Election {
+    fn receive(&mut self, from: u64, state: PeerState, round: u64, vote: Vote) -> Recipients {
+        self.on_notification(ServerId(from), &notification(state, round, vote))
+    }
 }
 
 fn verdict(election: &Election, count: u64) -> Verdict {
@@ -70,18 +80,18 @@ fn any_order_of_messages_ends_with_the_best_vote() {
         queue.rotate_left(order);
         while let Some((from, to)) = queue.pop() {
             let sender = &all[usize::try_from(from - 1).unwrap()];
-            let received = notification(PeerState::Looking, sender.round(), sender.vote().unwrap());
+            let received = notification(Looking, sender.round(), sender.vote().unwrap());
             let recipients =
                 all[usize::try_from(to - 1).unwrap()].on_notification(ServerId(from), &received);
             match recipients {
                 Recipients::None => {}
-                Recipients::One(one) => queue.push((to, one.0)),
+                Recipients::One(server) => queue.push((to, server.0)),
                 Recipients::All => queue.extend((1..=3).map(|other| (to, other))),
             }
         }
-        for one in &all {
-            assert_eq!(one.vote(), Some(owns[1]));
-            assert!(matches!(verdict(one, 3), Verdict::Decided { vote, .. } if vote == owns[1]));
+        for server in &all {
+            assert_eq!(server.vote(), Some(owns[1]));
+            assert!(matches!(verdict(server, 3), Verdict::Decided { vote, .. } if vote == owns[1]));
         }
     }
 }
@@ -89,42 +99,39 @@ fn any_order_of_messages_ends_with_the_best_vote() {
 #[test]
 fn a_quorum_waits_for_other_voters_unless_they_are_unreachable() {
     let best = vote(1, 1, 3);
-    let mut one = election(2, 3, vote(1, 1, 2));
-    one.on_notification(ServerId(3), &notification(PeerState::Looking, 1, best));
-    assert_eq!(verdict(&one, 3), Verdict::Leaning(best));
-    let gone = [ServerId(1)].into_iter().collect();
+    let mut server = election(2, 3, vote(1, 1, 2));
+    server.receive(3, Looking, 1, best);
+    assert_eq!(verdict(&server, 3), Verdict::Leaning(best));
+    let crashed = [ServerId(1)].into_iter().collect();
     assert!(matches!(
-        one.verdict(&Majority::new(voters(3)), gone),
+        server.verdict(&Majority::new(voters(3)), crashed),
         Verdict::Decided { vote, .. } if vote == best
     ));
 }
 
 #[test]
 fn votes_of_followers_do_not_elect_a_vanished_leader() {
-    let gone = vote(4, 7, 3);
-    let mut one = election(1, 5, vote(4, 7, 1));
+    let crashed = vote(4, 7, 3);
+    let mut server = election(1, 5, vote(4, 7, 1));
     for from in [2, 4, 5] {
-        one.on_notification(ServerId(from), &notification(PeerState::Following, 9, gone));
+        server.receive(from, Following, 9, crashed);
     }
-    assert_eq!(verdict(&one, 5), Verdict::Open);
-    one.on_notification(ServerId(3), &notification(PeerState::Leading, 9, gone));
+    assert_eq!(verdict(&server, 5), Verdict::Open);
+    server.receive(3, Leading, 9, crashed);
     assert!(matches!(
-        verdict(&one, 5),
-        Verdict::Decided { vote, round: 9, .. } if vote == gone
+        verdict(&server, 5),
+        Verdict::Decided { vote, round: 9, .. } if vote == crashed
     ));
 }
 
 #[test]
 fn a_looking_notification_withdraws_a_claim_to_lead() {
     let old = vote(4, 7, 3);
-    let mut one = election(1, 3, vote(4, 7, 1));
-    one.on_notification(ServerId(3), &notification(PeerState::Leading, 9, old));
-    one.on_notification(
-        ServerId(3),
-        &notification(PeerState::Looking, 0, vote(4, 7, 3)),
-    );
-    one.on_notification(ServerId(2), &notification(PeerState::Following, 9, old));
-    assert_eq!(verdict(&one, 3), Verdict::Open);
+    let mut server = election(1, 3, vote(4, 7, 1));
+    server.receive(3, Leading, 9, old);
+    server.receive(3, Looking, 0, vote(4, 7, 3));
+    server.receive(2, Following, 9, old);
+    assert_eq!(verdict(&server, 3), Verdict::Open);
 }
 
 #[test]
@@ -134,18 +141,21 @@ fn a_wiped_leader_loses_its_claim_to_lead() {
         (Some(vote(0, 0, 3)), Standing::Fresh),
         (None, Standing::Amnesiac),
     ] {
-        let mut one = election(1, 3, vote(4, 7, 1));
-        one.on_notification(ServerId(3), &notification(PeerState::Leading, 9, old));
-        assert_eq!(one.best_claimed_leader(ServerSet::EMPTY), Some(old));
+        let mut server = election(1, 3, vote(4, 7, 1));
+        server.receive(3, Leading, 9, old);
+        assert_eq!(server.best_claimed_leader(ServerSet::EMPTY), Some(old));
         let wiped = Notification {
             vote: received,
             round: 1,
-            state: PeerState::Looking,
+            state: Looking,
             standing,
         };
-        assert_eq!(one.on_notification(ServerId(3), &wiped), Recipients::None);
         assert_eq!(
-            one.best_claimed_leader(ServerSet::EMPTY),
+            server.on_notification(ServerId(3), &wiped),
+            Recipients::None
+        );
+        assert_eq!(
+            server.best_claimed_leader(ServerSet::EMPTY),
             None,
             "{standing:?}"
         );
@@ -157,10 +167,7 @@ fn a_wiped_leader_loses_its_claim_to_lead() {
 fn a_connected_learner_with_a_worse_vote_counts_as_a_supporter() {
     let own = vote(1, 5, 1);
     let mut me = election(1, 3, own);
-    me.on_notification(
-        ServerId(2),
-        &notification(PeerState::Looking, 1, vote(1, 4, 2)),
-    );
+    me.receive(2, Looking, 1, vote(1, 4, 2));
     assert_eq!(verdict(&me, 3), Verdict::Open);
     me.join(ServerId(2));
     assert_eq!(verdict(&me, 3), Verdict::Leaning(own));
@@ -170,13 +177,13 @@ fn a_connected_learner_with_a_worse_vote_counts_as_a_supporter() {
 #[test]
 fn a_worse_vote_of_the_same_round_is_answered_and_an_equal_one_is_not() {
     let mut third = election(3, 3, vote(1, 5, 3));
-    let worse = notification(PeerState::Looking, 1, vote(1, 5, 2));
+    let worse = notification(Looking, 1, vote(1, 5, 2));
     assert_eq!(
         third.on_notification(ServerId(2), &worse),
         Recipients::One(ServerId(2))
     );
     assert_eq!(third.vote(), Some(vote(1, 5, 3)));
-    let equal = notification(PeerState::Looking, 1, vote(1, 5, 3));
+    let equal = notification(Looking, 1, vote(1, 5, 3));
     assert_eq!(third.on_notification(ServerId(2), &equal), Recipients::None);
 }
 
@@ -184,53 +191,50 @@ fn a_worse_vote_of_the_same_round_is_answered_and_an_equal_one_is_not() {
 fn followers_count_only_in_the_same_round() {
     let own = vote(1, 1, 3);
     let mut me = election(3, 3, own);
-    me.on_notification(ServerId(1), &notification(PeerState::Following, 2, own));
+    me.receive(1, Following, 2, own);
     assert_eq!(verdict(&me, 3), Verdict::Open);
-    me.on_notification(ServerId(1), &notification(PeerState::Following, 1, own));
+    me.receive(1, Following, 1, own);
     assert!(matches!(verdict(&me, 3), Verdict::Decided { vote, .. } if vote == own));
 }
 
 #[test]
 fn an_amnesiac_server_follows_an_existing_leader() {
     let leader = vote(3, 0, 2);
-    let mut one = Election::new(ServerId(1), voters(3), Standing::Amnesiac, 5, None);
-    one.on_notification(ServerId(2), &notification(PeerState::Looking, 8, leader));
-    one.on_notification(ServerId(3), &notification(PeerState::Looking, 8, leader));
-    assert_eq!(verdict(&one, 3), Verdict::Open);
-    one.on_notification(ServerId(2), &notification(PeerState::Leading, 8, leader));
-    one.on_notification(ServerId(3), &notification(PeerState::Following, 8, leader));
-    assert!(matches!(verdict(&one, 3), Verdict::Decided { vote, .. } if vote == leader));
+    let mut server = Election::new(ServerId(1), voters(3), Standing::Amnesiac, 5, None);
+    server.receive(2, Looking, 8, leader);
+    server.receive(3, Looking, 8, leader);
+    assert_eq!(verdict(&server, 3), Verdict::Open);
+    server.receive(2, Leading, 8, leader);
+    server.receive(3, Following, 8, leader);
+    assert!(matches!(verdict(&server, 3), Verdict::Decided { vote, .. } if vote == leader));
 }
 
 #[test]
 fn votes_from_and_for_non_voters_are_ignored() {
-    let mut one = election(1, 3, vote(1, 1, 1));
+    let mut server = election(1, 3, vote(1, 1, 1));
     assert_eq!(
-        one.on_notification(
-            ServerId(9),
-            &notification(PeerState::Looking, 8, vote(9, 9, 2))
-        ),
+        server.receive(9, Looking, 8, vote(9, 9, 2)),
         Recipients::None
     );
     assert_eq!(
-        one.on_notification(
-            ServerId(2),
-            &notification(PeerState::Looking, 8, vote(9, 9, 700))
-        ),
+        server.receive(2, Looking, 8, vote(9, 9, 700)),
         Recipients::None
     );
-    assert_eq!((one.round(), one.vote()), (1, Some(vote(1, 1, 1))));
+    assert_eq!((server.round(), server.vote()), (1, Some(vote(1, 1, 1))));
 }
 
 #[test]
 fn members_ignore_votes_of_fresh_servers() {
-    let mut one = election(1, 3, vote(1, 1, 1));
+    let mut server = election(1, 3, vote(1, 1, 1));
     let fresh = Notification {
         standing: Standing::Fresh,
-        ..notification(PeerState::Looking, 1, vote(7, 0, 3))
+        ..notification(Looking, 1, vote(7, 0, 3))
     };
-    assert_eq!(one.on_notification(ServerId(3), &fresh), Recipients::None);
-    assert_eq!(one.vote(), Some(vote(1, 1, 1)));
+    assert_eq!(
+        server.on_notification(ServerId(3), &fresh),
+        Recipients::None
+    );
+    assert_eq!(server.vote(), Some(vote(1, 1, 1)));
 }
 
 #[test]
@@ -238,69 +242,66 @@ fn the_winning_candidate_also_waits_for_better_votes() {
     let own = vote(1, 1, 3);
     let mut me = election(3, 5, own);
     for from in [1, 2] {
-        me.on_notification(ServerId(from), &notification(PeerState::Looking, 1, own));
+        me.receive(from, Looking, 1, own);
     }
     assert_eq!(verdict(&me, 5), Verdict::Leaning(own));
 }
 
 /// Server 1 of five and the looking servers vote for server 3, which may already lead.
-fn for_the_third(looking: &[u64], following: &[u64]) -> (Election, Vote) {
+fn voting_for_server_3(looking: &[u64], following: &[u64]) -> (Election, Vote) {
     let best = vote(1, 1, 3);
-    let mut one = election(1, 5, vote(1, 1, 1));
+    let mut server = election(1, 5, vote(1, 1, 1));
     for from in looking {
-        one.on_notification(ServerId(*from), &notification(PeerState::Looking, 1, best));
+        server.receive(*from, Looking, 1, best);
     }
     for from in following {
-        one.on_notification(
-            ServerId(*from),
-            &notification(PeerState::Following, 1, best),
-        );
+        server.receive(*from, Following, 1, best);
     }
-    (one, best)
+    (server, best)
 }
 
 #[test]
 fn the_decision_waits_for_the_candidates_own_notification() {
-    let (one, best) = for_the_third(&[2, 4], &[]);
-    assert_eq!(verdict(&one, 5), Verdict::Leaning(best));
-    let (mut one, best) = for_the_third(&[2], &[4]);
-    assert_eq!(verdict(&one, 5), Verdict::Open, "it may have vanished");
-    one.on_notification(ServerId(3), &notification(PeerState::Looking, 1, best));
-    assert_eq!(verdict(&one, 5), Verdict::Leaning(best));
-    one.on_notification(ServerId(3), &notification(PeerState::Leading, 1, best));
-    assert!(matches!(verdict(&one, 5), Verdict::Decided { vote, .. } if vote == best));
+    let (server, best) = voting_for_server_3(&[2, 4], &[]);
+    assert_eq!(verdict(&server, 5), Verdict::Leaning(best));
+    let (mut server, best) = voting_for_server_3(&[2], &[4]);
+    assert_eq!(verdict(&server, 5), Verdict::Open, "it may have vanished");
+    server.receive(3, Looking, 1, best);
+    assert_eq!(verdict(&server, 5), Verdict::Leaning(best));
+    server.receive(3, Leading, 1, best);
+    assert!(matches!(verdict(&server, 5), Verdict::Decided { vote, .. } if vote == best));
 }
 
 #[test]
 fn a_leader_must_itself_report_leading() {
-    let (mut one, best) = for_the_third(&[2], &[4]);
-    one.on_notification(ServerId(3), &notification(PeerState::Following, 1, best));
-    assert_eq!(verdict(&one, 5), Verdict::Leaning(best));
+    let (mut server, best) = voting_for_server_3(&[2], &[4]);
+    server.receive(3, Following, 1, best);
+    assert_eq!(verdict(&server, 5), Verdict::Leaning(best));
     let mut late = election(1, 5, vote(1, 1, 1));
     for from in [2, 3, 4] {
-        late.on_notification(ServerId(from), &notification(PeerState::Following, 9, best));
+        late.receive(from, Following, 9, best);
     }
     assert_eq!(verdict(&late, 5), Verdict::Open);
 }
 
 #[test]
 fn a_follower_from_another_round_does_not_decide_the_election() {
-    let (mut one, best) = for_the_third(&[2, 3, 4], &[]);
-    one.on_notification(ServerId(4), &notification(PeerState::Following, 7, best));
-    one.on_notification(ServerId(3), &notification(PeerState::Leading, 7, best));
-    assert_eq!(verdict(&one, 5), Verdict::Leaning(best));
+    let (mut server, best) = voting_for_server_3(&[2, 3, 4], &[]);
+    server.receive(4, Following, 7, best);
+    server.receive(3, Leading, 7, best);
+    assert_eq!(verdict(&server, 5), Verdict::Leaning(best));
 }
 
 #[test]
 fn finalize_reports_only_matching_votes_as_support() {
-    let (mut one, best) = for_the_third(&[2, 3], &[]);
+    let (mut server, best) = voting_for_server_3(&[2, 3], &[]);
     let worse = vote(1, 0, 5);
-    one.on_notification(ServerId(5), &notification(PeerState::Looking, 1, worse));
+    server.receive(5, Looking, 1, worse);
     let support = [1, 2, 3].map(ServerId).into_iter().collect();
     let decided = Verdict::Decided {
         vote: best,
         round: 1,
         support,
     };
-    assert_eq!(one.finalize(best), decided);
+    assert_eq!(server.finalize(best), decided);
 }

@@ -1,5 +1,5 @@
-//! Broadcast at the follower: log, acknowledge durable records, deliver committed records. Source:
-//! `zab.md` §9, §14.
+//! The broadcast phase at a follower: acknowledges durable records, delivers committed ones, and handles syncs. *Readmission*
+//! restores the vote of a server that lost its disk (see `standing.rs`). Source: `zab.md` §9, §14.
 
 use crate::context::Context;
 use crate::follower::{Follower, PendingSync, Readmission, Refusal, Stage};
@@ -16,11 +16,11 @@ impl Follower {
             Stage::Synchronising { .. }
                 if mutant!("proposal-acked-before-newleader", false, true) => {}
             Stage::Dialling
-            | Stage::Informing
-            | Stage::Informed
+            | Stage::Connected
+            | Stage::AwaitingEpoch
             | Stage::Promising { .. }
-            | Stage::Planned
-            | Stage::Loading(_)
+            | Stage::AwaitingSync
+            | Stage::Downloading(_)
             | Stage::Installing
             | Stage::Synchronising { .. } => return,
         }
@@ -29,7 +29,7 @@ impl Follower {
             cx.store.durable(),
             cx.store.log.last()
         );
-        // Only members acknowledge transactions, so that after a crash they still know that the bootstrap has completed.
+        // A fresh server acknowledges nothing until it is durably a member, so that a crash cannot make it forget the bootstrap.
         let is_fresh = mutant!(
             "fresh-acknowledges",
             cx.store.promise_durable().standing == Standing::Fresh,
@@ -57,23 +57,13 @@ impl Follower {
     }
 
     pub(super) fn on_commit(&mut self, cx: &mut Context, zxid: Zxid) -> Result<(), Refusal> {
-        match self.stage {
-            Stage::Acknowledged | Stage::Broadcasting if cx.store.log.holds(zxid) => {
-                cx.store.commit(zxid);
-                self.deliver(cx);
-                Ok(())
-            }
-            Stage::Dialling
-            | Stage::Informing
-            | Stage::Informed
-            | Stage::Promising { .. }
-            | Stage::Planned
-            | Stage::Loading(_)
-            | Stage::Installing
-            | Stage::Synchronising { .. }
-            | Stage::Acknowledged
-            | Stage::Broadcasting => Err(Refusal::Illegal),
+        let is_synced = matches!(self.stage, Stage::Acknowledged | Stage::Broadcasting);
+        if !is_synced || !cx.store.log.holds(zxid) {
+            return Err(Refusal::Illegal);
         }
+        cx.store.commit(zxid);
+        self.deliver(cx);
+        Ok(())
     }
 
     /// Answers at once, whatever the disk is doing.
@@ -84,10 +74,12 @@ impl Follower {
         committed: Zxid,
     ) -> Result<(), Refusal> {
         match self.stage {
-            Stage::Dialling | Stage::Informing | Stage::Informed => return Err(Refusal::Illegal),
+            Stage::Dialling | Stage::Connected | Stage::AwaitingEpoch => {
+                return Err(Refusal::Illegal);
+            }
             Stage::Promising { .. }
-            | Stage::Planned
-            | Stage::Loading(_)
+            | Stage::AwaitingSync
+            | Stage::Downloading(_)
             | Stage::Installing
             | Stage::Synchronising { .. } => {}
             Stage::Acknowledged | Stage::Broadcasting => self.on_commit(cx, committed)?,
@@ -143,7 +135,7 @@ impl Follower {
         }
     }
 
-    /// All voters follow the leader, so a promise forgotten by this disk cannot exceed the leader's epoch.
+    /// Regains the vote. This is safe because all voters follow the leader, so no forgotten promise can exceed its epoch.
     pub(super) fn on_readmitted(&mut self, cx: &mut Context) -> Result<(), Refusal> {
         let is_offer = matches!(self.stage, Stage::Broadcasting)
             && cx.standing() == Standing::Amnesiac

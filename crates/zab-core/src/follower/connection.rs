@@ -1,16 +1,16 @@
 //! Connects to the leader, with exponential backoff and a short timeout: an election costs less than waiting for a dead server.
 
 use crate::context::{Context, Next};
-use crate::follower::{Follower, Stage};
+use crate::follower::{Follower, NO_LINK, Stage};
 use crate::interface::LinkId;
 use crate::io::Output;
 use crate::timers::Timer;
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
-/// First and longest pause before a leader that refuses the link is dialled again.
-pub(super) const REDIAL: (Duration, Duration) =
-    (Duration::from_millis(20), Duration::from_millis(200));
+/// The bounds of the backoff after a refused connection.
+pub(super) const REDIAL_MIN: Duration = Duration::from_millis(20);
+const REDIAL_MAX: Duration = Duration::from_millis(200);
 
 /// Consecutive failed terms after which dialling is delayed.
 const FAILURES_BEFORE_BACKOFF: u32 = 2;
@@ -22,7 +22,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 pub(crate) fn dial_backoff(cx: &mut Context, failures: u32) -> Option<Duration> {
     let doublings = failures.checked_sub(FAILURES_BEFORE_BACKOFF + 1)?.min(6);
     let longest = BACKOFF_MAX.min(cx.ticks(cx.settings.init_limit) / 4);
-    let pause = (REDIAL.0 * (1 << doublings)).min(longest);
+    let pause = (REDIAL_MIN * (1 << doublings)).min(longest);
     Some(cx.jittered(pause))
 }
 
@@ -57,9 +57,9 @@ impl Follower {
         }
         cx.timers.clear(Timer::Connect);
         cx.timers.clear(Timer::Dial);
-        self.stage = Stage::Informing;
-        self.arm_silence(cx, now);
-        self.inform(cx);
+        self.stage = Stage::Connected;
+        self.reset_silence_timer(cx, now);
+        self.send_follower_info(cx);
     }
 
     pub(crate) fn on_disconnected(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
@@ -67,24 +67,24 @@ impl Follower {
             self.forget_observer(cx, link);
             return Next::Stay;
         }
-        self.link = LinkId(0);
+        self.link = NO_LINK;
         if !matches!(self.stage, Stage::Dialling) {
             return self.give_up();
         }
         cx.set_timer(Timer::Dial, now + self.redial_after);
-        self.redial_after = (self.redial_after * 2).min(REDIAL.1);
+        self.redial_after = (self.redial_after * 2).min(REDIAL_MAX);
         Next::Stay
     }
 
     /// Restarts the timeout for the leader's next message.
-    pub(super) fn arm_silence(&mut self, cx: &mut Context, now: Instant) {
+    pub(super) fn reset_silence_timer(&mut self, cx: &mut Context, now: Instant) {
         let timeout = match self.stage {
-            Stage::Dialling | Stage::Informing | Stage::Informed => {
+            Stage::Dialling | Stage::Connected | Stage::AwaitingEpoch => {
                 (cx.discovery_timeout() * 3 / 2).min(cx.ticks(cx.settings.init_limit))
             }
             Stage::Promising { .. }
-            | Stage::Planned
-            | Stage::Loading(_)
+            | Stage::AwaitingSync
+            | Stage::Downloading(_)
             | Stage::Installing
             | Stage::Synchronising { .. } => cx.ticks(cx.settings.init_limit),
             Stage::Acknowledged | Stage::Broadcasting => cx.ticks(cx.settings.sync_limit),

@@ -1,5 +1,5 @@
-//! Discovery at the follower: one promise per epoch, durable before the follower sends the promise. Source: `zab.md`
-//! §7.
+//! The discovery phase at a follower. It *promises* (accepts) each epoch to at most one leader, and persists the promise before
+//! it sends `ACKEPOCH`. Source: `zab.md` §7.
 
 use crate::context::Context;
 use crate::follower::{Counted, Follower, Refusal, Stage};
@@ -9,17 +9,17 @@ use zk_types::{Epoch, mutant};
 
 impl Follower {
     /// Sends `FOLLOWERINFO` once all pending writes are durable.
-    pub(super) fn inform(&mut self, cx: &mut Context) {
+    pub(super) fn send_follower_info(&mut self, cx: &mut Context) {
         // Otherwise every new link would add to the write queue of a stalled disk.
         if cx.store.promise_is_settled() && cx.store.log_is_settled() {
-            self.stage = Stage::Informed;
+            self.stage = Stage::AwaitingEpoch;
             let info = cx.follower_info();
             cx.send(self.link, info);
         }
     }
 
     pub(super) fn on_leader_info(&mut self, cx: &mut Context, epoch: Epoch) -> Result<(), Refusal> {
-        if !matches!(self.stage, Stage::Informed) || epoch == Epoch(0) || epoch > Epoch::MAX {
+        if !matches!(self.stage, Stage::AwaitingEpoch) || epoch == Epoch(0) || epoch > Epoch::MAX {
             return Err(Refusal::Illegal);
         }
         let accepted = cx.store.promise().accepted;
@@ -46,7 +46,7 @@ impl Follower {
         if !cx.store.promise_is_settled() {
             return;
         }
-        self.stage = Stage::Planned;
+        self.stage = Stage::AwaitingSync;
         let position = cx.store.position();
         let message = Message::AckEpoch {
             segments: position.segments,

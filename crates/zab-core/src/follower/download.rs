@@ -1,9 +1,9 @@
-//! The learner's end of a snapshot transfer. Chunks are requested slightly ahead and staged on arrival. Staged chunks outlive the
-//! link, so an interrupted transfer can resume.
+//! Downloads a snapshot from the leader. Chunks are requested slightly ahead, and *staged* (written to a temporary file) on
+//! arrival. Staged chunks outlive the connection, so an interrupted transfer can resume.
 
 use crate::context::Context;
 use crate::follower::{Follower, Refusal, Stage};
-use crate::learners::transfer::WANTS_MAX;
+use crate::learners::transfer::CHUNK_REQUESTS_MAX;
 use crate::message::Message;
 use crate::plan::is_well_formed;
 use alloc::collections::VecDeque;
@@ -18,11 +18,11 @@ pub(super) struct Download {
     id: SnapshotId,
     meta: SnapshotMeta,
     /// Bytes received from the start.
-    have: u64,
+    received: u64,
     /// Length of the last chunk, by which the next offset is guessed.
     stride: u64,
     /// Offsets that were asked for, in order.
-    wants: VecDeque<u64>,
+    requested: VecDeque<u64>,
 }
 
 impl Follower {
@@ -32,7 +32,7 @@ impl Follower {
         id: SnapshotId,
         meta: SnapshotMeta,
     ) -> Result<(), Refusal> {
-        let is_valid = matches!(self.stage, Stage::Planned)
+        let is_valid = matches!(self.stage, Stage::AwaitingSync)
             && self.late_chunks == 0
             && id.bytes > 0
             && is_well_formed(&meta.segments)
@@ -50,16 +50,16 @@ impl Follower {
             return Err(Refusal::Illegal);
         }
         let staged = cx.store.staged.filter(|staged| staged.id == id);
-        let have = staged.map_or(0, |staged| staged.bytes);
-        self.stage = Stage::Loading(Download {
+        let received = staged.map_or(0, |staged| staged.bytes);
+        self.stage = Stage::Downloading(Download {
             id,
             meta,
-            have,
+            received,
             stride: 0,
-            wants: VecDeque::new(),
+            requested: VecDeque::new(),
         });
         self.request_chunks(cx);
-        self.install_when_whole(cx);
+        self.install_if_complete(cx);
         Ok(())
     }
 
@@ -75,57 +75,62 @@ impl Follower {
             self.late_chunks -= 1;
             return Ok(());
         }
-        let Stage::Loading(download) = &mut self.stage else {
+        let Stage::Downloading(download) = &mut self.stage else {
             return Err(Refusal::Illegal);
         };
         let length = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
-        let asked = download.wants.pop_front() == Some(offset) && download.id == id;
+        let asked = download.requested.pop_front() == Some(offset) && download.id == id;
         let intact = xxh3_64(&bytes) == checksum;
         if !asked || length > id.bytes - offset || !intact {
             return Err(Refusal::Illegal);
         }
+        // An empty chunk means that the leader no longer has the snapshot.
         if bytes.is_empty() {
-            self.late_chunks = download.wants.len();
+            self.late_chunks = download.requested.len();
             cx.store.staged = None;
-            self.report(cx);
+            self.send_snap_done(cx);
             return Ok(());
         }
         // A short chunk leaves a gap. Chunks beyond the gap are discarded, and then the gap is requested.
-        if offset == download.have {
-            download.have += length;
+        if offset == download.received {
+            download.received += length;
             download.stride = length;
             cx.store.stage(&mut cx.outbox, id, offset, bytes);
         }
         self.request_chunks(cx);
-        self.install_when_whole(cx);
+        self.install_if_complete(cx);
         Ok(())
     }
 
     /// Requests the next chunks, unless too many are waiting for the disk.
     pub(crate) fn request_chunks(&mut self, cx: &mut Context) {
-        let Stage::Loading(download) = &mut self.stage else {
+        let Stage::Downloading(download) = &mut self.stage else {
             return;
         };
         if cx.store.staging > STAGING_MAX {
             return;
         }
         if download
-            .wants
+            .requested
             .front()
-            .is_some_and(|offset| *offset != download.have)
+            .is_some_and(|offset| *offset != download.received)
         {
             return;
         }
-        let ahead = if download.stride == 0 { 1 } else { WANTS_MAX };
-        while download.wants.len() < ahead {
-            let next = match download.wants.back() {
+        let ahead = if download.stride == 0 {
+            1
+        } else {
+            CHUNK_REQUESTS_MAX
+        };
+        while download.requested.len() < ahead {
+            let next = match download.requested.back() {
                 Some(last) => last.saturating_add(download.stride),
-                None => download.have,
+                None => download.received,
             };
             if next >= download.id.bytes {
                 return;
             }
-            download.wants.push_back(next);
+            download.requested.push_back(next);
             cx.send(
                 self.link,
                 Message::SnapWant {
@@ -137,13 +142,13 @@ impl Follower {
     }
 
     /// Installs a complete snapshot once no log writes are pending.
-    pub(super) fn install_when_whole(&mut self, cx: &mut Context) {
-        if let Stage::Loading(download) = &self.stage
-            && download.have == download.id.bytes
+    pub(super) fn install_if_complete(&mut self, cx: &mut Context) {
+        if let Stage::Downloading(download) = &self.stage
+            && download.received == download.id.bytes
             && cx.store.log_is_settled()
         {
             let (id, meta) = (download.id, download.meta.clone());
-            self.late_chunks = download.wants.len();
+            self.late_chunks = download.requested.len();
             self.stage = Stage::Installing;
             cx.store.install(&mut cx.outbox, id, meta);
         }
@@ -155,11 +160,11 @@ impl Follower {
             matches!(self.stage, Stage::Installing),
             "the role that installs waits for it"
         );
-        self.report(cx);
+        self.send_snap_done(cx);
     }
 
-    fn report(&mut self, cx: &mut Context) {
-        self.stage = Stage::Planned;
+    fn send_snap_done(&mut self, cx: &mut Context) {
+        self.stage = Stage::AwaitingSync;
         let position = cx.store.position();
         let message = Message::SnapDone {
             segments: position.segments,

@@ -1,7 +1,7 @@
-//! Schedules an observer master's sending of committed records and sync replies.
+//! Schedules how an observer master *feeds* its observers, that is, sends them committed records and sync replies.
 //!
-//! Each batch for each observer is a system call on the thread that acknowledges the leader's proposals. So records go
-//! to all observers in rounds, with a pause after each. An observer whose client waits does not wait for a round.
+//! Each send costs a system call on the thread that acknowledges the leader's proposals, so records go to all observers in
+//! batched rounds, with a pause after each. An observer with a waiting client is *hurried*: it skips the pause.
 
 use crate::context::Context;
 use crate::follower::Follower;
@@ -14,16 +14,17 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use zk_types::{Instant, ServerId, Zxid, mutant};
 
-/// The system calls for a batch and its acknowledgement take about 10 µs, so they take a few percent of a master's time, however
-/// many observers it has. Copying each record for each observer comes on top.
+/// Sending a batch and reading its acknowledgement cost about 10 µs in system calls. This pause keeps that to a few percent of
+/// the master's time, however many observers it has. Copying the records costs extra.
 const PAUSE_PER_OBSERVER: Duration = Duration::from_micros(400);
 /// The pause stays far below the limits that are counted in ticks.
 const PAUSES_PER_TICK_MIN: u32 = 8;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Feeding {
-    /// The commit point, and the number of changes of the members, at the last round.
-    fed: (Zxid, u64),
+    /// The commit point and the count of membership changes at the last round.
+    last_commit: Zxid,
+    last_changes: u64,
     /// The end of the pause after that round.
     next_round: Instant,
     /// Observers that are fed as soon as a record is committed, by rising zxid.
@@ -38,7 +39,7 @@ struct ObserverSync {
     /// The serial on the observer's link.
     serial: u64,
     /// The serial on the leader's link.
-    asked: u64,
+    leader_serial: u64,
     confirmed: Option<Zxid>,
 }
 
@@ -46,12 +47,12 @@ impl Follower {
     /// Sends the observers what is committed, now or when the pause after the last round is over. A change of the
     /// members starts a round at once.
     pub(super) fn feed_when_due(&mut self, cx: &mut Context, now: Instant) {
-        let known = (cx.store.committed(), cx.store.configs().changes());
+        let (committed, changes) = (cx.store.committed(), cx.store.configs().changes());
         let feeding = &mut self.master.feeding;
-        if feeding.fed == known {
+        if (feeding.last_commit, feeding.last_changes) == (committed, changes) {
             return;
         }
-        if now < feeding.next_round && feeding.fed.1 == known.1 {
+        if now < feeding.next_round && feeding.last_changes == changes {
             cx.set_timer(Timer::Feed, feeding.next_round);
             return self.feed_hurried(cx, now);
         }
@@ -59,8 +60,8 @@ impl Follower {
         let observers = u32::try_from(self.master.learners.by_link.len()).unwrap_or(u32::MAX);
         let pause = PAUSE_PER_OBSERVER.saturating_mul(observers);
         feeding.next_round = now + pause.min(cx.settings.tick / PAUSES_PER_TICK_MIN);
-        feeding.fed = known;
-        feeding.hurried.retain(|(upto, _)| *upto > known.0);
+        (feeding.last_commit, feeding.last_changes) = (committed, changes);
+        feeding.hurried.retain(|(upto, _)| *upto > committed);
         let learners = self.master.learners.by_link.values();
         let learners = learners.map(|learner| (learner.link, learner.server));
         for (link, server) in learners.collect::<Vec<_>>() {
@@ -84,12 +85,10 @@ impl Follower {
         let Some(link) = self.master.learners.link_of(observer) else {
             return;
         };
-        let (hurried, mark) = (
-            &mut self.master.feeding.hurried,
-            (cx.store.log.last(), link),
-        );
-        if hurried.back() != Some(&mark) {
-            hurried.push_back(mark);
+        let hurried = &mut self.master.feeding.hurried;
+        let entry = (cx.store.log.last(), link);
+        if hurried.back() != Some(&entry) {
+            hurried.push_back(entry);
         }
         self.feed_hurried(cx, now);
     }
@@ -111,7 +110,7 @@ impl Follower {
     /// Sends an observer its next records, the commit point, and the answers to its syncs.
     pub(super) fn feed_observer(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
         let learners = &mut self.master.learners;
-        if let Err(why) = learners.pump(cx, now, link, self.epoch) {
+        if let Err(why) = learners.replicate(cx, now, link, self.epoch) {
             return self.drop_observer(cx, link, why);
         }
         if let Some(learner) = learners.by_link.get_mut(&link) {
@@ -136,14 +135,19 @@ impl Follower {
             return Ok(());
         }
         self.sync_serial += 1;
-        let asked = self.sync_serial;
+        let leader_serial = self.sync_serial;
         self.master.feeding.syncs.push_back(ObserverSync {
             link,
             serial,
-            asked,
+            leader_serial,
             confirmed: None,
         });
-        cx.send(self.link, Message::Sync { serial: asked });
+        cx.send(
+            self.link,
+            Message::Sync {
+                serial: leader_serial,
+            },
+        );
         Ok(())
     }
 
@@ -152,11 +156,11 @@ impl Follower {
         &mut self,
         cx: &mut Context,
         now: Instant,
-        asked: u64,
+        leader_serial: u64,
     ) -> bool {
         let mut syncs = self.master.feeding.syncs.iter_mut();
         let waiting = syncs.find(|sync| sync.confirmed.is_none());
-        let Some(sync) = waiting.filter(|sync| sync.asked == asked) else {
+        let Some(sync) = waiting.filter(|sync| sync.leader_serial == leader_serial) else {
             return false;
         };
         sync.confirmed = Some(cx.store.committed());
@@ -175,7 +179,7 @@ impl Follower {
             let Some(stream) = learner.and_then(Learner::stream) else {
                 return false;
             };
-            let waits = upto > stream.told;
+            let waits = upto > stream.commit_sent;
             if !waits {
                 let serial = sync.serial;
                 cx.send(sync.link, Message::SyncDone { serial });

@@ -48,7 +48,7 @@ impl Follower {
         now: Instant,
         timeout_ms: u32,
     ) -> Result<(), Refusal> {
-        if let Stage::Dialling | Stage::Informing | Stage::Informed = self.stage {
+        if let Stage::Dialling | Stage::Connected | Stage::AwaitingEpoch = self.stage {
             return Err(Refusal::Illegal);
         }
         if timeout_ms == 0 {
@@ -107,7 +107,7 @@ impl Follower {
             let leader = self.vote.leader;
             cx.note(Note::LeaderSilent { leader });
         }
-        // Every release answers this with its role, and counts it as no vote.
+        // Poll the voters. Servers of every release reply with their role, and do not count this as a vote.
         cx.notify_all(None, PeerState::Looking);
         self.leave_if_agreed(cx)
     }

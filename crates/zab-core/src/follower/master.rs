@@ -1,4 +1,4 @@
-//! An observer master: a follower that feeds observers, which then cost the leader little.
+//! An observer master: a follower that *feeds* (replicates to) observers, to take load off the leader.
 //!
 //! The master sends committed records with the same messages as a leader, and forwards its observers' requests to the leader.
 //! Links to observers end with the link to the leader: no observer follows a server without a leader.
@@ -22,19 +22,19 @@ use zk_types::{Bytes, Epoch, Instant, ServerId, Standing, Zxid};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Master {
     pub(crate) learners: Learners,
-    takes: Takes,
+    admits: Admission,
     pub(super) feeding: Feeding,
 }
 
 /// Which observers this server feeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Takes {
+enum Admission {
     /// None: the leader has not agreed to accept forwarded requests.
     #[default]
     None,
     /// Only its share. After an election all observers wait at every follower, and would otherwise all pick the first that is
     /// ready.
-    Part,
+    OwnShare,
     /// Any observer: those still waiting have found no other follower.
     All,
 }
@@ -70,8 +70,8 @@ impl Follower {
     /// Starts accepting observers, now that the leader accepts forwarded requests.
     pub(crate) fn feed_observers(&mut self, cx: &mut Context, now: Instant) {
         if matches!(self.stage, Stage::Broadcasting) {
-            self.master.takes = Takes::Part;
-            // The pulse is not running yet if this server was promoted to voter while following.
+            self.master.admits = Admission::OwnShare;
+            // Start the periodic timer, which is not running yet if this server was promoted to voter while following.
             cx.set_timer(Timer::Pulse, now + cx.settings.tick / SHARE_WAIT_DIVISOR);
             self.admit_observers(cx);
         }
@@ -128,8 +128,8 @@ impl Follower {
             } => {
                 learner.staged = staged.map(|(id, _)| id);
                 let position = Position::checked(&segments, base, committed);
-                let is_due = matches!(learner.stage, LearnerStage::EpochSent);
-                match position.filter(|_| is_due) {
+                let is_expected = matches!(learner.stage, LearnerStage::EpochSent);
+                match position.filter(|_| is_expected) {
                     Some(position) => {
                         learner.progress_at = now;
                         self.synchronise_observer(cx, now, link, position);
@@ -213,15 +213,15 @@ impl Follower {
 
     /// Sends waiting observers the epoch. One that has promised a later epoch waits for the leader, which begins a new epoch.
     pub(super) fn admit_observers(&mut self, cx: &mut Context) {
-        let (epoch, leader, takes) = (self.epoch, self.vote.leader, self.master.takes);
-        let takes = |cx: &Context, observer| match takes {
-            Takes::None => false,
-            Takes::Part => is_in_share(cx, leader, observer),
-            Takes::All => true,
+        let (epoch, leader, admits) = (self.epoch, self.vote.leader, self.master.admits);
+        let admits = |cx: &Context, observer| match admits {
+            Admission::None => false,
+            Admission::OwnShare => is_in_share(cx, leader, observer),
+            Admission::All => true,
         };
         for learner in self.master.learners.by_link.values_mut() {
-            let is_due = matches!(learner.stage, LearnerStage::Informed);
-            if is_due && learner.accepted <= epoch && takes(cx, learner.server) {
+            let is_expected = matches!(learner.stage, LearnerStage::Informed);
+            if is_expected && learner.accepted <= epoch && admits(cx, learner.server) {
                 learner.stage = LearnerStage::EpochSent;
                 cx.send(learner.link, Message::LeaderInfo { epoch });
             }
@@ -277,10 +277,10 @@ impl Follower {
     /// Runs twice per tick: drops silent or slow observers and pings the rest.
     pub(super) fn on_pulse(&mut self, cx: &mut Context, now: Instant) {
         Follower::arm_pulse(cx, now);
-        if self.master.takes == Takes::None {
+        if self.master.admits == Admission::None {
             return;
         }
-        self.master.takes = Takes::All;
+        self.master.admits = Admission::All;
         self.admit_observers(cx);
         let learners = self.master.learners.by_link.values();
         let timed_out =
@@ -295,10 +295,10 @@ impl Follower {
         learners.forget_interrupted(cx, now);
         learners.begin_round(cx);
         for learner in learners.by_link.values_mut() {
-            let waits =
+            let needs_offer =
                 learner.stream().map(|stream| stream.readmission) != Some(Readmission::Offered);
-            if learner.is_serving() && learner.standing == Standing::Amnesiac && waits {
-                // No candidate counts the promise of an observer, so it has forgotten nothing that matters.
+            if learner.is_serving() && learner.standing == Standing::Amnesiac && needs_offer {
+                // The observer lost its disk. Its accepted epoch never counts in elections, so it can be readmitted at once.
                 learner.offer_readmission(cx);
             }
         }
@@ -324,10 +324,10 @@ impl Follower {
 fn is_in_share(cx: &Context, leader: ServerId, observer: ServerId) -> bool {
     let members = cx.store.configs().members().iter().map(|(id, _)| id);
     let mut observers = members.filter(|id| !cx.votes(*id));
-    let Some(place) = observers.position(|id| id == observer) else {
+    let Some(index) = observers.position(|id| id == observer) else {
         return true;
     };
     let followers = cx.voters().iter().filter(|id| *id != leader);
     let followers: Vec<ServerId> = followers.collect();
-    followers.get(place % followers.len().max(1)) == Some(&cx.me)
+    followers.get(index % followers.len().max(1)) == Some(&cx.me)
 }

@@ -1,9 +1,10 @@
-//! The follower role, which observers share: report the promise and history, adopt the leader's history, then log its proposals.
+//! The follower role, which observers share: report the promise (`acceptedEpoch`) and the log position, adopt the leader's
+//! history, then log its proposals.
 //!
 //! ```text
-//! Dialling --connected--> Informing --promise settled, FOLLOWERINFO--> Informed
-//!     --LEADERINFO--> Promising --promise durable, ACKEPOCH--> Planned
-//!     --SNAP--> Loading --installed, SNAPDONE--> Planned
+//! Dialling --connected--> Connected --promise settled, FOLLOWERINFO--> AwaitingEpoch
+//!     --LEADERINFO--> Promising --promise durable, ACKEPOCH--> AwaitingSync
+//!     --SNAP--> Downloading --installed, SNAPDONE--> AwaitingSync
 //!     --DIFF, TRUNC--> Synchronising --UPTODATE--> Broadcasting
 //! ```
 
@@ -32,6 +33,9 @@ use heartbeat::Heartbeats;
 use master::Master;
 use zk_types::{Epoch, Instant, ServerId, Zxid};
 
+/// Stands for "not connected". Real links are numbered from 1.
+const NO_LINK: LinkId = LinkId(0);
+
 #[derive(Clone, Debug)]
 pub(crate) struct Follower {
     /// The elected vote; its epoch becomes the leader's.
@@ -48,7 +52,7 @@ pub(crate) struct Follower {
     acked: Zxid,
     /// Outstanding chunks of a finished transfer, to be discarded on arrival.
     late_chunks: usize,
-    /// The leader offered readmission, and it is being written.
+    /// Whether this server is persisting the return of its vote after a disk loss.
     readmission: Readmission,
     syncs: VecDeque<PendingSync>,
     sync_serial: u64,
@@ -62,15 +66,15 @@ enum Stage {
     /// No link yet.
     Dialling,
     /// Connected; waits for pending writes before sending `FOLLOWERINFO`.
-    Informing,
+    Connected,
     /// Waits for the epoch.
-    Informed,
+    AwaitingEpoch,
     /// Writes the promise.
     Promising { counted: Counted },
     /// Waits for `DIFF`, `TRUNC` or `SNAP`.
-    Planned,
+    AwaitingSync,
     /// Downloads a snapshot.
-    Loading(Download),
+    Downloading(Download),
     /// Installs it.
     Installing,
     /// Receives the missing records. `target` is set by `NEWLEADER`.
@@ -81,7 +85,7 @@ enum Stage {
     Broadcasting,
 }
 
-/// Whether the present leader has this server's promise.
+/// Whether the leader may count this server's promise towards its quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Counted {
     Yes,
@@ -111,18 +115,23 @@ enum Refusal {
 }
 
 impl Follower {
-    /// Follows an elected leader. `asked` is a link on which `FOLLOWERINFO` was already sent to it.
-    pub(crate) fn start(cx: &mut Context, now: Instant, vote: Vote, asked: Option<LinkId>) -> Self {
+    /// Follows an elected leader. `open_link` is a link on which `FOLLOWERINFO` was already sent to it.
+    pub(crate) fn start(
+        cx: &mut Context,
+        now: Instant,
+        vote: Vote,
+        open_link: Option<LinkId>,
+    ) -> Self {
         cx.begin_role();
         cx.report_role(Role::FollowingPrepare {
             leader: vote.leader,
         });
         Follower::arm_pulse(cx, now);
         let mut follower = Follower::new(cx, vote);
-        match asked {
+        match open_link {
             Some(link) => {
-                (follower.link, follower.stage) = (link, Stage::Informed);
-                follower.arm_silence(cx, now);
+                (follower.link, follower.stage) = (link, Stage::AwaitingEpoch);
+                follower.reset_silence_timer(cx, now);
             }
             None => follower.begin_dialling(cx, now),
         }
@@ -133,9 +142,9 @@ impl Follower {
         Follower {
             vote,
             round: cx.round,
-            link: LinkId(0),
+            link: NO_LINK,
             stage: Stage::Dialling,
-            redial_after: connection::REDIAL.0,
+            redial_after: connection::REDIAL_MIN,
             epoch: Epoch(0),
             acked: Zxid::ZERO,
             late_chunks: 0,
@@ -166,7 +175,7 @@ impl Follower {
         };
         let mut follower = Follower::new(cx, vote);
         follower.link = link;
-        follower.stage = Stage::Informed;
+        follower.stage = Stage::AwaitingEpoch;
         let next = follower.on_message(cx, now, link, Message::LeaderInfo { epoch });
         (follower, next)
     }
@@ -175,14 +184,16 @@ impl Follower {
     pub(crate) fn end(&mut self, cx: &mut Context, now: Instant) {
         if !matches!(self.stage, Stage::Broadcasting) {
             cx.count_failure(self.vote.leader);
-            let has = (cx.store.current_epoch(), cx.store.log.last());
-            if matches!(self.stage, Stage::Planned) && has > (self.vote.epoch, self.vote.zxid) {
+            let own_position = (cx.store.current_epoch(), cx.store.log.last());
+            if matches!(self.stage, Stage::AwaitingSync)
+                && own_position > (self.vote.epoch, self.vote.zxid)
+            {
                 // The leader lacked this server's records, so this server must be a full candidate again.
                 cx.passed_over = None;
                 cx.is_remote = false;
             }
         }
-        if self.link != LinkId(0) {
+        if self.link != NO_LINK {
             cx.close(self.link, CloseReason::RoleEnded);
         }
         if cx.settings.observer_masters {
@@ -206,11 +217,11 @@ impl Follower {
 
     pub(crate) fn phase(&self) -> Phase {
         match self.stage {
-            Stage::Dialling | Stage::Informing | Stage::Informed | Stage::Promising { .. } => {
+            Stage::Dialling | Stage::Connected | Stage::AwaitingEpoch | Stage::Promising { .. } => {
                 Phase::Discovery
             }
-            Stage::Planned
-            | Stage::Loading(_)
+            Stage::AwaitingSync
+            | Stage::Downloading(_)
             | Stage::Installing
             | Stage::Synchronising { .. }
             | Stage::Acknowledged => Phase::Synchronisation,
@@ -228,16 +239,16 @@ impl Follower {
             return self.on_suspicion_reply(cx, from, received);
         }
         cx.answer(from, received, self.vote, PeerState::Following);
-        let waits = matches!(
+        let awaits_epoch = matches!(
             self.stage,
-            Stage::Dialling | Stage::Informing | Stage::Informed
+            Stage::Dialling | Stage::Connected | Stage::AwaitingEpoch
         );
-        let left = match received.state {
+        let has_moved_on = match received.state {
             PeerState::Looking => received.round != self.round,
             PeerState::Following => true,
             PeerState::Leading => false,
         };
-        if from == self.vote.leader && waits && left {
+        if from == self.vote.leader && awaits_epoch && has_moved_on {
             Next::LOOK
         } else {
             Next::Stay
@@ -295,7 +306,7 @@ impl Follower {
         };
         match result {
             Ok(()) => {
-                self.arm_silence(cx, now);
+                self.reset_silence_timer(cx, now);
                 self.on_leader_traffic(cx, now);
                 if cx.settings.observer_masters {
                     self.feed_when_due(cx, now);
@@ -320,7 +331,7 @@ impl Follower {
             }
         };
         cx.close(self.link, why);
-        self.link = LinkId(0);
+        self.link = NO_LINK;
         self.give_up()
     }
 
@@ -354,9 +365,9 @@ impl Follower {
     }
 
     fn close_silent_link(&mut self, cx: &mut Context) -> Next {
-        if self.link != LinkId(0) {
+        if self.link != NO_LINK {
             cx.close(self.link, CloseReason::Silence);
-            self.link = LinkId(0);
+            self.link = NO_LINK;
         }
         self.give_up()
     }
@@ -371,16 +382,16 @@ impl Follower {
     /// Resumes the step that was waiting for the disk.
     pub(crate) fn on_persisted(&mut self, cx: &mut Context) {
         match self.stage {
-            Stage::Informing => self.inform(cx),
+            Stage::Connected => self.send_follower_info(cx),
             Stage::Promising { counted } => self.acknowledge_epoch(cx, counted),
-            Stage::Loading(_) => self.install_when_whole(cx),
+            Stage::Downloading(_) => self.install_if_complete(cx),
             Stage::Synchronising { .. } => self.acknowledge_new_leader(cx),
             Stage::Acknowledged | Stage::Broadcasting => {
                 self.confirm_readmission(cx);
                 self.acknowledge(cx);
                 self.deliver(cx);
             }
-            Stage::Dialling | Stage::Informed | Stage::Planned | Stage::Installing => {}
+            Stage::Dialling | Stage::AwaitingEpoch | Stage::AwaitingSync | Stage::Installing => {}
         }
     }
 }

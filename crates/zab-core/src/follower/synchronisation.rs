@@ -26,7 +26,7 @@ impl Follower {
     }
 
     fn begin_records(&mut self) -> Result<(), Refusal> {
-        if !matches!(self.stage, Stage::Planned) || self.late_chunks > 0 {
+        if !matches!(self.stage, Stage::AwaitingSync) || self.late_chunks > 0 {
             return Err(Refusal::Illegal);
         }
         self.stage = Stage::Synchronising { target: None };
@@ -37,11 +37,11 @@ impl Follower {
         match self.stage {
             Stage::Synchronising { .. } | Stage::Acknowledged | Stage::Broadcasting => {}
             Stage::Dialling
-            | Stage::Informing
-            | Stage::Informed
+            | Stage::Connected
+            | Stage::AwaitingEpoch
             | Stage::Promising { .. }
-            | Stage::Planned
-            | Stage::Loading(_)
+            | Stage::AwaitingSync
+            | Stage::Downloading(_)
             | Stage::Installing => return Err(Refusal::Illegal),
         }
         if record.zxid.epoch() > self.epoch || cx.store.log.check(&record).is_err() {
@@ -83,7 +83,8 @@ impl Follower {
         if !mutant!("newleader-ack-before-history", durable, true) {
             return;
         }
-        // A plan that reaches beyond the marker shows that a quorum has the marker.
+        // A fresh server becomes a member if the target is past the epoch's first record (its marker), because a quorum must then
+        // have that marker. A damaged server has now recovered its records. See `standing.rs`.
         let becomes_member = match cx.standing() {
             Standing::Damaged => true,
             Standing::Fresh => !target.is_marker(),

@@ -1,4 +1,5 @@
-//! Broadcast at the leader: propose, count, commit. Source: `zab.md` §9.
+//! The broadcast phase at the leader: proposes records, counts acknowledgements, and commits. An epoch's first record is its
+//! *marker*. `Err(())` means that a learner violated the protocol. Source: `zab.md` §9.
 
 use crate::context::{Context, Next};
 use crate::interface::LinkId;
@@ -11,7 +12,7 @@ use zk_types::{Bytes, Epoch, Instant, RecordBody, ServerId, Zxid, mutant};
 
 /// The kinds of learners: voters receive proposals, observers receive committed records.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Learners {
+enum LearnerKind {
     Voters,
     Observers,
 }
@@ -57,23 +58,23 @@ impl Leader {
         body: RecordBody,
     ) -> Next {
         let record = cx.store.record(zxid, body);
-        self.stated = record.committed_upto;
+        self.logged_commit = record.committed_upto;
         cx.store.append(&mut cx.outbox, record);
-        self.pump_all(cx, now, Learners::Voters)
+        self.replicate_to_all(cx, now, LearnerKind::Voters)
     }
 
     /// Sends these learners their next records.
-    fn pump_all(&mut self, cx: &mut Context, now: Instant, which: Learners) -> Next {
+    fn replicate_to_all(&mut self, cx: &mut Context, now: Instant, which: LearnerKind) -> Next {
         let mut links = Vec::new();
         for learner in self.learners.by_link.values() {
-            if cx.votes(learner.server) == (which == Learners::Voters) {
+            if cx.votes(learner.server) == (which == LearnerKind::Voters) {
                 links.push(learner.link);
             }
         }
         let mut next = Next::Stay;
         for link in links {
             if next == Next::Stay {
-                next = self.pump(cx, now, link);
+                next = self.replicate(cx, now, link);
             }
         }
         next
@@ -92,7 +93,7 @@ impl Leader {
         if !was_synced {
             learner.progress_at = now;
             learner.await_readmission(self.learners.ping_round);
-            // The learner is no longer locked out: it lost the later promise with its disk, or an impostor reported that promise.
+            // If the learner had reported a later epoch, it no longer needs a new one: it lost its disk, or the report was false.
             self.locked_out.remove(&learner.server);
             if self.locked_out.is_empty() {
                 cx.timers.clear(Timer::Renew);
@@ -115,7 +116,7 @@ impl Leader {
 
     /// Sends a learner more records and the commit point, now that its backlog has shrunk.
     pub(super) fn catch_up(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
-        let next = self.pump(cx, now, link);
+        let next = self.replicate(cx, now, link);
         if let Some(learner) = self.learners.by_link.get_mut(&link) {
             learner.send_commit(cx);
         }
@@ -164,7 +165,7 @@ impl Leader {
             self.send_epoch_to_all(cx, now);
         }
         cx.store.deliver(&mut cx.outbox);
-        let next = self.pump_all(cx, now, Learners::Observers);
+        let next = self.replicate_to_all(cx, now, LearnerKind::Observers);
         if next != Next::Stay {
             return next;
         }
@@ -176,11 +177,11 @@ impl Leader {
         if next != Next::Stay {
             return next;
         }
-        self.check_counter(cx, now)
+        self.check_counter(cx)
     }
 
     /// Steps down, to start a new epoch, once the zxid counter is exhausted and all records are delivered.
-    fn check_counter(&mut self, cx: &mut Context, _now: Instant) -> Next {
+    fn check_counter(&mut self, cx: &mut Context) -> Next {
         let last = cx.store.log.last();
         let is_done = cx.store.delivered() == last && cx.store.committed() == last;
         let is_full = last.counter() >= cx.settings.counter_max;

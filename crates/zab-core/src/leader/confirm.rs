@@ -27,7 +27,7 @@ enum SyncSource {
 }
 
 impl PendingSync {
-    pub(super) fn is_of(&self, link: LinkId) -> bool {
+    pub(super) fn is_from(&self, link: LinkId) -> bool {
         match self.from {
             SyncSource::Local(_) => false,
             SyncSource::Learner { link: mine, .. } => mine == link,
@@ -95,8 +95,7 @@ impl Leader {
         Ok(Next::Stay)
     }
 
-    /// Begins a round when a sync needs one and the last one was answered: syncs that come meanwhile
-    /// share the next.
+    /// Starts a ping round if a sync needs one and the previous round is complete. Syncs that arrive meanwhile share a round.
     fn begin_round_for_syncs(&mut self, cx: &mut Context) {
         let Some(sync) = self.syncs.back() else {
             return;
@@ -170,8 +169,8 @@ impl Leader {
                     cx.outbox.push_back(Output::SyncDone { tag });
                 }
                 SyncSource::Learner { link, serial } => {
-                    let told = learners.get(&link).and_then(|learner| learner.stream());
-                    if told.is_none_or(|stream| sync.upto > stream.told) {
+                    let stream = learners.get(&link).and_then(|learner| learner.stream());
+                    if stream.is_none_or(|stream| sync.upto > stream.commit_sent) {
                         return true;
                     }
                     cx.send(link, Message::SyncDone { serial });

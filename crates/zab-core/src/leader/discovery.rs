@@ -1,5 +1,6 @@
 //! Discovery at the leader: choose an epoch above a quorum's accepted epochs, and collect a quorum of promises for it. Source:
-//! `zab.md` §7.
+//! `zab.md` §7. A learner *promises* an epoch by persisting it as its `acceptedEpoch`. Its *standing* decides whether that
+//! counts; see `standing.rs`.
 
 use crate::context::{Context, Next};
 use crate::interface::{CloseReason, LinkId, Role};
@@ -44,6 +45,7 @@ impl Leader {
             return self.check_support(cx);
         }
         let votes = cx.votes(server);
+        // If meeting this voter changes the leader's own standing, the election is void.
         if votes && cx.on_contact(standing).is_some() {
             return Next::LOOK;
         }
@@ -53,6 +55,7 @@ impl Leader {
             .get_mut(&link)
             .expect("the link has a learner");
         cx.stopped_asking(server);
+        // A fresh voter must first learn from a notification that the ensemble already exists.
         if votes && standing == Standing::Fresh && cx.standing() != Standing::Fresh {
             cx.notify(server, Some(self.vote), PeerState::Leading);
             self.drop_learner(cx, link, CloseReason::Standing);
@@ -63,16 +66,16 @@ impl Leader {
         learner.accepted = accepted;
         learner.progress_at = now;
         let own = cx.store.promise().accepted;
-        let raised = accepted.min(Epoch(own.0.saturating_add(EPOCHS_AHEAD_MAX)));
-        cx.epoch_floor = cx.epoch_floor.max(raised);
-        let counts = votes && counts_among(self.basis, standing);
+        let capped = accepted.min(Epoch(own.0.saturating_add(EPOCHS_AHEAD_MAX)));
+        cx.epoch_floor = cx.epoch_floor.max(capped);
+        let counts = votes && counts_among(self.initial_standing, standing);
         if !counts {
             self.supporters.remove(server);
         }
         match self.stage {
             Stage::Choosing => {
                 if counts {
-                    self.promises.insert(server, raised);
+                    self.accepted_epochs.insert(server, capped);
                 }
                 self.advance(cx, now)
             }
@@ -100,7 +103,10 @@ impl Leader {
             .by_link
             .get(&link)
             .expect("the link has a learner");
-        let (learner, counts) = (learner.server, counts_among(self.basis, learner.standing));
+        let (learner, counts) = (
+            learner.server,
+            counts_among(self.initial_standing, learner.standing),
+        );
         self.drop_learner(cx, link, CloseReason::StaleEpoch);
         cx.note(Note::LockedOut { learner });
         if mutant!("locked-out-for-ever", false, true) {
@@ -133,26 +139,27 @@ impl Leader {
     /// Advances through the stages as far as received messages and durable writes allow.
     pub(crate) fn advance(&mut self, cx: &mut Context, now: Instant) -> Next {
         match self.stage {
-            Stage::Choosing => self.choose(cx, now),
-            Stage::Promising(epoch) => self.announce(cx, now, epoch),
-            Stage::Collecting(epoch) => self.collect(cx, now, epoch),
+            Stage::Choosing => self.choose_epoch(cx, now),
+            Stage::Promising(epoch) => self.announce_epoch(cx, now, epoch),
+            Stage::Collecting(epoch) => self.finish_discovery(cx, now, epoch),
             Stage::Synchronising(epoch) => self.establish(cx, now, epoch),
             Stage::Broadcasting(epoch) => self.advance_commit(cx, now, epoch),
         }
     }
 
-    fn choose(&mut self, cx: &mut Context, now: Instant) -> Next {
-        let informed: ServerSet = self.promises.keys().copied().collect();
+    fn choose_epoch(&mut self, cx: &mut Context, now: Instant) -> Next {
+        let informed: ServerSet = self.accepted_epochs.keys().copied().collect();
         let began = self.established_at;
         let waits = match self.bootstrap_quorum(cx, informed) {
             Some(Bootstrap::Marked) => now.since(began) < cx.ticks(cx.settings.init_limit) / 2,
             Some(Bootstrap::All | Bootstrap::TooFew) | None => false,
         };
-        if mutant!("bootstrap-without-waiting", waits, false) || !self.suffices(cx, informed) {
+        if mutant!("bootstrap-without-waiting", waits, false) || !self.can_begin_epoch(cx, informed)
+        {
             return Next::Stay;
         }
         let highest = self
-            .promises
+            .accepted_epochs
             .values()
             .copied()
             .fold(cx.epoch_floor, Epoch::max);
@@ -168,11 +175,11 @@ impl Leader {
         cx.promise_epoch(epoch);
         self.stage = Stage::Promising(epoch);
         cx.set_timer(Timer::Prepare, now + cx.ticks(cx.settings.init_limit));
-        self.announce(cx, now, epoch)
+        self.announce_epoch(cx, now, epoch)
     }
 
     /// Whether these servers may begin an epoch: a quorum, or enough to bootstrap an ensemble.
-    fn suffices(&self, cx: &Context, servers: ServerSet) -> bool {
+    fn can_begin_epoch(&self, cx: &Context, servers: ServerSet) -> bool {
         match self.bootstrap_quorum(cx, servers) {
             Some(bootstrap) => bootstrap != Bootstrap::TooFew,
             None => mutant!(
@@ -185,13 +192,13 @@ impl Leader {
 
     /// Whether `servers` can bootstrap an ensemble. `None` if one already exists.
     fn bootstrap_quorum(&self, cx: &Context, servers: ServerSet) -> Option<Bootstrap> {
-        let is_new = self.basis == Standing::Fresh;
+        let is_new = self.initial_standing == Standing::Fresh;
         is_new.then(|| cx.marks.bootstrap_quorum(cx.quorum(), servers, cx.me))
     }
 
     /// Announces the epoch and counts this server's own promise, but only once that is durable. Otherwise it could choose the
     /// same epoch again after a crash.
-    fn announce(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
+    fn announce_epoch(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         if !cx.store.promise_is_settled() {
             return Next::Stay;
         }
@@ -199,7 +206,7 @@ impl Leader {
         self.promised.insert(cx.me);
         cx.report_role(Role::LeadingPrepare { epoch: Some(epoch) });
         self.send_epoch_to_all(cx, now);
-        self.collect(cx, now, epoch)
+        self.finish_discovery(cx, now, epoch)
     }
 
     pub(super) fn send_epoch_to_all(&mut self, cx: &mut Context, now: Instant) {
@@ -220,7 +227,7 @@ impl Leader {
         };
         let is_established = matches!(self.stage, Stage::Broadcasting(_));
         let learner = &self.learners.by_link[&link];
-        let may_learn = is_established
+        let may_observe = is_established
             && !self.lacks_members_for(cx, learner.server)
             && !self.is_left_to_masters(cx, now, learner);
         let learner = self
@@ -228,8 +235,8 @@ impl Leader {
             .by_link
             .get_mut(&link)
             .expect("the link has a learner");
-        let may_know = may_learn || cx.votes(learner.server);
-        if may_know && matches!(learner.stage, LearnerStage::Informed) {
+        let may_send = may_observe || cx.votes(learner.server);
+        if may_send && matches!(learner.stage, LearnerStage::Informed) {
             learner.stage = LearnerStage::EpochSent;
             cx.send(link, Message::LeaderInfo { epoch });
             self.begin_heartbeats(cx, now, link);
@@ -272,17 +279,17 @@ impl Leader {
                     cx.store.commit(committed);
                 }
                 let votes = cx.votes(learner.server);
-                if !counted || !votes || !counts_among(self.basis, learner.standing) {
-                    return Ok(self.collect(cx, now, epoch));
+                if !counted || !votes || !counts_among(self.initial_standing, learner.standing) {
+                    return Ok(self.finish_discovery(cx, now, epoch));
                 }
                 // During bootstrap, ignore a longer log if it has only markers of failed attempts and its server, having no
                 // weight, can never be elected.
-                let is_negligible = self.basis == Standing::Fresh
+                let is_negligible = self.initial_standing == Standing::Fresh
                     && !has_data
                     && !cx.quorum().electors().contains(learner.server);
                 let is_ahead = last > cx.store.log.last() && !is_negligible;
                 if mutant!("stale-follower-elected", is_ahead, false) {
-                    if self.basis == Standing::Fresh {
+                    if self.initial_standing == Standing::Fresh {
                         return Ok(Next::LOOK);
                     }
                     // The learner is ahead: it ranked itself last, or voted late. Continue without it, since a record that a
@@ -292,7 +299,7 @@ impl Leader {
                     return Ok(self.check_support(cx));
                 }
                 self.promised.insert(learner.server);
-                Ok(self.collect(cx, now, epoch))
+                Ok(self.finish_discovery(cx, now, epoch))
             }
             Stage::Synchronising(_) if !cx.votes(learner.server) => {
                 self.drop_learner(cx, link, CloseReason::Standing);
@@ -305,12 +312,12 @@ impl Leader {
     }
 
     /// Once a quorum has promised the epoch, appends the epoch marker and starts synchronising the learners to this log.
-    fn collect(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
-        if !self.suffices(cx, self.promised) {
+    fn finish_discovery(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
+        if !self.can_begin_epoch(cx, self.promised) {
             return Next::Stay;
         }
         let marker = cx.store.record(Zxid::marker(epoch), RecordBody::Marker);
-        self.stated = marker.committed_upto;
+        self.logged_commit = marker.committed_upto;
         cx.store.append(&mut cx.outbox, marker);
         self.stage = Stage::Synchronising(epoch);
         cx.set_timer(Timer::Prepare, now + cx.ticks(cx.settings.init_limit));

@@ -53,7 +53,7 @@ impl Leader {
     /// serving its clients for `sync_limit`, while a new leader expires their sessions.
     fn timeout_ms(&self, cx: &Context) -> u32 {
         let mut learners = self.learners.by_link.values();
-        let has_older = learners.any(|learner| learner.is_pinged() && !learner.reads_heartbeats);
+        let has_older = learners.any(|learner| learner.knows_epoch() && !learner.reads_heartbeats);
         let timeout = cx.settings.failover_timeout_in_effect();
         let timeout = timeout.filter(|_| !has_older).unwrap_or_default();
         u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)

@@ -20,13 +20,18 @@ impl Leader {
         let body = ConfigRecord::encode(members, version, payload);
         let next = self.propose(cx, now, RecordBody::Config(body));
         if !cx.quorum().is_quorum(self.synced(cx)) {
-            self.awaits_voters = Some(now + cx.ticks(cx.settings.sync_limit));
+            self.grace_until = Some(now + cx.ticks(cx.settings.sync_limit));
         }
         next
     }
 
     /// Logs the members of a new ensemble that was bootstrapped from an earlier ensemble's log.
-    pub(super) fn refound(&mut self, cx: &mut Context, now: Instant, marker: Zxid) -> Next {
+    pub(super) fn log_bootstrap_members(
+        &mut self,
+        cx: &mut Context,
+        now: Instant,
+        marker: Zxid,
+    ) -> Next {
         let zxid = marker.successor().expect("an epoch has transactions");
         let members = cx.store.configs().members();
         let body = ConfigRecord::encode(members, zxid.0, ConfigRecord::REFOUNDED);
@@ -60,7 +65,7 @@ impl Leader {
         };
         if zk_types::mutant!(
             "reconfiguration-not-repeated",
-            configs.at() > self.stated,
+            configs.at() > self.logged_commit,
             configs.at() > cx.store.committed()
         ) {
             let members = configs.members().clone();
@@ -68,10 +73,10 @@ impl Leader {
         }
         let waits = |server| self.lacks_members_for(cx, server);
         let mut learners = self.learners.by_link.values();
-        let is_asked = learners.any(|learner| {
+        let has_waiting_learner = learners.any(|learner| {
             matches!(learner.stage, LearnerStage::Informed) && waits(learner.server)
         });
-        if is_asked {
+        if has_waiting_learner {
             let members = configs.members().clone();
             return self.propose_members(cx, now, &members, next.0, &[]);
         }

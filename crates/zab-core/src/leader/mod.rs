@@ -1,4 +1,5 @@
-//! The leader role: agree on an epoch, synchronise the learners, then broadcast transactions.
+//! The leader role: agree on an epoch, synchronise the learners, then broadcast transactions. A server *promises* an epoch by
+//! persisting it as its `acceptedEpoch`. An epoch's first record is its *marker*.
 //!
 //! ```text
 //! Choosing --quorum of FOLLOWERINFO--> Promising --own promise durable--> Collecting
@@ -40,9 +41,9 @@ pub(crate) struct Leader {
     round: u64,
     stage: Stage,
     /// This server's voter state when the term began. Only promises from voters in the same state count.
-    basis: Standing,
+    initial_standing: Standing,
     /// The accepted epochs that eligible voters reported, including this server's.
-    promises: BTreeMap<ServerId, Epoch>,
+    accepted_epochs: BTreeMap<ServerId, Epoch>,
     /// Servers that promised the epoch to this leader. A promise outlives the link.
     promised: ServerSet,
     /// Voters that are still expected to follow. Used until the epoch is established.
@@ -55,11 +56,11 @@ pub(crate) struct Leader {
     established_at: Instant,
     /// Heartbeats in a row at which a quorum was silent.
     isolated_heartbeats: u32,
-    /// The highest commit point that a record of this leader states.
-    stated: Zxid,
+    /// The highest commit point that this leader has stored in a log record.
+    logged_commit: Zxid,
     /// Until this time, a quorum of the old members keeps this leader in office. Promoted observers need that long to move over
     /// from their observer masters.
-    awaits_voters: Option<Instant>,
+    grace_until: Option<Instant>,
 }
 
 /// How far the term has come.
@@ -93,8 +94,8 @@ impl Leader {
             vote,
             round: cx.round,
             stage: Stage::Choosing,
-            basis: cx.standing(),
-            promises: BTreeMap::new(),
+            initial_standing: cx.standing(),
+            accepted_epochs: BTreeMap::new(),
             promised: ServerSet::EMPTY,
             supporters: support,
             locked_out: BTreeSet::new(),
@@ -102,11 +103,13 @@ impl Leader {
             syncs: VecDeque::new(),
             established_at: now,
             isolated_heartbeats: 0,
-            stated: Zxid::ZERO,
-            awaits_voters: None,
+            logged_commit: Zxid::ZERO,
+            grace_until: None,
         };
         leader.supporters.insert(cx.me);
-        leader.promises.insert(cx.me, cx.store.promise().accepted);
+        leader
+            .accepted_epochs
+            .insert(cx.me, cx.store.promise().accepted);
         let mut next = leader.advance(cx, now);
         for (peer, waiting) in waiting {
             leader.on_connected(cx, now, waiting.link, peer);
@@ -185,19 +188,14 @@ impl Leader {
         learner.heard_at = now;
         let what = message.name();
         let result = match message {
-            Message::FollowerInfo { accepted, standing } => match learner.stage {
-                LearnerStage::Connected => {
+            Message::FollowerInfo { accepted, standing } => {
+                if matches!(learner.stage, LearnerStage::Connected) {
                     Ok(self.on_follower_info(cx, now, link, accepted, standing))
-                }
-                LearnerStage::Informed
-                | LearnerStage::EpochSent
-                | LearnerStage::Positioned(_)
-                | LearnerStage::Waiting(_)
-                | LearnerStage::Transfer(_)
-                | LearnerStage::Streaming(_) => {
+                } else {
+                    // A second `FOLLOWERINFO` confirms that a server which lost its disk has regained its vote.
                     self.on_readmitted(cx, now, link, accepted, standing)
                 }
-            },
+            }
             Message::AckEpoch {
                 segments,
                 base,
@@ -325,7 +323,7 @@ impl Leader {
             return false;
         };
         self.supporters.remove(learner.server);
-        self.syncs.retain(|sync| !sync.is_of(link));
+        self.syncs.retain(|sync| !sync.is_from(link));
         true
     }
 
@@ -339,7 +337,7 @@ impl Leader {
             Stage::Broadcasting(_) => self.synced(cx),
         };
         let is_supported = cx.quorum().is_quorum(set)
-            || self.awaits_voters.is_some() && cx.store.configs().is_quorum_in_force(set);
+            || self.grace_until.is_some() && cx.store.configs().is_quorum_in_force(set);
         if mutant!("leads-without-a-quorum", is_supported, true) {
             Next::Stay
         } else {

@@ -1,5 +1,6 @@
-//! The leader's periodic work, twice per tick: drop silent and slow learners, check the quorum, ping, and readmit servers that
-//! lost their promises. Source: `zab.md` §10, §17.
+//! The leader's periodic work (its *pulse*), twice per tick: drop silent and slow learners, check the quorum, and ping. It also
+//! *readmits* (restores the vote of) *amnesiac* servers, which lost their disk and with it their promise (`acceptedEpoch`).
+//! Source: `zab.md` §10, §17.
 
 use crate::context::{Context, Next};
 use crate::interface::{CloseReason, LinkId};
@@ -12,7 +13,7 @@ use zk_types::{Epoch, Instant, Standing, mutant};
 impl Leader {
     pub(super) fn on_pulse(&mut self, cx: &mut Context, now: Instant) -> Next {
         cx.set_timer(Timer::Pulse, now + cx.settings.tick / 2);
-        if self.disk_stalls(cx, now) {
+        if self.detect_disk_stall(cx, now) {
             cx.on_disk_stalled();
             return Next::LOOK;
         }
@@ -26,13 +27,13 @@ impl Leader {
             self.drop_learner(cx, link, why);
         }
         self.learners.forget_interrupted(cx, now);
-        self.awaits_voters = self.awaits_voters.filter(|until| *until > now);
+        self.grace_until = self.grace_until.filter(|until| *until > now);
         let mut next = self.check_support(cx);
         if next == Next::Stay && matches!(self.stage, Stage::Choosing) {
             next = self.advance(cx, now);
         }
         if next == Next::Stay {
-            next = self.plan_again(cx, now, self.learners.queued());
+            next = self.retry_synchronise(cx, now, self.learners.queued());
         }
         if next == Next::Stay {
             if cx.settings.observer_masters {
@@ -48,16 +49,16 @@ impl Leader {
 
     /// Whether a local write has exceeded `sync_limit` and the followers committed it without this server, so that every commit
     /// needs an extra follower. Stepping down would not help if all disks were that slow, or if this were the only voter.
-    fn disk_stalls(&self, cx: &mut Context, now: Instant) -> bool {
+    fn detect_disk_stall(&self, cx: &mut Context, now: Instant) -> bool {
         let waited = cx.disk_watch.sample(&cx.store, now);
-        let goes_on_without = match self.stage {
+        let others_are_ahead = match self.stage {
             Stage::Broadcasting(_) => cx.store.committed() >= cx.disk_watch.awaited,
             Stage::Choosing
             | Stage::Promising(_)
             | Stage::Collecting(_)
             | Stage::Synchronising(_) => true,
         };
-        goes_on_without && cx.voters().len() > 1 && waited > cx.ticks(cx.settings.sync_limit)
+        others_are_ahead && cx.voters().len() > 1 && waited > cx.ticks(cx.settings.sync_limit)
     }
 
     /// The reason to drop a learner, if any. Learners cannot synchronise during discovery, so they do not time out then.

@@ -1,5 +1,5 @@
-//! Synchronisation at the leader: every learner is brought to this history, then the epoch is
-//! established. Source: `zab.md` §8, §10.
+//! The synchronisation phase at the leader: sends learners its log up to the *marker*, the new epoch's first record. The epoch is
+//! *established* once a quorum has acknowledged that. Source: `zab.md` §8, §10.
 
 use crate::context::{Context, Next};
 use crate::interface::{LinkId, Role};
@@ -25,9 +25,9 @@ impl Leader {
     }
 
     /// Sends a learner its next messages.
-    pub(super) fn pump(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
+    pub(super) fn replicate(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
         let epoch = self.epoch().expect("learners are sent records of an epoch");
-        let result = self.learners.pump(cx, now, link, epoch);
+        let result = self.learners.replicate(cx, now, link, epoch);
         self.drop_on_error(cx, link, result)
     }
 
@@ -42,8 +42,8 @@ impl Leader {
         }
     }
 
-    /// Establishes the epoch when a quorum with this server has the initial history: the leader has
-    /// to deliver the initial history before it proposes.
+    /// Establishes the epoch once a quorum has the marker. The quorum must include the leader, which has to deliver all earlier
+    /// records before it proposes new ones.
     pub(super) fn establish(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         let marker = Zxid::marker(epoch);
         mutant!(
@@ -64,7 +64,7 @@ impl Leader {
             // A member takes its configuration from the log, and an earlier ensemble's servers may be gone for good. This term
             // can end at any moment, so log the new members first.
             if cx.store.configs().is_from_earlier_ensemble(marker) {
-                return self.refound(cx, now, marker);
+                return self.log_bootstrap_members(cx, now, marker);
             }
             if cx.store.durable() < cx.store.log.last() {
                 return Next::Stay;

@@ -10,13 +10,13 @@ use zk_types::Instant;
 impl Leader {
     pub(crate) fn on_snapshot_taken(&mut self, cx: &mut Context, now: Instant) -> Next {
         let waiting = self.learners.on_snapshot_taken();
-        let next = self.plan_again(cx, now, waiting);
+        let next = self.retry_synchronise(cx, now, waiting);
         self.learners.pin(cx);
         next
     }
 
     /// Retries the synchronisation of learners that were waiting for a snapshot.
-    pub(super) fn plan_again(
+    pub(super) fn retry_synchronise(
         &mut self,
         cx: &mut Context,
         now: Instant,

@@ -1,5 +1,5 @@
-//! A server's view of one learner. All fields belong to the link and end with the link: acknowledgements over an
-//! earlier link do not count.
+//! Replication to one learner, like ZooKeeper's `LearnerHandler`. All state ends with the connection, so acknowledgements over an
+//! earlier one do not count. For *standing* and *readmission*, see `standing.rs`.
 
 use crate::context::Context;
 use crate::interface::{CloseReason, LinkId};
@@ -61,22 +61,21 @@ pub(crate) struct Stream {
     pub(crate) matched: Zxid,
     /// The last record to send before `NEWLEADER`.
     target: Zxid,
-    announcement: Announcement,
+    handshake: Handshake,
     /// The last commit point sent.
-    pub(crate) told: Zxid,
-    flights: VecDeque<Flight>,
-    flight_bytes: usize,
-    /// The round of a ping, and the last record sent before the ping. The answer to the ping proves that the record
-    /// arrived.
-    credit: Option<(u64, Zxid)>,
+    pub(crate) commit_sent: Zxid,
+    in_flight: VecDeque<InFlight>,
+    in_flight_bytes: usize,
+    /// Flow control before `NEWLEADER`: a ping's round, and the last record sent before it, whose receipt the pong confirms.
+    awaited_pong: Option<(u64, Zxid)>,
     pub(crate) readmission: Readmission,
 }
 
-/// How far `NEWLEADER` and later messages have come.
+/// The progress of the `NEWLEADER` handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Announcement {
-    /// The plan is being sent.
-    Due,
+pub(crate) enum Handshake {
+    /// The learner's missing records are still being sent.
+    Unsent,
     /// `NEWLEADER` was sent.
     Sent,
     /// `NEWLEADER` was acknowledged.
@@ -96,19 +95,19 @@ pub(crate) enum Readmission {
 
 /// A record in flight: sent, but not yet acknowledged.
 #[derive(Clone, Copy, Debug)]
-struct Flight {
+struct InFlight {
     zxid: Zxid,
     bytes: usize,
     sent_at: Instant,
 }
 
-/// Why [`Learner::pump`] stopped sending records.
+/// Why [`Learner::replicate`] stopped sending records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pumped {
+pub(crate) enum SendStatus {
     /// Everything was sent, or the backlog is full and a reply is expected.
-    Enough,
+    Idle,
     /// The backlog is full, but the learner cannot acknowledge before `NEWLEADER`. A ping must confirm receipt instead.
-    WantsCredit,
+    NeedsPing,
     /// The next record is no longer in memory.
     BehindWindow,
 }
@@ -141,33 +140,23 @@ impl Learner {
     }
 
     pub(crate) fn stream(&self) -> Option<&Stream> {
-        match &self.stage {
-            LearnerStage::Streaming(stream) => Some(stream),
-            LearnerStage::Connected
-            | LearnerStage::Informed
-            | LearnerStage::EpochSent
-            | LearnerStage::Positioned(_)
-            | LearnerStage::Waiting(_)
-            | LearnerStage::Transfer(_) => None,
-        }
+        let LearnerStage::Streaming(stream) = &self.stage else {
+            return None;
+        };
+        Some(stream)
     }
 
     pub(crate) fn stream_mut(&mut self) -> Option<&mut Stream> {
-        match &mut self.stage {
-            LearnerStage::Streaming(stream) => Some(stream),
-            LearnerStage::Connected
-            | LearnerStage::Informed
-            | LearnerStage::EpochSent
-            | LearnerStage::Positioned(_)
-            | LearnerStage::Waiting(_)
-            | LearnerStage::Transfer(_) => None,
-        }
+        let LearnerStage::Streaming(stream) = &mut self.stage else {
+            return None;
+        };
+        Some(stream)
     }
 
     /// Whether the learner acknowledged `NEWLEADER` on this link.
     pub(crate) fn is_synced(&self) -> bool {
         self.stream()
-            .is_some_and(|stream| stream.announcement >= Announcement::Acked)
+            .is_some_and(|stream| stream.handshake >= Handshake::Acked)
     }
 
     /// The learner's last record, now or after its snapshot, if it is being synchronised.
@@ -186,11 +175,11 @@ impl Learner {
 
     pub(crate) fn is_serving(&self) -> bool {
         self.stream()
-            .is_some_and(|stream| stream.announcement == Announcement::Serving)
+            .is_some_and(|stream| stream.handshake == Handshake::Serving)
     }
 
     /// Whether it was sent the epoch, and is pinged.
-    pub(crate) fn is_pinged(&self) -> bool {
+    pub(crate) fn knows_epoch(&self) -> bool {
         !matches!(self.stage, LearnerStage::Connected | LearnerStage::Informed)
     }
 
@@ -198,11 +187,11 @@ impl Learner {
     pub(crate) fn is_backlogged(&self, cx: &Context) -> bool {
         let limit = cx.settings.learner_backlog_bytes_max;
         self.stream()
-            .is_some_and(|stream| stream.flight_bytes >= limit)
+            .is_some_and(|stream| stream.in_flight_bytes >= limit)
     }
 
     /// The last record that the learner may be sent now.
-    fn horizon(&self, cx: &Context) -> Zxid {
+    fn send_limit(&self, cx: &Context) -> Zxid {
         let last = cx.store.log.last();
         if cx.votes(self.server) {
             last
@@ -216,45 +205,45 @@ impl Learner {
         self.stage = LearnerStage::Streaming(Stream {
             sent: from,
             matched: mutant!("commit-earlier-epoch-by-count", Zxid::ZERO, from),
-            target: self.horizon(cx).max(from),
-            announcement: Announcement::Due,
-            told: Zxid::ZERO,
-            flights: VecDeque::new(),
-            flight_bytes: 0,
-            credit: None,
+            target: self.send_limit(cx).max(from),
+            handshake: Handshake::Unsent,
+            commit_sent: Zxid::ZERO,
+            in_flight: VecDeque::new(),
+            in_flight_bytes: 0,
+            awaited_pong: None,
             readmission: Readmission::After(u64::MAX),
         });
     }
 
     /// Sends records until the learner has them all or its backlog is full.
-    pub(crate) fn pump(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Pumped {
+    pub(crate) fn replicate(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> SendStatus {
         let link = self.link;
         let limit = cx.settings.learner_backlog_bytes_max;
-        let horizon = self.horizon(cx);
+        let send_limit = self.send_limit(cx);
         let Some(stream) = self.stream_mut() else {
-            return Pumped::Enough;
+            return SendStatus::Idle;
         };
         loop {
-            stream.announce(cx, link, epoch);
-            if stream.sent >= horizon {
-                return Pumped::Enough;
+            stream.send_newleader(cx, link, epoch);
+            if stream.sent >= send_limit {
+                return SendStatus::Idle;
             }
-            if mutant!("backlog-unlimited", stream.flight_bytes >= limit, false) {
-                let cannot_ack = stream.announcement == Announcement::Due;
-                let wants = cannot_ack && stream.credit.is_none();
+            if mutant!("backlog-unlimited", stream.in_flight_bytes >= limit, false) {
+                let cannot_ack = stream.handshake == Handshake::Unsent;
+                let wants = cannot_ack && stream.awaited_pong.is_none();
                 return if wants {
-                    Pumped::WantsCredit
+                    SendStatus::NeedsPing
                 } else {
-                    Pumped::Enough
+                    SendStatus::Idle
                 };
             }
             let Some(record) = cx.store.log.after(stream.sent).cloned() else {
-                return Pumped::BehindWindow;
+                return SendStatus::BehindWindow;
             };
             let bytes = log::cost(&record);
             stream.sent = record.zxid;
-            stream.flight_bytes += bytes;
-            stream.flights.push_back(Flight {
+            stream.in_flight_bytes += bytes;
+            stream.in_flight.push_back(InFlight {
                 zxid: record.zxid,
                 bytes,
                 sent_at: now,
@@ -267,16 +256,16 @@ impl Learner {
     pub(crate) fn send_commit(&mut self, cx: &mut Context) {
         let link = self.link;
         if let Some(stream) = self.stream_mut()
-            && stream.announcement
+            && stream.handshake
                 >= mutant!(
                     "commit-before-newleader-acked",
-                    Announcement::Serving,
-                    Announcement::Sent
+                    Handshake::Serving,
+                    Handshake::Sent
                 )
         {
             let zxid = cx.store.committed().min(stream.sent);
-            if zxid > stream.told {
-                stream.told = zxid;
+            if zxid > stream.commit_sent {
+                stream.commit_sent = zxid;
                 cx.send(link, Message::Commit { zxid });
             }
         }
@@ -286,27 +275,28 @@ impl Learner {
     pub(crate) fn send_uptodate(&mut self, cx: &mut Context) {
         let link = self.link;
         if let Some(stream) = self.stream_mut()
-            && stream.announcement == Announcement::Acked
+            && stream.handshake == Handshake::Acked
         {
-            stream.announcement = Announcement::Serving;
+            stream.handshake = Handshake::Serving;
             let committed = cx.store.committed().min(stream.matched);
-            stream.told = committed;
+            stream.commit_sent = committed;
             cx.send(link, Message::UpToDate { committed });
         }
     }
 
-    /// Checks the learner's link with a ping.
     pub(crate) fn ping(&mut self, cx: &mut Context, round: u64) {
-        if !self.is_pinged() {
+        if !self.knows_epoch() {
             return;
         }
         let link = self.link;
         let mut committed = Zxid::ZERO;
         if let Some(stream) = self.stream_mut()
-            && stream.announcement == Announcement::Serving
+            && stream.handshake == Handshake::Serving
         {
-            stream.told = stream.told.max(cx.store.committed().min(stream.sent));
-            committed = stream.told;
+            stream.commit_sent = stream
+                .commit_sent
+                .max(cx.store.committed().min(stream.sent));
+            committed = stream.commit_sent;
         }
         self.pinged = round;
         cx.send(link, Message::Ping { round, committed });
@@ -314,16 +304,15 @@ impl Learner {
 
     /// Sends a heartbeat, if the learner can read it.
     pub(crate) fn send_heartbeat(&self, cx: &mut Context, timeout_ms: u32) {
-        if self.reads_heartbeats && self.is_pinged() {
+        if self.reads_heartbeats && self.knows_epoch() {
             cx.send(self.link, Message::Heartbeat { timeout_ms });
         }
     }
 
-    /// The answer to the ping of this round proves that earlier bytes have arrived; then the
-    /// learner is sent more.
-    pub(crate) fn await_credit(&mut self, round: u64) {
+    /// Pauses sending until the pong for `round` confirms that the records in flight have arrived.
+    pub(crate) fn await_pong(&mut self, round: u64) {
         if let Some(stream) = self.stream_mut() {
-            stream.credit = Some((round, stream.sent));
+            stream.awaited_pong = Some((round, stream.sent));
         }
     }
 
@@ -331,9 +320,9 @@ impl Learner {
     pub(crate) fn on_pong(&mut self, now: Instant, round: u64) -> bool {
         self.pong = self.pong.max(round);
         if let Some(stream) = self.stream_mut()
-            && let Some((_, zxid)) = stream.credit.filter(|(asked, _)| *asked <= round)
+            && let Some((_, zxid)) = stream.awaited_pong.filter(|(asked, _)| *asked <= round)
         {
-            stream.credit = None;
+            stream.awaited_pong = None;
             stream.on_received(zxid);
             self.progress_at = now;
             return true;
@@ -344,13 +333,13 @@ impl Learner {
     /// Records an acknowledgement. Fails if it violates the protocol.
     pub(crate) fn on_ack(&mut self, cx: &Context, zxid: Zxid) -> Result<(), ()> {
         let stream = self.stream_mut().ok_or(())?;
-        match stream.announcement {
-            Announcement::Due => return Err(()),
-            Announcement::Sent if zxid == stream.target => {
-                stream.announcement = Announcement::Acked;
+        match stream.handshake {
+            Handshake::Unsent => return Err(()),
+            Handshake::Sent if zxid == stream.target => {
+                stream.handshake = Handshake::Acked;
             }
-            Announcement::Sent => return Err(()),
-            Announcement::Acked | Announcement::Serving => {
+            Handshake::Sent => return Err(()),
+            Handshake::Acked | Handshake::Serving => {
                 if zxid <= stream.matched || zxid > stream.sent || !cx.store.log.holds(zxid) {
                     return Err(());
                 }
@@ -370,10 +359,8 @@ impl Learner {
 
     /// When the oldest unacknowledged record was sent, if the learner is synchronised.
     pub(crate) fn unacked_since(&self) -> Option<Instant> {
-        let stream = self
-            .stream()
-            .filter(|s| s.announcement >= Announcement::Acked)?;
-        stream.flights.front().map(|flight| flight.sent_at)
+        let stream = self.stream().filter(|s| s.handshake >= Handshake::Acked)?;
+        stream.in_flight.front().map(|flight| flight.sent_at)
     }
 
     /// The reason to drop this learner, if it has timed out.
@@ -386,10 +373,10 @@ impl Learner {
             if mutant!("silent-learner-kept", is_silent, false) {
                 return Some(CloseReason::Silence);
             }
-            let owes = self
+            let is_overdue = self
                 .unacked_since()
                 .is_some_and(|since| now.since(since) > sync);
-            return owes.then_some(CloseReason::Slow);
+            return is_overdue.then_some(CloseReason::Slow);
         }
         if now.since(self.heard_at) > init {
             return Some(CloseReason::Silence);
@@ -448,9 +435,9 @@ impl Learner {
 }
 
 impl Stream {
-    fn announce(&mut self, cx: &mut Context, link: LinkId, epoch: Epoch) {
-        if self.announcement == Announcement::Due && self.sent >= self.target {
-            self.announcement = Announcement::Sent;
+    fn send_newleader(&mut self, cx: &mut Context, link: LinkId, epoch: Epoch) {
+        if self.handshake == Handshake::Unsent && self.sent >= self.target {
+            self.handshake = Handshake::Sent;
             self.sent = mutant!("proposals-during-sync-lost", self.sent, cx.store.log.last());
             cx.send(
                 link,
@@ -463,13 +450,8 @@ impl Stream {
     }
 
     fn on_received(&mut self, upto: Zxid) {
-        while self
-            .flights
-            .front()
-            .is_some_and(|flight| flight.zxid <= upto)
-        {
-            let flight = self.flights.pop_front().expect("the queue is not empty");
-            self.flight_bytes -= flight.bytes;
+        while let Some(flight) = self.in_flight.pop_front_if(|it| it.zxid <= upto) {
+            self.in_flight_bytes -= flight.bytes;
         }
     }
 }

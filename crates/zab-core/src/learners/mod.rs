@@ -1,4 +1,5 @@
-//! The learners of a leader or an observer master: links, messages, and records that are kept for learners.
+//! The learners of a leader or an observer master. Starts their synchronisation, pings them in numbered rounds, and *pins* (keeps
+//! in memory) the log records that they still need.
 
 pub(crate) mod learner;
 pub(crate) mod transfer;
@@ -9,7 +10,7 @@ use crate::interface::{CloseReason, LinkId};
 use crate::io::Note;
 use crate::plan::{Plan, Position, plan};
 use alloc::collections::BTreeMap;
-use learner::{Learner, LearnerStage, Pumped};
+use learner::{Learner, LearnerStage, SendStatus};
 use zk_types::{Epoch, Instant, ServerId, Standing, Zxid};
 
 /// A learner that connected while this server was still looking for a leader.
@@ -60,8 +61,8 @@ impl Learners {
     /// Removes a learner whose link is closed or about to be.
     pub(crate) fn forget(&mut self, cx: &mut Context, link: LinkId) -> Option<Learner> {
         let learner = self.by_link.remove(&link)?;
-        if let Some(has) = learner.sync_position() {
-            let heard = (has, learner.heard_at);
+        if let Some(last_zxid) = learner.sync_position() {
+            let heard = (last_zxid, learner.heard_at);
             self.interrupted.insert(learner.server, heard);
         }
         self.pin(cx);
@@ -118,14 +119,14 @@ impl Learners {
             plan: plan.name(),
         });
         self.pin(cx);
-        self.pump(cx, now, link, epoch)
+        self.replicate(cx, now, link, epoch)
     }
 
     /// Sends a learner its next messages.
     ///
     /// # Errors
     /// As [`Learners::synchronise`].
-    pub(crate) fn pump(
+    pub(crate) fn replicate(
         &mut self,
         cx: &mut Context,
         now: Instant,
@@ -135,13 +136,13 @@ impl Learners {
         let Some(learner) = self.by_link.get_mut(&link) else {
             return Ok(());
         };
-        match learner.pump(cx, now, epoch) {
-            Pumped::Enough => {}
-            Pumped::WantsCredit => {
-                learner.await_credit(self.ping_round + 1);
+        match learner.replicate(cx, now, epoch) {
+            SendStatus::Idle => {}
+            SendStatus::NeedsPing => {
+                learner.await_pong(self.ping_round + 1);
                 self.begin_round(cx);
             }
-            Pumped::BehindWindow => return Err(CloseReason::Slow),
+            SendStatus::BehindWindow => return Err(CloseReason::Slow),
         }
         Ok(())
     }
@@ -179,10 +180,9 @@ impl Learners {
         Ok(learner.on_pong(now, round))
     }
 
-    /// Keeps records in memory for learners with a snapshot under way, for learners that are being
-    /// sent records, and for a while after a broken link.
+    /// Pins the records needed by learners that are receiving a snapshot or records, or that disconnected recently.
     pub(crate) fn pin(&mut self, cx: &mut Context) {
-        let transfers = self
+        let positions = self
             .by_link
             .values()
             .filter_map(|learner| match &learner.stage {
@@ -194,8 +194,8 @@ impl Learners {
                 | LearnerStage::Positioned(_)
                 | LearnerStage::Waiting(_) => None,
             });
-        let interrupted = self.interrupted.values().map(|(has, _)| *has);
-        let wanted = transfers.chain(interrupted).chain(self.snapshot_asked);
+        let interrupted = self.interrupted.values().map(|(last_zxid, _)| *last_zxid);
+        let wanted = positions.chain(interrupted).chain(self.snapshot_asked);
         cx.store.pin(wanted.min());
     }
 }

@@ -5,7 +5,7 @@ use crate::interface::{LinkId, Ticket};
 use crate::io::{Note, Output};
 use crate::learners::Learners;
 use crate::learners::learner::{Learner, LearnerStage};
-use crate::learners::upload::{Upload, Want};
+use crate::learners::upload::{ChunkRequest, Upload};
 use crate::message::Message;
 use crate::plan::{Plan, Position};
 use alloc::vec::Vec;
@@ -13,10 +13,10 @@ use xxhash_rust::xxh3::xxh3_64;
 use zk_types::{Bytes, Instant, SnapshotId, SnapshotMeta, Zxid};
 
 /// The most outstanding chunk requests per learner.
-pub(crate) const WANTS_MAX: usize = 2;
+pub(crate) const CHUNK_REQUESTS_MAX: usize = 2;
 
 impl Learners {
-    /// A learner needs a snapshot after `common`: offers a snapshot, or asks for a new one.
+    /// Offers a snapshot newer than `common`, the last record that both logs share. Requests a new one if there is none.
     pub(crate) fn offer_snapshot(
         &mut self,
         cx: &mut Context,
@@ -32,11 +32,11 @@ impl Learners {
                 learner.is_queued = true;
             }
             Some((id, meta)) => {
-                let learner_name = learner.server;
+                let server = learner.server;
                 offer(cx, learner, id, meta);
                 let plan = Plan::Snap(common).name();
                 cx.note(Note::Synchronising {
-                    learner: learner_name,
+                    learner: server,
                     plan,
                 });
             }
@@ -106,11 +106,11 @@ impl Learners {
         let LearnerStage::Transfer(upload) = &mut learner.stage else {
             return Err(());
         };
-        if upload.id != id || offset >= id.bytes || upload.wants.len() >= WANTS_MAX {
+        if upload.id != id || offset >= id.bytes || upload.requests.len() >= CHUNK_REQUESTS_MAX {
             return Err(());
         }
         let ticket = cx.store.next_ticket();
-        upload.wants.push_back(Want {
+        upload.requests.push_back(ChunkRequest {
             ticket,
             offset,
             bytes: None,
@@ -134,16 +134,24 @@ impl Learners {
             let LearnerStage::Transfer(upload) = &mut learner.stage else {
                 continue;
             };
-            let Some(want) = upload.wants.iter_mut().find(|want| want.ticket == ticket) else {
+            let Some(request) = upload
+                .requests
+                .iter_mut()
+                .find(|request| request.ticket == ticket)
+            else {
                 continue;
             };
-            want.bytes = Some(bytes.clone());
+            request.bytes = Some(bytes.clone());
             if bytes.is_empty() {
                 cx.store.forget_snapshot(upload.id);
             }
-            while let Some(bytes) = upload.wants.front().and_then(|want| want.bytes.clone()) {
-                let want = upload.wants.pop_front().expect("the queue is not empty");
-                cx.send(link, chunk(upload.id, want.offset, bytes));
+            while let Some(bytes) = upload
+                .requests
+                .front()
+                .and_then(|request| request.bytes.clone())
+            {
+                let request = upload.requests.pop_front().expect("the queue is not empty");
+                cx.send(link, chunk(upload.id, request.offset, bytes));
             }
         }
     }
@@ -162,8 +170,8 @@ impl Learners {
         };
         // All requested chunks are answered before the next plan, so that chunks of two transfers
         // are never confused.
-        while let Some(want) = upload.wants.pop_front() {
-            cx.send(link, chunk(upload.id, want.offset, Bytes::from([])));
+        while let Some(request) = upload.requests.pop_front() {
+            cx.send(link, chunk(upload.id, request.offset, Bytes::from([])));
         }
         if !position.segments.contains(upload.id.zxid) {
             cx.store.forget_snapshot(upload.id);

@@ -7,12 +7,12 @@ use zk_types::{Bytes, SnapshotId};
 #[derive(Clone, Debug)]
 pub(crate) struct Upload {
     pub(crate) id: SnapshotId,
-    pub(super) wants: VecDeque<Want>,
+    pub(super) requests: VecDeque<ChunkRequest>,
 }
 
 /// A chunk that the learner asked for.
 #[derive(Clone, Debug)]
-pub(super) struct Want {
+pub(super) struct ChunkRequest {
     pub(super) ticket: Ticket,
     pub(super) offset: u64,
     /// The chunk, once it was read.
@@ -23,7 +23,7 @@ impl Upload {
     pub(super) fn new(id: SnapshotId) -> Self {
         Upload {
             id,
-            wants: VecDeque::new(),
+            requests: VecDeque::new(),
         }
     }
 }

@@ -1,5 +1,8 @@
+//! Tests of what the store counts as durable, delivers, keeps in memory and offers to learners.
+
 use super::*;
 use crate::quorum::QuorumRule;
+use crate::tests::select;
 use std::vec;
 use zk_types::{Chain, ServerId};
 
@@ -36,29 +39,11 @@ fn append(store: &mut Store, outbox: &mut Outbox, zxids: &[Zxid]) -> Vec<Ticket>
         let record = store.record(*zxid, body);
         store.append(outbox, record);
     }
-    outbox
-        .drain(..)
-        .filter_map(|output| {
-            if let Output::Append { ticket, .. } = output {
-                Some(ticket)
-            } else {
-                None
-            }
-        })
-        .collect()
+    select!(outbox.drain(..), Output::Append { ticket, .. } => ticket)
 }
 
 fn delivered(outbox: &mut Outbox) -> Vec<Zxid> {
-    outbox
-        .drain(..)
-        .filter_map(|output| {
-            if let Output::Deliver(record) = output {
-                Some(record.zxid)
-            } else {
-                None
-            }
-        })
-        .collect()
+    select!(outbox.drain(..), Output::Deliver(record) => record.zxid)
 }
 
 fn snapshot(zxid: Zxid) -> (SnapshotId, SnapshotMeta) {

@@ -4,3 +4,16 @@
 
 mod cluster;
 mod scripted;
+
+/// Collects `$value` from each item that matches `$pattern`.
+macro_rules! select {
+    ($items:expr, $pattern:pat => $value:expr) => {{
+        let mut values = std::vec::Vec::new();
+        for item in $items {
+            let $pattern = item else { continue };
+            values.push($value);
+        }
+        values
+    }};
+}
+pub(crate) use select;

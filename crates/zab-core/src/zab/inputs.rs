@@ -1,4 +1,4 @@
-//! Dispatches each input to the current role.
+//! Dispatches each input to the current role. A server without a leader is `Looking` if it votes, and `Seeking` otherwise.
 
 use super::{RoleState, Zab};
 use crate::context::Next;
@@ -57,12 +57,12 @@ impl Zab {
                 self.on_notification(now, from, &notification)
             }
             Input::VotersHinted { voters } => {
-                let is_news = |id: &ServerId| !cx.hinted.contains(id) && !cx.votes(*id);
-                let has_news = voters.iter().any(is_news);
+                let is_new = |id: &ServerId| !cx.hinted.contains(id) && !cx.votes(*id);
+                let has_new_voter = voters.iter().any(is_new);
                 cx.hinted = voters;
                 match &mut self.role {
-                    RoleState::Looking(looking) if has_news => looking.ask(cx, now),
-                    RoleState::Seeking(seeking) if has_news => seeking.ask(cx, now),
+                    RoleState::Looking(looking) if has_new_voter => looking.ask(cx, now),
+                    RoleState::Seeking(seeking) if has_new_voter => seeking.ask(cx, now),
                     RoleState::Looking(_)
                     | RoleState::Seeking(_)
                     | RoleState::Leading(_)
@@ -72,7 +72,7 @@ impl Zab {
             }
             Input::Persisted { ticket } => {
                 cx.on_persisted(ticket);
-                self.on_settled(now)
+                self.on_persisted(now)
             }
             Input::Propose { payload } => match &mut self.role {
                 RoleState::Leading(leader) => leader.propose(cx, now, RecordBody::Txn(payload)),
@@ -230,20 +230,24 @@ impl Zab {
                 RoleState::Looking(_) => cx.hinted.contains(&from),
                 RoleState::Leading(_) | RoleState::Following(_) => false,
             };
-            let learns = is_relevant && cx.on_contact(received.standing).is_some();
-            return if learns { Next::LOOK } else { Next::Stay };
+            let standing_changed = is_relevant && cx.on_contact(received.standing).is_some();
+            return if standing_changed {
+                Next::LOOK
+            } else {
+                Next::Stay
+            };
         }
-        let of_own_leader = match &self.role {
+        let from_own_leader = match &self.role {
             RoleState::Following(follower) => follower.leader() == from,
             RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Leading(_) => false,
         };
         // During bootstrap the leader becomes a member first. Its followers learn that over the quorum link instead.
-        let met = if of_own_leader {
+        let new_standing = if from_own_leader {
             None
         } else {
             cx.on_contact(received.standing)
         };
-        match (&mut self.role, met) {
+        match (&mut self.role, new_standing) {
             (RoleState::Following(follower), None | Some(Standing::Member)) => {
                 follower.on_notification(cx, from, received)
             }
@@ -256,7 +260,7 @@ impl Zab {
         }
     }
 
-    fn on_settled(&mut self, now: Instant) -> Next {
+    fn on_persisted(&mut self, now: Instant) -> Next {
         let cx = &mut self.cx;
         match &mut self.role {
             RoleState::Looking(looking) => looking.on_settled(cx, now),

@@ -77,8 +77,8 @@ pub(crate) fn learner_progress_is_consistent(zab: &Zab, learners: &Learners) -> 
         .all(|stream| {
             stream.sent <= zab.cx.store.log.last()
                 && stream.matched <= stream.sent
-                && stream.told <= stream.sent
-                && stream.told <= zab.cx.store.committed()
+                && stream.commit_sent <= stream.sent
+                && stream.commit_sent <= zab.cx.store.committed()
         })
 }
 

@@ -1,6 +1,6 @@
 //! Starts a server from its recovered state.
 
-use super::{Zab, invariants, look};
+use super::{Zab, invariants, start_looking};
 use crate::configs::Configs;
 use crate::context::Context;
 use crate::interface::Recovered;
@@ -21,12 +21,12 @@ impl Zab {
         let configs = configs(&settings, recovered.promise.standing);
         let mut cx = Context::new(settings, configs, recovered, rng);
         cx.note_mark(cx.me, cx.settings.mark);
-        heal_promise(&mut cx);
-        let (role, next) = look(&mut cx, now, ServerSet::EMPTY);
+        repair_promise(&mut cx);
+        let (role, next) = start_looking(&mut cx, now, ServerSet::EMPTY);
         let mut zab = Zab {
             cx,
             role,
-            members_shown: 0,
+            reported_changes: 0,
             expected_members: None,
         };
         zab.transition(now, next);
@@ -38,7 +38,7 @@ impl Zab {
 /// The members before the first record of the log.
 fn configs(settings: &Settings, standing: Standing) -> Configs {
     match &settings.ensemble {
-        Ensemble::Standalone => Configs::alone(settings.me),
+        Ensemble::Standalone => Configs::standalone(settings.me),
         Ensemble::Voters(rule) => Configs::new(rule.clone(), Membership::default()),
         Ensemble::Members(listed) => {
             let rule = QuorumRule::from(listed);
@@ -52,9 +52,9 @@ fn configs(settings: &Settings, standing: Standing) -> Configs {
     }
 }
 
-/// A log of a later epoch than the promise means that the promise is lost. A server that is the only voter has promised nothing
-/// to a peer, and remains a member.
-fn heal_promise(cx: &mut Context) {
+/// Detects a lost promise (`acceptedEpoch`): the log then has a later epoch. The server becomes amnesiac, and may not vote until
+/// a leader readmits it. A sole voter has promised nothing to a peer, so it remains a member.
+fn repair_promise(cx: &mut Context) {
     let found = cx.store.promise();
     let mut promise = found;
     if cx.store.current_epoch() > found.accepted {

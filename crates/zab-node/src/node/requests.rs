@@ -131,7 +131,7 @@ impl<M: StateMachine> Node<M> {
         }
     }
 
-    /// Returns whether a check has ended.
+    /// Resumes a reconfiguration whose new voters have been pinged (see [`ReadinessCheck`]). Returns whether there was one.
     pub(super) fn finish_readiness_check(&mut self) -> bool {
         let (zab, readiness) = (&self.zab, &mut self.requests.readiness);
         let answered = |round| zab.synced_learners(round);
@@ -149,8 +149,12 @@ impl<M: StateMachine> Node<M> {
     fn propose(&mut self, submission: Submission, round: Option<u64>) {
         let Submission { from, tag, .. } = submission;
         let next = self.zab.next_zxid().ok_or(RequestError::NoLeader);
-        let accepted =
-            next.and_then(|zxid| Ok((zxid, self.check(&submission.proposal, round.unwrap_or(0))?)));
+        let accepted = next.and_then(|zxid| {
+            Ok((
+                zxid,
+                self.validate(&submission.proposal, round.unwrap_or(0))?,
+            ))
+        });
         let (answer, input) = match accepted {
             Ok((_, ZabInput::ProposeMembers { members, .. }))
                 if round.is_none() && needs_readiness_check(self.zab.members(), &members) =>
@@ -180,8 +184,8 @@ impl<M: StateMachine> Node<M> {
         }
     }
 
-    /// The protocol's input for a valid proposal.
-    fn check(&self, proposal: &Proposal, round: u64) -> Result<ZabInput, RequestError> {
+    /// Validates a proposal, and converts it to a protocol input. Only learners that answered ping `round` count as ready.
+    fn validate(&self, proposal: &Proposal, round: u64) -> Result<ZabInput, RequestError> {
         let me = self.settings.me;
         match *proposal {
             // In the log, an undecodable command would stop every node for good.

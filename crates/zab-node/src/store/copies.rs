@@ -42,16 +42,16 @@ pub(super) fn recover<D: Disk>(
     new_storage_id: u64,
     loader: &mut dyn Loader,
 ) -> Result<(Wal, Recovered), RecoveryError<D::Error>> {
-    let asks_log_for = (copies == Copies::WhereTheLogSays).then_some(config.me);
+    let sole_listed_voter = (copies == Copies::WhereTheLogSays).then_some(config.me);
     let recover = |disk: &mut D, loader: &mut dyn Loader, repair| {
         loader.discard();
         let config = WalConfig {
             repair,
             ..config.clone()
         };
-        let mut sink = Sink {
+        let mut sink = VoterCheckingSink {
             loader,
-            asks_log_for,
+            sole_listed_voter,
         };
         Wal::recover(config, disk, new_storage_id, &mut sink)
     };
@@ -61,7 +61,8 @@ pub(super) fn recover<D: Disk>(
     };
     let recovered = recover(disk, loader, repair);
     if matches!(recovered, Err(RecoveryError::Damaged { .. }))
-        && asks_log_for.is_some_and(|me| names_another_voter(disk, loader.members().cloned(), me))
+        && sole_listed_voter
+            .is_some_and(|me| names_another_voter(disk, loader.members().cloned(), me))
     {
         return recover(disk, loader, Repair::Peers);
     }
@@ -69,13 +70,13 @@ pub(super) fn recover<D: Disk>(
 }
 
 /// A loader that also looks for other voters in the log.
-struct Sink<'l> {
+struct VoterCheckingSink<'l> {
     loader: &'l mut dyn Loader,
     /// This server, if its log may name voters that its configuration does not list.
-    asks_log_for: Option<ServerId>,
+    sole_listed_voter: Option<ServerId>,
 }
 
-impl SnapshotSink for Sink<'_> {
+impl SnapshotSink for VoterCheckingSink<'_> {
     fn begin(&mut self, meta: &SnapshotMeta) {
         self.loader.begin(meta);
     }
@@ -93,7 +94,7 @@ impl SnapshotSink for Sink<'_> {
     }
 
     fn has_other_voters(&self, log: &[Record]) -> bool {
-        self.asks_log_for.is_some_and(|me| {
+        self.sole_listed_voter.is_some_and(|me| {
             let mut newest = self.loader.members().cloned().unwrap_or_default();
             for record in log {
                 keep_newer_members(&mut newest, record);
@@ -104,9 +105,13 @@ impl SnapshotSink for Sink<'_> {
 }
 
 /// Whether the intact prefix of a damaged log names a voter other than `me`. If not, this server could not find a peer after
-/// truncation. `stated` holds the snapshot's members. Unreadable files are skipped.
-fn names_another_voter<D: Disk>(disk: &mut D, stated: Option<Membership>, me: ServerId) -> bool {
-    let mut newest = stated.unwrap_or_default();
+/// truncation. `in_snapshot` holds the snapshot's members. Unreadable files are skipped.
+fn names_another_voter<D: Disk>(
+    disk: &mut D,
+    in_snapshot: Option<Membership>,
+    me: ServerId,
+) -> bool {
+    let mut newest = in_snapshot.unwrap_or_default();
     let mut last = None;
     // Segment names sort from oldest to newest.
     for (file, length) in disk.list().unwrap_or_default() {

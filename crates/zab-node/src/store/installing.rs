@@ -1,5 +1,5 @@
-//! A leader's snapshot: its chunks go to the disk and into a new state at once, which replaces the old one when the
-//! snapshot is durable.
+//! Installs a snapshot from the leader. Each chunk is *staged* (written to a temporary file) and also loaded into a new state,
+//! which replaces the old one once the snapshot is durable.
 
 use super::{Effect, SnapshotSource, Store};
 use wal::{SnapshotReader, SnapshotSink, Ticket as WalTicket};

@@ -47,7 +47,7 @@ impl Store {
         }
     }
 
-    pub(super) fn settle_scrub(&mut self, now: Instant) {
+    pub(super) fn poll_scrub(&mut self, now: Instant) {
         let Some(interval) = self.policy.scrub_interval else {
             return;
         };

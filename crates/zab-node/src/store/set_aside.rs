@@ -1,9 +1,9 @@
-//! Schedules moving a diverged server's files aside.
+//! *Sets aside* (renames) the log and snapshots of a server whose state has diverged, so that it can synchronise from scratch.
 //!
 //! The files are never deleted, so a server that diverges again after every synchronisation would fill its disk. It
 //! waits longer each time, and does not serve meanwhile.
 
-use super::snapshots::Taking;
+use super::snapshots::SnapshotState;
 use super::{Effect, Store, empty_history};
 use alloc::string::String;
 use core::time::Duration;
@@ -76,7 +76,7 @@ impl Store {
         };
         self.applied = empty_history();
         self.records_since_snapshot = 0;
-        self.taking = Taking::No;
+        self.snapshot = SnapshotState::Idle;
         self.scrubbing.on_files_replaced();
         self.effects.push_back(Effect::SetAside { prefix });
     }

@@ -17,9 +17,9 @@ const LOG_BYTES_MIN: u64 = 64 << 20;
 const CHUNK_HEAD_BYTES: u64 = 8;
 const HEAD_BYTES: u64 = 1024;
 
-/// The tickets of [`Store::begin_base`], which the protocol never reaches.
-pub(super) const PROMISE: Ticket = Ticket(u64::MAX - 1);
-pub(super) const BASE: Ticket = Ticket(u64::MAX);
+/// Reserved write ids for [`Store::begin_base`]. The protocol's own tickets never get this high.
+pub(super) const PROMISE_TICKET: Ticket = Ticket(u64::MAX - 1);
+pub(super) const BASE_TICKET: Ticket = Ticket(u64::MAX);
 
 /// A state that writes a snapshot of itself in chunks, while it goes on applying records.
 pub trait SnapshotSource {
@@ -84,10 +84,10 @@ impl SnapshotPolicy {
 
 /// The progress of this server's own snapshot.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Taking {
-    No,
+pub(super) enum SnapshotState {
+    Idle,
     /// One begins as soon as possible.
-    Wanted,
+    Requested,
     /// The state is still being written.
     Writing {
         since: Instant,
@@ -101,8 +101,8 @@ pub(super) enum Taking {
 impl Store {
     /// Takes a snapshot as soon as possible, unless one is being written or sent to a learner.
     pub fn want_snapshot(&mut self, now: Instant) {
-        if self.taking == Taking::No && !self.is_sending(now) {
-            self.taking = Taking::Wanted;
+        if self.snapshot == SnapshotState::Idle && !self.is_sending(now) {
+            self.snapshot = SnapshotState::Requested;
         }
     }
 
@@ -115,19 +115,19 @@ impl Store {
         let body = source.snapshot_bytes_max();
         let chunks = (body >> chunk_bytes.max(1).ilog2()) + 1;
         let file_bytes = body + CHUNK_HEAD_BYTES * chunks + HEAD_BYTES;
-        let makes_room = self.wal.make_room(self.applied.zxid, file_bytes);
-        let begins = match self.taking {
-            Taking::Wanted => true,
-            Taking::No => {
-                makes_room
+        let needs_space = self.wal.make_room(self.applied.zxid, file_bytes);
+        let should_begin = match self.snapshot {
+            SnapshotState::Requested => true,
+            SnapshotState::Idle => {
+                needs_space
                     || self.scrubbing.needs_snapshot()
                     || self.is_serving && self.is_due(now, source)
             }
-            Taking::Writing { .. } | Taking::Finishing { .. } => false,
+            SnapshotState::Writing { .. } | SnapshotState::Finishing { .. } => false,
         };
         // During an install, the current state's log may already be gone. A state that is ahead of the log waits for the next
         // batch, so that a snapshot never covers records that a crash could remove from the log.
-        if begins
+        if should_begin
             && self.installing.is_none()
             && !self.set_aside.is_pending()
             && self.wal.has_issued(self.applied.zxid)
@@ -138,7 +138,7 @@ impl Store {
                 .expect(CONTRACT);
             self.begin_writing(now, source);
         }
-        while let Taking::Writing { since } = self.taking
+        while let SnapshotState::Writing { since } = self.snapshot
             && self.wal.snapshot_backlog_bytes() < CHUNKS_AHEAD * u64::from(chunk_bytes)
         {
             match source.snapshot_chunk(usize::try_from(chunk_bytes).expect("a u32 fits")) {
@@ -147,12 +147,12 @@ impl Store {
                     self.wal.try_snapshot_chunk(&chunk).expect(CONTRACT);
                 }
                 None => {
-                    if matches!(self.installing, Some((BASE, _))) {
-                        self.wal.try_finish_base(BASE).expect(CONTRACT);
+                    if matches!(self.installing, Some((BASE_TICKET, _))) {
+                        self.wal.try_finish_base(BASE_TICKET).expect(CONTRACT);
                     } else {
                         self.wal.try_finish_snapshot().expect(CONTRACT);
                     }
-                    self.taking = Taking::Finishing { since };
+                    self.snapshot = SnapshotState::Finishing { since };
                 }
             }
         }
@@ -170,9 +170,9 @@ impl Store {
         meta: SnapshotMeta,
         source: &mut dyn SnapshotSource,
     ) {
-        self.wal.write_promise(PROMISE, promise);
+        self.wal.write_promise(PROMISE_TICKET, promise);
         self.wal.try_begin_base(meta.clone()).expect(CONTRACT);
-        self.installing = Some((BASE, meta));
+        self.installing = Some((BASE_TICKET, meta));
         self.begin_writing(now, source);
     }
 
@@ -180,47 +180,49 @@ impl Store {
         let (_, meta) = self.installing.take().expect("a base was being written");
         let (id, _) = self.wal.newest_snapshot().expect("the base is a snapshot");
         self.applied = meta.clone();
-        self.taking = Taking::No;
+        self.snapshot = SnapshotState::Idle;
         self.effects.push_back(Effect::BaseWritten { id, meta });
     }
 
     pub(super) fn on_snapshot_taken(&mut self, now: Instant, zxid: Zxid) {
-        let took = match self.taking {
-            Taking::Writing { since } | Taking::Finishing { since } => Some(now.since(since)),
-            Taking::No | Taking::Wanted => None,
+        let took = match self.snapshot {
+            SnapshotState::Writing { since } | SnapshotState::Finishing { since } => {
+                Some(now.since(since))
+            }
+            SnapshotState::Idle | SnapshotState::Requested => None,
         };
-        self.taking = Taking::No;
+        self.snapshot = SnapshotState::Idle;
         self.scrubbing.on_snapshot_taken(zxid);
         self.effects.push_back(Effect::SnapshotTaken { zxid, took });
     }
 
     /// Gives up this server's own snapshot, because its state is about to be replaced.
     pub(super) fn abandon_snapshot(&mut self, source: &mut dyn SnapshotSource) {
-        if let Taking::Writing { .. } | Taking::Finishing { .. } = self.taking {
+        if let SnapshotState::Writing { .. } | SnapshotState::Finishing { .. } = self.snapshot {
             source.abandon_snapshot();
             self.wal.abandon_snapshot();
         }
-        self.taking = Taking::No;
+        self.snapshot = SnapshotState::Idle;
     }
 
     fn begin_writing(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
-        self.taking = Taking::Writing { since: now };
+        self.snapshot = SnapshotState::Writing { since: now };
         self.paced_log_bytes = self.wal.log_bytes_since_snapshot();
         self.wal
             .try_snapshot_chunk(&source.begin_snapshot())
             .expect(CONTRACT);
     }
 
-    /// The interval grows with the state, so that the cost of a record does not. While a learner receives a snapshot,
-    /// only [`SnapshotPolicy::log_bytes`] counts: a third new snapshot would remove the one being sent.
+    /// Whether a periodic snapshot is due. The interval grows with the state, to keep the cost per record constant. During a
+    /// transfer only [`SnapshotPolicy::log_bytes`] applies, because a third new snapshot would purge the one being sent.
     fn is_due(&self, now: Instant, source: &dyn SnapshotSource) -> bool {
         if self.records_since_snapshot == 0 {
             return false;
         }
         let policy = &self.policy;
         let entries = u32::try_from(source.entries()).unwrap_or(u32::MAX);
-        let paid_for = entries.checked_div(policy.entries_per_record).unwrap_or(0);
-        let half = u64::from(policy.records.max(paid_for) / 2);
+        let scaled_interval = entries.checked_div(policy.entries_per_record).unwrap_or(0);
+        let half = u64::from(policy.records.max(scaled_interval) / 2);
         let records = half + ((half * u64::from(policy.jitter)) >> 32);
         // A start reads the whole log into memory.
         let log_bytes = self.wal.log_bytes_since_snapshot();
@@ -232,7 +234,7 @@ impl Store {
     /// Whether the log has to wait for the snapshot; see [`SnapshotPolicy::log_lead_bytes`].
     pub(super) fn is_log_ahead(&self) -> bool {
         let is_used_up = |lead| self.wal.log_bytes_since_snapshot() > self.paced_log_bytes + lead;
-        matches!(self.taking, Taking::Writing { .. })
+        matches!(self.snapshot, SnapshotState::Writing { .. })
             && self.policy.log_lead_bytes.is_some_and(is_used_up)
     }
 

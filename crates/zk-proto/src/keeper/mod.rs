@@ -9,12 +9,3 @@ mod write;
 pub use read::{KeeperRead, ListFilter};
 pub use result::{ChildrenDetails, KeeperResult};
 pub(crate) use write::{opcode_of_op, opcode_of_txn, read_op, read_txn, write_op, write_txn};
-
-use jute::DecodeError;
-
-fn unknown(code: i32) -> DecodeError {
-    DecodeError::Value {
-        field: "type",
-        value: code.into(),
-    }
-}

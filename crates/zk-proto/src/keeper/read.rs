@@ -1,8 +1,7 @@
 //! ClickHouse Keeper's read requests.
 
-use super::unknown;
 use crate::OpCode;
-use crate::records::{read_stat, write_stat};
+use crate::records::{invalid_value, read_stat, write_stat};
 use jute::{DecodeError, Reader, Writer};
 use zk_types::{RawPath, Stat};
 
@@ -124,7 +123,7 @@ impl<'a> KeeperRead<'a> {
                 stat,
             })
         } else {
-            Err(unknown(opcode.code()))
+            Err(invalid_value("type", opcode.code()))
         }
     }
 
@@ -175,8 +174,5 @@ impl<'a> KeeperRead<'a> {
 
 fn read_filter(reader: &mut Reader<'_>) -> Result<ListFilter, DecodeError> {
     let code = reader.byte("list_request_type")?;
-    ListFilter::from_code(code).ok_or(DecodeError::Value {
-        field: "list_request_type",
-        value: code.into(),
-    })
+    ListFilter::from_code(code).ok_or(invalid_value("list_request_type", code))
 }

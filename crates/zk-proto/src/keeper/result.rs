@@ -1,8 +1,9 @@
 //! Results of ClickHouse Keeper's operations.
 
-use super::unknown;
 use crate::OpCode;
-use crate::records::{read_stat, read_string, read_strings, write_stat, write_strings};
+use crate::records::{
+    invalid_value, read_stat, read_string, read_strings, write_stat, write_strings,
+};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
@@ -131,6 +132,6 @@ impl<'a> KeeperResult<'a> {
         empty
             .into_iter()
             .find(|result| result.opcode() == opcode)
-            .ok_or(unknown(opcode.code()))
+            .ok_or(invalid_value("type", opcode.code()))
     }
 }

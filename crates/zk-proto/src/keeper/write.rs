@@ -11,9 +11,8 @@
 //! 505  ustring path | boolean deletes
 //! ```
 
-use super::unknown;
 use crate::OpCode;
-use crate::records::{read_stat, read_string, read_strings, write_stat};
+use crate::records::{invalid_value, read_stat, read_string, read_strings, write_stat};
 use crate::txn::{boxed, read_create, write_create};
 use jute::{DecodeError, Reader, Writer};
 use zk_types::{CreateTxn, KeeperOp, KeeperTxn, NodeKind, SessionId};
@@ -71,7 +70,7 @@ pub(crate) fn read_op<'a>(
             stat,
         })
     } else {
-        Err(unknown(opcode.code()))
+        Err(invalid_value("type", opcode.code()))
     }
 }
 
@@ -125,7 +124,7 @@ pub(crate) fn read_txn(
     code: i32,
     reader: &mut Reader<'_>,
 ) -> Result<KeeperTxn, DecodeError> {
-    let opcode = OpCode::from_code(code).ok_or(unknown(code))?;
+    let opcode = OpCode::from_code(code).ok_or(invalid_value("type", code))?;
     if opcode == OpCode::CreateIfNotExists {
         return read_create_txn(session, reader);
     }
@@ -152,7 +151,7 @@ pub(crate) fn read_txn(
             version: reader.int("version")?,
         })
     } else {
-        Err(unknown(code))
+        Err(invalid_value("type", code))
     }
 }
 
@@ -163,10 +162,7 @@ fn read_create_txn(session: SessionId, reader: &mut Reader<'_>) -> Result<Keeper
         return Ok(KeeperTxn::Exists { path });
     }
     if form != OpCode::Create.code() && form != OpCode::CreateContainer.code() {
-        return Err(DecodeError::Value {
-            field: "form",
-            value: form.into(),
-        });
+        return Err(invalid_value("form", form));
     }
     Ok(KeeperTxn::Create(CreateTxn {
         with_stat: false,

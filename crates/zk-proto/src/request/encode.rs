@@ -1,7 +1,7 @@
 //! Requests as a client sends them.
 
 use super::{Request, SetWatches, encode_op};
-use crate::frame::sized;
+use crate::frame::length_prefixed;
 use crate::multi::encode_multi_read;
 use crate::records::write_strings;
 use crate::{OpCode, RequestHeader, Xid};
@@ -15,7 +15,7 @@ impl Request<'_> {
     /// # Panics
     /// When a multi contains an operation that is not allowed in one.
     pub fn encode(&self, xid: Xid, out: &mut Vec<u8>) {
-        sized(out, |out| {
+        length_prefixed(out, |out| {
             let opcode = self.opcode().code();
             RequestHeader { xid, opcode }.write(&mut Writer::new(out));
             self.encode_body(out);

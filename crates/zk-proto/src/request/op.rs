@@ -3,7 +3,7 @@
 use crate::OpCode;
 use crate::keeper;
 use crate::multi::{decode_multi, encode_multi};
-use crate::records::{read_raw_acl, write_raw_acl};
+use crate::records::{invalid_value, read_raw_acl, write_raw_acl};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
@@ -136,10 +136,7 @@ pub(crate) fn read_op<'a>(opcode: OpCode, reader: &mut Reader<'a>) -> Result<Op<
         | OpCode::ListWithStatsAndData
         | OpCode::ListRecursive
         | OpCode::GetChildrenPage => {
-            return Err(DecodeError::Value {
-                field: "type",
-                value: opcode.code().into(),
-            });
+            return Err(invalid_value("type", opcode.code()));
         }
     })
 }

@@ -12,6 +12,15 @@ use zk_types::{
     Bytes, CreateCall, CreateOp, CreateTxn, ErrorCode, NodeKind, Perms, SessionId, TTL_MS_MAX, Txn,
 };
 
+// The flags of ZooKeeper's `CreateMode`.
+const PERSISTENT: i32 = 0;
+const EPHEMERAL: i32 = 1;
+const SEQUENTIAL: i32 = 2;
+const EPHEMERAL_SEQUENTIAL: i32 = 3;
+const CONTAINER: i32 = 4;
+const TTL: i32 = 5;
+const TTL_SEQUENTIAL: i32 = 6;
+
 impl Preparation<'_> {
     /// Source: `client-protocol.md` §4.1, create.
     pub(super) fn create(&mut self, op: &CreateOp<'_>) -> Result<Txn, ErrorCode> {
@@ -59,9 +68,11 @@ impl Preparation<'_> {
         }
         let data = self.checked_data(op.data.as_deref())?;
         self.check_quota(&path, Usage::of_node(length(data.as_ref())))?;
+        // Reject a session id that `ephemeralOwner` would decode as another kind of node.
         if kind_of_owner(owner_of_kind(mode.kind)) != mode.kind {
             return Err(ErrorCode::BadArguments);
         }
+        // Creating a quota counts its whole subtree, so that is rate-limited.
         if let Some(nodes) = self
             .tree
             .nodes_to_count(&path, |path| self.lookup(path).is_some())
@@ -145,29 +156,20 @@ impl Mode {
     /// container with any opcode (§14).
     fn of(op: &CreateOp<'_>, context: Context, session: SessionId) -> Result<Mode, ErrorCode> {
         let by_flags = match op.flags {
-            0 | 2 => NodeKind::Persistent,
-            1 | 3 => NodeKind::Ephemeral(zk_types::mutant!(
+            PERSISTENT | SEQUENTIAL => NodeKind::Persistent,
+            EPHEMERAL | EPHEMERAL_SEQUENTIAL => NodeKind::Ephemeral(zk_types::mutant!(
                 "ephemeral-of-another-session",
                 session,
                 SessionId(session.0 + 1)
             )),
-            4 => NodeKind::Container,
-            5 | 6 => NodeKind::Ttl(op.ttl_ms),
+            CONTAINER => NodeKind::Container,
+            TTL | TTL_SEQUENTIAL => NodeKind::Ttl(op.ttl_ms),
             _ => return Err(ErrorCode::BadArguments),
         };
-        let kind = match (op.call, by_flags) {
-            (
-                CreateCall::Container,
-                NodeKind::Persistent | NodeKind::Ephemeral(_) | NodeKind::Container,
-            ) => NodeKind::Container,
-            (CreateCall::Container, NodeKind::Ttl(_))
-            | (
-                CreateCall::Create
-                | CreateCall::Create2
-                | CreateCall::Ttl
-                | CreateCall::IfNotExists,
-                _,
-            ) => by_flags,
+        let kind = if op.call == CreateCall::Container && !matches!(by_flags, NodeKind::Ttl(_)) {
+            NodeKind::Container
+        } else {
+            by_flags
         };
         let has_stat_by_kind = match kind {
             NodeKind::Persistent | NodeKind::Ephemeral(_) => false,
@@ -175,15 +177,15 @@ impl Mode {
         };
         Ok(Mode {
             kind,
-            naming: if matches!(op.flags, 2 | 3 | 6) {
+            naming: if matches!(op.flags, SEQUENTIAL | EPHEMERAL_SEQUENTIAL | TTL_SEQUENTIAL) {
                 Naming::Sequential
             } else {
                 Naming::Verbatim
             },
-            needs_global_session: matches!(op.flags, 1 | 3),
+            needs_global_session: matches!(op.flags, EPHEMERAL | EPHEMERAL_SEQUENTIAL),
             with_stat: match (op.call, context) {
                 (CreateCall::Create2 | CreateCall::Container, _) => true,
-                (CreateCall::Create, Context::Alone) | (CreateCall::IfNotExists, _) => false,
+                (CreateCall::Create, Context::Single) | (CreateCall::IfNotExists, _) => false,
                 (CreateCall::Create, Context::InMulti) | (CreateCall::Ttl, _) => has_stat_by_kind,
             },
         })
@@ -193,10 +195,10 @@ impl Mode {
 /// Checks that a TTL is given exactly if the flags ask for a TTL node.
 fn check_ttl(op: &CreateOp<'_>, context: Context) -> Result<(), ErrorCode> {
     let fits = match (op.call, op.flags) {
-        (CreateCall::Ttl, 5 | 6) => (1..=TTL_MS_MAX).contains(&op.ttl_ms),
+        (CreateCall::Ttl, TTL | TTL_SEQUENTIAL) => (1..=TTL_MS_MAX).contains(&op.ttl_ms),
         // Outside a multi this would become a TTL node without a TTL. Inside one it is an ordinary create.
         (CreateCall::Ttl, _) => context == Context::InMulti,
-        (_, 5 | 6) => false,
+        (_, TTL | TTL_SEQUENTIAL) => false,
         (
             CreateCall::Create
             | CreateCall::Create2

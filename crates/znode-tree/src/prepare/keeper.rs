@@ -1,4 +1,5 @@
-//! Prepares the ClickHouse Keeper extensions. Source: `docs/extensions.md`.
+//! Prepares the ClickHouse Keeper extensions. Source: `docs/extensions.md`. Recursive deletes are rate-limited by a budget of
+//! node visits.
 
 use super::{Preparation, check_version, is_built_in, parent_of, validate_path};
 use crate::node::NO_NODE;
@@ -14,8 +15,7 @@ use zk_types::{CreateOp, ErrorCode, KeeperOp, KeeperTxn, Perms, Stat, Txn};
 /// The most bytes of paths that one transaction may delete recursively: more than a multi could list.
 const DELETED_BYTES_MAX: usize = 1 << 20;
 
-/// Bytes of paths that a request may visit, with [`VISIT_BYTES`] added per path: enough for twice the paths
-/// that may be deleted.
+/// The most path bytes that one request may visit, plus [`VISIT_BYTES`] per path. This is twice what it may delete.
 const VISITED_BYTES_MAX: usize = 16 << 20;
 const VISIT_BYTES: usize = 32;
 
@@ -25,7 +25,7 @@ const THROTTLED_NODES_MAX: usize = 1_000;
 impl Preparation<'_> {
     /// Charges a rejected request's visits to the budget. It writes nothing to the log, so nothing else would throttle
     /// the client. Collecting a path costs about as much as counting four nodes.
-    pub(super) fn count_refused(&mut self) {
+    pub(super) fn charge_rejection(&mut self) {
         self.pending
             .charge_visits(self.visited_bytes / VISIT_BYTES * 4);
     }
@@ -156,8 +156,8 @@ impl Preparation<'_> {
         (parent_path, parent, node)
     }
 
-    /// The paths at and below `top`, including pending changes, children before parents. Every visit is charged.
-    fn subtree(&mut self, top: &str, nodes_max: u32) -> Result<Vec<Box<str>>, ErrorCode> {
+    /// The paths at and below `root`, including pending changes, children before parents. Every visit is charged.
+    fn subtree(&mut self, root: &str, nodes_max: u32) -> Result<Vec<Box<str>>, ErrorCode> {
         let mut nodes_max = usize::try_from(nodes_max).unwrap_or(usize::MAX).max(1);
         if !self.pending.may_visit(0) {
             nodes_max = nodes_max.min(THROTTLED_NODES_MAX);
@@ -173,8 +173,8 @@ impl Preparation<'_> {
                 Ok(bytes)
             }
         };
-        let mut total = add(String::from(top))?;
-        let below = format!("{top}/");
+        let mut total = add(String::from(root))?;
+        let below = format!("{root}/");
         let mut changed = Vec::new();
         for path in self.pending.changed_below(&below) {
             charge(&mut self.visited_bytes, path)?;
@@ -185,7 +185,7 @@ impl Preparation<'_> {
                 total = add(String::from(&*path))?;
             }
         }
-        if let Some(index) = self.tree.find(top) {
+        if let Some(index) = self.tree.find(root) {
             let mut at = self.tree.nodes[index].first_child;
             while at != NO_NODE {
                 let path = self.tree.path_of(at);

@@ -1,4 +1,4 @@
-//! How a request changes the tree's memory, and whether there is room for that.
+//! Tracks how a request changes the tree's estimated memory, and enforces the memory limit.
 
 use super::Preparation;
 use crate::AccessList;
@@ -12,7 +12,7 @@ impl Preparation<'_> {
         self.grow(change.count * length(node_bytes(path)) + change.bytes);
     }
 
-    /// Notes that one node more, or with -1 one less, has this ACL.
+    /// Records that a node gains (`nodes` is 1) or loses (-1) this ACL. Only its first and last user change the memory.
     pub(super) fn note_acl(&mut self, acl: &AccessList, nodes: i64) {
         let bytes = length(acl_bytes(acl));
         if bytes == 0 {
@@ -38,7 +38,7 @@ impl Preparation<'_> {
         grows && self.pending.exceeds_memory(self.tree)
     }
 
-    /// The last check of a request. If it fails, only the first `notes_before` notes stay.
+    /// Runs as a request's last check. On failure, rolls the pending changes back to the first `notes_before`.
     pub(super) fn check_memory(&mut self, notes_before: usize) -> Result<(), ErrorCode> {
         if !self.exceeds_memory() {
             return Ok(());

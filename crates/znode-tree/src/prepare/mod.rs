@@ -97,7 +97,7 @@ impl Tree {
             }
         };
         if prepared.is_err() {
-            preparation.count_refused();
+            preparation.charge_rejection();
         }
         prepared
     }
@@ -120,7 +120,7 @@ impl Tree {
             requester,
             zxid,
             time,
-            context: Context::Alone,
+            context: Context::Single,
             ttl_nodes,
             expansion_bytes: 0,
             deleted_bytes: 0,
@@ -178,7 +178,7 @@ impl Tree {
 /// Whether an operation is part of a multi, where some rules differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Context {
-    Alone,
+    Single,
     InMulti,
 }
 

@@ -53,7 +53,7 @@ impl Preparation<'_> {
                     && node.children == 0
                     && !matches!(node.kind(), NodeKind::Ephemeral(_))
                 {
-                    self.drop_node(path, txns);
+                    self.emit_delete(path, txns);
                 }
                 Ok(())
             }
@@ -63,39 +63,39 @@ impl Preparation<'_> {
 
     fn put(&mut self, wanted: &RestoredNode, txns: &mut Vec<Txn>) -> Result<(), ErrorCode> {
         let path = validate_path(Some(&wanted.path))?;
-        let mut present = self.lookup(path);
+        let mut existing = self.lookup(path);
         if is_stats_node(path) {
             // Servers write its data, and the usage in the backup may be out of date.
-            if present.is_none() {
-                self.create_as(path, None, &wanted.acl, wanted.kind(), None, txns)?;
+            if existing.is_none() {
+                self.emit_create(path, None, &wanted.acl, wanted.kind(), None, txns)?;
             }
             return Ok(());
         }
-        if let Some(node) = &present {
+        if let Some(node) = &existing {
             if let NodeKind::Ephemeral(_) = node.kind() {
                 return Ok(());
             }
             if node.kind() != wanted.kind() && node.children == 0 && !is_built_in(path) {
-                self.drop_node(path, txns);
-                present = None;
+                self.emit_delete(path, txns);
+                existing = None;
             }
         }
         let data = self.checked_data(wanted.data())?;
-        let is_new = present.is_none();
+        let is_new = existing.is_none();
         if is_new {
             // A nonzero version needs a setData, so only that carries the data.
             let first = data.clone().filter(|_| wanted.version == 0);
-            self.create_as(path, first, &wanted.acl, wanted.kind(), None, txns)?;
+            self.emit_create(path, first, &wanted.acl, wanted.kind(), None, txns)?;
         }
         if !is_new || wanted.version != 0 {
-            self.set_data_as(path, data, wanted.version, txns);
+            self.emit_set_data(path, data, wanted.version, txns);
         }
-        self.set_acl_as(wanted, txns);
-        let must_overflow = present.map_or(wanted.created < 0, |node| {
+        self.emit_set_acl(wanted, txns);
+        let must_overflow = existing.map_or(wanted.created < 0, |node| {
             has_overflowed_before(wanted.created, node.cversion)
         });
         if zk_types::mutant!("restore-drops-an-overflowed-counter", must_overflow, false) {
-            // One step covers less than half of the counter's range.
+            // Counters are compared with wraparound, so one raise can cover less than half of their range.
             self.raise_counter(path, i32::MAX, txns)?;
         }
         if wanted.created == -1 {
@@ -105,7 +105,7 @@ impl Preparation<'_> {
         self.raise_counter(path, wanted.created, txns)
     }
 
-    fn drop_node(&mut self, path: &str, txns: &mut Vec<Txn>) {
+    fn emit_delete(&mut self, path: &str, txns: &mut Vec<Txn>) {
         if is_built_in(path) {
             return;
         }
@@ -118,7 +118,7 @@ impl Preparation<'_> {
 
     /// Creates a node. `counter` is the parent's creation counter after that; `None` adds one to the present
     /// counter.
-    fn create_as(
+    fn emit_create(
         &mut self,
         path: &str,
         data: Option<Bytes>,
@@ -145,7 +145,13 @@ impl Preparation<'_> {
         Ok(())
     }
 
-    fn set_data_as(&mut self, path: &str, data: Option<Bytes>, version: i32, txns: &mut Vec<Txn>) {
+    fn emit_set_data(
+        &mut self,
+        path: &str,
+        data: Option<Bytes>,
+        version: i32,
+        txns: &mut Vec<Txn>,
+    ) {
         let node = self.lookup(path).expect("it was found or made");
         let data_length = data.as_ref().map_or(0, |data| data.len());
         self.note_usage(path, Usage::of_change(node.data_length, data_length));
@@ -164,7 +170,7 @@ impl Preparation<'_> {
         });
     }
 
-    fn set_acl_as(&mut self, wanted: &RestoredNode, txns: &mut Vec<Txn>) {
+    fn emit_set_acl(&mut self, wanted: &RestoredNode, txns: &mut Vec<Txn>) {
         let node = self.lookup(&wanted.path).expect("it was found or made");
         if node.acl[..] == wanted.acl[..] && node.aversion == wanted.aversion {
             return;
@@ -189,8 +195,8 @@ impl Preparation<'_> {
             child.push('_');
         }
         let (acl, kind) = (Acl::open(), NodeKind::Persistent);
-        self.create_as(&child, None, &acl, kind, Some(counter), txns)?;
-        self.drop_node(&child, txns);
+        self.emit_create(&child, None, &acl, kind, Some(counter), txns)?;
+        self.emit_delete(&child, txns);
         Ok(())
     }
 }

@@ -20,10 +20,10 @@ impl Tree {
                 count += usize::from(hash.is_some());
                 hash.unwrap_or_default()
             });
-            let likely = hashes.map(|hash| self.index.likely(hash).unwrap_or_default());
-            let likely = &likely[..count];
-            fetch_nodes(&self.nodes, likely);
-            fetch_data(&self.nodes, likely.iter().copied());
+            let candidate = hashes.map(|hash| self.index.candidate(hash).unwrap_or_default());
+            let candidate = &candidate[..count];
+            fetch_nodes(&self.nodes, candidate);
+            fetch_data(&self.nodes, candidate.iter().copied());
             if count < BATCH {
                 return;
             }
@@ -66,7 +66,7 @@ mod tests {
     fn the_prefetched_node_matches_the_path() {
         let tree = Tree::new(TreeConfig::new([1, 2]));
         for path in ["/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"] {
-            assert_eq!(tree.index.likely(tree.hash(path)), tree.find(path));
+            assert_eq!(tree.index.candidate(tree.hash(path)), tree.find(path));
         }
     }
 }

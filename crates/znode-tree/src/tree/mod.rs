@@ -30,7 +30,7 @@ pub(crate) const CONFIG_PATH: &str = "/zookeeper/config";
 
 /// The ephemeral nodes of one session.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Owned {
+pub(crate) struct SessionEphemerals {
     pub(crate) nodes: BTreeSet<NodeIndex>,
     /// Length of all their paths.
     pub(crate) path_bytes: usize,
@@ -45,7 +45,7 @@ pub struct Tree {
     pub(crate) nodes: Slab,
     pub(crate) index: PathIndex,
     pub(crate) acls: AclTable,
-    pub(crate) ephemerals: BTreeMap<SessionId, Owned>,
+    pub(crate) ephemerals: BTreeMap<SessionId, SessionEphemerals>,
     pub(crate) ephemeral_count: usize,
     pub(crate) reapable: Reapable,
     pub(crate) quotas: Quotas,
@@ -69,6 +69,7 @@ impl Tree {
         tree.add_built_in("/zookeeper/quota", open);
         let config_node = tree.add_built_in(CONFIG_PATH, config_acl);
         tree.nodes[config_node].aversion = -1;
+        // Three nodes share the open ACL, and `intern` counted only one reference.
         tree.acls.retain(open);
         tree.acls.retain(open);
         tree

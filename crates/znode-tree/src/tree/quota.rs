@@ -19,8 +19,8 @@ const QUOTA_ROOT: &str = "/zookeeper/quota";
 const LIMITS: &str = "zookeeper_limits";
 const STATS: &str = "zookeeper_stats";
 
-/// Nodes below a quota that are counted to estimate the cost of a full count.
-const COUNTED_MAX: usize = 4_096;
+/// A subtree with at least this many descendants is expensive to recount.
+const LARGE_SUBTREE_NODES: usize = 4_096;
 
 /// An active quota.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct QuotaReport<'t> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quotas {
     active: BTreeMap<Box<str>, Usage>,
-    passed: Vec<QuotaPassed>,
+    exceeded: Vec<QuotaPassed>,
 }
 
 impl Quotas {
@@ -106,7 +106,7 @@ impl Tree {
     /// The hard or soft limits that were exceeded since the last call. Call this after each transaction, or the reports
     /// accumulate.
     pub fn take_quotas_passed(&mut self) -> Vec<QuotaPassed> {
-        core::mem::take(&mut self.quotas.passed)
+        core::mem::take(&mut self.quotas.exceeded)
     }
 
     fn limits_of(&self, quota: &str) -> Limits {
@@ -117,8 +117,8 @@ impl Tree {
     }
 
     /// Accounts for a node that was created.
-    pub(crate) fn count_created(&mut self, path: &str, data_length: usize) {
-        self.count_change(path, Usage::of_node(data_length));
+    pub(crate) fn quota_on_create(&mut self, path: &str, data_length: usize) {
+        self.quota_on_change(path, Usage::of_node(data_length));
         match quota_node(path) {
             Some((quota, QuotaNode::Limits)) => {
                 let usage = self.usage_below(quota);
@@ -127,7 +127,7 @@ impl Tree {
             Some((quota, QuotaNode::Stats)) => {
                 let kept = self.quotas.active.get(quota).copied();
                 let usage = kept
-                    .filter(|_| self.covers_many(quota))
+                    .filter(|_| self.is_large_subtree(quota))
                     .unwrap_or_else(|| self.usage_below(quota));
                 if let Some(active) = self.quotas.active.get_mut(quota) {
                     *active = usage;
@@ -139,15 +139,15 @@ impl Tree {
     }
 
     /// Accounts for a node that was deleted.
-    pub(crate) fn count_deleted(&mut self, path: &str, data_length: usize) {
+    pub(crate) fn quota_on_delete(&mut self, path: &str, data_length: usize) {
         if let Some((quota, QuotaNode::Limits)) = quota_node(path) {
             self.quotas.active.remove(quota);
         }
-        self.count_change(path, Usage::default().minus(Usage::of_node(data_length)));
+        self.quota_on_change(path, Usage::default().minus(Usage::of_node(data_length)));
     }
 
     /// Accounts for a change of usage at `path`, under the deepest quota that covers it.
-    pub(crate) fn count_change(&mut self, path: &str, change: Usage) {
+    pub(crate) fn quota_on_change(&mut self, path: &str, change: Usage) {
         let Some(quota) = self.quotas.covering(path) else {
             return;
         };
@@ -161,7 +161,7 @@ impl Tree {
         let usage = *active;
         if change.count > 0 || change.bytes > 0 {
             let limits = self.limits_of(quota);
-            limits.note_passed(quota, before, usage, &mut self.quotas.passed);
+            limits.collect_exceeded(quota, before, usage, &mut self.quotas.exceeded);
         }
         self.write_stats(quota, usage);
     }
@@ -178,16 +178,16 @@ impl Tree {
     }
 
     /// Whether the quota's subtree is large enough that recounting it is expensive.
-    fn covers_many(&self, quota: &str) -> bool {
-        let Some(top) = self.find(quota) else {
+    fn is_large_subtree(&self, quota: &str) -> bool {
+        let Some(root) = self.find(quota) else {
             return false;
         };
-        let mut at = self.nodes[top].first_child;
-        for _ in 0..COUNTED_MAX {
+        let mut at = self.nodes[root].first_child;
+        for _ in 0..LARGE_SUBTREE_NODES {
             if at == NO_NODE {
                 return false;
             }
-            at = self.next_in_preorder(at, top);
+            at = self.next_in_preorder(at, root);
         }
         true
     }
@@ -202,7 +202,7 @@ impl Tree {
         let (quota, node) = quota_node(path)?;
         let is_known =
             matches!(node, QuotaNode::Stats) && exists(&format!("{QUOTA_ROOT}{quota}/{LIMITS}"));
-        (!is_known && self.covers_many(quota)).then(|| self.node_count())
+        (!is_known && self.is_large_subtree(quota)).then(|| self.node_count())
     }
 
     /// Whether the usage of an innermost quota differs from the usage of its nodes.
@@ -218,11 +218,11 @@ impl Tree {
     }
 
     fn usage_below(&self, quota: &str) -> Usage {
-        let Some(top) = self.find(quota) else {
+        let Some(root) = self.find(quota) else {
             return Usage::default();
         };
-        let mut usage = Usage::of_node(self.nodes[top].data_length());
-        self.walk_below(top, &mut |node| {
+        let mut usage = Usage::of_node(self.nodes[root].data_length());
+        self.walk_below(root, &mut |node| {
             usage = usage.plus(Usage::of_node(node.data_length()));
         });
         usage

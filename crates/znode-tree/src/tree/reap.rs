@@ -54,14 +54,14 @@ impl Due {
 
 impl Reapable {
     /// Indexes the node in its current state, if it can become due.
-    pub(crate) fn enter(&mut self, index: NodeIndex, node: &Node) {
+    pub(crate) fn insert(&mut self, index: NodeIndex, node: &Node) {
         if let Some(due) = Due::of(node) {
             self.0.insert((due, index));
         }
     }
 
     /// Removes a node from the index. Call this before changing the node.
-    pub(crate) fn leave(&mut self, index: NodeIndex, node: &Node) {
+    pub(crate) fn remove(&mut self, index: NodeIndex, node: &Node) {
         if let Some(due) = Due::of(node) {
             assert!(self.0.remove(&(due, index)), "reapable nodes are indexed");
         }

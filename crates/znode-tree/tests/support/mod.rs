@@ -20,6 +20,15 @@ use znode_tree::{
     Applied, Change, ChangeKind, Loader, Pending, Refusal, Requester, Tree, TreeConfig,
 };
 
+// The flags of ZooKeeper's `CreateMode`.
+pub const PERSISTENT: i32 = 0;
+pub const EPHEMERAL: i32 = 1;
+pub const SEQUENTIAL: i32 = 2;
+pub const EPHEMERAL_SEQUENTIAL: i32 = 3;
+pub const CONTAINER: i32 = 4;
+pub const TTL: i32 = 5;
+pub const TTL_SEQUENTIAL: i32 = 6;
+
 pub const ME: SessionId = SessionId(0x0100_0000_0000_0001);
 pub const OTHER: SessionId = SessionId(0x0200_0000_0000_0002);
 
@@ -77,7 +86,7 @@ impl Server {
 
     pub fn prepare(&mut self, requester: &Requester<'_>, op: &Op<'_>) -> Result<(), Refusal> {
         let (zxid, time) = (Zxid(self.next), WallTime(self.now));
-        let before = tokens(&self.pending);
+        let before = fingerprint(&self.pending);
         match self
             .tree
             .prepare(&mut self.pending, requester, zxid, time, op)
@@ -97,7 +106,11 @@ impl Server {
                 Ok(())
             }
             Err(refusal) => {
-                assert_eq!(tokens(&self.pending), before, "a refusal leaves no trace");
+                assert_eq!(
+                    fingerprint(&self.pending),
+                    before,
+                    "a refusal leaves no trace"
+                );
                 Err(refusal)
             }
         }
@@ -141,15 +154,19 @@ impl Server {
         self.write_as(&Requester::new(ME, &[]), op)
     }
 
-    pub fn code(&mut self, op: &Op<'_>) -> ErrorCode {
-        match self.write(op) {
-            Err(Refusal::Error(code)) => code,
-            other => panic!("{op:?} gave {other:?}"),
-        }
+    /// Asserts that the write fails with `code`.
+    #[track_caller]
+    pub fn rejects(&mut self, op: &Op<'_>, code: ErrorCode) {
+        assert_eq!(self.write(op), Err(Refusal::Error(code)), "{op:?}");
+    }
+
+    #[track_caller]
+    pub fn rejects_as(&mut self, from: &Requester<'_>, op: &Op<'_>, code: ErrorCode) {
+        assert_eq!(self.write_as(from, op), Err(Refusal::Error(code)), "{op:?}");
     }
 
     pub fn make(&mut self, path: &str) -> WriteOutcome {
-        self.write(&create(path, 0)).unwrap()
+        self.write(&create(path, PERSISTENT)).unwrap()
     }
 
     pub fn make_with_perms(&mut self, path: &str, perms: i32) {
@@ -182,13 +199,13 @@ impl Server {
 }
 
 /// The pending notes, independent of the order in a hash table, and without the count of refusals.
-fn tokens(pending: &Pending) -> Vec<String> {
+fn fingerprint(pending: &Pending) -> Vec<String> {
     let text = format!("{pending:?}");
-    let tokens = text.split(['{', '}', '[', ']', ',']).map(str::trim);
-    let tokens = tokens.filter(|token| !token.starts_with("refusals: "));
-    let mut tokens: Vec<String> = tokens.map(String::from).collect();
-    tokens.sort();
-    tokens
+    let fingerprint = text.split(['{', '}', '[', ']', ',']).map(str::trim);
+    let fingerprint = fingerprint.filter(|token| !token.starts_with("refusals: "));
+    let mut fingerprint: Vec<String> = fingerprint.map(String::from).collect();
+    fingerprint.sort();
+    fingerprint
 }
 
 pub fn expired_session(session: SessionId) -> Requester<'static> {
@@ -249,7 +266,7 @@ pub fn create_with(path: &str, data: &str) -> Op<'static> {
     let data = Some(data.as_bytes().to_vec().into());
     Op::Create(CreateOp {
         data,
-        ..create_op(path, 0)
+        ..create_op(path, PERSISTENT)
     })
 }
 
@@ -264,7 +281,7 @@ pub fn create_ttl(path: &str, flags: i32, ttl_ms: i64) -> Op<'static> {
 pub fn create_acl(path: &str, list: &[Acl]) -> Op<'static> {
     Op::Create(CreateOp {
         acl: raw(list),
-        ..create_op(path, 0)
+        ..create_op(path, PERSISTENT)
     })
 }
 

@@ -1,6 +1,6 @@
-//! The keys of the admin and metrics ports.
+//! The keys of the admin and metrics ports. Each entry ends with the key's default and its description.
 
-use super::topic::{Topic, file, property};
+use super::topic::{Topic, file_only, property};
 use super::{Key, Reads};
 
 pub(super) const ADMIN: Topic = Topic {
@@ -74,28 +74,28 @@ pub(super) const ADMIN: Topic = Topic {
 pub(super) const METRICS: Topic = Topic {
     title: "Metrics",
     keys: &[
-        file(
+        file_only(
             "metricsProvider.className",
             "none",
             "Set to `org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider` to serve \
                  `http://HOST:7000/metrics`.",
         ),
-        file(
+        file_only(
             "metricsProvider.httpPort",
             "7000",
             "Metrics port (unauthenticated). `0` picks a free port and logs it.",
         ),
-        file(
+        file_only(
             "metricsProvider.httpHost",
             "all addresses",
             "Address that the metrics ports bind to.",
         ),
-        file(
+        file_only(
             "metricsProvider.httpsPort",
             "none",
             "Metrics port for HTTPS. Setting it without `httpPort` disables HTTP.",
         ),
-        file(
+        file_only(
             "metricsProvider.ssl.*",
             "none",
             "Key store and trust store for HTTPS, as in `ssl.*`. A client certificate is required unless \
@@ -103,7 +103,7 @@ pub(super) const METRICS: Topic = Topic {
         ),
         Key {
             reads: Reads::True,
-            ..file(
+            ..file_only(
                 "metricsProvider.exportJvmInfo",
                 "true",
                 "Export the `process_*` metrics: memory, CPU time and file descriptors.",

@@ -1,7 +1,8 @@
-//! The keys for authentication, authorisation, encryption and auditing.
+//! The keys for authentication, authorisation, encryption and auditing. Each entry ends with the key's default and its
+//! description for `docs/configuration.md`.
 
 use super::Reads;
-use super::topic::{Topic, bare, file, property};
+use super::topic::{Topic, bare_property, file_only, property};
 
 pub(super) const SECURITY: Topic = Topic {
     title: "Security",
@@ -58,7 +59,7 @@ pub(super) const SECURITY: Topic = Topic {
             "Class name of one of Apache's providers. `…SASLAuthenticationProvider` enables SASL and \
                  `…EnsembleAuthenticationProvider` the `ensemble` scheme. `digest` and `ip` are built in.",
         ),
-        bare(
+        bare_property(
             "java.security.auth.login.config",
             Reads::Strictly,
             "none",
@@ -122,39 +123,38 @@ pub(super) const SECURITY: Topic = Topic {
     ],
 };
 
-/// SASL between servers.
-pub(super) const PASSWORDS: Topic = Topic {
+pub(super) const QUORUM_AUTH: Topic = Topic {
     title: "Quorum authentication",
     keys: &[
-        file(
+        file_only(
             "quorum.auth.enableSasl",
             "false",
             "Enable SASL between servers, with passwords or Kerberos keys from the JAAS file.",
         ),
-        file(
+        file_only(
             "quorum.auth.learnerRequireSasl",
             "false",
             "Authenticate on every outgoing connection to another server.",
         ),
-        file(
+        file_only(
             "quorum.auth.serverRequireSasl",
             "false",
             "Reject servers that do not authenticate. For a running ensemble, follow the [rolling \
                  procedure](security.md#quorum-authentication).",
         ),
-        file(
+        file_only(
             "quorum.auth.server.saslLoginContext",
             "QuorumServer",
             "JAAS section for incoming connections: `user_NAME=\"PASSWORD\"` entries, or a `Krb5LoginModule` \
                  with `keyTab` and `principal`. The host in a peer's principal must appear in a `server.N` line.",
         ),
-        file(
+        file_only(
             "quorum.auth.learner.saslLoginContext",
             "QuorumLearner",
             "JAAS section for outgoing connections: `username` and `password`, or a `Krb5LoginModule` with \
                  `principal` and either `keyTab` or `useTicketCache=true`.",
         ),
-        file(
+        file_only(
             "quorum.auth.kerberos.servicePrincipal",
             "zkquorum/localhost",
             "Service principal of the other servers. `_HOST` expands to the host in the peer's `server.N` line.",
@@ -165,12 +165,12 @@ pub(super) const PASSWORDS: Topic = Topic {
 pub(super) const TLS: Topic = Topic {
     title: "TLS",
     keys: &[
-        file(
+        file_only(
             "secureClientPort",
             "none",
             "Client port for TLS. Makes `clientPort` optional.",
         ),
-        file(
+        file_only(
             "secureClientPortAddress",
             "all addresses",
             "Address that `secureClientPort` binds to.",
@@ -181,12 +181,12 @@ pub(super) const TLS: Topic = Topic {
             "false",
             "Accept both TLS and plaintext on `clientPort`.",
         ),
-        file(
+        file_only(
             "sslQuorum",
             "false",
             "Use TLS between servers and reject plaintext.",
         ),
-        file(
+        file_only(
             "portUnification",
             "false",
             "Accept both TLS and plaintext on the quorum and election ports, to [enable TLS without \

@@ -1,4 +1,4 @@
-//! Keys by topic.
+//! Constructors for the table of supported keys, one for each place where a key may be set ([`Origin`]).
 
 use super::{Key, Origin, Reads};
 
@@ -7,17 +7,18 @@ use super::{Key, Origin, Reads};
 pub struct Topic {
     /// The heading.
     pub title: &'static str,
-    /// The keys, in the order of the page.
+    /// The keys, in the order of `docs/configuration.md`.
     pub keys: &'static [Key],
 }
 
-pub(super) const fn file(name: &'static str, default: &'static str, effect: &'static str) -> Key {
+pub(super) const fn file_only(
+    name: &'static str,
+    default: &'static str,
+    effect: &'static str,
+) -> Key {
     Key {
-        name,
         origin: Origin::File,
-        reads: Reads::Strictly,
-        default,
-        effect,
+        ..property(name, Reads::Strictly, default, effect)
     }
 }
 
@@ -36,17 +37,14 @@ pub(super) const fn property(
     }
 }
 
-pub(super) const fn bare(
+pub(super) const fn bare_property(
     name: &'static str,
     reads: Reads,
     default: &'static str,
     effect: &'static str,
 ) -> Key {
     Key {
-        name,
         origin: Origin::BareProperty,
-        reads,
-        default,
-        effect,
+        ..property(name, reads, default, effect)
     }
 }

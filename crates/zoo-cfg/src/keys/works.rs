@@ -1,6 +1,6 @@
 //! The keys that have an effect, by topic: the source of `docs/configuration.md`.
 
-use super::topic::{Topic, bare, file, property};
+use super::topic::{Topic, bare_property, file_only, property};
 use super::{Reads, ports, security};
 
 /// The keys with an effect.
@@ -8,28 +8,28 @@ pub const TOPICS: &[Topic] = &[
     Topic {
         title: "Basics",
         keys: &[
-            file(
+            file_only(
                 "dataDir",
                 "",
                 "Directory for snapshots and `myid`, and for the transaction log unless `dataLogDir` is set.",
             ),
-            file(
+            file_only(
                 "dataLogDir",
                 "`dataDir`",
                 "Directory for the transaction log. Put it on its own disk so that snapshots do not delay writes.",
             ),
-            file(
+            file_only(
                 "clientPort",
                 "",
                 "Client port. `0` picks a free port and logs it. Optional if this server's `server.N` line has a \
                  client port.",
             ),
-            file(
+            file_only(
                 "clientPortAddress",
                 "all addresses",
                 "Host name or address that the client port binds to.",
             ),
-            file(
+            file_only(
                 "tickTime",
                 "3000",
                 "Length of a tick in milliseconds: the unit of `initLimit`, `syncLimit` and the default session \
@@ -40,31 +40,31 @@ pub const TOPICS: &[Topic] = &[
     Topic {
         title: "Ensemble",
         keys: &[
-            file(
+            file_only(
                 "server.*",
                 "none",
                 "`server.N=host:quorumPort:electionPort[:role][;[clientHost:]clientPort]`. The role is \
                  `participant` (a voter) or `observer`. Use the same lines on every server, and put each server's \
                  ID N in `dataDir/myid`. With fewer than two lines, the server runs standalone.",
             ),
-            file(
+            file_only(
                 "group.*",
                 "none",
                 "`group.N=1:2:3` puts servers 1, 2 and 3 in group N. A quorum is then a majority of the weight in a \
                  majority of the groups. Every voter must be in one group. Stop all servers before editing groups \
                  or weights.",
             ),
-            file(
+            file_only(
                 "weight.*",
                 "1",
                 "`weight.N=2` sets server N's weight in its group. With weight `0`, its vote does not count.",
             ),
-            file(
+            file_only(
                 "initLimit",
                 "required in an ensemble",
                 "Ticks that a follower has to connect to the leader and synchronise.",
             ),
-            file(
+            file_only(
                 "syncLimit",
                 "required in an ensemble",
                 "Ticks of silence after which the leader and a follower disconnect.",
@@ -83,13 +83,13 @@ pub const TOPICS: &[Topic] = &[
                  a quorum of them agrees; at least 100. With `0`, or a time longer than `syncLimit`, only `syncLimit` \
                  applies. Raise it if servers or the network often pause. Set the same value on every server.",
             ),
-            file(
+            file_only(
                 "quorumListenOnAllIPs",
                 "false",
                 "Bind the quorum and election ports to all addresses instead of the host in this server's \
                  `server.N` line.",
             ),
-            file(
+            file_only(
                 "observerMasterPort",
                 "none",
                 "Let [observers](membership.md#observers) replicate from followers instead of the leader. They use \
@@ -108,30 +108,30 @@ pub const TOPICS: &[Topic] = &[
                 "3",
                 "Attempts, one per second, to bind an election port that is in use; `0` retries forever.",
             ),
-            file(
+            file_only(
                 "dynamicConfigFile",
                 "none",
                 "File that holds the `server.N`, `group.N` and `weight.N` lines instead of `zoo.cfg`.",
             ),
-            file(
+            file_only(
                 "vivarium.nonMember.*",
                 "none",
                 "Written by a server that is not a member of its ensemble: its own `server.N` line, which \
                  the dynamic config file then lacks.",
             ),
-            file(
+            file_only(
                 "standaloneEnabled",
                 "true",
                 "`false` allows an ensemble with a single voter, which can grow if `reconfigEnabled=true`.",
             ),
-            file(
+            file_only(
                 "reconfigEnabled",
                 "false",
                 "Allow [reconfiguration](membership.md). The membership is then stored in the transaction \
                  log and copied to `zoo.cfg.dynamic.VERSION` after each change.",
             ),
-            file("electionAlg", "3", "Only `3` is supported."),
-            file(
+            file_only("electionAlg", "3", "Only `3` is supported."),
+            file_only(
                 "migrate.from",
                 "none",
                 "Comma-separated `host:quorumPort` of every server of the Apache ensemble to [migrate \
@@ -142,12 +142,12 @@ pub const TOPICS: &[Topic] = &[
     Topic {
         title: "Sessions",
         keys: &[
-            file(
+            file_only(
                 "minSessionTimeout",
                 "2 ticks",
                 "Lower limit for the negotiated session timeout, in milliseconds.",
             ),
-            file(
+            file_only(
                 "maxSessionTimeout",
                 "20 ticks",
                 "Upper limit for the negotiated session timeout, in milliseconds.",
@@ -165,18 +165,18 @@ pub const TOPICS: &[Topic] = &[
                 "false",
                 "[Never serve stale data](extensions.md#linearizable-reads).",
             ),
-            file(
+            file_only(
                 "localSessionsEnabled",
                 "false",
                 "Keep new sessions local to the server that accepted them, which saves a write.",
             ),
-            file(
+            file_only(
                 "localSessionsUpgradingEnabled",
                 "false",
                 "Upgrade a local session to a global one when it creates an ephemeral znode. Otherwise the request \
                  fails.",
             ),
-            bare(
+            bare_property(
                 "readonlymode.enabled",
                 Reads::True,
                 "false",
@@ -193,7 +193,7 @@ pub const TOPICS: &[Topic] = &[
     Topic {
         title: "Limits",
         keys: &[
-            file(
+            file_only(
                 "maxClientCnxns",
                 "60",
                 "Maximum connections per IP address; `0` for no limit, which is the default for `serve PORT \
@@ -205,7 +205,7 @@ pub const TOPICS: &[Topic] = &[
                 "0",
                 "Maximum client connections in total; with `0`, only the file descriptor limit applies.",
             ),
-            file(
+            file_only(
                 "clientPortListenBacklog",
                 "1024",
                 "Listen backlog of the client port; `-1` for the default.",
@@ -217,7 +217,7 @@ pub const TOPICS: &[Topic] = &[
                 "Above this many outstanding requests, the server stops reading from clients that are waiting for a \
                  reply.",
             ),
-            bare(
+            bare_property(
                 "jute.maxbuffer",
                 Reads::Integer,
                 "1048575",
@@ -349,12 +349,12 @@ pub const TOPICS: &[Topic] = &[
                 "65536",
                 "Size of a transaction log file in KiB, from 64 to 4194304. The space is preallocated.",
             ),
-            file(
+            file_only(
                 "autopurge.snapRetainCount",
                 "3",
                 "Snapshots to keep, from 3 to 64, along with the transaction log since the oldest.",
             ),
-            file(
+            file_only(
                 "autopurge.purgeInterval",
                 "1",
                 "`0` keeps 64 snapshots. With any other value (hours, or a number with `ms`, `s`, `m`, `h` or `d`), \
@@ -384,19 +384,19 @@ pub const TOPICS: &[Topic] = &[
                 "false",
                 "Reject writes that exceed a hard quota. Otherwise they are only logged.",
             ),
-            bare(
+            bare_property(
                 "znode.container.checkIntervalMs",
                 Reads::Integer,
                 "60000",
                 "Milliseconds between checks for empty containers and expired TTL znodes.",
             ),
-            bare(
+            bare_property(
                 "znode.container.maxPerMinute",
                 Reads::Integer,
                 "10000",
                 "Maximum number of such znodes deleted per minute.",
             ),
-            bare(
+            bare_property(
                 "znode.container.maxNeverUsedIntervalMs",
                 Reads::Long,
                 "0",
@@ -405,7 +405,7 @@ pub const TOPICS: &[Topic] = &[
         ],
     },
     security::SECURITY,
-    security::PASSWORDS,
+    security::QUORUM_AUTH,
     security::TLS,
     security::AUDIT,
     Topic {

@@ -1,9 +1,9 @@
 //! Reads each value as Apache ZooKeeper does, and warns where the effect may surprise.
 
-use super::{ConfigError, Place, Warning, shown};
-use crate::keys::{Class, Key, Origin, Reads, find_key, working_key};
+use super::{ConfigError, Place, Warning, redacted};
+use crate::keys::{Class, Key, Origin, Reads, find_key, supported_key};
 use crate::spelling::{is_restricting_switch, means_off};
-use crate::text::{hint, misunderstanding};
+use crate::text::{hint, syntax_hint};
 
 /// Reads values and gathers the warnings. Keys with the same reason share a line.
 #[derive(Default)]
@@ -16,16 +16,14 @@ pub(super) struct Validator {
 /// Why a key has no effect.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Reason {
+    /// Whether the operator should act on the warning.
     matters: bool,
     why: &'static str,
 }
 
 impl Validator {
-    /// The normalised value of a key; `None` if the default applies.
-    ///
-    /// # Errors
-    /// For a value with which the server does not start.
-    pub(super) fn value(
+    /// Returns the normalised value, or `None` if the default applies. An error prevents the server from starting.
+    pub(super) fn check(
         &mut self,
         key: &str,
         value: String,
@@ -33,11 +31,11 @@ impl Validator {
     ) -> Result<Option<String>, ConfigError> {
         let group = find_key(key).expect("only known keys are set");
         let lower = value.to_lowercase();
-        let holds = |names: &[&str]| names.contains(&lower.as_str());
+        let is_one_of = |names: &[&str]| names.contains(&lower.as_str());
         let refused = |why| ConfigError::Refused {
             place,
             key: key.to_owned(),
-            value: shown(key, &value),
+            value: redacted(key, &value),
             why,
         };
         // Java reads every other value as false, which would switch the protection off.
@@ -45,21 +43,21 @@ impl Validator {
             return Err(ConfigError::BadValue {
                 place,
                 key: key.to_owned(),
-                value: shown(key, &value),
+                value: redacted(key, &value),
                 expected: format!("true or false{}", hint(&value)),
             });
         }
         match group.class {
             Class::Works => {
-                let entry = working_key(key).expect("a key that works has an entry");
+                let entry = supported_key(key).expect("a key that works has an entry");
                 return Ok(self.read(entry, key, value, place));
             }
             Class::Ignored => {}
-            Class::NoEffect(why) => self.has_no_effect(key, place, false, why),
-            Class::Missing { off, .. } | Class::OneOf { off, .. } if holds(off) => {}
-            Class::Missing { instead, .. } => self.has_no_effect(key, place, true, instead),
-            Class::OneOf { instead, known, .. } if holds(known) => {
-                self.has_no_effect(key, place, true, instead);
+            Class::NoEffect(why) => self.record_no_effect(key, place, false, why),
+            Class::Missing { off, .. } | Class::OneOf { off, .. } if is_one_of(off) => {}
+            Class::Missing { instead, .. } => self.record_no_effect(key, place, true, instead),
+            Class::OneOf { instead, known, .. } if is_one_of(known) => {
+                self.record_no_effect(key, place, true, instead);
             }
             Class::Refused(_) if value.is_empty() => {}
             Class::OneOf { .. } => return Err(refused("this server has no such provider")),
@@ -77,15 +75,15 @@ impl Validator {
         }
         let key_provider = "org.apache.zookeeper.server.auth.KeyAuthenticationProvider";
         if key.starts_with("authProvider.") && value == key_provider {
-            self.has_no_effect(key, place, true, "the `key` scheme is not supported");
+            self.record_no_effect(key, place, true, "the `key` scheme is not supported");
         }
-        let hint = misunderstanding(&value);
+        let hint = syntax_hint(&value);
         let number = match entry.reads {
             Reads::Strictly => return Some(value),
             Reads::Text => {
                 if let Some(hint) = hint {
-                    let shown = shown(key, &value);
-                    let text = format!("{place}: {key} is read literally as `{shown}`: {hint}");
+                    let redacted = redacted(key, &value);
+                    let text = format!("{place}: {key} is read literally as `{redacted}`: {hint}");
                     self.warnings.push(Warning::actionable(text));
                 }
                 return Some(value);
@@ -98,7 +96,7 @@ impl Validator {
             let fault = decode(&value).map_or("not an integer", |_| "out of range");
             self.warnings.push(Warning::actionable(format!(
                 "{place}: {key}={} is {fault}; using the default, as Apache ZooKeeper does: {}{}",
-                shown(key, &value),
+                redacted(key, &value),
                 entry.default,
                 hint.map(|hint| format!(" ({hint})")).unwrap_or_default()
             )));
@@ -112,19 +110,19 @@ impl Validator {
         } else {
             ("true", "false", value.eq_ignore_ascii_case("true"))
         };
-        let counts = if is_on { on } else { off };
-        let is_plain = is_on || value.eq_ignore_ascii_case(off);
+        let effective = if is_on { on } else { off };
+        let is_canonical = is_on || value.eq_ignore_ascii_case(off);
         let is_default = means_off(value) && entry.default == off;
-        if !is_plain && !is_default {
+        if !is_canonical && !is_default {
             self.warnings.push(Warning::actionable(format!(
                 "{place}: {key}={} is treated as `{off}`, as in Apache ZooKeeper; write `{on}` or `{off}`",
-                shown(key, value)
+                redacted(key, value)
             )));
         }
-        counts.to_owned()
+        effective.to_owned()
     }
 
-    fn has_no_effect(&mut self, key: &str, place: Place, matters: bool, why: &'static str) {
+    fn record_no_effect(&mut self, key: &str, place: Place, matters: bool, why: &'static str) {
         let reason = Reason { matters, why };
         let known = self.without_effect.iter_mut();
         let entry = (key.to_owned(), place);

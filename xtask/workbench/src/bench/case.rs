@@ -1,20 +1,18 @@
-//! The description of one benchmark.
+//! Describes one benchmark. It runs for several rounds, each with one trial (measurement) per product.
 
 use super::Bench;
-use super::figures::Figures;
+use super::figures::Metrics;
 use super::goals::Goal;
-use super::programs::Kind;
+use super::programs::Product;
 use anyhow::Result;
 
 pub(super) const READS: &str = "get=100";
 pub(super) const WRITES: &str = "set=100";
 
-/// A benchmark.
 pub(super) struct Case {
     pub(super) name: String,
     pub(super) group: Group,
-    /// The kinds of servers that take turns, if they are available.
-    pub(super) kinds: Vec<Kind>,
+    pub(super) products: Vec<Product>,
     pub(super) rounds: u16,
     /// How many rounds there are in all if the first ones miss a goal.
     pub(super) rounds_if_missed: u16,
@@ -25,13 +23,12 @@ pub(super) struct Case {
 /// Decides which options select a benchmark.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Group {
-    Usual,
+    Standard,
     Failure,
     Size,
     Soak,
 }
 
-/// How a benchmark is measured.
 pub(super) enum Method {
     /// A load on this many servers, which consecutive benchmarks share.
     Load(usize, Load),
@@ -39,11 +36,11 @@ pub(super) enum Method {
     Custom(Box<Setup>),
 }
 
-/// Prepares servers of one kind.
-pub(super) type Setup = dyn Fn(&Bench, Kind) -> Result<Turn<'_>>;
+/// Prepares servers of one product.
+pub(super) type Setup = dyn Fn(&Bench, Product) -> Result<Trial<'_>>;
 
-/// Measures one kind of server, once per round. Dropping it stops the servers.
-pub(super) type Turn<'b> = Box<dyn FnMut() -> Result<Figures> + 'b>;
+/// Measures one product, once per round. Dropping it stops the servers.
+pub(super) type Trial<'b> = Box<dyn FnMut() -> Result<Metrics> + 'b>;
 
 /// Requests that are kept in flight.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,7 +48,7 @@ pub(super) struct Load {
     pub(super) connections: usize,
     /// Requests in flight per connection.
     pub(super) depth: usize,
-    /// The kinds of requests, in percent.
+    /// The request mix in percent, such as `get=90,set=10`.
     pub(super) mix: &'static str,
     /// Bytes per value.
     pub(super) value: usize,
@@ -87,37 +84,41 @@ impl Load {
 }
 
 impl Case {
-    /// A load for every kind of server that supports it.
+    /// A load for every product that supports it.
     pub(super) fn load(what: &str, servers: usize, load: Load) -> Case {
-        let mut kinds = vec![Kind::Vivarium];
+        let mut products = vec![Product::Vivarium];
         if !load.is_linearizable {
-            kinds.extend([Kind::Other, Kind::Apache]);
+            products.extend([Product::Baseline, Product::Apache]);
         }
         if servers == 1 {
-            kinds.push(Kind::Floor);
+            products.push(Product::Floor);
         } else if [READS, WRITES].contains(&load.mix) && load.value <= 1_024 {
             // Without compaction, larger values would soon fill etcd's database.
-            kinds.push(Kind::Etcd);
+            products.push(Product::Etcd);
         }
         let place = if servers == 1 { "" } else { ", three servers" };
         let name = format!("{what}{place}, {} x {}", load.connections, load.depth);
-        Case::new(name, kinds, Method::Load(servers, load))
+        Case::new(name, products, Method::Load(servers, load))
     }
 
     /// A benchmark with its own servers.
     pub(super) fn custom(
         name: impl Into<String>,
-        kinds: &[Kind],
-        setup: impl Fn(&Bench, Kind) -> Result<Turn<'_>> + 'static,
+        products: &[Product],
+        setup: impl Fn(&Bench, Product) -> Result<Trial<'_>> + 'static,
     ) -> Case {
-        Case::new(name.into(), kinds.to_vec(), Method::Custom(Box::new(setup)))
+        Case::new(
+            name.into(),
+            products.to_vec(),
+            Method::Custom(Box::new(setup)),
+        )
     }
 
-    fn new(name: String, kinds: Vec<Kind>, method: Method) -> Case {
+    fn new(name: String, products: Vec<Product>, method: Method) -> Case {
         Case {
             name,
-            group: Group::Usual,
-            kinds,
+            group: Group::Standard,
+            products,
             rounds: 3,
             rounds_if_missed: 0,
             goals: &[],

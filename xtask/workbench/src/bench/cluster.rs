@@ -1,8 +1,9 @@
-//! The servers under test, and the loads that run against them.
+//! Starts the servers for a benchmark, and runs the load generator against them. The "floor" is a stateless stub server
+//! that shows the minimum cost of the I/O alone.
 
 use super::case::Load;
-use super::figures::{Figure, Figures, mebibytes};
-use super::programs::{Kind, Programs};
+use super::figures::{Metric, Metrics, mebibytes};
+use super::programs::{Product, Programs};
 use crate::ensemble::{Ensemble, free_ports};
 use crate::process::{output, target};
 use anyhow::{Context, Result, bail, ensure};
@@ -34,27 +35,27 @@ pub(super) fn remove_leftovers() -> Result<()> {
     Ok(())
 }
 
-/// Servers of one kind, with their data on a real disk. Dropping them stops them and removes the data, but not the logs.
+/// Servers of one product, with data on a real disk. Dropping them stops them and removes the data, but not the logs.
 pub(super) struct Cluster<'p> {
     programs: &'p Programs,
-    kind: Kind,
+    product: Product,
     servers: Servers,
 }
 
 enum Servers {
     ZooKeeper(Ensemble),
-    Foreign(Processes),
+    NonZooKeeper(Processes),
 }
 
 impl<'p> Cluster<'p> {
     /// Starts servers with additional `zoo.cfg` lines, and waits until they serve.
     pub(super) fn start(
         programs: &'p Programs,
-        kind: Kind,
+        product: Product,
         size: usize,
         lines: &str,
     ) -> Result<Self> {
-        let mut cluster = Cluster::prepare(programs, kind, size, lines)?;
+        let mut cluster = Cluster::prepare(programs, product, size, lines)?;
         cluster.run()?;
         Ok(cluster)
     }
@@ -62,15 +63,15 @@ impl<'p> Cluster<'p> {
     /// Like [`Cluster::start`], but ZooKeeper servers do not run yet.
     pub(super) fn prepare(
         programs: &'p Programs,
-        kind: Kind,
+        product: Product,
         size: usize,
         lines: &str,
     ) -> Result<Self> {
         static CLUSTERS: AtomicUsize = AtomicUsize::new(0);
-        let name = format!("{}-{kind}", CLUSTERS.fetch_add(1, Ordering::Relaxed));
+        let name = format!("{}-{product}", CLUSTERS.fetch_add(1, Ordering::Relaxed));
         // These servers must not wait for the disk work of earlier ones.
         rustix::fs::sync();
-        let servers = match (programs.server(kind), &programs.etcd) {
+        let servers = match (programs.server(product), &programs.etcd) {
             (Some(command), _) => {
                 let lines = format!("{LINES}{lines}");
                 Servers::ZooKeeper(Ensemble::prepare_with(
@@ -81,14 +82,16 @@ impl<'p> Cluster<'p> {
                     &lines,
                 )?)
             }
-            (None, Some(etcd)) if kind == Kind::Etcd => {
-                Servers::Foreign(etcd.start(Processes::new(&name)?, size)?)
+            (None, Some(etcd)) if product == Product::Etcd => {
+                Servers::NonZooKeeper(etcd.start(Processes::new(&name)?, size)?)
             }
-            (None, _) => Servers::Foreign(start_floor(programs, Processes::new(&name)?, size)?),
+            (None, _) => {
+                Servers::NonZooKeeper(start_floor(programs, Processes::new(&name)?, size)?)
+            }
         };
         Ok(Cluster {
             programs,
-            kind,
+            product,
             servers,
         })
     }
@@ -104,15 +107,17 @@ impl<'p> Cluster<'p> {
         ensemble.wait_until_all_serve(START_TIMEOUT)
     }
 
-    pub(super) fn kind(&self) -> Kind {
-        self.kind
+    pub(super) fn product(&self) -> Product {
+        self.product
     }
 
     /// The servers, in order to stop and start them.
     pub(super) fn ensemble(&mut self) -> Result<&mut Ensemble> {
         match &mut self.servers {
             Servers::ZooKeeper(ensemble) => Ok(ensemble),
-            Servers::Foreign(_) => bail!("{} is not a ZooKeeper ensemble", self.kind.in_text()),
+            Servers::NonZooKeeper(_) => {
+                bail!("{} is not a ZooKeeper ensemble", self.product.in_text())
+            }
         }
     }
 
@@ -135,7 +140,7 @@ impl<'p> Cluster<'p> {
     pub(super) fn clients(&self) -> Vec<SocketAddr> {
         match &self.servers {
             Servers::ZooKeeper(ensemble) => ensemble.clients(),
-            Servers::Foreign(processes) => processes.clients.clone(),
+            Servers::NonZooKeeper(processes) => processes.clients.clone(),
         }
     }
 
@@ -145,7 +150,7 @@ impl<'p> Cluster<'p> {
                 let servers = 0..ensemble.size();
                 servers.filter_map(|index| ensemble.pid(index)).collect()
             }
-            Servers::Foreign(processes) => processes.children.iter().map(Child::id).collect(),
+            Servers::NonZooKeeper(processes) => processes.children.iter().map(Child::id).collect(),
         }
     }
 
@@ -163,17 +168,17 @@ impl<'p> Cluster<'p> {
     }
 
     /// Runs a load, in which every request must succeed.
-    pub(super) fn measure(&self, load: &Load, length: Length) -> Result<Measured> {
-        let measured: Measured = self.execute(self.drive(load, length))?;
+    pub(super) fn measure(&self, load: &Load, timing: Timing) -> Result<Measured> {
+        let measured: Measured = self.execute(self.drive(load, timing))?;
         let (errors, operations) = (measured.errors, measured.operations);
         ensure!(errors == 0, "{errors} of {operations} requests failed");
         Ok(measured)
     }
 
     /// The command for a load, to pass to [`Cluster::execute`].
-    pub(super) fn drive(&self, load: &Load, length: Length) -> Command {
+    pub(super) fn drive(&self, load: &Load, timing: Timing) -> Command {
         let mut command = match &self.programs.etcd {
-            Some(etcd) if self.kind == Kind::Etcd => etcd.drive(load.is_linearizable),
+            Some(etcd) if self.product == Product::Etcd => etcd.drive(load.is_linearizable),
             Some(_) | None => self.programs.load("drive"),
         };
         command.args(["--connections", &load.connections.to_string()]);
@@ -184,8 +189,8 @@ impl<'p> Cluster<'p> {
         if let Some(rate) = load.rate {
             command.args(["--rate", &rate.to_string()]);
         }
-        command.args(["--warm-up-ms", &length.warm_up.to_string()]);
-        command.args(["--ms", &length.counted.to_string()]);
+        command.args(["--warm-up-ms", &timing.warm_up_ms.to_string()]);
+        command.args(["--ms", &timing.measure_ms.to_string()]);
         command
     }
 }
@@ -204,9 +209,9 @@ impl Drop for Cluster<'_> {
 
 /// The duration of a load, in milliseconds.
 #[derive(Clone, Copy)]
-pub(super) struct Length {
-    pub(super) warm_up: u64,
-    pub(super) counted: u64,
+pub(super) struct Timing {
+    pub(super) warm_up_ms: u64,
+    pub(super) measure_ms: u64,
 }
 
 /// The results of a load. Times are in microseconds, and CPU times are per operation.
@@ -231,16 +236,16 @@ impl Measured {
         mebibytes(self.resident.iter().max().copied().unwrap_or(0))
     }
 
-    pub(super) fn figures(&self) -> Figures {
-        Figures::from([
-            (Figure::Throughput, self.per_second),
-            (Figure::CpuTime, self.server_us),
-            (Figure::P50, self.p50),
-            (Figure::P99, self.p99),
-            (Figure::P999, self.p999),
-            (Figure::Max, self.max),
-            (Figure::Memory, self.memory()),
-            (Figure::LoadCpuShare, self.per_second * self.load_us / 1e4),
+    pub(super) fn metrics(&self) -> Metrics {
+        Metrics::from([
+            (Metric::Throughput, self.per_second),
+            (Metric::CpuTime, self.server_us),
+            (Metric::P50, self.p50),
+            (Metric::P99, self.p99),
+            (Metric::P999, self.p999),
+            (Metric::Max, self.max),
+            (Metric::Memory, self.memory()),
+            (Metric::LoadCpuShare, self.per_second * self.load_us / 1e4),
         ])
     }
 }

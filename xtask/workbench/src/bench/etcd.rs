@@ -1,4 +1,4 @@
-//! etcd as a peer, and the load generator in `xtask/etcd-load`, which uses etcd's own gRPC client.
+//! Runs etcd for comparison in benchmarks, with the gRPC load generator in `xtask/etcd-load`.
 
 use super::cluster::{Processes, START_TIMEOUT};
 use crate::ensemble::free_ports;
@@ -16,7 +16,6 @@ use std::time::{Duration, Instant};
 const POLL: Duration = Duration::from_millis(50);
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The server, and its load generator.
 pub(super) struct Etcd {
     pub(super) version: String,
     server: PathBuf,

@@ -1,4 +1,4 @@
-//! The measured figures, their units, and their statistics.
+//! The metrics that benchmarks report, with their units, formatting and statistics.
 
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use std::time::Duration;
 /// A measured quantity. Reports list them in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Figure {
+pub(super) enum Metric {
     Throughput,
     /// CPU time per operation, summed over all servers.
     CpuTime,
@@ -47,46 +47,46 @@ pub(super) enum Figure {
     Drift,
 }
 
-/// The figures of one turn.
-pub(super) type Figures = BTreeMap<Figure, f64>;
+/// The results of one measurement of one product.
+pub(super) type Metrics = BTreeMap<Metric, f64>;
 
-impl Figure {
+impl Metric {
     pub(super) fn title(self) -> &'static str {
         self.title_and_unit().0
     }
 
     fn title_and_unit(self) -> (&'static str, &'static str) {
         match self {
-            Figure::Throughput => ("operations/s", ""),
-            Figure::CpuTime => ("CPU time", " µs"),
-            Figure::ServerThread => ("server thread's share", "%"),
-            Figure::P50 => ("median latency", " µs"),
-            Figure::P99 => ("p99 latency", " µs"),
-            Figure::P999 => ("p99.9 latency", " µs"),
-            Figure::Max => ("maximum latency", " µs"),
-            Figure::LastEvent => ("time to last event", " ms"),
-            Figure::Fill => ("time to fill", " ms"),
-            Figure::Snapshot => ("longest snapshot", " ms"),
-            Figure::Start => ("time to first reply", " ms"),
-            Figure::StartCpuTime => ("CPU time to start", " ms"),
-            Figure::CatchUp => ("time to catch up", " ms"),
-            Figure::ReadWait => ("longest read", " ms"),
-            Figure::WriteWait => ("longest write", " ms"),
-            Figure::LongWaits => ("writes over 1 s", ""),
-            Figure::Disturbed => ("clients disturbed", ""),
-            Figure::BytesEach => ("memory for each", " B"),
-            Figure::JavaHeapEach => ("live heap for each", " B"),
-            Figure::Memory => ("memory", " MiB"),
-            Figure::PeakMemory => ("peak memory", " MiB"),
-            Figure::CpuShare => ("CPU use", "%"),
-            Figure::LoadCpuShare => ("load generator's CPU", "%"),
-            Figure::Ratio => ("ratio", "x"),
-            Figure::Drift => ("p99.9, end vs. start", "x"),
+            Metric::Throughput => ("operations/s", ""),
+            Metric::CpuTime => ("CPU time", " µs"),
+            Metric::ServerThread => ("server thread's share", "%"),
+            Metric::P50 => ("median latency", " µs"),
+            Metric::P99 => ("p99 latency", " µs"),
+            Metric::P999 => ("p99.9 latency", " µs"),
+            Metric::Max => ("maximum latency", " µs"),
+            Metric::LastEvent => ("time to last event", " ms"),
+            Metric::Fill => ("time to fill", " ms"),
+            Metric::Snapshot => ("longest snapshot", " ms"),
+            Metric::Start => ("time to first reply", " ms"),
+            Metric::StartCpuTime => ("CPU time to start", " ms"),
+            Metric::CatchUp => ("time to catch up", " ms"),
+            Metric::ReadWait => ("longest read", " ms"),
+            Metric::WriteWait => ("longest write", " ms"),
+            Metric::LongWaits => ("writes over 1 s", ""),
+            Metric::Disturbed => ("clients disturbed", ""),
+            Metric::BytesEach => ("memory for each", " B"),
+            Metric::JavaHeapEach => ("live heap for each", " B"),
+            Metric::Memory => ("memory", " MiB"),
+            Metric::PeakMemory => ("peak memory", " MiB"),
+            Metric::CpuShare => ("CPU use", "%"),
+            Metric::LoadCpuShare => ("load generator's CPU", "%"),
+            Metric::Ratio => ("ratio", "x"),
+            Metric::Drift => ("p99.9, end vs. start", "x"),
         }
     }
 
     pub(super) fn more_is_better(self) -> bool {
-        self == Figure::Throughput
+        self == Metric::Throughput
     }
 
     /// A value with its unit.

@@ -1,54 +1,54 @@
-//! Compares results with goals, and with another build.
+//! Checks benchmark results against performance goals, and for regressions from a baseline build of Vivarium.
 
-use super::figures::{Figure, Figures, Spread, rounded};
-use super::programs::Kind;
+use super::figures::{Metric, Metrics, Spread, rounded};
+use super::programs::Product;
 use std::collections::BTreeMap;
 
-/// How much worse than the other build a figure may be.
+/// How much worse than the baseline a metric may be.
 const TOLERANCE: f64 = 0.1;
 /// A smaller difference in memory counts as none.
 const EQUAL_MIB: f64 = 2.0;
 
-/// The figures of a benchmark, by kind of server and round.
+/// The metrics of a benchmark, by product and round.
 #[derive(Default)]
-pub(super) struct Results(pub(super) BTreeMap<Kind, Vec<Figures>>);
+pub(super) struct Results(pub(super) BTreeMap<Product, Vec<Metrics>>);
 
 impl Results {
-    pub(super) fn spread(&self, kind: Kind, figure: Figure) -> Option<Spread> {
-        Spread::of(self.values(kind, figure))
+    pub(super) fn spread(&self, product: Product, metric: Metric) -> Option<Spread> {
+        Spread::of(self.values(product, metric))
     }
 
-    fn values(&self, kind: Kind, figure: Figure) -> impl Iterator<Item = f64> {
-        let rounds = self.0.get(&kind).into_iter().flatten();
-        rounds.filter_map(move |round| round.get(&figure).copied())
+    fn values(&self, product: Product, metric: Metric) -> impl Iterator<Item = f64> {
+        let rounds = self.0.get(&product).into_iter().flatten();
+        rounds.filter_map(move |round| round.get(&metric).copied())
     }
 
     /// Divides round by round, because a machine that is busy for a while slows down both.
-    fn ratio(&self, dividend: Kind, divisor: Kind, figure: Figure) -> Option<Spread> {
+    fn ratio(&self, dividend: Product, divisor: Product, metric: Metric) -> Option<Spread> {
         let pairs = self
-            .values(dividend, figure)
-            .zip(self.values(divisor, figure));
+            .values(dividend, metric)
+            .zip(self.values(divisor, metric));
         Spread::of(pairs.map(|(dividend, divisor)| dividend / divisor))
     }
 
-    /// A failing verdict if Vivarium is worse than the other build.
-    pub(super) fn regression(&self, figure: Figure) -> Option<Verdict> {
-        use Figure::{Drift, LoadCpuShare, Memory, Ratio, ServerThread};
+    /// A failing verdict if Vivarium is worse than the baseline.
+    pub(super) fn regression(&self, metric: Metric) -> Option<Verdict> {
+        use Metric::{Drift, LoadCpuShare, Memory, Ratio, ServerThread};
         // These can rise because something else got cheaper.
-        if [Ratio, Drift, ServerThread, LoadCpuShare].contains(&figure) {
+        if [Ratio, Drift, ServerThread, LoadCpuShare].contains(&metric) {
             return None;
         }
-        let median = |kind| Some(self.spread(kind, figure)?.median);
-        let difference = (median(Kind::Vivarium)? - median(Kind::Other)?).abs();
-        let ratio = self.ratio(Kind::Vivarium, Kind::Other, figure)?;
-        let is_worse = if figure.more_is_better() {
+        let median = |product| Some(self.spread(product, metric)?.median);
+        let difference = (median(Product::Vivarium)? - median(Product::Baseline)?).abs();
+        let ratio = self.ratio(Product::Vivarium, Product::Baseline, metric)?;
+        let is_worse = if metric.more_is_better() {
             ratio.median < 1.0 - TOLERANCE
         } else {
             ratio.median > 1.0 + TOLERANCE
         };
-        let negligible = if figure == Memory { EQUAL_MIB } else { 0.0 };
+        let negligible = if metric == Memory { EQUAL_MIB } else { 0.0 };
         (is_worse && difference > negligible).then(|| Verdict {
-            figure,
+            metric,
             goal: format!("within {}% of the other build", rounded(TOLERANCE * 100.0)),
             outcome: Outcome::Missed,
             result: format!("{}x", rounded(ratio.median)),
@@ -60,16 +60,15 @@ impl Results {
 /// A target for Vivarium. It applies to the median of the rounds unless stated otherwise.
 #[derive(Clone, Copy)]
 pub(super) enum Goal {
-    /// At least this many times better than a peer.
-    Better(Kind, Figure, f64),
-    /// At most this many times the floor's figure.
-    NearFloor(Figure, f64),
-    AtMost(Figure, f64),
+    /// At least this many times better than a competitor.
+    Better(Product, Metric, f64),
+    /// At most this many times the value of the floor, a stub server that only does I/O.
+    NearFloor(Metric, f64),
+    AtMost(Metric, f64),
     /// At most this in every round.
-    Always(Figure, f64),
+    NeverAbove(Metric, f64),
 }
 
-/// Whether a goal was met.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Met,
@@ -78,9 +77,8 @@ pub(super) enum Outcome {
     Unknown,
 }
 
-/// A goal and its outcome.
 pub(super) struct Verdict {
-    pub(super) figure: Figure,
+    pub(super) metric: Metric,
     pub(super) goal: String,
     pub(super) outcome: Outcome,
     /// The measured value, and its range over the rounds.
@@ -99,52 +97,52 @@ impl Verdict {
     }
 
     pub(super) fn sentence(&self) -> String {
-        let (title, goal) = (self.figure.title(), &self.goal);
+        let (title, goal) = (self.metric.title(), &self.goal);
         format!("{title}, goal {goal}: {}{}", self.short(), self.range)
     }
 }
 
 impl Goal {
-    pub(super) fn figure(self) -> Figure {
+    pub(super) fn metric(self) -> Metric {
         match self {
-            Goal::Better(_, figure, _)
-            | Goal::NearFloor(figure, _)
-            | Goal::AtMost(figure, _)
-            | Goal::Always(figure, _) => figure,
+            Goal::Better(_, metric, _)
+            | Goal::NearFloor(metric, _)
+            | Goal::AtMost(metric, _)
+            | Goal::NeverAbove(metric, _) => metric,
         }
     }
 
-    /// The kind of server that the goal compares with.
-    pub(super) fn peer(self) -> Option<Kind> {
+    /// The product that the goal compares with.
+    pub(super) fn competitor(self) -> Option<Product> {
         match self {
-            Goal::Better(peer, ..) => Some(peer),
-            Goal::NearFloor(..) => Some(Kind::Floor),
-            Goal::AtMost(..) | Goal::Always(..) => None,
+            Goal::Better(competitor, ..) => Some(competitor),
+            Goal::NearFloor(..) => Some(Product::Floor),
+            Goal::AtMost(..) | Goal::NeverAbove(..) => None,
         }
     }
 
     pub(super) fn evaluate(self, results: &Results) -> Verdict {
-        let (figure, ours) = (self.figure(), Kind::Vivarium);
+        let (metric, ours) = (self.metric(), Product::Vivarium);
         let (goal, spread) = match self {
-            Goal::Better(peer, _, times) if figure.more_is_better() => (
-                format!("{times}x {}", peer.in_text()),
-                results.ratio(ours, peer, figure),
+            Goal::Better(competitor, _, times) if metric.more_is_better() => (
+                format!("{times}x {}", competitor.in_text()),
+                results.ratio(ours, competitor, metric),
             ),
-            Goal::Better(peer, _, times) => (
-                format!("{times}x less than {}", peer.in_text()),
-                results.ratio(peer, ours, figure),
+            Goal::Better(competitor, _, times) => (
+                format!("{times}x less than {}", competitor.in_text()),
+                results.ratio(competitor, ours, metric),
             ),
             Goal::NearFloor(_, times) => (
                 format!("at most {times}x the floor"),
-                results.ratio(ours, Kind::Floor, figure),
+                results.ratio(ours, Product::Floor, metric),
             ),
             Goal::AtMost(_, limit) => (
-                format!("at most {}", figure.show(limit)),
-                results.spread(ours, figure),
+                format!("at most {}", metric.show(limit)),
+                results.spread(ours, metric),
             ),
-            Goal::Always(_, limit) => (
-                format!("never above {}", figure.show(limit)),
-                results.spread(ours, figure),
+            Goal::NeverAbove(_, limit) => (
+                format!("never above {}", metric.show(limit)),
+                results.spread(ours, metric),
             ),
         };
         let evaluated = spread.map(|spread| match self {
@@ -152,11 +150,11 @@ impl Goal {
             Goal::NearFloor(_, limit) | Goal::AtMost(_, limit) => {
                 (spread.median, spread.median <= limit)
             }
-            Goal::Always(_, limit) => (spread.max, spread.max <= limit),
+            Goal::NeverAbove(_, limit) => (spread.max, spread.max <= limit),
         });
-        let unit = self.peer().map_or(figure, |_| Figure::Ratio);
+        let unit = self.competitor().map_or(metric, |_| Metric::Ratio);
         Verdict {
-            figure,
+            metric,
             goal,
             outcome: match evaluated {
                 Some((_, true)) => Outcome::Met,
@@ -174,15 +172,15 @@ impl Goal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Figure::{CpuTime, Disturbed, Memory, Throughput, WriteWait};
-    use Kind::{Apache, Other, Vivarium};
+    use Metric::{CpuTime, Disturbed, Memory, Throughput, WriteWait};
+    use Product::{Apache, Baseline, Vivarium};
 
-    fn results(figure: Figure, values: &[(Kind, &[f64])]) -> Results {
-        let rounds = |values: &[f64]| values.iter().map(|it| [(figure, *it)].into()).collect();
+    fn results(metric: Metric, values: &[(Product, &[f64])]) -> Results {
+        let rounds = |values: &[f64]| values.iter().map(|it| [(metric, *it)].into()).collect();
         Results(
             values
                 .iter()
-                .map(|(kind, it)| (*kind, rounds(it)))
+                .map(|(product, it)| (*product, rounds(it)))
                 .collect(),
         )
     }
@@ -191,7 +189,7 @@ mod tests {
     fn a_goal_is_judged_by_the_median_of_the_ratios() {
         let values: [(_, &[f64]); 2] = [(Vivarium, &[3.0; 3]), (Apache, &[30.0, 60.0, 3.0])];
         let evaluate =
-            |figure| Goal::Better(Apache, figure, 10.0).evaluate(&results(figure, &values));
+            |metric| Goal::Better(Apache, metric, 10.0).evaluate(&results(metric, &values));
         let expected = "CPU time, goal 10x less than Apache: met: 10x (1 to 20)";
         assert_eq!(evaluate(CpuTime).sentence(), expected);
         assert_eq!(evaluate(Throughput).short(), "MISSED: 0.1x");
@@ -209,12 +207,12 @@ mod tests {
         let results = results(WriteWait, &[(Vivarium, &[150.0, 250.0, 120.0])]);
         let short = |goal: Goal| goal.evaluate(&results).short();
         assert_eq!(short(Goal::AtMost(WriteWait, 200.0)), "met: 150 ms");
-        assert_eq!(short(Goal::Always(WriteWait, 200.0)), "MISSED: 250 ms");
+        assert_eq!(short(Goal::NeverAbove(WriteWait, 200.0)), "MISSED: 250 ms");
     }
 
     #[test]
     fn more_than_ten_percent_worse_is_a_regression() {
-        for (figure, ours, other, is_regression) in [
+        for (metric, ours, other, is_regression) in [
             (CpuTime, 10.9, 10.0, false),
             (CpuTime, 11.1, 10.0, true),
             (CpuTime, 5.0, 10.0, false),
@@ -226,11 +224,11 @@ mod tests {
             (Memory, 105.0, 100.0, false),
             (Disturbed, 0.0, 0.0, false),
             (Disturbed, 1.0, 0.0, true),
-            (Figure::Ratio, 2.0, 1.0, false),
+            (Metric::Ratio, 2.0, 1.0, false),
         ] {
-            let results = results(figure, &[(Vivarium, &[ours]), (Other, &[other])]);
-            let found = results.regression(figure).is_some();
-            assert_eq!(found, is_regression, "{figure:?}: {ours} and {other}");
+            let results = results(metric, &[(Vivarium, &[ours]), (Baseline, &[other])]);
+            let found = results.regression(metric).is_some();
+            assert_eq!(found, is_regression, "{metric:?}: {ours} and {other}");
         }
     }
 }

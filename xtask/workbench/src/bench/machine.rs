@@ -1,4 +1,4 @@
-//! The machine, the programs and the command of a run, without which its figures mean little.
+//! Describes the hardware, software versions and command line of a benchmark run, for its report.
 
 use super::figures::mebibytes;
 use super::programs::Programs;
@@ -8,22 +8,24 @@ use std::{env, fs};
 
 /// Names and values, beginning with the command. Unavailable values are omitted.
 pub(super) fn about(programs: &Programs) -> Vec<(&'static str, String)> {
-    let ask = |name: &str, arguments: &[&str]| output(program(name).args(arguments)).ok();
+    let stdout_of = |name: &str, arguments: &[&str]| output(program(name).args(arguments)).ok();
     let folder = target().display().to_string();
     let apache = programs.apache.as_ref().map(|(version, _)| version.clone());
-    let java = apache.as_ref().and_then(|_| ask("java", &["--version"]));
-    let commit = ask("git", &["describe", "--always", "--dirty", "--exclude=*"]);
+    let java = apache
+        .as_ref()
+        .and_then(|_| stdout_of("java", &["--version"]));
+    let commit = stdout_of("git", &["describe", "--always", "--dirty", "--exclude=*"]);
     let all = [
         ("Command", Some(command(env::args().skip(1)))),
         ("CPU", cpu()),
         ("Memory", memory()),
-        ("System", ask("uname", &["-sr"])),
+        ("System", stdout_of("uname", &["-sr"])),
         (
             "File system",
-            ask("findmnt", &["-no", "FSTYPE", "--target", &folder]),
+            stdout_of("findmnt", &["-no", "FSTYPE", "--target", &folder]),
         ),
         ("Commit", commit),
-        ("Rust", ask("rustc", &["--version"])),
+        ("Rust", stdout_of("rustc", &["--version"])),
         ("Apache", apache),
         ("Java", java),
         ("etcd", programs.etcd.as_ref().map(|it| it.version.clone())),

@@ -1,6 +1,6 @@
-//! An HTML page with every figure, and bars for the main ones.
+//! Renders benchmark results as an HTML page, with bar charts for the main metrics.
 
-use super::figures::Figure;
+use super::figures::Metric;
 use super::goals::Outcome;
 use super::report::{Report, Row};
 use std::fmt::{self, Write as _};
@@ -17,7 +17,7 @@ const HEAD: &str = "<!doctype html><meta charset=utf-8><title>Vivarium benchmark
      <h1>Vivarium benchmarks</h1>\
      <p>A bar is the median of the rounds, and the line below it is their range.";
 
-pub(super) fn of(report: &Report) -> String {
+pub(super) fn render(report: &Report) -> String {
     let mut page = HEAD.to_owned();
     body(report, &mut page).expect("writing to a string cannot fail");
     page
@@ -34,18 +34,18 @@ fn body(report: &Report, page: &mut String) -> fmt::Result {
 
 fn section(row: &Row, page: &mut String) -> fmt::Result {
     write!(page, "<h2>{}</h2><table><tr><th>", row.name)?;
-    for kind in row.kinds() {
-        write!(page, "<th>{kind}")?;
+    for product in row.products() {
+        write!(page, "<th>{product}")?;
     }
-    for figure in row.figures() {
-        write!(page, "<tr><td>{}", figure.title())?;
-        for kind in row.kinds() {
-            write!(page, "<td>{}", row.cell(kind, figure))?;
+    for metric in row.metrics() {
+        write!(page, "<tr><td>{}", metric.title())?;
+        for product in row.products() {
+            write!(page, "<td>{}", row.cell(product, metric))?;
         }
     }
     page.push_str("</table>");
-    for figure in &row.main_figures {
-        bars(row, *figure, page)?;
+    for metric in &row.main_metrics {
+        bars(row, *metric, page)?;
     }
     for verdict in &row.verdicts {
         let is_missed = verdict.outcome == Outcome::Missed;
@@ -55,25 +55,25 @@ fn section(row: &Row, page: &mut String) -> fmt::Result {
     Ok(())
 }
 
-fn bars(row: &Row, figure: Figure, page: &mut String) -> fmt::Result {
+fn bars(row: &Row, metric: Metric, page: &mut String) -> fmt::Result {
     let spreads: Vec<_> = row
-        .kinds()
-        .filter_map(|kind| Some((kind, row.results.spread(kind, figure)?)))
+        .products()
+        .filter_map(|product| Some((product, row.results.spread(product, metric)?)))
         .collect();
     let largest = spreads
         .iter()
         .map(|(_, spread)| spread.max)
         .fold(f64::MIN_POSITIVE, f64::max);
-    write!(page, "<table><tr><th colspan=3>{}", figure.title())?;
-    for (kind, spread) in spreads {
+    write!(page, "<table><tr><th colspan=3>{}", metric.title())?;
+    for (product, spread) in spreads {
         let [median, from, to] =
             [spread.median, spread.min, spread.max].map(|value| value / largest * BAR);
         write!(
             page,
-            "<tr><td>{kind}<td><i class='bar {kind}' style='width:{median:.0}px'></i><i class=range \
+            "<tr><td>{product}<td><i class='bar {product}' style='width:{median:.0}px'></i><i class=range \
              style='margin-left:{from:.0}px;width:{:.0}px'></i><td>{}",
             to - from,
-            figure.show(spread.median)
+            metric.show(spread.median)
         )?;
     }
     page.push_str("</table>");

@@ -1,4 +1,4 @@
-//! The servers and load generators to run.
+//! Finds or builds the server binaries and load generators that the benchmarks run.
 
 use super::etcd::Etcd;
 use super::trained;
@@ -12,48 +12,47 @@ use std::fmt;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
 
-/// The kinds of servers that are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Kind {
+pub(super) enum Product {
     Vivarium,
-    /// Another build of Vivarium.
-    Other,
+    /// Another build of Vivarium, given with `--beside`.
+    #[serde(rename = "other")]
+    Baseline,
     Apache,
     Etcd,
     /// A stateless server that only does socket I/O and syncs a log.
     Floor,
 }
 
-impl Kind {
+impl Product {
     /// Whether the server runs on a JVM, which compiles frequently used code as it runs.
     pub(super) fn is_java(self) -> bool {
-        self == Kind::Apache
+        self == Product::Apache
     }
 
     /// The name within a sentence.
     pub(super) fn in_text(self) -> String {
         match self {
-            Kind::Other => "the other build".to_owned(),
-            Kind::Floor => "the floor".to_owned(),
-            Kind::Vivarium | Kind::Apache | Kind::Etcd => self.to_string(),
+            Product::Baseline => "the other build".to_owned(),
+            Product::Floor => "the floor".to_owned(),
+            Product::Vivarium | Product::Apache | Product::Etcd => self.to_string(),
         }
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for Product {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            Kind::Vivarium => "Vivarium",
-            Kind::Other => "Other",
-            Kind::Apache => "Apache",
-            Kind::Etcd => "etcd",
-            Kind::Floor => "Floor",
+            Product::Vivarium => "Vivarium",
+            Product::Baseline => "Other",
+            Product::Apache => "Apache",
+            Product::Etcd => "etcd",
+            Product::Floor => "Floor",
         })
     }
 }
 
-/// The programs that are available.
 pub(super) struct Programs {
     pub(super) vivarium: PathBuf,
     pub(super) other: Option<PathBuf>,
@@ -64,8 +63,8 @@ pub(super) struct Programs {
 }
 
 impl Programs {
-    /// Builds and fetches what is needed. A peer that is not available is reported and left out.
-    pub(super) fn find(is_needed: impl Fn(Kind) -> bool, other: Option<&Path>) -> Result<Self> {
+    /// Builds and fetches what is needed. A competitor that is not available is reported and left out.
+    pub(super) fn find(is_needed: impl Fn(Product) -> bool, other: Option<&Path>) -> Result<Self> {
         if let Some(path) = other {
             ensure!(path.is_file(), "--beside: {} is not a file", path.display());
         }
@@ -80,20 +79,19 @@ impl Programs {
                 build_fastest("vivarium", "vivarium")
             })?,
         };
-        let mut programs = Programs::alone(vivarium, load);
+        let mut programs = Programs::vivarium_only(vivarium, load);
         programs.other = other.map(absolute).transpose()?;
-        let report = |kind: Kind| move |why| eprintln!("bench: skipping {kind}: {why:#}");
-        if is_needed(Kind::Apache) {
-            programs.apache = apache::newest().map_err(report(Kind::Apache)).ok();
+        let report = |product: Product| move |why| eprintln!("bench: skipping {product}: {why:#}");
+        if is_needed(Product::Apache) {
+            programs.apache = apache::newest().map_err(report(Product::Apache)).ok();
         }
-        if is_needed(Kind::Etcd) {
-            programs.etcd = Etcd::find().map_err(report(Kind::Etcd)).ok();
+        if is_needed(Product::Etcd) {
+            programs.etcd = Etcd::find().map_err(report(Product::Etcd)).ok();
         }
         Ok(programs)
     }
 
-    /// Vivarium without peers.
-    pub(super) fn alone(vivarium: PathBuf, load: PathBuf) -> Self {
+    pub(super) fn vivarium_only(vivarium: PathBuf, load: PathBuf) -> Self {
         Programs {
             vivarium,
             other: None,
@@ -103,16 +101,16 @@ impl Programs {
         }
     }
 
-    pub(super) fn has(&self, kind: Kind) -> bool {
-        match kind {
-            Kind::Vivarium | Kind::Floor => true,
-            Kind::Other => self.other.is_some(),
-            Kind::Apache => self.apache.is_some(),
-            Kind::Etcd => self.etcd.is_some(),
+    pub(super) fn has(&self, product: Product) -> bool {
+        match product {
+            Product::Vivarium | Product::Floor => true,
+            Product::Baseline => self.other.is_some(),
+            Product::Apache => self.apache.is_some(),
+            Product::Etcd => self.etcd.is_some(),
         }
     }
 
-    /// The file name of the other build, which labels it in the Markdown table.
+    /// The file name of the baseline, which labels it in the Markdown table.
     pub(super) fn other_name(&self) -> String {
         let name = self.other.as_deref().and_then(Path::file_name);
         name.unwrap_or_default().display().to_string()
@@ -126,13 +124,13 @@ impl Programs {
     }
 
     /// The command that starts a server when followed by its `zoo.cfg`.
-    pub(super) fn server(&self, kind: Kind) -> Option<Vec<OsString>> {
+    pub(super) fn server(&self, product: Product) -> Option<Vec<OsString>> {
         let serve = |binary: &Path| vec![binary.into(), "serve".into()];
-        match kind {
-            Kind::Vivarium => Some(serve(&self.vivarium)),
-            Kind::Other => self.other.as_deref().map(serve),
-            Kind::Apache => Some(apache::bench_command(&self.apache.as_ref()?.1)),
-            Kind::Etcd | Kind::Floor => None,
+        match product {
+            Product::Vivarium => Some(serve(&self.vivarium)),
+            Product::Baseline => self.other.as_deref().map(serve),
+            Product::Apache => Some(apache::bench_command(&self.apache.as_ref()?.1)),
+            Product::Etcd | Product::Floor => None,
         }
     }
 }

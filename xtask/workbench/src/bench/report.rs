@@ -1,9 +1,9 @@
-//! The results of a run, on the terminal and in files.
+//! Collects benchmark results, prints them, and writes the report files.
 
 use super::case::{Case, Method};
-use super::figures::{Figure, Figures};
+use super::figures::{Metric, Metrics};
 use super::goals::{Outcome, Results, Verdict};
-use super::programs::Kind;
+use super::programs::Product;
 use super::{markdown, page};
 use crate::process::target;
 use anyhow::{Context, Result};
@@ -16,47 +16,47 @@ use std::time::Duration;
 pub(super) struct Row {
     pub(super) name: String,
     pub(super) results: Results,
-    /// The figures that go into the Markdown table, and are compared with the other build.
-    pub(super) main_figures: BTreeSet<Figure>,
+    /// The metrics that go into the Markdown table, and are compared with the baseline.
+    pub(super) main_metrics: BTreeSet<Metric>,
     /// One for each goal, and one for each regression.
     pub(super) verdicts: Vec<Verdict>,
 }
 
 impl Row {
     pub(super) fn new(case: &Case, results: Results) -> Row {
-        let mut main_figures: BTreeSet<_> = case.goals.iter().map(|goal| goal.figure()).collect();
+        let mut main_metrics: BTreeSet<_> = case.goals.iter().map(|goal| goal.metric()).collect();
         match case.method {
             Method::Load(..) => {
-                main_figures.extend([Figure::Throughput, Figure::CpuTime]);
+                main_metrics.extend([Metric::Throughput, Metric::CpuTime]);
                 // etcd has another load generator, which leaves the servers less CPU time.
-                if results.0.contains_key(&Kind::Etcd) {
-                    main_figures.insert(Figure::LoadCpuShare);
+                if results.0.contains_key(&Product::Etcd) {
+                    main_metrics.insert(Metric::LoadCpuShare);
                 }
             }
-            Method::Custom(_) => main_figures.extend(figures_in(&results)),
+            Method::Custom(_) => main_metrics.extend(metrics_in(&results)),
         }
         let goals = case.goals.iter().map(|goal| goal.evaluate(&results));
-        let regressions = main_figures.iter().filter_map(|it| results.regression(*it));
+        let regressions = main_metrics.iter().filter_map(|it| results.regression(*it));
         Row {
             name: case.name.clone(),
             verdicts: goals.chain(regressions).collect(),
-            main_figures,
+            main_metrics,
             results,
         }
     }
 
-    pub(super) fn kinds(&self) -> impl Iterator<Item = Kind> {
+    pub(super) fn products(&self) -> impl Iterator<Item = Product> {
         self.results.0.keys().copied()
     }
 
-    pub(super) fn figures(&self) -> BTreeSet<Figure> {
-        figures_in(&self.results)
+    pub(super) fn metrics(&self) -> BTreeSet<Metric> {
+        metrics_in(&self.results)
     }
 
     /// The median and the range.
-    pub(super) fn cell(&self, kind: Kind, figure: Figure) -> String {
-        let spread = self.results.spread(kind, figure);
-        spread.map_or_else(String::new, |it| figure.show(it.median) + &it.range())
+    pub(super) fn cell(&self, product: Product, metric: Metric) -> String {
+        let spread = self.results.spread(product, metric);
+        spread.map_or_else(String::new, |it| metric.show(it.median) + &it.range())
     }
 
     /// A line for each missed goal and each regression.
@@ -70,13 +70,15 @@ impl Row {
 
     pub(super) fn print(&self, took: Duration) {
         println!("{} (took {} s)", self.name, took.as_secs());
-        let line = |title: &str, cell: &dyn Fn(Kind) -> String| {
-            let cells = self.kinds().map(|kind| format!("  {:<34}", cell(kind)));
+        let line = |title: &str, cell: &dyn Fn(Product) -> String| {
+            let cells = self
+                .products()
+                .map(|product| format!("  {:<34}", cell(product)));
             println!("  {title:<22}{}", cells.collect::<String>().trim_end());
         };
-        line("", &|kind| kind.to_string());
-        for figure in self.figures() {
-            line(figure.title(), &|kind| self.cell(kind, figure));
+        line("", &|product| product.to_string());
+        for metric in self.metrics() {
+            line(metric.title(), &|product| self.cell(product, metric));
         }
         for verdict in &self.verdicts {
             println!("  {}", verdict.sentence());
@@ -95,16 +97,15 @@ impl Row {
     }
 }
 
-fn figures_in(results: &Results) -> BTreeSet<Figure> {
+fn metrics_in(results: &Results) -> BTreeSet<Metric> {
     let rounds = results.0.values().flatten();
-    rounds.flat_map(Figures::keys).copied().collect()
+    rounds.flat_map(Metrics::keys).copied().collect()
 }
 
-/// The results of a run.
 pub(super) struct Report {
     /// The command, the machine and the versions.
     pub(super) about: Vec<(&'static str, String)>,
-    /// The name of the other build.
+    /// The name of the baseline.
     pub(super) other: String,
     pub(super) rows: Vec<Row>,
 }
@@ -126,7 +127,7 @@ impl Report {
         } else {
             ["some.md", "some.html", "some.json"]
         };
-        let texts = [markdown::of(self), page::of(self), self.json()?];
+        let texts = [markdown::render(self), page::render(self), self.json()?];
         for (name, text) in names.iter().zip(texts) {
             let path = folder.join(name);
             fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
@@ -143,20 +144,20 @@ mod tests {
 
     fn report() -> Report {
         let case = Case::load("writes", 3, Load::of(30, 1, WRITES)).goals(&[
-            Goal::Better(Kind::Apache, Figure::Throughput, 3.0),
-            Goal::AtMost(Figure::P99, 5_000.0),
+            Goal::Better(Product::Apache, Metric::Throughput, 3.0),
+            Goal::AtMost(Metric::P99, 5_000.0),
         ]);
         let round = |per_second, cpu_time| {
-            vec![Figures::from([
-                (Figure::Throughput, per_second),
-                (Figure::CpuTime, cpu_time),
-                (Figure::P50, 1_000.0),
-                (Figure::P99, 4_000.0),
+            vec![Metrics::from([
+                (Metric::Throughput, per_second),
+                (Metric::CpuTime, cpu_time),
+                (Metric::P50, 1_000.0),
+                (Metric::P99, 4_000.0),
             ])]
         };
         let results = Results(BTreeMap::from([
-            (Kind::Vivarium, round(13_100.0, 60.0)),
-            (Kind::Other, round(13_000.0, 50.0)),
+            (Product::Vivarium, round(13_100.0, 60.0)),
+            (Product::Baseline, round(13_000.0, 50.0)),
         ]));
         Report {
             about: vec![
@@ -183,13 +184,13 @@ Memory: 24 GiB.
 | | CPU time | 60 µs | 50 µs | within 10% of the other build | MISSED: 1.2x |
 | | p99 latency | 4,000 µs | 4,000 µs | at most 5,000 µs | met: 4,000 µs |
 ";
-        assert_eq!(markdown::of(&report()), expected);
+        assert_eq!(markdown::render(&report()), expected);
     }
 
     #[test]
     fn the_page_has_every_verdict_and_only_misses_are_problems() {
         let report = report();
-        let page = page::of(&report);
+        let page = page::render(&report);
         for text in ["met: 4,000 µs", "MISSED: 1.2x", "not compared"] {
             assert!(page.contains(text), "{text}: {page}");
         }

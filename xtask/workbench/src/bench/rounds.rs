@@ -1,10 +1,10 @@
-//! Runs a benchmark: warms the servers up, and lets them take turns.
+//! Runs a benchmark: warms the servers up, and then runs one trial (measurement) per product in each round.
 
 use super::Bench;
-use super::case::{Case, Load, Method, Turn};
-use super::cluster::{Cluster, Length};
+use super::case::{Case, Load, Method, Trial};
+use super::cluster::{Cluster, Timing};
 use super::goals::Results;
-use super::programs::Kind;
+use super::programs::Product;
 use super::report::Row;
 use anyhow::Result;
 use std::collections::btree_map::Entry;
@@ -17,70 +17,77 @@ const WARM_UPS_MAX: u32 = 20;
 
 /// Running servers that consecutive loads share.
 #[derive(Default)]
-pub(super) struct Shared<'b> {
+pub(super) struct SharedClusters<'b> {
     servers: usize,
-    /// By kind and `zoo.cfg` lines.
-    clusters: BTreeMap<(Kind, &'static str), Cluster<'b>>,
-    /// The mixes that each kind has been warmed up with.
-    warm: BTreeSet<(Kind, &'static str)>,
+    /// By product and `zoo.cfg` lines.
+    clusters: BTreeMap<(Product, &'static str), Cluster<'b>>,
+    /// The mixes that each product has been warmed up with.
+    warm: BTreeSet<(Product, &'static str)>,
 }
 
 /// Measures all rounds of a benchmark.
-pub(super) fn measure<'b>(bench: &'b Bench, shared: &mut Shared<'b>, case: &Case) -> Result<Row> {
-    let kinds = case.kinds.iter().copied();
-    let kinds = kinds.filter(|kind| bench.programs.has(*kind));
-    let mut turns: Vec<(Kind, Turn<'_>)> = Vec::new();
+pub(super) fn measure<'b>(
+    bench: &'b Bench,
+    shared: &mut SharedClusters<'b>,
+    case: &Case,
+) -> Result<Row> {
+    let products = case.products.iter().copied();
+    let products = products.filter(|product| bench.programs.has(*product));
+    let mut trials: Vec<(Product, Trial<'_>)> = Vec::new();
     match &case.method {
         Method::Load(servers, load) => {
             let mut ready = Vec::new();
-            for kind in kinds {
-                let key = skip_failed_peer(kind, shared.prepare(bench, kind, *servers, load))?;
+            for product in products {
+                let key = skip_failed_competitor(
+                    product,
+                    shared.prepare(bench, product, *servers, load),
+                )?;
                 ready.extend(key);
             }
             for key in ready {
                 let cluster = &shared.clusters[&key];
-                let turn = move || Ok(cluster.measure(load, bench.length())?.figures());
-                turns.push((key.0, Box::new(turn)));
+                let trial = move || Ok(cluster.measure(load, bench.timing())?.metrics());
+                trials.push((key.0, Box::new(trial)));
             }
         }
         Method::Custom(setup) => {
-            *shared = Shared::default();
-            for kind in kinds {
-                let turn = skip_failed_peer(kind, setup(bench, kind))?;
-                turns.extend(turn.map(|turn| (kind, turn)));
+            *shared = SharedClusters::default();
+            for product in products {
+                let trial = skip_failed_competitor(product, setup(bench, product))?;
+                trials.extend(trial.map(|trial| (product, trial)));
             }
         }
     }
-    take_turns(case, turns)
+    run_rounds(case, trials)
 }
 
-impl<'b> Shared<'b> {
+impl<'b> SharedClusters<'b> {
     /// Starts servers for a load unless they run already, warms them up, and returns their key.
     fn prepare(
         &mut self,
         bench: &'b Bench,
-        kind: Kind,
+        product: Product,
         servers: usize,
         load: &Load,
-    ) -> Result<(Kind, &'static str)> {
+    ) -> Result<(Product, &'static str)> {
         if self.servers != servers {
-            *self = Shared::default();
+            *self = SharedClusters::default();
             self.servers = servers;
         }
-        let lines = if kind == Kind::Etcd {
+        let lines = if product == Product::Etcd {
             ""
         } else {
             load.settings()
         };
-        let cluster = match self.clusters.entry((kind, lines)) {
+        let cluster = match self.clusters.entry((product, lines)) {
             Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => entry.insert(bench.start(kind, servers, lines)?),
+            Entry::Vacant(entry) => entry.insert(bench.start(product, servers, lines)?),
         };
         cluster.check_settings(lines)?;
         // Java has already compiled the code for a mix that it has seen.
-        let is_new = self.warm.insert((kind, load.mix));
+        let is_new = self.warm.insert((product, load.mix));
         warm_up(bench, cluster, load, if is_new { STABLE_RUNS } else { 1 })?;
-        Ok((kind, lines))
+        Ok((product, lines))
     }
 }
 
@@ -91,27 +98,31 @@ pub(super) fn warm_up(
     load: &Load,
     stable_runs: u32,
 ) -> Result<()> {
-    let longest = if cluster.kind().is_java() { 1_000 } else { 200 };
-    let length = Length {
-        warm_up: 0,
-        counted: bench.ms.min(longest),
+    let longest = if cluster.product().is_java() {
+        1_000
+    } else {
+        200
     };
-    until_stable(cluster.kind(), stable_runs, || {
-        let measured = cluster.measure(load, length)?;
+    let timing = Timing {
+        warm_up_ms: 0,
+        measure_ms: bench.ms.min(longest),
+    };
+    until_stable(cluster.product(), stable_runs, || {
+        let measured = cluster.measure(load, timing)?;
         Ok([1.0 / measured.per_second, measured.server_us])
     })
 }
 
 /// Repeats `run` until neither of its two costs falls any more. Only Java needs more than one run.
 pub(super) fn until_stable(
-    kind: Kind,
+    product: Product,
     stable_runs: u32,
     mut run: impl FnMut() -> Result<[f64; 2]>,
 ) -> Result<()> {
     let mut best = run()?;
     let mut stable = 0;
     for _ in 0..WARM_UPS_MAX {
-        if !kind.is_java() || stable == stable_runs {
+        if !product.is_java() || stable == stable_runs {
             break;
         }
         stable += 1;
@@ -125,8 +136,8 @@ pub(super) fn until_stable(
     Ok(())
 }
 
-/// A peer that fails is left out of later rounds.
-fn take_turns(case: &Case, mut turns: Vec<(Kind, Turn<'_>)>) -> Result<Row> {
+/// Runs the regular rounds, and extra ones if those miss a goal. A competitor that fails is left out of later rounds.
+fn run_rounds(case: &Case, mut trials: Vec<(Product, Trial<'_>)>) -> Result<Row> {
     let mut results = Results::default();
     for round in 0..case.rounds.max(case.rounds_if_missed) {
         if round == case.rounds {
@@ -137,24 +148,24 @@ fn take_turns(case: &Case, mut turns: Vec<(Kind, Turn<'_>)>) -> Result<Row> {
             results = row.results;
         }
         let mut remaining = Vec::new();
-        for (kind, mut turn) in turns {
-            if let Some(figures) = skip_failed_peer(kind, turn())? {
-                results.0.entry(kind).or_default().push(figures);
-                remaining.push((kind, turn));
+        for (product, mut trial) in trials {
+            if let Some(metrics) = skip_failed_competitor(product, trial())? {
+                results.0.entry(product).or_default().push(metrics);
+                remaining.push((product, trial));
             }
         }
-        // Disk work left over from one turn can slow down the next, so the order alternates.
+        // Disk work left over from one trial can slow down the next, so the order alternates.
         remaining.reverse();
-        turns = remaining;
+        trials = remaining;
     }
     Ok(Row::new(case, results))
 }
 
 /// Only a failure of Vivarium itself ends the benchmark.
-fn skip_failed_peer<T>(kind: Kind, outcome: Result<T>) -> Result<Option<T>> {
+fn skip_failed_competitor<T>(product: Product, outcome: Result<T>) -> Result<Option<T>> {
     match outcome {
-        Err(error) if kind != Kind::Vivarium => {
-            eprintln!("bench: skipping {}: {error:#}", kind.in_text());
+        Err(error) if product != Product::Vivarium => {
+            eprintln!("bench: skipping {}: {error:#}", product.in_text());
             Ok(None)
         }
         outcome => outcome.map(Some),
@@ -165,7 +176,7 @@ fn skip_failed_peer<T>(kind: Kind, outcome: Result<T>) -> Result<Option<T>> {
 mod tests {
     use super::*;
     use crate::bench::case::READS;
-    use crate::bench::figures::Figure::CpuTime;
+    use crate::bench::figures::Metric::CpuTime;
     use crate::bench::goals::Goal;
 
     #[test]
@@ -179,9 +190,9 @@ mod tests {
             ([9, 9, 9, 1, 1, 1, 9], 7, 1),
         ] {
             let mut values = values.into_iter().map(f64::from);
-            let turn: Turn<'_> = Box::new(move || Ok([(CpuTime, values.next().unwrap())].into()));
-            let row = take_turns(&case, vec![(Kind::Vivarium, turn)]).unwrap();
-            assert_eq!(row.results.0[&Kind::Vivarium].len(), rounds);
+            let trial: Trial<'_> = Box::new(move || Ok([(CpuTime, values.next().unwrap())].into()));
+            let row = run_rounds(&case, vec![(Product::Vivarium, trial)]).unwrap();
+            assert_eq!(row.results.0[&Product::Vivarium].len(), rounds);
             assert_eq!(row.problems().count(), misses);
         }
     }

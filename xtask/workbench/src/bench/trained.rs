@@ -2,8 +2,8 @@
 //! again with that profile.
 
 use super::case::{Load, Method};
-use super::cluster::{Cluster, Length};
-use super::programs::{Kind, Programs};
+use super::cluster::{Cluster, Timing};
+use super::programs::{Product, Programs};
 use super::workloads;
 use crate::process::{build_with, llvm_tool, program, run, target};
 use anyhow::{Result, ensure};
@@ -12,9 +12,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// How long each load runs on the instrumented server.
-const LENGTH: Length = Length {
-    warm_up: 0,
-    counted: 1_000,
+const LENGTH: Timing = Timing {
+    warm_up_ms: 0,
+    measure_ms: 1_000,
 };
 
 /// Builds the server for its usual loads, and returns the path. The profile is kept until the program changes.
@@ -34,7 +34,7 @@ pub(super) fn build(load: &Path) -> Result<PathBuf> {
             fs::remove_dir_all(&raw_profiles)?;
         }
         eprintln!("profiling vivarium under load");
-        train(&Programs::alone(instrumented, load.to_owned()))?;
+        train(&Programs::vivarium_only(instrumented, load.to_owned()))?;
         let mut merge = program(merger);
         run(merge
             .arg("merge")
@@ -70,7 +70,7 @@ fn train(programs: &Programs) -> Result<()> {
         }
     }
     for ((servers, lines), loads) in loads {
-        let mut cluster = Cluster::start(programs, Kind::Vivarium, servers, lines)?;
+        let mut cluster = Cluster::start(programs, Product::Vivarium, servers, lines)?;
         for load in loads {
             cluster.measure(&load, LENGTH)?;
         }

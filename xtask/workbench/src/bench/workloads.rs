@@ -1,21 +1,22 @@
-//! All benchmarks, and their goals.
+//! Lists all benchmarks and their goals. `Load::of` takes connections, requests in flight on each, and a request mix.
+//! `Baseline` is an earlier Vivarium build, and `Floor` is a stub server that shows the cost of the I/O alone.
 
 use super::Options;
 use super::case::{Case, Group, Load, Method, READS, WRITES};
 use super::cases::failures::{self, Fault, HANGING_DISK, Role, SLOW_DISK};
 use super::cases::{connections, drift, io_threads, quiet, scale, size, tls, watches, znodes};
-use super::figures::Figure::{
+use super::figures::Metric::{
     BytesEach, CatchUp, CpuShare, CpuTime, Disturbed, Drift, LongWaits, Memory, P50, P99, Ratio,
     ServerThread, Start, Throughput, WriteWait,
 };
 use super::figures::grouped;
-use super::goals::Goal::{self, Always, AtMost, Better, NearFloor};
-use super::programs::Kind::{self, Apache, Etcd, Floor, Other, Vivarium};
+use super::goals::Goal::{self, AtMost, Better, NearFloor, NeverAbove};
+use super::programs::Product::{self, Apache, Baseline, Etcd, Floor, Vivarium};
 
-const BUILDS: &[Kind] = &[Vivarium, Other];
-const WITH_APACHE: &[Kind] = &[Vivarium, Other, Apache];
-const WITH_FLOOR: &[Kind] = &[Vivarium, Other, Floor];
-const WITH_BOTH: &[Kind] = &[Vivarium, Other, Apache, Floor];
+const BUILDS: &[Product] = &[Vivarium, Baseline];
+const WITH_APACHE: &[Product] = &[Vivarium, Baseline, Apache];
+const WITH_FLOOR: &[Product] = &[Vivarium, Baseline, Floor];
+const WITH_BOTH: &[Product] = &[Vivarium, Baseline, Apache, Floor];
 
 /// Every benchmark, in the order in which they run.
 pub(super) fn all(options: &Options) -> Vec<Case> {
@@ -24,7 +25,7 @@ pub(super) fn all(options: &Options) -> Vec<Case> {
     all.extend(growth(options));
     all.extend(connections());
     all.extend(failures());
-    all.extend(on_request(options));
+    all.extend(opt_in(options));
     all
 }
 
@@ -47,8 +48,8 @@ pub(super) fn loads() -> Vec<Case> {
 fn loads_with_goals() -> Vec<Case> {
     const FIVE_TIMES_APACHE: &[Goal] = &[Better(Apache, Throughput, 5.0)];
     const THREE_TIMES_ETCD: &[Goal] = &[Better(Etcd, Throughput, 3.0)];
-    let one = |what, depth, mix| Case::load(what, 1, Load::of(32, depth, mix));
-    let three = |what, depth, mix| Case::load(what, 3, Load::of(30, depth, mix));
+    let standalone = |what, depth, mix| Case::load(what, 1, Load::of(32, depth, mix));
+    let ensemble = |what, depth, mix| Case::load(what, 3, Load::of(30, depth, mix));
     let linearizable = |depth| {
         let load = Load {
             is_linearizable: true,
@@ -62,24 +63,26 @@ fn loads_with_goals() -> Vec<Case> {
         ..Load::of(8, 1, WRITES)
     };
     vec![
-        one("reads", 16, READS).goals(&[Better(Apache, CpuTime, 10.0), NearFloor(CpuTime, 2.0)]),
-        one("reads", 1, READS).goals(&[Better(Apache, CpuTime, 3.0), NearFloor(CpuTime, 1.5)]),
-        one("writes", 16, WRITES).goals(&[Better(Apache, CpuTime, 6.0)]),
+        standalone("reads", 16, READS)
+            .goals(&[Better(Apache, CpuTime, 10.0), NearFloor(CpuTime, 2.0)]),
+        standalone("reads", 1, READS)
+            .goals(&[Better(Apache, CpuTime, 3.0), NearFloor(CpuTime, 1.5)]),
+        standalone("writes", 16, WRITES).goals(&[Better(Apache, CpuTime, 6.0)]),
         // The floor needs one round trip, and one sync of a zero-filled range.
         Case::load("writes", 1, Load::of(1, 1, WRITES)).goals(&[NearFloor(P50, 1.5)]),
-        three("reads", 16, READS).goals(THREE_TIMES_ETCD),
+        ensemble("reads", 16, READS).goals(THREE_TIMES_ETCD),
         linearizable(16).goals(THREE_TIMES_ETCD),
         linearizable(1).goals(THREE_TIMES_ETCD),
-        three("writes", 16, WRITES).goals(&[
+        ensemble("writes", 16, WRITES).goals(&[
             Better(Apache, Throughput, 5.0),
             Better(Apache, CpuTime, 8.0),
         ]),
-        three("writes", 1, WRITES)
+        ensemble("writes", 1, WRITES)
             .rounds(5)
             .goals(&[Better(Apache, Throughput, 3.0), Better(Apache, P99, 3.0)]),
-        three("half reads", 16, HALF_READS).goals(FIVE_TIMES_APACHE),
-        three("creates", 16, CREATES).goals(FIVE_TIMES_APACHE),
-        three("lists and reads", 16, LISTS_AND_READS).goals(FIVE_TIMES_APACHE),
+        ensemble("half reads", 16, HALF_READS).goals(FIVE_TIMES_APACHE),
+        ensemble("creates", 16, CREATES).goals(FIVE_TIMES_APACHE),
+        ensemble("lists and reads", 16, LISTS_AND_READS).goals(FIVE_TIMES_APACHE),
         Case::load("writes of 500 kB", 3, documents)
             .rounds(5)
             .goals(&[
@@ -94,7 +97,7 @@ const CREATES: &str = "create=100";
 /// The mix of the fastest published drop-in replacement.
 const LISTS_AND_READS: &str = "create=1,set=8,get=45,list=45,delete=1";
 
-fn load_matrix(servers: usize, some: usize) -> Vec<Case> {
+fn load_matrix(servers: usize, typical: usize) -> Vec<Case> {
     let mut cases = Vec::new();
     for (what, mix) in [
         ("reads", READS),
@@ -102,7 +105,7 @@ fn load_matrix(servers: usize, some: usize) -> Vec<Case> {
         ("half reads", HALF_READS),
         ("writes", WRITES),
     ] {
-        for connections in [1, some, 1_000] {
+        for connections in [1, typical, 1_000] {
             let loads = [1, 16].map(|depth| Load::of(connections, depth, mix));
             cases.extend(loads.map(|load| Case::load(what, servers, load)));
         }
@@ -118,17 +121,19 @@ fn load_matrix(servers: usize, some: usize) -> Vec<Case> {
         ("writes of 1 KiB", 16, WRITES, 1_024),
         ("writes of 64 KiB", 1, WRITES, 65_536),
     ] {
-        let load = Load::of(some, depth, mix);
+        let load = Load::of(typical, depth, mix);
         cases.push(Case::load(what, servers, Load { value, ..load }));
     }
     cases
 }
 
 fn large_trees(options: &Options) -> [Case; 4] {
-    let case = |default, what, kinds, setup: znodes::Setup| {
+    let case = |default, what, products, setup: znodes::Setup| {
         let count = options.znodes.unwrap_or(default);
         let name = format!("{} znodes: {what}", grouped(count));
-        Case::custom(name, kinds, move |bench, kind| setup(bench, kind, count))
+        Case::custom(name, products, move |bench, product| {
+            setup(bench, product, count)
+        })
     };
     [
         case(
@@ -145,7 +150,7 @@ fn large_trees(options: &Options) -> [Case; 4] {
         ]),
         case(10_000_000, "restart", BUILDS, znodes::restart)
             .rounds(5)
-            .goals(&[Better(Other, Start, 2.0)]),
+            .goals(&[Better(Baseline, Start, 2.0)]),
         case(
             2_000_000,
             "a wiped follower catches up",
@@ -153,7 +158,7 @@ fn large_trees(options: &Options) -> [Case; 4] {
             znodes::catch_up,
         )
         .rounds(5)
-        .goals(&[Better(Other, CatchUp, 2.0), AtMost(WriteWait, 50.0)]),
+        .goals(&[Better(Baseline, CatchUp, 2.0), AtMost(WriteWait, 50.0)]),
         case(
             1_000_000,
             "writes with snapshots vs. without",
@@ -167,9 +172,9 @@ fn large_trees(options: &Options) -> [Case; 4] {
 /// CPU time per operation with ten times as much of something.
 fn growth(options: &Options) -> [Case; 6] {
     const CONSTANT: &[Goal] = &[AtMost(Ratio, 1.2)];
-    let case = |name: String, kinds, loads: [Load; 2]| {
-        Case::custom(name, kinds, move |bench, kind| {
-            scale::compare(bench, kind, loads)
+    let case = |name: String, products, loads: [Load; 2]| {
+        Case::custom(name, products, move |bench, product| {
+            scale::compare(bench, product, loads)
         })
     };
     let tenfold = |count: u32| format!("{} vs. {}", grouped(count), grouped(count / 10));
@@ -181,15 +186,15 @@ fn growth(options: &Options) -> [Case; 6] {
         });
         case(format!("{what}, {} znodes", tenfold(count)), BUILDS, loads)
     };
-    let connections = |what, kinds, depth, mix| {
+    let connections = |what, products, depth, mix| {
         let loads = [100, 1_000].map(|connections| Load::of(connections, depth, mix));
         let name = format!("{what}, 1000 x {depth} vs. 100 x {depth}");
-        case(name, kinds, loads)
+        case(name, products, loads)
     };
     let count = options.watches.unwrap_or(1_000_000);
     let name = format!("writes, {} recursive watches", tenfold(count));
-    let watches = Case::custom(name, BUILDS, move |bench, kind| {
-        watches::compare(bench, kind, count)
+    let watches = Case::custom(name, BUILDS, move |bench, product| {
+        watches::compare(bench, product, count)
     });
     [
         znodes("reads", READS).goals(CONSTANT),
@@ -207,8 +212,8 @@ fn growth(options: &Options) -> [Case; 6] {
 fn connections() -> [Case; 9] {
     let io_thread = |connections| {
         let name = format!("reads with an I/O thread vs. without, {connections} x 1");
-        Case::custom(name, BUILDS, move |bench, kind| {
-            io_threads::reads(bench, kind, connections)
+        Case::custom(name, BUILDS, move |bench, product| {
+            io_threads::reads(bench, product, connections)
         })
         .goals(&[AtMost(ServerThread, 25.0), AtMost(Ratio, 1.3)])
     };
@@ -249,25 +254,25 @@ fn connections() -> [Case; 9] {
 /// Each round is one failure.
 fn failures() -> [Case; 9] {
     use Role::{Follower, Leader};
-    let case = |name, kinds, role, fault| {
-        Case::custom(name, kinds, move |bench, kind| {
-            failures::inject(bench, kind, role, fault)
+    let case = |name, products, role, fault| {
+        Case::custom(name, products, move |bench, product| {
+            failures::inject(bench, product, role, fault)
         })
         .group(Group::Failure)
     };
     let silent_leader = |name, fault| {
         case(name, WITH_APACHE, Leader, fault)
             .rounds(1)
-            .goals(&[Always(WriteWait, 1_500.0), Always(Disturbed, 0.0)])
+            .goals(&[NeverAbove(WriteWait, 1_500.0), NeverAbove(Disturbed, 0.0)])
     };
     let bad_disk = |name, role, fault| {
         case(name, BUILDS, role, fault)
             .rounds(1)
-            .goals(&[Always(WriteWait, 2_500.0), Always(LongWaits, 1.0)])
+            .goals(&[NeverAbove(WriteWait, 2_500.0), NeverAbove(LongWaits, 1.0)])
     };
     [
         case("leader killed", WITH_APACHE, Leader, Fault::Killed)
-            .goals(&[Always(WriteWait, 200.0), Always(Disturbed, 0.0)]),
+            .goals(&[NeverAbove(WriteWait, 200.0), NeverAbove(Disturbed, 0.0)]),
         case("leader stopped", WITH_APACHE, Leader, Fault::Terminated),
         case("follower killed", WITH_APACHE, Follower, Fault::Killed),
         silent_leader("leader frozen", Fault::Frozen),
@@ -279,7 +284,7 @@ fn failures() -> [Case; 9] {
     ]
 }
 
-fn on_request(options: &Options) -> [Case; 3] {
+fn opt_in(options: &Options) -> [Case; 3] {
     let size = |count, what, measure: size::Measure| {
         let name = format!("size test: {} {what}", grouped(count));
         Case::custom(name, &[Vivarium], move |bench, _| {
@@ -291,7 +296,7 @@ fn on_request(options: &Options) -> [Case; 3] {
     let soak = Case::custom(
         "hours of mixed load, three servers",
         WITH_APACHE,
-        move |bench, kind| Ok(Box::new(move || drift::soak(bench, kind, minutes))),
+        move |bench, product| Ok(Box::new(move || drift::soak(bench, product, minutes))),
     );
     [
         size(options.znodes.unwrap_or(50_000_000), "znodes", size::znodes),
@@ -315,8 +320,12 @@ mod tests {
     fn names_are_unique_and_goals_compare_with_servers_that_have_a_turn() {
         let mut names = BTreeSet::new();
         for case in all(&Options::default()) {
-            for peer in case.goals.iter().filter_map(|goal| goal.peer()) {
-                assert!(case.kinds.contains(&peer), "{}: {peer}", case.name);
+            for competitor in case.goals.iter().filter_map(|goal| goal.competitor()) {
+                assert!(
+                    case.products.contains(&competitor),
+                    "{}: {competitor}",
+                    case.name
+                );
             }
             assert!(names.insert(case.name));
         }

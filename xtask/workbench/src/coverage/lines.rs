@@ -1,4 +1,4 @@
-//! Line counts from `llvm-cov`, and the limits that they must meet.
+//! Parses the simulator's line coverage from `llvm-cov`, and checks it against the minimum.
 
 use anyhow::{Context, Result};
 use std::collections::BTreeMap;
@@ -7,13 +7,13 @@ use std::fmt::Write as _;
 /// The share of each crate's lines that runs must reach.
 const PERCENT_MIN: usize = 90;
 
-/// The printing of reports, which decides nothing. Adapters for old APIs, in `compat.rs`, do not count either.
+/// Excluded because they only format reports. The deprecated adapters in `compat.rs` are excluded too.
 const PRINTING: [&str; 2] = [
     "replica/src/audit_entry.rs",
     "replica/src/report/connection.rs",
 ];
 
-/// `Node` is no part of a ZooKeeper server. The tests of `sim-core` simulate it.
+/// Excluded because the ZooKeeper server does not use it. The tests of `sim-core` cover it.
 const NODE: &str = "zab-node/src/node";
 
 /// Files that no run has to reach, and why. Their lines still count against their crate.

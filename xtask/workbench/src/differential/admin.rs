@@ -1,10 +1,11 @@
-//! A super user session that creates, records and removes each script's subtree.
+//! A super user session (the "warden", `w` in transcripts) for differential tests. It creates the subtree in which a
+//! test script runs, records the final contents, and removes it.
 
 use super::link::{Link, Read};
 use super::opcodes;
-use super::play::OWN_XIDS;
-use super::script::{Base, Field, Handshake, Request};
-use super::transcript::{Entry, Observation, Recording, SentRequest, code_of, names_in};
+use super::play::FIRST_INTERNAL_XID;
+use super::script::{Field, Handshake, Request};
+use super::transcript::{Entry, Observation, Recording, SentRequest, error_code, names_in};
 use super::wire::{self, Bindings};
 use anyhow::{Result, bail, ensure};
 use std::net::SocketAddr;
@@ -14,7 +15,6 @@ pub(super) const ADMIN_CREDENTIALS: &str = "warden:look after them";
 /// The same credentials as a `superDigest` setting.
 pub(super) const ADMIN_DIGEST: &str = "warden:EXsMzJEii8sQ3nCBJuxmbm24i8g=";
 
-/// The built-in nodes of a tree.
 const BUILT_IN: [&str; 4] = ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
 /// The number of znodes per pipelined batch.
 const BATCH: usize = 64;
@@ -33,7 +33,7 @@ impl Admin {
         };
         let mut admin = Admin {
             link,
-            xid: OWN_XIDS,
+            xid: FIRST_INTERNAL_XID,
         };
         let credentials = vec![
             Field::Int(0),
@@ -41,7 +41,7 @@ impl Admin {
             Field::text(ADMIN_CREDENTIALS),
         ];
         let reply = admin.call(&Request::new(opcodes::AUTH, credentials))?;
-        ensure!(code_of(&reply) == 0, "{server} does not know the warden");
+        ensure!(error_code(&reply) == 0, "{server} does not know the warden");
         Ok(admin)
     }
 
@@ -51,11 +51,11 @@ impl Admin {
             return Ok(());
         }
         let mut reply = self.call(&create(prefix))?;
-        if code_of(&reply) == -110 {
+        if error_code(&reply) == opcodes::NODE_EXISTS {
             self.clean(prefix)?;
             reply = self.call(&create(prefix))?;
         }
-        ensure!(code_of(&reply) == 0, "{prefix} is not created");
+        ensure!(error_code(&reply) == 0, "{prefix} is not created");
         let sent_request = SentRequest {
             op: opcodes::CREATE,
             xid: self.xid,
@@ -107,7 +107,7 @@ impl Admin {
             .collect();
         for batch in deletes.chunks(BATCH) {
             for reply in self.call_all(batch)? {
-                ensure!(code_of(&reply) == 0, "a node cannot be removed");
+                ensure!(error_code(&reply) == 0, "a node cannot be removed");
             }
         }
         if prefix.is_empty() {
@@ -119,6 +119,7 @@ impl Admin {
     /// Restores the ACLs and data of the built-in znodes.
     fn restore(&mut self) -> Result<()> {
         for path in BUILT_IN {
+            // 1 is READ, and 31 is ALL.
             let perms = if path.ends_with("config") { 1 } else { 31 };
             let list = [
                 Field::Int(1),
@@ -154,7 +155,7 @@ impl Admin {
                     paths.iter().flat_map(|path| read_requests(path)).collect();
                 let replies = self.call_all(&requests)?;
                 for (path, replies) in paths.iter().zip(replies.chunks(3)) {
-                    if code_of(&replies[0]) == -101 {
+                    if error_code(&replies[0]) == opcodes::NO_NODE {
                         continue;
                     }
                     let parent = path.trim_end_matches('/');
@@ -196,13 +197,9 @@ impl Admin {
     }
 }
 
-fn path_field(path: &str) -> Field {
-    Field::Text(Base::Nothing, path.as_bytes().to_vec())
-}
-
 fn create(path: &str) -> Request {
     let fields = vec![
-        path_field(path),
+        Field::text(path),
         Field::text(""),
         Field::OpenAcl,
         Field::Int(0),
@@ -211,14 +208,14 @@ fn create(path: &str) -> Request {
 }
 
 fn delete(path: &str) -> Request {
-    Request::new(opcodes::DELETE, vec![path_field(path), Field::Int(-1)])
+    Request::new(opcodes::DELETE, vec![Field::text(path), Field::Int(-1)])
 }
 
 fn read_requests(path: &str) -> [Request; 3] {
-    let unwatched = || vec![path_field(path), Field::Byte(0)];
+    let unwatched = || vec![Field::text(path), Field::Byte(0)];
     [
         Request::new(opcodes::GET_DATA, unwatched()),
-        Request::new(opcodes::GET_ACL, vec![path_field(path)]),
+        Request::new(opcodes::GET_ACL, vec![Field::text(path)]),
         Request::new(opcodes::GET_CHILDREN, unwatched()),
     ]
 }

@@ -1,4 +1,4 @@
-//! Compares Vivarium's and Apache's transcripts of one script.
+//! Compares the transcripts (normalised replies) that Vivarium and Apache produced for one test script.
 
 use super::rules::{self, Mismatch};
 use super::script::{Script, Step};
@@ -6,11 +6,10 @@ use super::transcript::Line;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The result of a comparison.
 #[derive(Default)]
 pub(super) struct Verdict {
     /// How often each intended difference (see `rules.rs`) occurred.
-    pub(super) declared: BTreeMap<&'static str, u64>,
+    pub(super) intended: BTreeMap<&'static str, u64>,
     /// The first unintended difference.
     pub(super) difference: Option<Difference>,
 }
@@ -69,21 +68,21 @@ pub(super) fn compare(script: &Script, ours_lines: &[Line], apache_lines: &[Line
         if ours == apache {
             continue;
         }
-        let acted = step.checked_sub(1).and_then(|at| script.steps.get(at));
+        let script_step = step.checked_sub(1).and_then(|at| script.steps.get(at));
         let mismatch = Mismatch {
             script,
             at: step,
-            step: acted,
+            step: script_step,
             ours: &ours,
             apache: &apache,
             transcripts: [ours_lines, apache_lines],
         };
         if let Some(rule) = rules::matching_rule(&mismatch) {
-            *verdict.declared.entry(rule).or_default() += 1;
+            *verdict.intended.entry(rule).or_default() += 1;
             continue;
         }
         verdict.difference = Some(Difference {
-            step: acted.map_or_else(|| "the last step".to_owned(), Step::to_string),
+            step: script_step.map_or_else(|| "the last step".to_owned(), Step::to_string),
             ours,
             apache,
         });

@@ -16,14 +16,14 @@ const ZEROS: [u8; 4096] = [0; 4096];
 ///
 /// After a failed multi, Apache's leader logs wrong digests until all its proposals are applied, so a mismatch is only
 /// left out of the count. The final import contains every earlier record, and must match.
-pub(super) fn import(data: &Path, is_over: &AtomicBool) -> Result<u64> {
+pub(super) fn import(data: &Path, should_stop: &AtomicBool) -> Result<u64> {
     let binary = binary()?;
     // Keep the copy outside the ensemble's temporary directory, so that a failed import can be examined.
     let copy = target().join("interop").join("history");
     let ours = data.with_extension("imported");
     let mut count = 0;
     loop {
-        let is_last = is_over.load(Relaxed);
+        let is_last = should_stop.load(Relaxed);
         for folder in [&copy, &ours] {
             if folder.exists() {
                 fs::remove_dir_all(folder)?;

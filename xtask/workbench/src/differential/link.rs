@@ -17,7 +17,6 @@ pub(super) struct Link {
     consumed: usize,
 }
 
-/// The result of a read.
 pub(super) enum Read {
     Frame(Vec<u8>),
     Closed,

@@ -1,5 +1,5 @@
-//! Differential testing: runs random scripts against Vivarium and Apache ZooKeeper, and compares every reply after
-//! normalising zxids, times and session ids.
+//! Differential testing: runs random scripts (sequences of client requests) against Vivarium and Apache ZooKeeper, and
+//! compares every reply after normalising zxids, times and session ids. A profile is a server configuration.
 
 mod admin;
 mod compare;
@@ -87,14 +87,14 @@ pub(crate) fn run(options: &Campaigns, json: bool) -> Result<bool> {
         .collect();
     let each = options.scripts.div_ceil(campaigns.len().max(1) as u64);
     let started = Instant::now();
-    let mut total = Tally::of(options.seed..options.seed);
+    let mut total = Tally::new(options.seed..options.seed);
     for (size, profile) in &campaigns {
         let seed = total.seeds.end;
         total.add(campaign(profile, *size, seed, each, options.histories)?);
     }
     let seconds = started.elapsed().as_secs_f64();
     println!(
-        "differential: seeds {} in {seconds:.1} s: {total}",
+        "differential: seeds {:?} in {seconds:.1} s: {total}",
         total.seeds
     );
     if options.histories {
@@ -103,7 +103,7 @@ pub(crate) fn run(options: &Campaigns, json: bool) -> Result<bool> {
             total.histories
         );
     }
-    for (rule, count) in &total.declared {
+    for (rule, count) in &total.intended {
         println!("differential: {count} times {rule}, which is declared");
     }
     if json {
@@ -121,13 +121,13 @@ fn campaign(
 ) -> Result<Tally> {
     let mut pair = Pair::start(profile, servers)?;
     let started = Instant::now();
-    let is_over = &AtomicBool::new(false);
+    let should_stop = &AtomicBool::new(false);
     let (tally, histories) = thread::scope(|scope| {
         let data = pair.apache_data();
         let imports =
-            with_histories.then(|| scope.spawn(move || histories::import(&data, is_over)));
+            with_histories.then(|| scope.spawn(move || histories::import(&data, should_stop)));
         let tally = play_all(&pair, profile, servers, seed, scripts);
-        is_over.store(true, Relaxed);
+        should_stop.store(true, Relaxed);
         let imported = imports.map(|it| it.join().expect("importing does not panic"));
         (tally, imported.unwrap_or(Ok(0)))
     });
@@ -135,7 +135,7 @@ fn campaign(
     if let Ok(tally) = &tally {
         let seconds = started.elapsed().as_secs_f64();
         println!(
-            "differential: {} on {servers}: seeds {} in {seconds:.1} s: {tally}",
+            "differential: {} on {servers}: seeds {:?} in {seconds:.1} s: {tally}",
             profile.name, tally.seeds
         );
         for found in &tally.found {
@@ -163,10 +163,10 @@ fn play_all(
     seed: u64,
     scripts: u64,
 ) -> Result<Tally> {
-    let tally = Mutex::new(Tally::of(seed..seed));
+    let tally = Mutex::new(Tally::new(seed..seed));
     let mut comparer = pair.comparer();
     for script in saved_scripts_for(profile, servers)? {
-        examine(&mut comparer, None, &script, &tally)?;
+        run_and_shrink(&mut comparer, None, &script, &tally)?;
     }
     loop {
         let seeds = {
@@ -211,12 +211,14 @@ fn play_many(
                         return;
                     }
                     let script = generate::script(seed, profile, servers);
-                    if script.alone {
+                    if script.exclusive {
                         exclusive
                             .lock()
                             .expect("no worker panics")
                             .push((seed, script));
-                    } else if let Err(error) = examine(&mut comparer, Some(seed), &script, tally) {
+                    } else if let Err(error) =
+                        run_and_shrink(&mut comparer, Some(seed), &script, tally)
+                    {
                         *failure.lock().expect("no worker panics") =
                             Some(error.context(format!("seed {seed}")));
                         return;
@@ -232,7 +234,7 @@ fn play_many(
     let mut exclusive = exclusive.into_inner().expect("no worker panics");
     exclusive.sort_by_key(|(seed, _)| *seed);
     for (seed, script) in exclusive {
-        examine(&mut comparer, Some(seed), &script, tally)
+        run_and_shrink(&mut comparer, Some(seed), &script, tally)
             .with_context(|| format!("seed {seed}"))?;
         if !tally.lock().expect("no worker panics").found.is_empty() {
             break;
@@ -242,7 +244,7 @@ fn play_many(
 }
 
 /// Runs one script, and shrinks it if it reveals a new kind of difference.
-fn examine(
+fn run_and_shrink(
     comparer: &mut Comparer<'_>,
     seed: Option<u64>,
     script: &Script,
@@ -260,8 +262,8 @@ fn examine(
         } else {
             tally.others += 1;
         }
-        for (rule, count) in outcome.verdict.declared {
-            *tally.declared.entry(rule).or_default() += count;
+        for (rule, count) in outcome.verdict.intended {
+            *tally.intended.entry(rule).or_default() += count;
         }
     }
     let Some(difference) = outcome.verdict.difference else {
@@ -278,7 +280,7 @@ fn examine(
     let mut latest = difference;
     let mut shrunk = script.clone();
     // Scripts that change shared state cannot be repeated on the same servers, so the script is not shortened.
-    if !script.alone {
+    if !script.exclusive {
         shrunk = shrink::shrink(script, |candidate| {
             let Ok(outcome) = comparer.run(candidate, &name) else {
                 return false;

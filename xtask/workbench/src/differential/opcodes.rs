@@ -1,7 +1,12 @@
-//! Opcode names as used in scripts, and classes of opcodes.
+//! Opcode names as used in differential test scripts, classes of opcodes, and error codes.
 
 use anyhow::{Context, Result};
 pub(crate) use xtask::codec::opcode::*;
+
+pub(crate) const NO_NODE: i32 = -101;
+pub(crate) const NODE_EXISTS: i32 = -110;
+pub(crate) const AUTH_FAILED: i32 = -115;
+pub(crate) const SASL_REQUIRED: i32 = -124;
 
 const NAMES: [(&str, i32); 31] = [
     ("create", CREATE),

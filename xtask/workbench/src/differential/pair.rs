@@ -93,7 +93,7 @@ impl Pair {
 impl Comparer<'_> {
     /// Runs a script on both ensembles, under `/name` unless it needs the whole tree.
     pub(super) fn run(&mut self, script: &Script, name: &str) -> Result<Outcome> {
-        let prefix = if script.alone {
+        let prefix = if script.exclusive {
             String::new()
         } else {
             format!("/{name}")

@@ -1,11 +1,11 @@
-//! Plays a script against a server or an ensemble, so that only one outcome is legal: before a client acts, its server
-//! has applied all earlier changes.
+//! Runs a differential test script against one ensemble, and records the responses. To make them deterministic, a
+//! client acts only after its server has applied all earlier writes.
 
 use super::admin::Admin;
 use super::link::{Link, Read};
 use super::opcodes;
 use super::profiles::Profile;
-use super::script::{Field, Handshake, Name, Password, Request, Script, Step};
+use super::script::{ConnName, Field, Handshake, Password, Request, Script, Step};
 use super::transcript::{Entry, Observation, Recording, SentRequest};
 use super::wire::{self, Bindings};
 use anyhow::{Context, Result, bail};
@@ -13,27 +13,26 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 
 /// The first xid for the player's own requests, far above those that scripts use.
-pub(super) const OWN_XIDS: i32 = 1_000_000_000;
+pub(super) const FIRST_INTERNAL_XID: i32 = 1_000_000_000;
 
-/// Plays one script.
 pub(super) struct Player<'a> {
     pub(super) servers: &'a [SocketAddr],
     pub(super) prefix: &'a str,
-    conns: BTreeMap<Name, Conn>,
-    sessions: BTreeMap<Name, Session>,
+    conns: BTreeMap<ConnName, Conn>,
+    sessions: BTreeMap<ConnName, Session>,
     pub(super) recording: Recording,
     step: usize,
     /// How many steps so far may have changed something.
-    changes: u64,
+    writes_sent: u64,
     /// The number of changes that a server has surely applied, by server.
-    applied: Vec<u64>,
-    own_xid: i32,
+    writes_applied: Vec<u64>,
+    internal_xid: i32,
 }
 
 struct Conn {
     link: Link,
     server: usize,
-    session: Name,
+    session: ConnName,
     xid: i32,
     outstanding: VecDeque<SentRequest>,
     open: bool,
@@ -43,7 +42,7 @@ struct Session {
     id: i64,
     password: Vec<u8>,
     server: usize,
-    conn: Name,
+    conn: ConnName,
 }
 
 /// Runs a script under `prefix`, and removes its znodes afterwards.
@@ -61,13 +60,13 @@ pub(super) fn play(
         sessions: BTreeMap::new(),
         recording: Recording::new(prefix, local_sessions),
         step: 0,
-        changes: 1,
-        applied: vec![0; servers.len()],
-        own_xid: OWN_XIDS,
+        writes_sent: 1,
+        writes_applied: vec![0; servers.len()],
+        internal_xid: FIRST_INTERNAL_XID,
     };
     let created = admin.prepare(prefix, &mut player.recording);
     created.context("the subtree cannot be prepared")?;
-    player.applied[0] = 1;
+    player.writes_applied[0] = 1;
     for step in &script.steps {
         player.step += 1;
         player.run_step(step)?;
@@ -96,14 +95,14 @@ impl Player<'_> {
                     self.await_replies(*conn);
                 }
                 if request.op == opcodes::CLOSE_SESSION && self.servers.len() > 1 {
-                    // For Apache's leader, the children deleted with a session count until the leader has applied the
-                    // session's end, even after the client was answered.
-                    self.applied[0] = 0;
+                    // Force a barrier on the leader: Apache's counts a closed session's ephemerals as children until it
+                    // has applied the close, which may be after the client got its reply.
+                    self.writes_applied[0] = 0;
                     self.catch_up_server(0)?;
                 }
                 Ok(())
             }
-            Step::Cut { conn } => {
+            Step::Disconnect { conn } => {
                 self.conns.remove(conn);
                 Ok(())
             }
@@ -129,9 +128,12 @@ impl Player<'_> {
     fn await_other_clients(&mut self, step: &Step) {
         let actor = match step {
             Step::Request { conn, .. } => Some(*conn),
-            Step::Open { .. } | Step::Cut { .. } | Step::Expire { .. } | Step::Raw { .. } => None,
+            Step::Open { .. }
+            | Step::Disconnect { .. }
+            | Step::Expire { .. }
+            | Step::Raw { .. } => None,
         };
-        let others: Vec<Name> = self
+        let others: Vec<ConnName> = self
             .conns
             .iter()
             .filter(|(name, conn)| Some(**name) != actor && !conn.outstanding.is_empty())
@@ -153,7 +155,7 @@ impl Player<'_> {
         }
     }
 
-    fn open(&mut self, conn: Name, server: usize, handshake: &Handshake) -> Result<()> {
+    fn open(&mut self, conn: ConnName, server: usize, handshake: &Handshake) -> Result<()> {
         let server = server % self.servers.len();
         self.drop_old_connection(server, handshake);
         if handshake.session.is_some() {
@@ -172,7 +174,7 @@ impl Player<'_> {
             self.record(conn, Observation::Closed);
             return Ok(());
         };
-        let (id, password) = granted(&bytes);
+        let (id, password) = parse_session(&bytes);
         self.record(conn, Observation::Connected { bytes });
         if id == 0 {
             self.expect_close(conn, &mut link);
@@ -183,7 +185,7 @@ impl Player<'_> {
             self.recording.sessions.insert(id, conn);
             if !self.recording.local_sessions {
                 // A session's creation is applied in order.
-                self.applied[server] = self.changes;
+                self.writes_applied[server] = self.writes_sent;
             }
         }
         let session_state = Session {
@@ -207,7 +209,7 @@ impl Player<'_> {
 
     /// Resumes the session with the minimum timeout, and waits for it to expire. Shortening the timeout only now keeps
     /// a slow script from expiring early.
-    fn expire(&mut self, name: Name) -> Result<()> {
+    fn expire(&mut self, name: ConnName) -> Result<()> {
         let Some(conn) = self.conns.remove(&name).filter(|conn| conn.open) else {
             return Ok(());
         };
@@ -221,7 +223,7 @@ impl Player<'_> {
         self.open(name, server, &handshake)?;
         if let Some(mut conn) = self.conns.remove(&name) {
             self.expect_close(name, &mut conn.link);
-            self.changes += 1;
+            self.writes_sent += 1;
         }
         Ok(())
     }
@@ -235,7 +237,7 @@ impl Player<'_> {
     }
 
     /// Sends a request; false where the connection is not open.
-    fn request(&mut self, name: Name, request: &Request) -> bool {
+    fn request(&mut self, name: ConnName, request: &Request) -> bool {
         self.catch_up(name);
         let Some(conn) = self.conns.get_mut(&name).filter(|conn| conn.open) else {
             return false;
@@ -253,36 +255,37 @@ impl Player<'_> {
             step: self.step,
         });
         if opcodes::is_write(request.op) {
-            self.changes += 1;
+            self.writes_sent += 1;
         }
         true
     }
 
     /// Brings the connection's server up to date with a [`barrier`].
-    fn catch_up(&mut self, name: Name) {
+    fn catch_up(&mut self, name: ConnName) {
         let Some(conn) = self.conns.get(&name).filter(|conn| conn.open) else {
             return;
         };
         let server = conn.server;
-        if self.applied[server] == self.changes || !conn.outstanding.is_empty() {
+        if self.writes_applied[server] == self.writes_sent || !conn.outstanding.is_empty() {
             return;
         }
         let mut barrier = barrier();
-        self.own_xid += 1;
-        barrier.xid = Some(self.own_xid);
-        self.applied[server] = self.changes;
+        self.internal_xid += 1;
+        barrier.xid = Some(self.internal_xid);
+        self.writes_applied[server] = self.writes_sent;
         self.request(name, &barrier);
-        self.changes -= 1;
+        // `request` counted the barrier as a write, but it changes nothing.
+        self.writes_sent -= 1;
         self.await_replies(name);
         if self.conns.get(&name).is_none_or(|conn| !conn.open) {
-            self.applied[server] = 0;
+            self.writes_applied[server] = 0;
         }
     }
 
     /// Brings a server up to date with a [`barrier`] on a temporary session. Otherwise a server that has not applied a
     /// session's close would let a client resume the session, and then disconnect it.
     fn catch_up_server(&mut self, server: usize) -> Result<()> {
-        if self.applied[server] == self.changes {
+        if self.writes_applied[server] == self.writes_sent {
             return Ok(());
         }
         let mut link = Link::connect(self.servers[server])?;
@@ -299,12 +302,12 @@ impl Player<'_> {
                 bail!("a scout is given no {reply}");
             };
         }
-        self.applied[server] = self.changes;
+        self.writes_applied[server] = self.writes_sent;
         Ok(())
     }
 
     /// Reads the replies to all of a connection's outstanding requests.
-    fn await_replies(&mut self, name: Name) {
+    fn await_replies(&mut self, name: ConnName) {
         let Some(mut conn) = self.conns.remove(&name) else {
             return;
         };
@@ -327,18 +330,19 @@ impl Player<'_> {
         self.step = now;
         conn.outstanding.clear();
         if conn.open {
-            self.applied[conn.server] = self.changes;
+            self.writes_applied[conn.server] = self.writes_sent;
         }
         self.conns.insert(name, conn);
     }
 
-    fn on_frame(&mut self, name: Name, conn: &mut Conn, bytes: Vec<u8>) {
+    fn on_frame(&mut self, name: ConnName, conn: &mut Conn, bytes: Vec<u8>) {
         if super::transcript::is_event(&bytes) {
             return self.record(name, Observation::Event { bytes });
         }
         let sent_request = conn.outstanding.pop_front().expect("something is awaited");
         let ending = super::transcript::after_reply(&bytes, sent_request);
-        let is_barrier = sent_request.xid >= OWN_XIDS && sent_request.xid <= self.own_xid;
+        let is_barrier =
+            sent_request.xid >= FIRST_INTERNAL_XID && sent_request.xid <= self.internal_xid;
         if !is_barrier {
             self.record(
                 name,
@@ -358,7 +362,7 @@ impl Player<'_> {
         }
     }
 
-    fn expect_close(&mut self, name: Name, link: &mut Link) {
+    fn expect_close(&mut self, name: ConnName, link: &mut Link) {
         let observation = match link.read() {
             Read::Closed => Observation::Closed,
             Read::TimedOut => Observation::TimedOut,
@@ -370,7 +374,7 @@ impl Player<'_> {
     /// Collects pending events, records the tree, closes all sessions, and records the tree again.
     fn finish(&mut self, admin: &mut Admin) -> Result<()> {
         self.step += 1;
-        let names: Vec<Name> = self.conns.keys().copied().collect();
+        let names: Vec<ConnName> = self.conns.keys().copied().collect();
         for name in names {
             self.request(name, &Request::new(opcodes::PING, Vec::new()));
             self.await_replies(name);
@@ -378,7 +382,7 @@ impl Player<'_> {
         self.step += 1;
         self.walk(admin)?;
         self.step += 1;
-        let sessions: Vec<Name> = self.sessions.keys().copied().collect();
+        let sessions: Vec<ConnName> = self.sessions.keys().copied().collect();
         for session in sessions {
             self.end_session(session)?;
         }
@@ -388,14 +392,14 @@ impl Player<'_> {
     }
 
     fn walk(&mut self, admin: &mut Admin) -> Result<()> {
-        if self.applied[0] != self.changes {
+        if self.writes_applied[0] != self.writes_sent {
             admin.catch_up()?;
-            self.applied[0] = self.changes;
+            self.writes_applied[0] = self.writes_sent;
         }
         admin.walk(self.prefix, self.step, &mut self.recording)
     }
 
-    fn end_session(&mut self, name: Name) -> Result<()> {
+    fn end_session(&mut self, name: ConnName) -> Result<()> {
         let session = &self.sessions[&name];
         let (server, mut conn) = (session.server, session.conn);
         let is_live = self
@@ -416,7 +420,7 @@ impl Player<'_> {
         Ok(())
     }
 
-    fn record(&mut self, conn: Name, observation: Observation) {
+    fn record(&mut self, conn: ConnName, observation: Observation) {
         let step = self.step;
         self.recording.record(Entry {
             step,
@@ -443,7 +447,7 @@ pub(super) enum AfterReply {
 }
 
 /// The session id and the password that a server grants.
-fn granted(response: &[u8]) -> (i64, Vec<u8>) {
+fn parse_session(response: &[u8]) -> (i64, Vec<u8>) {
     let id = response.get(8..16).and_then(|id| id.try_into().ok());
     let password = response.get(20..36).unwrap_or_default().to_vec();
     (id.map_or(0, i64::from_be_bytes), password)

@@ -1,12 +1,15 @@
-//! Renders replies as text, replacing zxids, times and session ids with values that are equal in every run.
+//! Renders replies as text that can be compared between Vivarium and Apache. A zxid becomes `#n` (the test script's
+//! n-th write), a session id becomes a letter, and the script's subtree and its quota subtree become `@` and `~`.
 
 use super::opcodes;
 use super::script::quoted;
-use super::transcript::{Observation, Recording, SentRequest, code_of, zxid_of};
+use super::transcript::{Observation, Recording, SentRequest, error_code, zxid_of};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use xtask::codec::Reader;
 
+const HEADER_BYTES: usize = 16;
+const PING_XID: i32 = -2;
 const SHOWN_BYTES_MAX: usize = 200;
 
 pub(super) struct Renderer<'a> {
@@ -27,7 +30,7 @@ impl<'a> Renderer<'a> {
         match observation {
             Observation::Closed => "closed".to_owned(),
             Observation::TimedOut => "silent".to_owned(),
-            Observation::Bytes(bytes) => format!("bytes {}", shown(bytes)),
+            Observation::Bytes(bytes) => format!("bytes {}", abbreviated(bytes)),
             Observation::Connected { bytes } => self
                 .connected(bytes)
                 .unwrap_or_else(|| format!("connected, but {}", hex(bytes))),
@@ -43,7 +46,7 @@ impl<'a> Renderer<'a> {
                 let ops = [opcodes::GET_DATA, opcodes::GET_ACL, opcodes::GET_CHILDREN];
                 for (op, reply) in ops.into_iter().zip(replies) {
                     let body = self.body(op, reply);
-                    write!(text, " | {}{body}", code_of(reply)).expect("infallible");
+                    write!(text, " | {}{body}", error_code(reply)).expect("infallible");
                 }
                 text
             }
@@ -88,12 +91,12 @@ impl<'a> Renderer<'a> {
     }
 
     fn reply(&mut self, bytes: &[u8], sent_request: SentRequest) -> String {
-        if bytes.len() < 16 {
+        if bytes.len() < HEADER_BYTES {
             return format!("reply, but {}", hex(bytes));
         }
         let xid = i32::from_be_bytes(bytes[..4].try_into().expect("it is long enough"));
         let mut text = opcodes::name(sent_request.op);
-        if xid != sent_request.xid && !(sent_request.op == opcodes::PING && xid == -2) {
+        if xid != sent_request.xid && !(sent_request.op == opcodes::PING && xid == PING_XID) {
             let off = i64::from(xid) - i64::from(sent_request.xid);
             write!(text, " xid off by {off}").expect("infallible");
         }
@@ -102,24 +105,27 @@ impl<'a> Renderer<'a> {
             zxid => format!("#{}", self.rank(zxid)),
         };
         let body = self.body(sent_request.op, bytes);
-        write!(text, " zxid={zxid} err={}{body}", code_of(bytes)).expect("infallible");
+        write!(text, " zxid={zxid} err={}{body}", error_code(bytes)).expect("infallible");
         text
     }
 
     /// Renders the part of a reply after its header.
     fn body(&mut self, op: i32, reply: &[u8]) -> String {
-        let mut body = Reader(reply.get(16..).unwrap_or_default());
+        let mut body = Reader(reply.get(HEADER_BYTES..).unwrap_or_default());
         if body.0.is_empty() {
             return String::new();
         }
-        let text = if code_of(reply) == 0 {
+        let text = if error_code(reply) == 0 {
             self.record(op, &mut body)
         } else {
             None
         };
         match text {
             Some(text) => format!(" {text}{}", trailing(&body)),
-            None => format!(" and {}", hex(reply.get(16..).unwrap_or_default())),
+            None => format!(
+                " and {}",
+                hex(reply.get(HEADER_BYTES..).unwrap_or_default())
+            ),
         }
     }
 
@@ -144,7 +150,7 @@ impl<'a> Renderer<'a> {
                 let names = self.names(body)?;
                 Some(format!("{names} {}", self.stat(body)?))
             }
-            opcodes::MULTI | opcodes::MULTI_READ => self.parts(body),
+            opcodes::MULTI | opcodes::MULTI_READ => self.multi_results(body),
             opcodes::GET_ALL_CHILDREN_NUMBER | opcodes::ADD_WATCH => Some(body.int()?.to_string()),
             opcodes::SASL => Some(self.string(body.buffer()?)),
             opcodes::WHO_AM_I => {
@@ -159,20 +165,20 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    fn parts(&mut self, body: &mut Reader<'_>) -> Option<String> {
-        let mut parts = Vec::new();
+    fn multi_results(&mut self, body: &mut Reader<'_>) -> Option<String> {
+        let mut multi_results = Vec::new();
         loop {
             let (op, done, code) = (body.int()?, body.byte()?, body.int()?);
             if done != 0 {
-                parts.push(format!("end {op} {done} {code}"));
-                return Some(format!("[{}]", parts.join(", ")));
+                multi_results.push(format!("end {op} {done} {code}"));
+                return Some(format!("[{}]", multi_results.join(", ")));
             }
             let record = match op {
                 opcodes::ERROR => body.int()?.to_string(),
                 opcodes::DELETE | opcodes::CHECK => String::new(),
                 op => self.record(op, body)?,
             };
-            parts.push(format!("{} {code} {record}", opcodes::name(op)));
+            multi_results.push(format!("{} {code} {record}", opcodes::name(op)));
         }
     }
 
@@ -255,18 +261,18 @@ impl<'a> Renderer<'a> {
     fn path(&self, bytes: &[u8]) -> String {
         let prefix = self.recording.prefix.as_bytes();
         let below = |bytes: &[u8]| match bytes.strip_prefix(prefix) {
-            Some(rest) if rest.is_empty() || rest.starts_with(b"/") => Some(shown(rest)),
+            Some(rest) if rest.is_empty() || rest.starts_with(b"/") => Some(abbreviated(rest)),
             _ => None,
         };
         if prefix.is_empty() {
-            return shown(bytes);
+            return abbreviated(bytes);
         }
         if let Some(rest) = below(bytes) {
             return format!("@{rest}");
         }
         match bytes.strip_prefix(b"/zookeeper/quota").and_then(below) {
             Some(rest) => format!("~{rest}"),
-            None => shown(bytes),
+            None => abbreviated(bytes),
         }
     }
 }
@@ -274,17 +280,17 @@ impl<'a> Renderer<'a> {
 /// Renders znode data. Ports in a member list are omitted, because they differ between runs (their length does not).
 fn data(bytes: &[u8]) -> String {
     if !bytes.starts_with(b"server.") {
-        return shown(bytes);
+        return abbreviated(bytes);
     }
     let text = String::from_utf8_lossy(bytes);
     let without_ports: Vec<&str> = text
         .split([':', ';', '\n'])
         .filter(|part| part.len() < 4 || part.parse::<u16>().is_err())
         .collect();
-    shown(without_ports.join(" ").as_bytes())
+    abbreviated(without_ports.join(" ").as_bytes())
 }
 
-fn shown(bytes: &[u8]) -> String {
+fn abbreviated(bytes: &[u8]) -> String {
     if bytes.len() <= SHOWN_BYTES_MAX {
         return quoted(bytes);
     }

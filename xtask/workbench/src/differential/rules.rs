@@ -1,7 +1,9 @@
-//! Intended differences. `docs/compatibility.md` has an entry for each name.
+//! Recognises intended differences between Vivarium's and Apache's replies to a test script. `docs/compatibility.md`
+//! lists each rule. Replies are lines such as `a getData zxid=#1 err=0`, where `a` is the connection. The error codes
+//! here are -5 (marshalling), -6 (unimplemented), -8 (bad arguments), -102 (no auth) and -121 (no watcher).
 
 use super::opcodes;
-use super::script::{Base, Field, Request, Script, Step};
+use super::script::{Field, Prefix, Request, Script, Step};
 use super::transcript::Line;
 
 /// One step at which the transcripts differ.
@@ -133,7 +135,7 @@ fn is_unreadable_catch_up(mismatch: &Mismatch<'_>) -> bool {
 
 /// Whether one of the `exists` probes directly after this step failed with `NoAuth` for `path`, on both servers.
 fn is_refused_right_after(mismatch: &Mismatch<'_>, path: &str) -> bool {
-    let base = if mismatch.script.alone { "@" } else { "" };
+    let base = if mismatch.script.exclusive { "@" } else { "" };
     let probe = format!("exists {base}{path} b0");
     let probes = mismatch.script.steps.iter().enumerate().skip(mismatch.at);
     let mut probes = probes.take_while(
@@ -248,8 +250,8 @@ fn is_valid_path(field: Option<&Field>) -> bool {
         return false;
     };
     let below = match base {
-        Base::Nothing if text == "/" => "",
-        Base::Nothing | Base::Subtree | Base::Quota => text,
+        Prefix::None if text == "/" => "",
+        Prefix::None | Prefix::Subtree | Prefix::Quota => text,
     };
     let is_name = |name: &str| {
         !matches!(name, "" | "." | "..")
@@ -263,14 +265,16 @@ fn is_valid_path(field: Option<&Field>) -> bool {
     };
     match below.strip_prefix('/') {
         Some(names) => names.split('/').all(is_name),
-        None => below.is_empty() && (*base != Base::Nothing || text == "/"),
+        None => below.is_empty() && (*base != Prefix::None || text == "/"),
     }
 }
 
 fn request_of<'a>(mismatch: &Mismatch<'a>) -> Option<&'a Request> {
     match mismatch.step? {
         Step::Request { request, .. } => Some(request),
-        Step::Open { .. } | Step::Cut { .. } | Step::Expire { .. } | Step::Raw { .. } => None,
+        Step::Open { .. } | Step::Disconnect { .. } | Step::Expire { .. } | Step::Raw { .. } => {
+            None
+        }
     }
 }
 
@@ -284,7 +288,7 @@ mod tests {
         let script = Script {
             profile: "default".to_owned(),
             servers: 1,
-            alone: false,
+            exclusive: false,
             steps: Vec::new(),
         };
         let lines = |lines: &[&str]| -> Vec<String> {

@@ -20,7 +20,7 @@ use anyhow::{Context, Result, bail, ensure};
 use std::fmt::{self, Display};
 
 /// A connection of a script, or the session it opened.
-pub(crate) type Name = char;
+pub(crate) type ConnName = char;
 
 /// Steps of several clients, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(crate) struct Script {
     /// One server, or three servers of which the first leads.
     pub(crate) servers: usize,
     /// Whether the script uses state that all clients share, so that no script may run beside it.
-    pub(crate) alone: bool,
+    pub(crate) exclusive: bool,
     pub(crate) steps: Vec<Step>,
 }
 
@@ -38,20 +38,20 @@ pub(crate) struct Script {
 pub(crate) enum Step {
     /// A connection with a handshake.
     Open {
-        conn: Name,
+        conn: ConnName,
         server: usize,
         handshake: Handshake,
     },
     /// A request, awaited unless it is pipelined.
     Request {
-        conn: Name,
+        conn: ConnName,
         pipelined: bool,
         request: Request,
     },
     /// The client drops its connection.
-    Cut { conn: Name },
+    Disconnect { conn: ConnName },
     /// The client reconnects with the minimum timeout, and idles until the server closes the connection.
-    Expire { conn: Name },
+    Expire { conn: ConnName },
     /// A connection of its own that sends bytes and reads until the server closes.
     Raw { server: usize, bytes: Vec<u8> },
 }
@@ -60,7 +60,7 @@ pub(crate) enum Step {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Handshake {
     /// The session to resume; `None` for a new session.
-    pub(crate) session: Option<Name>,
+    pub(crate) session: Option<ConnName>,
     pub(crate) password: Password,
     pub(crate) timeout: i32,
     pub(crate) last_zxid: i64,
@@ -103,7 +103,6 @@ const PASSWORDS: [(&str, Password); 4] = [
 /// A frame: header, fields, and deliberate faults.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
-    /// The opcode.
     pub(crate) op: i32,
     /// `None` for the connection's next xid.
     pub(crate) xid: Option<i32>,
@@ -128,8 +127,8 @@ impl Request {
 
 /// The prefix that is added to a string when the script runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Base {
-    Nothing,
+pub(crate) enum Prefix {
+    None,
     /// `@`: the script's own subtree.
     Subtree,
     /// `~`: the quotas of the script's own subtree.
@@ -142,7 +141,7 @@ pub(crate) enum Field {
     Long(i64),
     Byte(u8),
     /// A string or a buffer, preceded by its length.
-    Text(Base, Vec<u8>),
+    Text(Prefix, Vec<u8>),
     /// The length −1.
     Null,
     /// A buffer of this many bytes.
@@ -156,20 +155,20 @@ pub(crate) enum Field {
     /// `world:anyone` with all permissions.
     OpenAcl,
     /// The header of an operation within a multi.
-    Part(i32),
+    MultiOp(i32),
     /// The header that ends a multi.
-    Done,
+    MultiEnd,
 }
 
 impl Field {
     /// A string as it is.
     pub(crate) fn text(text: &str) -> Field {
-        Field::Text(Base::Nothing, text.as_bytes().to_vec())
+        Field::Text(Prefix::None, text.as_bytes().to_vec())
     }
 
     /// A path below the script's subtree.
     pub(crate) fn path(path: &str) -> Field {
-        Field::Text(Base::Subtree, path.as_bytes().to_vec())
+        Field::Text(Prefix::Subtree, path.as_bytes().to_vec())
     }
 }
 
@@ -179,7 +178,7 @@ impl Script {
         let mut script = Script {
             profile: "default".to_owned(),
             servers: 1,
-            alone: false,
+            exclusive: false,
             steps: Vec::new(),
         };
         for (number, line) in text.lines().enumerate() {
@@ -200,7 +199,7 @@ impl Script {
         match first.as_str() {
             "profile" => self.profile.clone_from(rest.first().context("no profile")?),
             "servers" => self.servers = rest.first().context("no number")?.parse()?,
-            "alone" => self.alone = true,
+            "alone" => self.exclusive = true,
             "raw" => {
                 let (server, bytes) = (rest.first(), rest.get(1));
                 self.steps.push(Step::Raw {
@@ -225,7 +224,7 @@ fn parse_of_connection(conn: &str, rest: &[String]) -> Result<Step> {
     };
     let (op, rest) = rest.split_first().context("nothing to do")?;
     match op.as_str() {
-        "cut" => Ok(Step::Cut { conn }),
+        "cut" => Ok(Step::Disconnect { conn }),
         "expire" => Ok(Step::Expire { conn }),
         "open" => {
             let (server, options) = rest.split_first().context("no server")?;
@@ -283,11 +282,11 @@ fn parse_field(word: &str) -> Result<Field> {
     Ok(match word {
         "null" => Field::Null,
         "open" => Field::OpenAcl,
-        "done" => Field::Done,
-        _ if word.starts_with('"') => Field::Text(Base::Nothing, unquoted(word)?),
-        _ if word.starts_with('@') => Field::Text(Base::Subtree, unquoted(&word[1..])?),
-        _ if word.starts_with('~') => Field::Text(Base::Quota, unquoted(&word[1..])?),
-        _ if word.starts_with('+') => Field::Part(opcodes::code(&word[1..])?),
+        "done" => Field::MultiEnd,
+        _ if word.starts_with('"') => Field::Text(Prefix::None, unquoted(word)?),
+        _ if word.starts_with('@') => Field::Text(Prefix::Subtree, unquoted(&word[1..])?),
+        _ if word.starts_with('~') => Field::Text(Prefix::Quota, unquoted(&word[1..])?),
+        _ if word.starts_with('+') => Field::MultiOp(opcodes::code(&word[1..])?),
         _ if word.starts_with('x') => Field::Raw(parse_hex(&word[1..])?),
         _ if word.ends_with('L') => Field::Long(word[..word.len() - 1].parse()?),
         _ => {
@@ -386,7 +385,7 @@ pub(crate) fn quoted(bytes: &[u8]) -> String {
 impl Display for Script {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "profile {}\nservers {}", self.profile, self.servers)?;
-        if self.alone {
+        if self.exclusive {
             writeln!(f, "alone")?;
         }
         self.steps.iter().try_for_each(|step| writeln!(f, "{step}"))
@@ -406,7 +405,7 @@ impl Display for Step {
                 pipelined,
                 request,
             } => write!(f, "{conn}{} {request}", if *pipelined { ">" } else { "" }),
-            Step::Cut { conn } => write!(f, "{conn} cut"),
+            Step::Disconnect { conn } => write!(f, "{conn} cut"),
             Step::Expire { conn } => write!(f, "{conn} expire"),
             Step::Raw { server, bytes } => write!(f, "raw {server} {}", quoted(bytes)),
         }
@@ -472,9 +471,9 @@ impl Display for Field {
             Field::Int(value) => write!(f, "{value}"),
             Field::Long(value) => write!(f, "{value}L"),
             Field::Byte(value) => write!(f, "b{value}"),
-            Field::Text(Base::Nothing, text) => f.write_str(&quoted(text)),
-            Field::Text(Base::Subtree, text) => write!(f, "@{}", quoted(text)),
-            Field::Text(Base::Quota, text) => write!(f, "~{}", quoted(text)),
+            Field::Text(Prefix::None, text) => f.write_str(&quoted(text)),
+            Field::Text(Prefix::Subtree, text) => write!(f, "@{}", quoted(text)),
+            Field::Text(Prefix::Quota, text) => write!(f, "~{}", quoted(text)),
             Field::Null => f.write_str("null"),
             Field::Fill(count) => write!(f, "fill{count}"),
             Field::Zxid(rank) => write!(f, "z{rank}"),
@@ -484,8 +483,8 @@ impl Display for Field {
             }
             Field::Pad(length) => write!(f, "pad{length}"),
             Field::OpenAcl => f.write_str("open"),
-            Field::Part(op) => write!(f, "+{}", opcodes::name(*op)),
-            Field::Done => f.write_str("done"),
+            Field::MultiOp(op) => write!(f, "+{}", opcodes::name(*op)),
+            Field::MultiEnd => f.write_str("done"),
         }
     }
 }

@@ -53,7 +53,7 @@ fn shrink_fields(
         let Step::Request { request, .. } = &mut candidate.steps[at] else {
             return;
         };
-        let is_header = |field: &Field| matches!(field, Field::Part(_) | Field::Done);
+        let is_header = |field: &Field| matches!(field, Field::MultiOp(_) | Field::MultiEnd);
         let headers: Vec<usize> = (0..request.fields.len())
             .filter(|index| is_header(&request.fields[*index]))
             .collect();
@@ -102,7 +102,7 @@ fn simpler_steps(step: &Step) -> Vec<Step> {
             }
             vec![step(request.clone()), step(unnumbered), step(small)]
         }
-        Step::Cut { .. } | Step::Expire { .. } | Step::Raw { .. } => Vec::new(),
+        Step::Disconnect { .. } | Step::Expire { .. } | Step::Raw { .. } => Vec::new(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Totals over many scripts.
+//! Totals of a differential test run: how many scripts ran, and where Vivarium and Apache differed.
 
 use super::compare::Difference;
 use super::script::Script;
@@ -7,7 +7,7 @@ use std::fmt;
 use std::ops::Range;
 
 pub(super) struct Tally {
-    pub(super) seeds: Seeds,
+    pub(super) seeds: Range<u64>,
     /// Generated scripts that sent at least the minimum number of requests.
     pub(super) scripts: u64,
     /// The requests of those scripts: the sum, and the smallest number in a script.
@@ -17,15 +17,9 @@ pub(super) struct Tally {
     pub(super) others: u64,
     /// Imports of Apache's data whose digest matched.
     pub(super) histories: u64,
-    pub(super) declared: BTreeMap<&'static str, u64>,
+    /// How often each intended difference in `rules.rs` occurred.
+    pub(super) intended: BTreeMap<&'static str, u64>,
     pub(super) found: Vec<Found>,
-}
-
-/// A range of seeds.
-pub(super) struct Seeds {
-    first: u64,
-    /// Exclusive.
-    pub(super) end: u64,
 }
 
 /// A difference, and the shortest script that shows the difference.
@@ -37,25 +31,22 @@ pub(super) struct Found {
 }
 
 impl Tally {
-    pub(super) fn of(seeds: Range<u64>) -> Tally {
+    pub(super) fn new(seeds: Range<u64>) -> Tally {
         Tally {
-            seeds: Seeds {
-                first: seeds.start,
-                end: seeds.end,
-            },
+            seeds,
             scripts: 0,
             requests: 0,
             requests_min: None,
             others: 0,
             histories: 0,
-            declared: BTreeMap::new(),
+            intended: BTreeMap::new(),
             found: Vec::new(),
         }
     }
 
     /// Adds the tally of the seeds that follow.
     pub(super) fn add(&mut self, other: Tally) {
-        assert_eq!(self.seeds.end, other.seeds.first, "seeds follow each other");
+        assert_eq!(self.seeds.end, other.seeds.start, "seeds follow each other");
         self.seeds.end = other.seeds.end;
         self.scripts += other.scripts;
         self.requests += other.requests;
@@ -64,8 +55,8 @@ impl Tally {
         self.others += other.others;
         self.histories += other.histories;
         self.found.extend(other.found);
-        for (rule, count) in other.declared {
-            *self.declared.entry(rule).or_default() += count;
+        for (rule, count) in other.intended {
+            *self.intended.entry(rule).or_default() += count;
         }
     }
 
@@ -82,13 +73,13 @@ impl Tally {
             })
             .collect();
         serde_json::json!({
-            "seeds": self.seeds.to_string(),
+            "seeds": format!("{:?}", self.seeds),
             "scripts": self.scripts,
             "requests": self.requests,
             "requests_of_a_script_min": self.requests_min,
             "other_scripts": self.others,
             "seconds": seconds,
-            "declared": self.declared,
+            "declared": self.intended,
             "differences": found,
         })
     }
@@ -106,12 +97,6 @@ impl fmt::Display for Tally {
             self.others,
             self.found.len()
         )
-    }
-}
-
-impl fmt::Display for Seeds {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}..{}", self.first, self.end)
     }
 }
 

@@ -4,7 +4,7 @@
 use super::opcodes;
 use super::play::AfterReply;
 use super::render::Renderer;
-use super::script::Name;
+use super::script::ConnName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use xtask::codec::{self, EVENT_XID, Reader};
@@ -22,7 +22,7 @@ pub(super) struct SentRequest {
 pub(super) struct Entry {
     /// Counted from 1. Step 0 is the setup, and numbers past the script's end are the final checks.
     pub(super) step: usize,
-    pub(super) conn: Name,
+    pub(super) conn: ConnName,
     pub(super) observation: Observation,
 }
 
@@ -59,16 +59,15 @@ pub(super) struct Recording {
     pub(super) sent: usize,
     /// The zxids of the script's successful writes, ascending.
     pub(super) zxids: Vec<i64>,
-    pub(super) sessions: BTreeMap<i64, Name>,
+    pub(super) sessions: BTreeMap<i64, ConnName>,
     /// The zxids of session closes, which delete ephemeral znodes in an unspecified order.
     pub(super) close_zxids: BTreeSet<i64>,
 }
 
-/// One line of a transcript.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Line {
     pub(crate) step: usize,
-    pub(crate) conn: Name,
+    pub(crate) conn: ConnName,
     pub(crate) text: String,
 }
 
@@ -110,10 +109,10 @@ impl Recording {
             && is_success(bytes, *sent_request)
         {
             let zxid = zxid_of(bytes);
-            let is_end = sent_request.op == opcodes::CLOSE_SESSION;
+            let is_close = sent_request.op == opcodes::CLOSE_SESSION;
             // The end of a local session has the zxid of whatever was written last.
-            if !(is_end && self.local_sessions) {
-                if is_end {
+            if !(is_close && self.local_sessions) {
+                if is_close {
                     self.close_zxids.insert(zxid);
                 }
                 if let Err(at) = self.zxids.binary_search(&zxid) {
@@ -174,9 +173,15 @@ pub(super) fn is_event(frame: &[u8]) -> bool {
 pub(super) fn after_reply(reply: &[u8], sent_request: SentRequest) -> AfterReply {
     match sent_request.op {
         opcodes::DELETE_CONTAINER | opcodes::CREATE_SESSION => AfterReply::Ignored,
-        opcodes::CLOSE_SESSION if code_of(reply) == 0 => AfterReply::Closes,
+        opcodes::CLOSE_SESSION if error_code(reply) == 0 => AfterReply::Closes,
         op if !opcodes::is_known(op) => AfterReply::Closes,
-        _ if matches!(code_of(reply), -115 | -124) => AfterReply::Closes,
+        _ if matches!(
+            error_code(reply),
+            opcodes::AUTH_FAILED | opcodes::SASL_REQUIRED
+        ) =>
+        {
+            AfterReply::Closes
+        }
         _ => AfterReply::StaysOpen,
     }
 }
@@ -193,12 +198,13 @@ pub(super) fn names_in(reply: &[u8]) -> Vec<String> {
 
 /// Whether the reply acknowledges a successful write.
 fn is_success(reply: &[u8], sent_request: SentRequest) -> bool {
+    // After the 16-byte reply header, a failed multi starts with opcode -1 and `done` = false.
     let is_failed_multi = sent_request.op == opcodes::MULTI
         && reply.get(16..21) == Some(&[0xff, 0xff, 0xff, 0xff, 0]);
     opcodes::is_write(sent_request.op)
         && sent_request.op != opcodes::CREATE_SESSION
         && reply.len() >= 16
-        && code_of(reply) == 0
+        && error_code(reply) == 0
         && !is_failed_multi
 }
 
@@ -206,6 +212,6 @@ pub(super) fn zxid_of(frame: &[u8]) -> i64 {
     codec::long(frame, 4).unwrap_or(0)
 }
 
-pub(super) fn code_of(frame: &[u8]) -> i32 {
+pub(super) fn error_code(frame: &[u8]) -> i32 {
     codec::int(frame, 12).unwrap_or(i32::MIN)
 }

@@ -1,6 +1,6 @@
-//! Encodes a script's requests and handshakes.
+//! Encodes the requests and handshakes of a differential test script, including their deliberate defects.
 
-use super::script::{Base, Field, Handshake, Password, Request};
+use super::script::{Field, Handshake, Password, Prefix, Request};
 use xtask::codec::Frame;
 
 /// The run-time values of a script's placeholders.
@@ -44,11 +44,11 @@ pub(super) fn handshake(handshake: &Handshake, session: i64, password: &[u8]) ->
     bytes
 }
 
-fn with_prefix(base: Base, text: &[u8], prefix: &str) -> Vec<u8> {
+fn with_prefix(base: Prefix, text: &[u8], prefix: &str) -> Vec<u8> {
     let before = match base {
-        Base::Nothing => String::new(),
-        Base::Subtree => prefix.to_owned(),
-        Base::Quota => format!("/zookeeper/quota{prefix}"),
+        Prefix::None => String::new(),
+        Prefix::Subtree => prefix.to_owned(),
+        Prefix::Quota => format!("/zookeeper/quota{prefix}"),
     };
     [before.as_bytes(), text].concat()
 }
@@ -65,7 +65,7 @@ fn put_field<'b>(frame: Frame<'b>, field: &Field, bindings: &Bindings<'_>) -> Fr
         Field::Raw(bytes) => frame.raw(bytes),
         Field::Pad(length) => frame.pad_to(*length),
         Field::OpenAcl => frame.open_acl(),
-        Field::Part(op) => frame.multi_op(*op),
-        Field::Done => frame.multi_done(),
+        Field::MultiOp(op) => frame.multi_op(*op),
+        Field::MultiEnd => frame.multi_done(),
     }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 /// An expected failure: the test's name, with which its result line starts, and the reason.
 pub(super) type KnownFailure = (&'static str, &'static str);
 
-/// The results of one suite.
 pub(super) struct Report {
     pub(super) suite: String,
     pub(super) passed: u64,
@@ -17,8 +16,8 @@ pub(super) struct Report {
     pub(super) took: Duration,
     expected_failures: &'static [KnownFailure],
     /// Tests that fail intermittently because of their own race conditions.
-    races: &'static [KnownFailure],
-    seen: Vec<bool>,
+    flaky_tests: &'static [KnownFailure],
+    expected_ran: Vec<bool>,
 }
 
 impl Report {
@@ -31,20 +30,20 @@ impl Report {
             skipped: Vec::new(),
             took: Duration::ZERO,
             expected_failures: &[],
-            races: &[],
-            seen: Vec::new(),
+            flaky_tests: &[],
+            expected_ran: Vec::new(),
         }
     }
 
     /// Sets the tests that must fail. [`Report::check_expected_ran`] checks that all of them ran.
     pub(super) fn expect(&mut self, expected_failures: &'static [KnownFailure]) {
         self.expected_failures = expected_failures;
-        self.seen = vec![false; expected_failures.len()];
+        self.expected_ran = vec![false; expected_failures.len()];
     }
 
     /// Sets the tests that may either pass or fail.
-    pub(super) fn expect_races(&mut self, races: &'static [KnownFailure]) {
-        self.races = races;
+    pub(super) fn expect_races(&mut self, flaky_tests: &'static [KnownFailure]) {
+        self.flaky_tests = flaky_tests;
     }
 
     /// Records a line that starts with `ok`, `FAILED` or `skipped`. Returns false for any other line.
@@ -68,7 +67,10 @@ impl Report {
     }
 
     pub(super) fn failed(&mut self, test: &str) {
-        let race = self.races.iter().find(|(name, _)| is_result_of(name, test));
+        let race = self
+            .flaky_tests
+            .iter()
+            .find(|(name, _)| is_result_of(name, test));
         let race = race.map(|(_, reason)| *reason);
         if let Some(reason) = self.mark_seen(test).or(race) {
             println!("known   {test}: {reason}");
@@ -76,6 +78,20 @@ impl Report {
         } else {
             self.note_failure(test);
         }
+    }
+
+    pub(super) fn check(&mut self, passed: bool, test: &str) {
+        if passed {
+            self.ok(test);
+        } else {
+            self.failed(test);
+        }
+    }
+
+    /// Returns an installed prerequisite, or reports the suite as skipped.
+    pub(super) fn or_skip<T>(&mut self, installed: anyhow::Result<T>) -> Option<T> {
+        let skip = |error| self.skipped(&format!("{}: {error:#}", self.suite));
+        installed.map_err(skip).ok()
     }
 
     pub(super) fn skipped(&mut self, test: &str) {
@@ -87,7 +103,7 @@ impl Report {
     /// Fails each expected failure that never ran, so that the list cannot go stale.
     pub(super) fn check_expected_ran(&mut self) {
         for (index, (name, _)) in self.expected_failures.iter().enumerate() {
-            if !self.seen[index] {
+            if !self.expected_ran[index] {
                 self.note_failure(&format!("{name}: it is listed, and did not run"));
             }
         }
@@ -140,7 +156,7 @@ impl Report {
             .expected_failures
             .iter()
             .position(|(name, _)| is_result_of(name, test))?;
-        self.seen[index] = true;
+        self.expected_ran[index] = true;
         Some(self.expected_failures[index].1)
     }
 }

@@ -12,8 +12,7 @@ use std::process::Command;
 /// Describes how to drive one kind of shell.
 pub(super) struct Dialect {
     pub(super) name: &'static str,
-    /// The marker to type after a line of the script, given the line's number. The answer to the marker shows the end
-    /// of the line's answer.
+    /// Returns the command to type after the script line with this number. Its reply marks the end of the output.
     pub(super) end_marker: fn(usize) -> String,
     /// Whether a text holds the whole answer to a line of that number.
     pub(super) is_complete: fn(&str, &Line, usize) -> bool,

@@ -9,8 +9,8 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 const REPLY_TIMEOUT: Duration = Duration::from_millis(1_500);
-const BETWEEN_WRITES: Duration = Duration::from_millis(5);
-const BETWEEN_CONNECTS: Duration = Duration::from_millis(5);
+const WRITE_INTERVAL: Duration = Duration::from_millis(5);
+const RECONNECT_DELAY: Duration = Duration::from_millis(5);
 /// The number of writes between two reads of `/zookeeper/config`.
 const REFRESH_EVERY: usize = 20;
 
@@ -26,7 +26,7 @@ pub(super) fn parent_path(writer: usize) -> String {
 }
 
 pub(super) struct Writers {
-    is_over: Arc<AtomicBool>,
+    should_stop: Arc<AtomicBool>,
     threads: Vec<JoinHandle<Writer>>,
 }
 
@@ -56,17 +56,20 @@ impl Writers {
         for writer in 0..count {
             zk.create(&parent_path(writer), b"", 0)?;
         }
-        let is_over = Arc::new(AtomicBool::new(false));
+        let should_stop = Arc::new(AtomicBool::new(false));
         let threads = (0..count).map(|number| {
-            let is_over = Arc::clone(&is_over);
-            thread::spawn(move || write(number, first, &is_over))
+            let should_stop = Arc::clone(&should_stop);
+            thread::spawn(move || write(number, first, &should_stop))
         });
         let threads = threads.collect();
-        Ok(Writers { is_over, threads })
+        Ok(Writers {
+            should_stop,
+            threads,
+        })
     }
 
     pub(super) fn stop(self) -> Written {
-        self.is_over.store(true, Ordering::Relaxed);
+        self.should_stop.store(true, Ordering::Relaxed);
         let join = |thread: JoinHandle<Writer>| thread.join().expect("a writer returns");
         let clients: Vec<Writer> = self.threads.into_iter().map(join).collect();
         let mut times: Vec<Instant> = clients.iter().flat_map(|one| one.times.clone()).collect();
@@ -75,7 +78,7 @@ impl Writers {
     }
 }
 
-fn write(number: usize, first: SocketAddr, is_over: &AtomicBool) -> Writer {
+fn write(number: usize, first: SocketAddr, should_stop: &AtomicBool) -> Writer {
     let mut writer = Writer {
         number,
         acknowledged: Vec::new(),
@@ -88,7 +91,7 @@ fn write(number: usize, first: SocketAddr, is_over: &AtomicBool) -> Writer {
     // Names are never reused, because a write without a reply may or may not have been applied.
     let mut names = 0..;
     for attempt in number.. {
-        if is_over.load(Ordering::Relaxed) {
+        if should_stop.load(Ordering::Relaxed) {
             break;
         }
         let server = servers[attempt % servers.len()];
@@ -98,8 +101,8 @@ fn write(number: usize, first: SocketAddr, is_over: &AtomicBool) -> Writer {
                 session = Session::default();
                 continue;
             }
-            Err(Failure::Refused(_) | Failure::Unknown(_)) => {
-                thread::sleep(BETWEEN_CONNECTS);
+            Err(Failure::Refused(_) | Failure::ConnectionLoss(_)) => {
+                thread::sleep(RECONNECT_DELAY);
                 continue;
             }
         };
@@ -107,7 +110,8 @@ fn write(number: usize, first: SocketAddr, is_over: &AtomicBool) -> Writer {
             writer.sessions += 1;
         }
         // An error means that the server stopped or was removed, so try the next one.
-        let _ = write_until_disconnected(&mut writer, &mut zk, &mut names, &mut servers, is_over);
+        let _ =
+            write_until_disconnected(&mut writer, &mut zk, &mut names, &mut servers, should_stop);
         session = zk.session;
     }
     writer
@@ -118,7 +122,7 @@ fn write_until_disconnected(
     zk: &mut Zk,
     names: &mut impl Iterator<Item = u64>,
     servers: &mut Vec<SocketAddr>,
-    is_over: &AtomicBool,
+    should_stop: &AtomicBool,
 ) -> Result<(), Failure> {
     let parent_path = parent_path(writer.number);
     if !writer.has_ephemeral {
@@ -128,7 +132,7 @@ fn write_until_disconnected(
         }
     }
     for count in 0.. {
-        if is_over.load(Ordering::Relaxed) {
+        if should_stop.load(Ordering::Relaxed) {
             break;
         }
         if count % REFRESH_EVERY == 0 {
@@ -139,7 +143,7 @@ fn write_until_disconnected(
         zk.create(&format!("{parent_path}/{name}"), b"", 0)?;
         writer.times.push(Instant::now());
         writer.acknowledged.push(name);
-        thread::sleep(BETWEEN_WRITES);
+        thread::sleep(WRITE_INTERVAL);
     }
     Ok(())
 }

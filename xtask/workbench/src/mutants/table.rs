@@ -1,4 +1,4 @@
-//! The table of mutants in the documentation, which also remembers what kills each mutant.
+//! Reads and updates the Markdown table of mutants (deliberate bugs) and the simulator rules that detect ("kill") them.
 
 use crate::process::root;
 use anyhow::{Context, Result};

@@ -1,4 +1,4 @@
-//! Parses the instructions that the scenario player sends, one JSON object per line.
+//! Parses the fault injection commands that `sim`'s `real` binary sends during a scenario, one JSON object per line.
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
@@ -31,13 +31,13 @@ pub(crate) struct Route {
     pub(crate) port: Option<Port>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Machine {
     Server(usize),
     Client(usize),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Port {
     Quorum,
     Election,

@@ -10,22 +10,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 /// Identifies a proxy by the dialling machine, the target server and its port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Link {
-    dialler: Dialler,
+    dialler: Machine,
     server: usize,
-    port: TargetPort,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Dialler {
-    Server(usize),
-    Client(usize),
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum TargetPort {
-    Quorum,
-    Election,
-    Client,
+    port: Port,
 }
 
 pub(crate) struct Network {
@@ -45,11 +32,8 @@ impl Network {
         for server in 0..servers {
             for dialler in (0..servers).filter(|other| *other != server) {
                 let [quorum, election] = ensemble.peer_ports(server);
-                let dialler = Dialler::Server(dialler);
-                for (port, to) in [
-                    (TargetPort::Quorum, quorum),
-                    (TargetPort::Election, election),
-                ] {
+                let dialler = Machine::Server(dialler);
+                for (port, to) in [(Port::Quorum, quorum), (Port::Election, election)] {
                     let link = Link {
                         dialler,
                         server,
@@ -60,9 +44,9 @@ impl Network {
             }
             for client in 0..clients {
                 let link = Link {
-                    dialler: Dialler::Client(client),
+                    dialler: Machine::Client(client),
                     server,
-                    port: TargetPort::Client,
+                    port: Port::Client,
                 };
                 links.push((link, ensemble.client(server)));
             }
@@ -75,7 +59,7 @@ impl Network {
             servers,
         };
         ensemble.configure(extra, |from, to| {
-            [TargetPort::Quorum, TargetPort::Election]
+            [Port::Quorum, Port::Election]
                 .map(|port| network.between(from, to, port).address().port())
         })?;
         Ok(network)
@@ -84,9 +68,9 @@ impl Network {
     /// The proxy addresses through which a client reaches each server.
     pub(crate) fn client(&self, client: usize) -> Vec<SocketAddr> {
         let link = |server| Link {
-            dialler: Dialler::Client(client),
+            dialler: Machine::Client(client),
             server,
-            port: TargetPort::Client,
+            port: Port::Client,
         };
         let servers = 0..self.servers;
         servers
@@ -98,11 +82,11 @@ impl Network {
     /// bypassed.
     pub(crate) fn rewrite_election_addresses(&self, ensemble: &Ensemble) {
         for (link, proxy) in &self.proxies {
-            let (Dialler::Server(from), TargetPort::Election) = (link.dialler, link.port) else {
+            let (Machine::Server(from), Port::Election) = (link.dialler, link.port) else {
                 continue;
             };
             let [_, own] = ensemble.peer_ports(from);
-            let back = self.between(link.server, from, TargetPort::Election);
+            let back = self.between(link.server, from, Port::Election);
             let advertised = |port: u16| format!("127.0.0.1:{port}").into_bytes();
             proxy.replace(&advertised(own), &advertised(back.address().port()));
         }
@@ -130,9 +114,9 @@ impl Network {
         self.block(&routes.collect::<Vec<_>>());
     }
 
-    fn between(&self, from: usize, to: usize, port: TargetPort) -> &Proxy {
+    fn between(&self, from: usize, to: usize, port: Port) -> &Proxy {
         &self.proxies[&Link {
-            dialler: Dialler::Server(from),
+            dialler: Machine::Server(from),
             server: to,
             port,
         }]
@@ -141,22 +125,13 @@ impl Network {
 
 /// Whether traffic on `route` passes through the link's proxy in this direction.
 fn carries(link: Link, direction: Direction, route: Route) -> bool {
-    let dialler = match link.dialler {
-        Dialler::Server(server) => Machine::Server(server),
-        Dialler::Client(client) => Machine::Client(client),
-    };
+    let dialler = link.dialler;
     let server = Machine::Server(link.server);
     let (from, to) = match direction {
         Direction::Upstream => (dialler, server),
         Direction::Downstream => (server, dialler),
     };
-    let is_port = match route.port {
-        None => true,
-        Some(Port::Quorum) => link.port == TargetPort::Quorum,
-        Some(Port::Election) => link.port == TargetPort::Election,
-        Some(Port::Client) => link.port == TargetPort::Client,
-    };
-    (route.from, route.to) == (from, to) && is_port
+    (route.from, route.to) == (from, to) && route.port.is_none_or(|port| port == link.port)
 }
 
 #[cfg(test)]
@@ -172,7 +147,7 @@ mod tests {
         };
         let route = |from, to, port| Route { from, to, port };
         let (first, second) = (Machine::Server(0), Machine::Server(1));
-        let dialled = link(Dialler::Server(0), 1, TargetPort::Quorum);
+        let dialled = link(Machine::Server(0), 1, Port::Quorum);
         assert!(carries(
             dialled,
             Direction::Upstream,
@@ -192,7 +167,7 @@ mod tests {
         let votes = route(first, second, Some(Port::Election));
         assert!(carries(dialled, Direction::Upstream, quorum));
         assert!(!carries(dialled, Direction::Upstream, votes));
-        let client = link(Dialler::Client(0), 1, TargetPort::Client);
+        let client = link(Machine::Client(0), 1, Port::Client);
         let answers = route(second, Machine::Client(0), None);
         assert!(carries(client, Direction::Downstream, answers));
         assert!(!carries(client, Direction::Upstream, answers));

@@ -50,12 +50,10 @@ impl Bucket {
         }
     }
 
-    /// The share of connections that is dropped at random, in millionths.
     pub(in crate::clients) fn dropped_ppm(&self) -> u32 {
         self.dropped_ppm
     }
 
-    /// The tokens that are missing from a full bucket.
     pub(in crate::clients) fn deficit(&self) -> u64 {
         self.limits.tokens_max - self.tokens
     }

@@ -1,5 +1,5 @@
-//! Linearizable reads: a read waits in the throttle queue until a sync that began after its arrival is done. To the rest
-//! of the server it is then an ordinary request that arrived late. Source: `zab.md` §14.
+//! Linearizable reads. A *read round* is one sync with the leader, shared by all reads that arrived before it began. Those reads
+//! wait in the throttle queue until it completes, and then run as ordinary requests. Source: `zab.md` §14.
 
 use crate::clients::Clients;
 use crate::request::is_update;
@@ -28,7 +28,7 @@ impl ReadRounds {
     /// The round that a request which arrives now must wait for, or 0 for none.
     #[inline]
     pub(in crate::clients) fn needed_by(&self, frame: &[u8]) -> u64 {
-        if self.is_enabled && shows_state(frame) {
+        if self.is_enabled && may_be_stale(frame) {
             mutant!("read-joins-an-earlier-round", self.begun + 1, self.begun)
         } else {
             0
@@ -57,12 +57,12 @@ impl Clients {
         rounds.in_flight
     }
 
-    /// A sync is done. Returns whether it was that of a round.
+    /// Ends the current round if `tag` identifies its sync, and returns whether it does.
     pub(crate) fn end_read_round(&mut self, now: Instant, tag: SyncTag) -> bool {
         let rounds = &mut self.read_rounds;
         let is_own = rounds.in_flight.take_if(|own| *own == tag).is_some();
         if is_own {
-            self.throttled.restart_waits(now, rounds.done);
+            self.throttled.reset_wait_times(now, rounds.done);
             rounds.done = rounds.begun;
         }
         is_own
@@ -70,7 +70,7 @@ impl Clients {
 }
 
 /// Whether the reply to a request could show stale data. Writes and syncs go to the leader anyway.
-fn shows_state(frame: &[u8]) -> bool {
+fn may_be_stale(frame: &[u8]) -> bool {
     use OpCode::{Auth, Ping, Sasl, Sync};
     let header = RequestHeader::decode(frame).ok();
     let op = header.and_then(|(header, _)| OpCode::from_code(header.opcode));

@@ -1,5 +1,5 @@
-//! The request throttle: while too many requests are in progress, later ones wait in order, and may fail if they wait too long. Linearizable reads
-//! wait here too. Source: ZooKeeper `RequestThrottler`.
+//! The request throttle: while too many requests are in progress, later ones wait in order, and may time out. A linearizable read
+//! also waits here for its *read round*, a numbered sync with the leader. Source: ZooKeeper `RequestThrottler`.
 
 use super::ReadRounds;
 use crate::api::ConnId;
@@ -26,7 +26,6 @@ pub(in crate::clients) struct ThrottleQueue {
     last_round: u64,
 }
 
-/// A request in the throttle queue.
 #[derive(Clone)]
 pub(crate) struct Throttled {
     pub(in crate::clients) conn: ConnId,
@@ -60,8 +59,9 @@ impl ThrottleQueue {
         self.last_round
     }
 
-    /// Restarts the clock of the requests that a read round after `done` has held up: that wait is no sign of overload.
-    pub(in crate::clients) fn restart_waits(&mut self, now: Instant, done: u64) {
+    /// Resets the waiting time of the first request that needs a round later than `done`, and of all requests behind it. They were
+    /// waiting for a sync, which must not count as overload.
+    pub(in crate::clients) fn reset_wait_times(&mut self, now: Instant, done: u64) {
         let waiting = self.waiting.iter_mut();
         for throttled in waiting.skip_while(|throttled| throttled.round <= done) {
             throttled.since =
@@ -69,7 +69,7 @@ impl ThrottleQueue {
         }
     }
 
-    /// Bytes of the requests above a length.
+    /// The total size of the queued requests that are longer than `bytes`.
     pub(in crate::clients) fn bytes_above(&self, bytes: usize) -> usize {
         self.lengths().filter(|length| *length > bytes).sum()
     }
@@ -80,7 +80,6 @@ impl ThrottleQueue {
         self.waiting.push_back(throttled);
     }
 
-    /// Drops the requests of a connection.
     pub(in crate::clients) fn forget(&mut self, conn: ConnId) {
         self.waiting.retain(|throttled| throttled.conn != conn);
         self.bytes = self.lengths().sum();
@@ -89,7 +88,6 @@ impl ThrottleQueue {
         }
     }
 
-    /// Restarts the search at the front of the queue.
     pub(in crate::clients) fn begin_search(&mut self) {
         self.next = 0;
         self.full.clear();
@@ -126,15 +124,15 @@ impl Clients {
         self.throttled.begin_search();
     }
 
-    /// The oldest request whose connection has room.
+    /// Dequeues the oldest request for which `has_room(connection, is_read)` holds.
     pub(crate) fn release(
         &mut self,
         has_room: impl FnMut(ConnId, bool) -> bool,
     ) -> Option<Throttled> {
         let throttled = self.throttled.pop(&self.read_rounds, has_room)?;
         if let Some(connection) = self.connections.get_mut(throttled.conn) {
-            connection.throttled.0 -= 1;
-            connection.throttled.1 -= throttled.frame.len();
+            connection.throttled.requests -= 1;
+            connection.throttled.bytes -= throttled.frame.len();
         }
         Some(throttled)
     }

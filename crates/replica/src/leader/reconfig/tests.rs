@@ -88,10 +88,10 @@ impl<'q> Case<'q> {
 
     /// The error code, or `None` if the request is valid.
     fn refusal(&self) -> Option<ErrorCode> {
-        self.next().err()
+        self.validate().err()
     }
 
-    fn next(&self) -> Result<Membership, ErrorCode> {
+    fn validate(&self) -> Result<Membership, ErrorCode> {
         let ensemble = Ensemble {
             members: &self.members,
             is_changing: self.is_changing,
@@ -104,7 +104,7 @@ impl<'q> Case<'q> {
             identities: &self.identities,
             session_check: self.session_check,
         };
-        next(self.rules, &ensemble, &caller, &self.request)
+        validate(self.rules, &ensemble, &caller, &self.request)
     }
 }
 
@@ -137,7 +137,7 @@ fn valid_requests_are_accepted() {
 fn the_next_members_are_the_present_ones_with_the_changes() {
     let mut request = joining("server.4=g:1:2:observer;3,server.2=h2:7:8;9");
     request.leaving = Some("3".into());
-    let next = Case::of(request).next().unwrap();
+    let next = Case::of(request).validate().unwrap();
     let expected = "server.1=h1:1:2:participant;0.0.0.0:3\n\
                     server.2=h2:7:8:participant;0.0.0.0:9\n\
                     server.4=g:1:2:observer;0.0.0.0:3\nversion=0";
@@ -150,7 +150,7 @@ fn an_ensemble_with_several_addresses_for_a_member_keeps_them_and_accepts_more()
     assert_eq!(error_of(joining(several)), Some(ErrorCode::BadArguments));
     let mut case = Case::of(joining(several));
     case.members = Membership::parse(&MEMBERS.replace("h1:1:2", "h1:1:2|k:1:2")).unwrap();
-    let next = case.next().unwrap();
+    let next = case.validate().unwrap();
     let addresses: Vec<usize> = next.iter().map(|(_, one)| one.addresses.len()).collect();
     assert_eq!(addresses, [2, 1, 1, 2]);
     case.request = joining("server.4=g:1:2|k:2:5;3");
@@ -298,6 +298,6 @@ fn a_client_without_read_permission_only_gets_no_auth() {
     };
     let mut request = joining("some thing");
     request.config_version = 7;
-    let code = next(CHECKED, &ensemble, &caller, &request);
+    let code = validate(CHECKED, &ensemble, &caller, &request);
     assert_eq!(code, Err(ErrorCode::NoAuth));
 }

@@ -17,7 +17,6 @@ const CHILDREN_MAX: usize = 2 << 20;
 /// Bytes of one part's answer besides names and data: a result header, lengths and a Stat.
 const PART_BYTES: usize = 81;
 
-/// Bytes of a Stat on the wire.
 pub(crate) const STAT_BYTES: usize = 68;
 
 /// The remaining budget of one request. Once it is spent the whole request fails.
@@ -60,11 +59,10 @@ impl Budget {
         self.add_bytes(PART_BYTES)
     }
 
-    /// Charges for visiting one child.
     pub(crate) fn visit(&mut self) -> Result<(), ErrorCode> {
         self.is_spent |= self.visited == self.children_max;
         self.visited += 1;
-        self.checked()
+        self.check()
     }
 
     pub(crate) fn visits_left(&self) -> usize {
@@ -75,22 +73,20 @@ impl Budget {
     pub(crate) fn visit_all(&mut self, nodes: usize, are_more: bool) -> Result<(), ErrorCode> {
         self.visited += nodes;
         self.is_spent |= are_more;
-        self.checked()
+        self.check()
     }
 
-    /// Charges for reply bytes.
     pub(crate) fn add_bytes(&mut self, bytes: usize) -> Result<(), ErrorCode> {
         self.is_spent |= self.bytes < bytes;
         self.bytes = self.bytes.saturating_sub(bytes);
-        self.checked()
+        self.check()
     }
 
     pub(crate) fn visited(&self) -> usize {
         self.visited
     }
 
-    /// Fails if the budget is spent.
-    pub(crate) fn checked(&self) -> Result<(), ErrorCode> {
+    pub(crate) fn check(&self) -> Result<(), ErrorCode> {
         if self.is_spent {
             Err(ErrorCode::MarshallingError)
         } else {

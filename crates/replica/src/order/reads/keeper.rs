@@ -3,7 +3,7 @@
 //! Source: `docs/extensions.md`.
 
 use super::budget::{Budget, READ_BYTES_MAX, STAT_BYTES};
-use super::{Answer, Reads, required};
+use super::{ReadResult, Reads, required};
 use alloc::borrow::Cow;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -28,24 +28,24 @@ pub(crate) struct Extensions {
 
 impl Extensions {
     /// Records that the client has read the virtual znode at `path`.
-    pub(crate) fn note(&mut self, path: &str) {
+    pub(crate) fn on_read(&mut self, path: &str) {
         self.keeper |= path.starts_with("/keeper/");
         self.features |= path.starts_with("/vivarium/");
     }
 
     /// Whether the operation is standard, or belongs to an enabled extension.
-    pub(crate) fn knows(self, op: OpCode) -> bool {
+    pub(crate) fn allows(self, op: OpCode) -> bool {
         match op.code() {
-            500..=507 => self.keeper,
-            2260 => self.features,
+            500..=507 => self.keeper, // Keeper's opcode range.
+            _ if op == OpCode::GetChildrenPage => self.features,
             _ => true,
         }
     }
 
-    /// The same for all parts of a write.
-    pub(crate) fn knows_parts(self, op: &Op<'_>) -> bool {
+    /// Whether all operations in a write are standard or enabled.
+    pub(crate) fn allows_write(self, op: &Op<'_>) -> bool {
         match op {
-            Op::Multi(parts) => parts.iter().all(|part| self.knows_parts(part)),
+            Op::Multi(parts) => parts.iter().all(|part| self.allows_write(part)),
             Op::Create(create) => self.keeper || create.call != CreateCall::IfNotExists,
             Op::Keeper(_) => self.keeper,
             Op::Delete { .. }
@@ -112,14 +112,19 @@ impl<'t> Reads<'_, 't> {
         virtual_node(path, self.frame_bytes_max).filter(|_| is_visible)
     }
 
-    pub(crate) fn keeper(&mut self, xid: Xid, read: &KeeperRead<'_>, out: &mut Vec<u8>) -> Answer {
+    pub(crate) fn keeper(
+        &mut self,
+        xid: Xid,
+        read: &KeeperRead<'_>,
+        out: &mut Vec<u8>,
+    ) -> ReadResult {
         match read {
             KeeperRead::List {
                 path,
                 watch,
                 filter,
             } => {
-                let details = self.list_alone(path, *filter, false, false)?;
+                let details = self.list_with_own_budget(path, *filter, false, false)?;
                 self.watch_children(path, *watch)?;
                 reply::names_stat(out, xid, self.applied, details.names, &details.stat);
             }
@@ -130,7 +135,7 @@ impl<'t> Reads<'_, 't> {
                 stats,
                 data,
             } => {
-                let details = self.list_alone(path, *filter, *stats, *data)?;
+                let details = self.list_with_own_budget(path, *filter, *stats, *data)?;
                 self.watch_children(path, *watch)?;
                 reply::details(out, xid, self.applied, &details);
             }
@@ -151,7 +156,7 @@ impl<'t> Reads<'_, 't> {
         Ok(())
     }
 
-    fn list_alone(
+    fn list_with_own_budget(
         &mut self,
         path: &RawPath<'_>,
         filter: ListFilter,
@@ -160,7 +165,7 @@ impl<'t> Reads<'_, 't> {
     ) -> Result<ChildrenDetails<'t>, ErrorCode> {
         let mut budget = Budget::of_list(with_stats || with_data);
         let details = self.list(path, filter, with_stats, with_data, &mut budget);
-        self.looked_at += budget.visited();
+        self.visited_nodes += budget.visited();
         details
     }
 
@@ -260,12 +265,12 @@ impl<'t> Reads<'_, 't> {
         Ok(details)
     }
 
-    fn watch_children(&mut self, path: &RawPath<'_>, watch: bool) -> Answer {
+    fn watch_children(&mut self, path: &RawPath<'_>, watch: bool) -> ReadResult {
         let path = path.as_deref().filter(|_| watch);
         path.map_or(Ok(()), |path| self.watch(Table::Child, path))
     }
 
-    fn check_not_exists(&self, path: &str, version: i32) -> Answer {
+    fn check_not_exists(&self, path: &str, version: i32) -> ReadResult {
         match self.tree.exists(path, self.identities) {
             Ok(stat) if version == -1 || version == stat.version => Err(ErrorCode::NodeExists),
             Ok(_) | Err(ErrorCode::NoNode) => Ok(()),
@@ -273,7 +278,7 @@ impl<'t> Reads<'_, 't> {
         }
     }
 
-    fn check_stat(&self, path: &str, version: i32, expected: &Stat) -> Answer {
+    fn check_stat(&self, path: &str, version: i32, expected: &Stat) -> ReadResult {
         let stat = self.tree.exists(path, self.identities)?;
         if (version == -1 || version == stat.version) && stat.is(expected) {
             Ok(())

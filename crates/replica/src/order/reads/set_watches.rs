@@ -2,7 +2,7 @@
 //!
 //! Source: `client-protocol.md` §7.4. Apache replays nothing for persistent watches.
 
-use super::{Answer, Reads, root_for_empty};
+use super::{ReadResult, Reads, root_for_empty};
 use alloc::borrow::Cow;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -20,7 +20,11 @@ struct OneShot<'w> {
 }
 
 impl Reads<'_, '_> {
-    pub(super) fn set_watches(&mut self, watches: &SetWatches<'_>, out: &mut Vec<u8>) -> Answer {
+    pub(super) fn set_watches(
+        &mut self,
+        watches: &SetWatches<'_>,
+        out: &mut Vec<u8>,
+    ) -> ReadResult {
         let lists = [
             &watches.data,
             &watches.exist,
@@ -90,7 +94,7 @@ impl Reads<'_, '_> {
             .collect();
         let skipped = mutant!("watch-replay-skips-a-change", 0, 1);
         for (zxid, Change { kind, path, acl }) in self.history.after(since).skip(skipped) {
-            self.looked_at += 1;
+            self.visited_nodes += 1;
             let is_watched = persistent.contains(path)
                 || (kind != ChangeKind::ChildrenChanged
                     && self_and_ancestors(path).any(|path| recursive.contains(path)));

@@ -4,7 +4,7 @@ use super::failure::{Failure, Outcome, number, required};
 use super::viewer::credentials;
 use crate::admin::Admin;
 use crate::admin::addresses::address;
-use crate::admin::json::{Json, member};
+use crate::admin::json::{Json, field};
 use crate::http::{Body, Request};
 use crate::server_handle::Unavailable;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use vivarium_shell::acl;
 const TIMEOUT: Duration = Duration::from_secs(3);
 const DATA_BYTES_MAX: usize = 16 << 20;
 
-/// The console's session, with the credentials that opened it.
+/// The cached client session through which the console writes, and the credentials that opened it.
 #[derive(Default)]
 pub(in crate::admin) struct Writer(Mutex<Option<(Auth, Client)>>);
 
@@ -24,16 +24,18 @@ pub(in crate::admin) struct Writer(Mutex<Option<(Auth, Client)>>);
 pub(super) async fn change(admin: &Admin, request: &Request, body: &mut Body) -> Outcome {
     let (_, auth) = credentials(admin, request).await?;
     let (path, version) = (required(request, "path")?, number(request, "version")?);
-    let data = read(body).await?;
+    let data = read_body(body).await?;
     let client = client(admin, auth).await?;
     match required(request, "what")? {
-        "data" => finish(client.set_data(path, &data, version)).await,
-        "create" => finish(client.create(path, &data, CreateMode::Persistent, &Acl::open())).await,
-        "delete" => finish(client.delete(path, version)).await,
+        "data" => await_write(client.set_data(path, &data, version)).await,
+        "create" => {
+            await_write(client.create(path, &data, CreateMode::Persistent, &Acl::open())).await
+        }
+        "delete" => await_write(client.delete(path, version)).await,
         "acl" => {
             let acl = acl::parse(&String::from_utf8_lossy(&data));
             let acl = acl.map_err(|error| Failure::new(400, error.to_string()))?;
-            finish(client.set_acl(path, &acl, version)).await
+            await_write(client.set_acl(path, &acl, version)).await
         }
         _ => Err(Failure::new(
             400,
@@ -42,10 +44,10 @@ pub(super) async fn change(admin: &Admin, request: &Request, body: &mut Body) ->
     }
 }
 
-async fn read(body: &mut Body) -> Outcome<Vec<u8>> {
+async fn read_body(body: &mut Body) -> Outcome<Vec<u8>> {
     let mut data = Vec::new();
-    let broken = |error: std::io::Error| Failure::new(400, error.to_string());
-    while let Some(part) = body.next().await.map_err(broken)? {
+    let bad_request = |error: std::io::Error| Failure::new(400, error.to_string());
+    while let Some(part) = body.next().await.map_err(bad_request)? {
         data.extend_from_slice(&part);
         if data.len() > DATA_BYTES_MAX {
             return Err(Failure::new(413, "the data is too long"));
@@ -54,9 +56,9 @@ async fn read(body: &mut Body) -> Outcome<Vec<u8>> {
     Ok(data)
 }
 
-async fn finish<T>(write: impl Future<Output = Result<T, Error>>) -> Outcome {
+async fn await_write<T>(write: impl Future<Output = Result<T, Error>>) -> Outcome {
     match timeout(TIMEOUT, write).await {
-        Ok(Ok(_)) => Ok(vec![member("error", Json::Null)]),
+        Ok(Ok(_)) => Ok(vec![field("error", Json::Null)]),
         Ok(Err(error)) => Err(match error.code() {
             Some(code) => Failure::refused(code, error.to_string()),
             None => Failure::new(400, error.to_string()),
@@ -72,8 +74,8 @@ async fn client(admin: &Admin, auth: Auth) -> Outcome<Client> {
         return Err(Failure::new(503, why));
     }
     let mut session = admin.console.0.lock().await;
-    if let Some((known, client)) = &*session
-        && *known == auth
+    if let Some((cached_auth, client)) = &*session
+        && *cached_auth == auth
         && matches!(timeout(TIMEOUT, client.connected()).await, Ok(Ok(())))
     {
         return Ok(client.clone());

@@ -4,7 +4,7 @@ use super::failure::{Failure, Outcome, required};
 use super::viewer::credentials;
 use crate::admin::Admin;
 use crate::admin::addresses::address;
-use crate::admin::json::{Json, Members, member};
+use crate::admin::json::{Fields, Json, field};
 use crate::http::{Request, Response};
 use replica::io::EvictError;
 use server_metrics::status::{MemberRole, MemberView, parse_session};
@@ -27,13 +27,13 @@ pub(super) async fn evict(admin: &Admin, request: &Request) -> Outcome {
     let session =
         session.ok_or_else(|| Failure::new(400, "session must be an ID like 0x100a3f0001"))?;
     match admin.server.evict(session, user, Some(request.peer)).await {
-        Ok(()) => Ok(vec![member("error", Json::Null)]),
+        Ok(()) => Ok(vec![field("error", Json::Null)]),
         Err(error @ EvictError::NoSession) => Err(Failure::new(404, error.to_string())),
         Err(error) => Err(Failure::new(503, error.to_string())),
     }
 }
 
-/// The members with the figures of `srvr`. The page uses [`status`]; this released route remains for scripts.
+/// Lists the members with their `srvr` statistics. The console now uses [`status`]; this route remains for scripts.
 pub(super) async fn servers(admin: &Admin) -> Outcome {
     let view = admin.server.ensemble().await?;
     let describe = |server: &MemberView| {
@@ -42,47 +42,44 @@ pub(super) async fn servers(admin: &Admin) -> Outcome {
         let own = port
             .filter(|_| is_me)
             .map(|port| address(admin.process.local_client_host(), port));
-        let mut members = vec![
-            member("id", server.id.0),
-            member("is_me", is_me),
-            member(
+        let mut fields = vec![
+            field("id", server.id.0),
+            field("is_me", is_me),
+            field(
                 "address",
                 own.or_else(|| server.address.clone()).unwrap_or_default(),
             ),
         ];
-        members.extend(srvr_figures(server));
-        members
+        fields.extend(srvr_figures(server));
+        fields
     };
-    Ok(vec![member(
+    Ok(vec![field(
         "servers",
         Json::from_iter(view.members.iter().map(describe)),
     )])
 }
 
-fn srvr_figures(server: &MemberView) -> Members {
+fn srvr_figures(server: &MemberView) -> Fields {
     let role = server.role.name();
     if !server.role.is_serving() && server.role != MemberRole::ReadOnly {
-        return vec![member("error", format!("its state is {role}"))];
+        return vec![field("error", format!("its state is {role}"))];
     }
     let zxid = server.zxid.map(|zxid| zxid.to_string());
-    let mut members = vec![member("role", role), member("zxid", zxid)];
+    let mut fields = vec![field("role", role), field("zxid", zxid)];
     if let Some(status) = &server.status {
-        let (min, mean_us, max) = (
-            status.latency_min_ms,
-            status.latency_mean_us,
-            status.latency_max_ms,
-        );
-        members.extend([
-            member(
+        let (min, max) = (status.latency_min_ms, status.latency_max_ms);
+        let mean_us = status.latency_mean_us;
+        fields.extend([
+            field(
                 "latency",
                 format!("{min}/{}.{:03}/{max}", mean_us / 1000, mean_us % 1000),
             ),
-            member("connections", status.connections.to_string()),
-            member("outstanding", status.outstanding.to_string()),
-            member("nodes", status.znodes.to_string()),
+            field("connections", status.connections.to_string()),
+            field("outstanding", status.outstanding.to_string()),
+            field("nodes", status.znodes.to_string()),
         ]);
     }
-    members
+    fields
 }
 
 fn json(text: serde_json::Result<String>) -> Response {

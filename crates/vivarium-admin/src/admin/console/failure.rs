@@ -1,18 +1,18 @@
-//! Why a request of the console failed.
+//! The errors of console requests, and helpers that read query parameters.
 
 use crate::admin::answer;
-use crate::admin::json::{Members, member};
+use crate::admin::json::{Fields, field};
 use crate::http::{Request, Response};
 use crate::server_handle::Unavailable;
 use zk_types::ErrorCode;
 
-pub(super) type Outcome<T = Members> = Result<T, Failure>;
+pub(super) type Outcome<T = Fields> = Result<T, Failure>;
 
 #[derive(Debug)]
 pub(super) struct Failure {
     status: u16,
     message: String,
-    /// ZooKeeper's error code, by which the page tells a missing znode from a conflict.
+    /// ZooKeeper's error code, which lets the web page distinguish a missing znode from a conflict.
     code: Option<ErrorCode>,
 }
 
@@ -52,8 +52,8 @@ impl From<Unavailable> for Failure {
 impl From<Failure> for Response {
     fn from(failure: Failure) -> Response {
         let code = failure.code.map(ErrorCode::code);
-        let members = vec![member("error", failure.message), member("code", code)];
-        answer(failure.status, members)
+        let fields = vec![field("error", failure.message), field("code", code)];
+        answer(failure.status, fields)
     }
 }
 

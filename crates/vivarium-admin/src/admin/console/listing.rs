@@ -1,29 +1,30 @@
 //! Lists and searches znodes.
 //!
-//! The tree keeps children in order of creation, so a sorted page needs a pass over all of them. The server's thread only copies
-//! names, a slice at a time and within the admin port's time budget. Filtering and sorting happen on the port's own thread.
+//! The tree keeps children in creation order, so a sorted page needs a pass over all of them. To avoid delaying
+//! clients, the server thread only copies names, in small batches. The admin port's thread filters and sorts them.
 
 use super::failure::{Failure, Outcome, number, required};
 use super::sorted_page::{SEPARATOR, SortedPage};
 use super::viewer::Viewer;
 use super::znodes::summary;
 use crate::admin::Admin;
-use crate::admin::json::{Json, member};
+use crate::admin::json::{Json, field};
 use crate::http::Request;
 use replica::Replica;
 use zk_types::Zxid;
 use znode_tree::{Before, Tree, Walk};
 
-/// Znodes that one query visits, which takes well under a millisecond.
-const SLICE_ZNODES: usize = 8192;
-/// A search gives up on a slice of paths this long.
-const SLICE_BYTES_MAX: usize = 32 << 20;
+/// The number of znodes in a batch. Copying them takes well under a millisecond.
+const BATCH_ZNODES: usize = 8192;
+/// A search fails if the paths in one batch exceed this size.
+const BATCH_BYTES_MAX: usize = 32 << 20;
 const NEWEST_PAGE_NAMES: usize = 200;
 
-/// The zxid and name of the last child of a slice.
+/// The zxid and name of the last child in a batch, after which the next batch starts.
 type Cursor = (Zxid, String);
 
-/// A sorted page of the children of `path`, or with `filter`, of its descendants that match. It begins after the name `after`.
+/// Returns the sorted page after the name `after`. It lists the children of `path` or, with `filter`, the matching
+/// descendants.
 pub(super) async fn sorted(admin: &Admin, request: &Request) -> Outcome {
     let viewer = Viewer::of(admin, request).await?;
     let path = required(request, "path")?;
@@ -38,14 +39,14 @@ pub(super) async fn sorted(admin: &Admin, request: &Request) -> Outcome {
     let read =
         move |replica: &Replica, path: &str| Ok(describe(replica.tree(), viewer, path, &names));
     Ok(vec![
-        member("total", page.total),
-        member("skipped", page.skipped),
-        member("znodes", viewer.read(admin, path, read).await?),
+        field("total", page.total),
+        field("skipped", page.skipped),
+        field("znodes", viewer.read(admin, path, read).await?),
     ])
 }
 
-/// A page of children, the newest first. It begins after the child that `zxid` and `name` identify. The page uses
-/// [`sorted`]; this released route remains for scripts.
+/// Returns a page of children, newest first, starting after the child that `zxid` and `name` identify. The console now
+/// uses [`sorted`]; this route remains for scripts.
 pub(super) async fn newest_first(admin: &Admin, request: &Request) -> Outcome {
     let viewer = Viewer::of(admin, request).await?;
     let name = request.parameter("name").map(str::to_owned);
@@ -55,11 +56,11 @@ pub(super) async fn newest_first(admin: &Admin, request: &Request) -> Outcome {
         let (names, next) = children(tree, viewer, path, after.as_ref(), NEWEST_PAGE_NAMES)?;
         let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
         let next =
-            next.map(|(zxid, name)| vec![member("zxid", zxid.0.to_string()), member("name", name)]);
+            next.map(|(zxid, name)| vec![field("zxid", zxid.0.to_string()), field("name", name)]);
         Ok(vec![
-            member("total", tree.stat(path).map(|stat| stat.num_children)),
-            member("children", describe(tree, viewer, path, &names)),
-            member("next", next),
+            field("total", tree.stat(path).map(|stat| stat.num_children)),
+            field("children", describe(tree, viewer, path, &names)),
+            field("next", next),
         ])
     };
     viewer.read(admin, required(request, "path")?, read).await
@@ -75,11 +76,11 @@ async fn scan_children(
     loop {
         let read = move |replica: &Replica, path: &str| {
             let (names, next) =
-                children(replica.tree(), viewer, path, after.as_ref(), SLICE_ZNODES)?;
+                children(replica.tree(), viewer, path, after.as_ref(), BATCH_ZNODES)?;
             Ok((names.join(SEPARATOR), next))
         };
         let (names, next) = viewer.read(admin, path, read).await?;
-        page.offer(&names);
+        page.add_batch(&names);
         if next.is_none() {
             return Ok(());
         }
@@ -93,8 +94,8 @@ async fn scan_descendants(
     path: &str,
     page: &mut SortedPage,
 ) -> Outcome<()> {
-    // A walk holds the paths of the directories that it has yet to visit.
-    let _permit = admin.long_answers.acquire().await;
+    // The traversal stores every path that it has yet to visit, so it counts as a large response.
+    let _permit = admin.large_responses.acquire().await;
     let begin = move |replica: &Replica, path: &str| {
         let walk = replica.tree().begin_walk(path, &viewer.identities());
         walk.map_err(Failure::unreadable)
@@ -106,13 +107,13 @@ async fn scan_descendants(
             Ok((paths, walk))
         };
         let (paths, rest) = viewer.read(admin, path, read).await?;
-        page.offer(&paths);
+        page.add_batch(&paths);
         walk = rest;
     }
     Ok(())
 }
 
-/// Some names of children, and where to continue if there are more.
+/// Returns up to `count` child names, and a cursor if there are more.
 fn children<'t>(
     tree: &'t Tree,
     viewer: Viewer,
@@ -127,9 +128,9 @@ fn children<'t>(
     Ok((page.names, page.next.zip(last)))
 }
 
-/// The next slice of a walk, as paths relative to `top`.
-fn descendants(replica: &Replica, viewer: Viewer, top: &str, walk: &mut Walk) -> Outcome<String> {
-    let (tree, prefix) = (replica.tree(), prefix_of(top).len());
+/// Advances a traversal by one batch. Returns the paths relative to `root`, joined by [`SEPARATOR`].
+fn descendants(replica: &Replica, viewer: Viewer, root: &str, walk: &mut Walk) -> Outcome<String> {
+    let (tree, prefix) = (replica.tree(), with_trailing_slash(root).len());
     // With `skipACL`, the walk also enters subtrees that the viewer may not list.
     let skips_acls = replica.config().skip_acl;
     let is_hidden = |path: &str| {
@@ -137,14 +138,14 @@ fn descendants(replica: &Replica, viewer: Viewer, top: &str, walk: &mut Walk) ->
         ancestors.any(|(end, _)| viewer.check(tree, &path[..end]).is_err())
     };
     let mut paths = String::new();
-    tree.go_on_walking(walk, &viewer.identities(), SLICE_ZNODES, &mut |path| {
+    tree.go_on_walking(walk, &viewer.identities(), BATCH_ZNODES, &mut |path| {
         if !(skips_acls && is_hidden(path)) {
             paths.push_str(&path[prefix..]);
             paths.push_str(SEPARATOR);
         }
-        paths.len() <= SLICE_BYTES_MAX
+        paths.len() <= BATCH_BYTES_MAX
     });
-    if paths.len() > SLICE_BYTES_MAX {
+    if paths.len() > BATCH_BYTES_MAX {
         return Err(Failure::new(
             400,
             "the paths below this znode are too long to search",
@@ -155,20 +156,19 @@ fn descendants(replica: &Replica, viewer: Viewer, top: &str, walk: &mut Walk) ->
 
 /// The znodes below `parent` that still exist. Those that the viewer may not read have only a name.
 fn describe(tree: &Tree, viewer: Viewer, parent: &str, names: &[String]) -> Json {
-    let prefix = prefix_of(parent);
+    let prefix = with_trailing_slash(parent);
     let describe = |name: &String| {
         let path = format!("{prefix}{name}");
         let stat = tree.stat(&path)?;
-        let mut members = vec![member("name", name.as_str())];
+        let mut fields = vec![field("name", name.as_str())];
         if viewer.check(tree, &path).is_ok() {
-            members.extend(summary(&stat));
+            fields.extend(summary(&stat));
         }
-        Some(members)
+        Some(fields)
     };
     names.iter().filter_map(describe).collect()
 }
 
-/// What the paths of a znode's descendants begin with.
-fn prefix_of(path: &str) -> String {
+fn with_trailing_slash(path: &str) -> String {
     format!("{}/", path.trim_end_matches('/'))
 }

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-/// Separates the names of a slice. No path contains it.
+/// Separates the names in a batch. No path contains it.
 pub(super) const SEPARATOR: &str = "\0";
 
 const PAGE_NAMES: usize = 100;
@@ -30,9 +30,9 @@ impl SortedPage {
         }
     }
 
-    /// Considers a slice of names, in any order.
-    pub(super) fn offer(&mut self, slice: &str) {
-        let mut names = self.matches(slice);
+    /// Merges a batch of unsorted names into the page.
+    pub(super) fn add_batch(&mut self, batch: &str) {
+        let mut names = self.matches(batch);
         let matches = names.len();
         if let Some(after) = &self.after {
             names.retain(|name| natural_order(name, after).is_gt());
@@ -48,12 +48,12 @@ impl SortedPage {
         self.names.truncate(PAGE_NAMES);
     }
 
-    fn matches<'s>(&self, slice: &'s str) -> Vec<&'s str> {
-        let names = slice.split('\0').filter(|name| !name.is_empty());
+    fn matches<'s>(&self, batch: &'s str) -> Vec<&'s str> {
+        let names = batch.split('\0').filter(|name| !name.is_empty());
         if self.filter.is_empty() {
             return names.collect();
         }
-        let lower = lower_case(slice);
+        let lower = lower_case(batch);
         if !lower.contains(&self.filter) {
             return Vec::new();
         }
@@ -68,7 +68,7 @@ impl SortedPage {
     }
 }
 
-/// The lower case of a sigma depends on its place in a word, which differs between a filter and a name.
+/// Also normalises the Greek final sigma, because a filter may end where the name's word continues.
 fn lower_case(text: &str) -> String {
     text.to_lowercase().replace('ς', "σ")
 }
@@ -76,19 +76,20 @@ fn lower_case(text: &str) -> String {
 /// Orders by bytes, except that a shorter run of digits precedes a longer one: `broker-9`, `broker-10`.
 fn natural_order(a: &str, b: &str) -> Ordering {
     let (a, b) = (a.as_bytes(), b.as_bytes());
-    let same = a.iter().zip(b).take_while(|(a, b)| a == b).count();
+    let common = a.iter().zip(b).take_while(|(a, b)| a == b).count();
     let digits = |name: &[u8]| {
-        name[same..]
+        name[common..]
             .iter()
             .take_while(|byte| byte.is_ascii_digit())
             .count()
     };
-    let (in_a, in_b) = (digits(a), digits(b));
-    let is_in_number = a[..same].last().is_some_and(u8::is_ascii_digit) || in_a.min(in_b) > 0;
-    if is_in_number && in_a != in_b {
-        in_a.cmp(&in_b)
+    let (digits_a, digits_b) = (digits(a), digits(b));
+    let is_in_number =
+        a[..common].last().is_some_and(u8::is_ascii_digit) || digits_a.min(digits_b) > 0;
+    if is_in_number && digits_a != digits_b {
+        digits_a.cmp(&digits_b)
     } else {
-        a[same..].cmp(&b[same..])
+        a[common..].cmp(&b[common..])
     }
 }
 
@@ -115,8 +116,8 @@ mod tests {
         let mut listed: Vec<String> = Vec::new();
         for _ in 0..4 {
             let mut page = SortedPage::new("", listed.last().map(String::as_str));
-            for slice in shuffled.chunks(160) {
-                page.offer(&slice.join(SEPARATOR));
+            for batch in shuffled.chunks(160) {
+                page.add_batch(&batch.join(SEPARATOR));
             }
             assert_eq!((page.total, page.skipped), (350, listed.len()));
             listed.extend(page.names);
@@ -127,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_filter_matches_the_last_component_unless_it_has_a_slash() {
-        let slice = "İ\0Jobs\0Jobs/a\0old/jobs-1\0ΟΣΑ\0";
+        let batch = "İ\0Jobs\0Jobs/a\0old/jobs-1\0ΟΣΑ\0";
         for (filter, expected) in [
             ("JOB", &["Jobs", "old/jobs-1"][..]),
             ("jobs/", &["Jobs/a"]),
@@ -136,7 +137,7 @@ mod tests {
             ("absent", &[]),
         ] {
             let mut page = SortedPage::new(filter, None);
-            page.offer(slice);
+            page.add_batch(batch);
             assert_eq!(page.names, expected, "{filter}");
         }
     }

@@ -31,7 +31,7 @@ impl Viewer {
     ) -> Outcome<T> {
         let (path, requires_tls) = (path.to_owned(), admin.process.requires_client_tls);
         let query = move |replica: &Replica| {
-            self.admit(replica, requires_tls)?;
+            self.check_access(replica, requires_tls)?;
             self.check(replica.tree(), &path)
                 .map_err(Failure::unreadable)?;
             read(replica, &path)
@@ -43,7 +43,7 @@ impl Viewer {
     }
 
     /// The console shows no data that the client port would withhold from the same user.
-    fn admit(self, replica: &Replica, requires_tls: bool) -> Outcome<()> {
+    fn check_access(self, replica: &Replica, requires_tls: bool) -> Outcome<()> {
         let is_guarded = requires_tls || !replica.config().auth.enforced_schemes.is_empty();
         if self == Viewer::Anonymous && is_guarded {
             let why = "the client port requires TLS or authentication; sign in to see znodes";

@@ -3,7 +3,7 @@
 use super::failure::{Failure, Outcome, required};
 use super::viewer::Viewer;
 use crate::admin::Admin;
-use crate::admin::json::{Members, member};
+use crate::admin::json::{Fields, field};
 use crate::http::Request;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -36,40 +36,40 @@ pub(super) async fn node(admin: &Admin, request: &Request) -> Outcome {
     };
     let (data, acl, stat) = viewer.read(admin, path, read).await?;
     let data = data.as_deref().unwrap_or_default();
-    let mut members = vec![
-        member("path", path),
-        member("data", STANDARD.encode(data)),
-        member("is_text", is_text(data)),
-        member("acl", acl.join(",")),
+    let mut fields = vec![
+        field("path", path),
+        field("data", STANDARD.encode(data)),
+        field("is_text", is_text(data)),
+        field("acl", acl.join(",")),
     ];
-    members.extend(metadata(&stat));
-    Ok(members)
+    fields.extend(metadata(&stat));
+    Ok(fields)
 }
 
 /// The part of a znode's metadata that listings show.
-pub(super) fn summary(stat: &Stat) -> Members {
+pub(super) fn summary(stat: &Stat) -> Fields {
     let owner = stat.ephemeral_owner;
     vec![
-        member("children", stat.num_children),
-        member("bytes", stat.data_length),
-        member("owner", (owner.0 != 0).then(|| owner.to_string())),
+        field("children", stat.num_children),
+        field("bytes", stat.data_length),
+        field("owner", (owner.0 != 0).then(|| owner.to_string())),
     ]
 }
 
 /// Zxids are text, because they can have more digits than a JavaScript number.
-fn metadata(stat: &Stat) -> Members {
-    let mut members = summary(stat);
-    members.extend([
-        member("version", stat.version),
-        member("acl_version", stat.aversion),
-        member("child_version", stat.cversion),
-        member("created", stat.ctime.0),
-        member("changed", stat.mtime.0),
-        member("czxid", stat.czxid.to_string()),
-        member("mzxid", stat.mzxid.to_string()),
-        member("pzxid", stat.pzxid.to_string()),
+fn metadata(stat: &Stat) -> Fields {
+    let mut fields = summary(stat);
+    fields.extend([
+        field("version", stat.version),
+        field("acl_version", stat.aversion),
+        field("child_version", stat.cversion),
+        field("created", stat.ctime.0),
+        field("changed", stat.mtime.0),
+        field("czxid", stat.czxid.to_string()),
+        field("mzxid", stat.mzxid.to_string()),
+        field("pzxid", stat.pzxid.to_string()),
     ]);
-    members
+    fields
 }
 
 /// Whether a text field returns the same bytes. Browsers replace invalid UTF-8, normalise line ends and drop a

@@ -1,4 +1,4 @@
-//! Verifies one file from consecutive reads.
+//! Verifies the checksums of one snapshot or log segment, which the background scrub reads piece by piece.
 
 use crate::format::as_u64;
 use crate::format::frame::{FRAME_HEADER_BYTES, Frame, Seed};
@@ -26,7 +26,7 @@ pub(super) enum Progress {
 #[derive(Clone, Debug)]
 pub(super) struct Check {
     /// The end offset of the last requested read.
-    asked: u64,
+    requested_end: u64,
     /// The end offset of the bytes received so far.
     offset: u64,
     end: Position,
@@ -51,7 +51,7 @@ struct Frames {
 impl Check {
     pub(super) fn of_snapshot(id: SnapshotId) -> Check {
         Check {
-            asked: 0,
+            requested_end: 0,
             offset: 0,
             // Recovery also rejects a file that is too long.
             end: Position {
@@ -70,7 +70,7 @@ impl Check {
         end: Position,
     ) -> Check {
         Check {
-            asked: start.offset,
+            requested_end: start.offset,
             offset: start.offset,
             end,
             contents: Contents::Segment(Frames {
@@ -91,14 +91,14 @@ impl Check {
         let rest = self.end.offset.saturating_sub(self.offset);
         let rest = u32::try_from(rest).unwrap_or(u32::MAX);
         let length = rest.min(read_bytes.max(WalConfig::READ_BYTES_MIN));
-        self.asked = self.offset + u64::from(length);
+        self.requested_end = self.offset + u64::from(length);
         (self.offset, length)
     }
 
     /// Verifies the result of the last read.
     pub(super) fn push(&mut self, bytes: &[u8]) -> Progress {
         self.offset += as_u64(bytes.len());
-        let is_last = self.offset < self.asked || self.offset >= self.end.offset;
+        let is_last = self.offset < self.requested_end || self.offset >= self.end.offset;
         let progress = match &mut self.contents {
             Contents::Snapshot(id, reader) => match reader.push(bytes, &mut Unread) {
                 Ok(()) if is_last && reader.finished() == Some(*id) => Progress::Intact,

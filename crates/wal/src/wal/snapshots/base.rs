@@ -1,7 +1,7 @@
-//! Installs an imported state as the base of an empty log while the server runs.
+//! Installs an imported state as the *base* of an empty log, which is the snapshot that its first record follows.
 
-use super::{Own, Wal, complete};
-use crate::format::names;
+use super::{LocalSnapshot, Wal, sync_and_rename};
+use crate::format::{RecordId, names};
 use crate::wal::work::{Background, Staged, Work};
 use crate::{Misuse, Ticket};
 use zk_types::{SnapshotId, SnapshotMeta, Zxid};
@@ -13,10 +13,10 @@ impl Wal {
     /// # Errors
     /// When the log holds anything, or another snapshot is open.
     pub fn try_begin_base(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
-        if self.tail.0 != Zxid::ZERO {
+        if self.tail.zxid != Zxid::ZERO {
             return Err(Misuse::LogNotEmpty);
         }
-        self.open_own(meta)
+        self.open_local(meta)
     }
 
     /// Ends the open snapshot and queues its install. Settles as [`crate::Settled::Installed`]. After a crash before
@@ -25,20 +25,21 @@ impl Wal {
     /// # Errors
     /// When none is open.
     pub fn try_finish_base(&mut self, ticket: Ticket) -> Result<SnapshotId, Misuse> {
-        let Own { meta, writer, .. } = self.snapshots.own.take().ok_or(Misuse::NoSnapshotOpen)?;
+        let LocalSnapshot { meta, writer, .. } =
+            self.snapshots.local.take().ok_or(Misuse::NoSnapshotOpen)?;
         let offset = writer.length();
         let (id, footer) = writer.finish();
-        self.write_own(offset, footer);
-        self.snapshots.room_bytes = 0;
+        self.write_local(offset, footer);
+        self.snapshots.recycled_bytes = 0;
         self.snapshots.completing = Some(id.bytes);
-        let ops = complete(names::snapshot_unfinished(), id);
+        let ops = sync_and_rename(names::snapshot_unfinished(), id);
         self.issue_background(ops, Background::StagedComplete(ticket));
-        self.tail = (meta.zxid, meta.chain);
+        self.tail = RecordId::new(meta.zxid, meta.chain);
         self.queue.push_back(Work::Install {
             ticket,
             id,
             meta,
-            staged: Staged::Moving,
+            staged: Staged::Syncing,
         });
         Ok(id)
     }

@@ -1,9 +1,12 @@
+//! Tests of the stream of records to one learner: its order, acknowledgements and flow control.
+
 use super::*;
 use crate::configs::Configs;
 use crate::interface::Recovered;
 use crate::io::Output;
 use crate::quorum::QuorumRule;
 use crate::settings::{Ensemble, Settings};
+use crate::tests::select;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use std::vec::Vec;
@@ -55,16 +58,7 @@ fn write(cx: &mut Context, counter: u32) {
 }
 
 fn sent(cx: &mut Context) -> Vec<Message> {
-    cx.outbox
-        .drain(..)
-        .filter_map(|output| {
-            if let Output::Send { message, .. } = output {
-                Some(message)
-            } else {
-                None
-            }
-        })
-        .collect()
+    select!(cx.outbox.drain(..), Output::Send { message, .. } => message)
 }
 
 fn proposals(messages: &[Message]) -> usize {
@@ -77,7 +71,10 @@ fn proposals(messages: &[Message]) -> usize {
 #[test]
 fn newleader_follows_the_plan_and_live_records_follow_it() {
     let (mut cx, mut learner) = setup(2, 1 << 20);
-    assert_eq!(learner.pump(&mut cx, Instant::ZERO, E), Pumped::Enough);
+    assert_eq!(
+        learner.replicate(&mut cx, Instant::ZERO, E),
+        SendStatus::Idle
+    );
     let plan = sent(&mut cx);
     assert_eq!(proposals(&plan), 3);
     assert_eq!(
@@ -88,7 +85,7 @@ fn newleader_follows_the_plan_and_live_records_follow_it() {
         })
     );
     write(&mut cx, 3);
-    learner.pump(&mut cx, Instant::ZERO, E);
+    learner.replicate(&mut cx, Instant::ZERO, E);
     let live = sent(&mut cx);
     assert!(matches!(&live[..], [Message::Proposal { record }] if record.zxid == z(3)));
 }
@@ -97,7 +94,7 @@ fn newleader_follows_the_plan_and_live_records_follow_it() {
 fn the_first_acknowledgement_is_of_newleader_and_of_nothing_else() {
     let (mut cx, mut learner) = setup(2, 1 << 20);
     assert!(learner.on_ack(&cx, z(0)).is_err(), "nothing was sent yet");
-    learner.pump(&mut cx, Instant::ZERO, E);
+    learner.replicate(&mut cx, Instant::ZERO, E);
     assert!(learner.on_ack(&cx, z(1)).is_err());
     assert!(!learner.is_synced());
     assert!(learner.on_ack(&cx, z(2)).is_ok());
@@ -109,20 +106,20 @@ fn the_first_acknowledgement_is_of_newleader_and_of_nothing_else() {
 #[test]
 fn a_full_backlog_stops_proposals_until_an_acknowledgement() {
     let (mut cx, mut learner) = setup(0, 250);
-    learner.pump(&mut cx, Instant::ZERO, E);
+    learner.replicate(&mut cx, Instant::ZERO, E);
     learner.on_ack(&cx, z(0)).unwrap();
     sent(&mut cx);
     for counter in 1..=9 {
         write(&mut cx, counter);
-        learner.pump(&mut cx, Instant::from_millis(u64::from(counter)), E);
+        learner.replicate(&mut cx, Instant::from_millis(u64::from(counter)), E);
     }
     assert_eq!(proposals(&sent(&mut cx)), 3);
     assert_eq!(learner.unacked_since(), Some(Instant::from_millis(1)));
     learner.on_ack(&cx, z(2)).unwrap();
     assert_eq!(learner.unacked_since(), Some(Instant::from_millis(3)));
     assert_eq!(
-        learner.pump(&mut cx, Instant::from_millis(20), E),
-        Pumped::Enough
+        learner.replicate(&mut cx, Instant::from_millis(20), E),
+        SendStatus::Idle
     );
     assert_eq!(proposals(&sent(&mut cx)), 2);
 }
@@ -130,20 +127,26 @@ fn a_full_backlog_stops_proposals_until_an_acknowledgement() {
 #[test]
 fn before_newleader_an_answered_ping_makes_room_for_more() {
     let (mut cx, mut learner) = setup(9, 250);
-    assert_eq!(learner.pump(&mut cx, Instant::ZERO, E), Pumped::WantsCredit);
-    learner.await_credit(4);
-    assert_eq!(learner.pump(&mut cx, Instant::ZERO, E), Pumped::Enough);
+    assert_eq!(
+        learner.replicate(&mut cx, Instant::ZERO, E),
+        SendStatus::NeedsPing
+    );
+    learner.await_pong(4);
+    assert_eq!(
+        learner.replicate(&mut cx, Instant::ZERO, E),
+        SendStatus::Idle
+    );
     let first = proposals(&sent(&mut cx));
     assert!(!learner.on_pong(Instant::ZERO, 3));
     assert!(learner.on_pong(Instant::ZERO, 4));
-    learner.pump(&mut cx, Instant::ZERO, E);
+    learner.replicate(&mut cx, Instant::ZERO, E);
     assert_eq!(proposals(&sent(&mut cx)), first);
 }
 
 #[test]
 fn commits_are_capped_at_the_last_record_sent() {
     let (mut cx, mut learner) = setup(0, 150);
-    learner.pump(&mut cx, Instant::ZERO, E);
+    learner.replicate(&mut cx, Instant::ZERO, E);
     learner.on_ack(&cx, z(0)).unwrap();
     cx.store.commit(z(0));
     learner.send_uptodate(&mut cx);
@@ -154,7 +157,7 @@ fn commits_are_capped_at_the_last_record_sent() {
     cx.store.commit(z(5));
     learner.send_commit(&mut cx);
     assert_eq!(sent(&mut cx).len(), 0);
-    learner.pump(&mut cx, Instant::ZERO, E);
+    learner.replicate(&mut cx, Instant::ZERO, E);
     learner.send_commit(&mut cx);
     let messages = sent(&mut cx);
     assert_eq!(proposals(&messages), 2);
@@ -166,26 +169,26 @@ fn a_learner_behind_the_window_is_detected() {
     let (mut cx, mut learner) = setup(5, 1 << 20);
     cx.store.log.trim(z(3), 0);
     assert_eq!(
-        learner.pump(&mut cx, Instant::ZERO, E),
-        Pumped::BehindWindow
+        learner.replicate(&mut cx, Instant::ZERO, E),
+        SendStatus::BehindWindow
     );
 }
 
 #[test]
 fn pings_carry_the_commit_point_only_after_uptodate() {
     let (mut cx, mut learner) = setup(0, 1 << 20);
-    learner.pump(&mut cx, Instant::ZERO, E);
+    learner.replicate(&mut cx, Instant::ZERO, E);
     learner.on_ack(&cx, z(0)).unwrap();
     cx.store.commit(z(0));
     sent(&mut cx);
-    let told = |cx: &mut Context, learner: &mut Learner| {
+    let commit_sent = |cx: &mut Context, learner: &mut Learner| {
         learner.ping(cx, 3);
         let Some(Message::Ping { committed, .. }) = sent(cx).pop() else {
             panic!("expected a ping");
         };
         committed
     };
-    assert_eq!(told(&mut cx, &mut learner), Zxid::ZERO);
+    assert_eq!(commit_sent(&mut cx, &mut learner), Zxid::ZERO);
     learner.send_uptodate(&mut cx);
-    assert_eq!(told(&mut cx, &mut learner), z(0));
+    assert_eq!(commit_sent(&mut cx, &mut learner), z(0));
 }

@@ -32,7 +32,7 @@ pub(super) struct Disk {
     pub(super) promise_queue: VecDeque<(Ticket, Promise)>,
     pub(super) staged: Option<(SnapshotId, Vec<u8>)>,
     /// Staged chunks whose completion has not been reported yet.
-    pub(super) unwritten: usize,
+    pub(super) pending_chunks: usize,
     pub(super) install: Option<(Ticket, SnapshotId, SnapshotMeta)>,
     pub(super) reads: VecDeque<(Ticket, SnapshotId, u64, u32)>,
 }
@@ -169,7 +169,7 @@ impl Disk {
             log_queue: VecDeque::new(),
             promise_queue: VecDeque::new(),
             staged: None,
-            unwritten: 0,
+            pending_chunks: 0,
             install: None,
             reads: VecDeque::new(),
         }
@@ -201,7 +201,7 @@ impl Disk {
     }
 
     pub(super) fn stage(&mut self, id: SnapshotId, offset: u64, bytes: &[u8]) {
-        self.unwritten += 1;
+        self.pending_chunks += 1;
         let offset = usize::try_from(offset).unwrap();
         match &mut self.staged {
             Some((staged, have)) if *staged == id && offset > 0 => {

@@ -19,18 +19,21 @@ use zk_types::{
     SnapshotMeta, Standing, Zxid,
 };
 
+/// Accepted links have this bit set; dialled links do not.
+const ACCEPTED: u64 = 1 << 63;
+
 struct Fuzzer {
     zab: Zab,
     disk: Disk,
     random: Random,
     now: Instant,
     links: BTreeMap<LinkId, ServerId>,
-    up: BTreeSet<LinkId>,
+    connected: BTreeSet<LinkId>,
     /// The number of well-behaved messages sent on each link.
     progress: BTreeMap<LinkId, usize>,
     accepted: u64,
     role: Role,
-    reached: BTreeMap<&'static str, usize>,
+    coverage: BTreeMap<&'static str, usize>,
 }
 
 impl Fuzzer {
@@ -66,11 +69,11 @@ impl Fuzzer {
             random,
             now,
             links: BTreeMap::new(),
-            up: BTreeSet::new(),
+            connected: BTreeSet::new(),
             progress: BTreeMap::new(),
             accepted: 0,
             role,
-            reached: BTreeMap::new(),
+            coverage: BTreeMap::new(),
         };
         fuzzer.drain();
         fuzzer
@@ -99,14 +102,14 @@ impl Fuzzer {
                         .push_back((ticket, LogOp::Append(record)));
                 }
                 Output::Truncate { ticket, to } => {
-                    *self.reached.entry("truncate").or_default() += 1;
+                    *self.coverage.entry("truncate").or_default() += 1;
                     self.disk.log_queue.push_back((ticket, LogOp::Truncate(to)));
                 }
                 Output::StageSnapshot { id, offset, bytes } => {
                     self.disk.stage(id, offset, &bytes);
                 }
                 Output::Install { ticket, id, meta } => {
-                    *self.reached.entry("install").or_default() += 1;
+                    *self.coverage.entry("install").or_default() += 1;
                     self.disk.install = Some((ticket, id, meta));
                 }
                 Output::ReadSnapshot {
@@ -126,7 +129,7 @@ impl Fuzzer {
                         Role::FollowingPrepare { .. } => "following prepare",
                         Role::Following { .. } => "following",
                     };
-                    *self.reached.entry(name).or_default() += 1;
+                    *self.coverage.entry(name).or_default() += 1;
                 }
                 Output::Notify { .. }
                 | Output::Send { .. }
@@ -146,16 +149,16 @@ impl Fuzzer {
         match self.random.below(16) {
             0 => self.connect(),
             1 if self.random.one_in(4) => {
-                if let Some(link) = self.some_link() {
+                if let Some(link) = self.random_link() {
                     self.links.remove(&link);
                     self.handle(Input::Disconnected { link });
                 }
             }
             2 => {
-                let (from, notification) = (self.peer(), self.notification());
+                let (from, notification) = (self.random_peer(), self.random_notification());
                 self.handle(Input::Notification { from, notification });
             }
-            3..=5 => self.write(),
+            3..=5 => self.complete_disk_op(),
             6 => self.handle(Input::Timeout),
             7 => {
                 if self.zab.next_zxid().is_some() {
@@ -166,12 +169,12 @@ impl Fuzzer {
                 self.handle(Input::Sync { tag: SyncTag(1) });
             }
             _ => {
-                if let Some(link) = self.some_link() {
+                if let Some(link) = self.random_link() {
                     let honest = !self.random.one_in(12);
                     let message = if honest {
-                        self.expected(link)
+                        self.legal_message(link)
                     } else {
-                        self.message()
+                        self.random_message()
                     };
                     self.handle(Input::Message { link, message });
                 }
@@ -180,21 +183,21 @@ impl Fuzzer {
     }
 
     fn connect(&mut self) {
-        let dialled = self.links.iter().find(|(link, _)| link.0 < 1 << 63);
+        let dialled = self.links.iter().find(|(link, _)| link.0 < ACCEPTED);
         if let Some((link, peer)) = dialled.map(|(link, peer)| (*link, *peer))
             && self.random.one_in(2)
         {
-            self.up.insert(link);
+            self.connected.insert(link);
             return self.handle(Input::Connected { link, peer });
         }
         self.accepted += 1;
-        let (link, peer) = (LinkId(1 << 63 | self.accepted), self.peer());
+        let (link, peer) = (LinkId(ACCEPTED | self.accepted), self.random_peer());
         self.links.insert(link, peer);
-        self.up.insert(link);
+        self.connected.insert(link);
         self.handle(Input::Connected { link, peer });
     }
 
-    fn write(&mut self) {
+    fn complete_disk_op(&mut self) {
         if !self.disk.promise_queue.is_empty() {
             for ticket in self.disk.complete_promise(1) {
                 self.handle(Input::Persisted { ticket });
@@ -203,8 +206,8 @@ impl Fuzzer {
             for ticket in self.disk.complete_log(1) {
                 self.handle(Input::Persisted { ticket });
             }
-        } else if self.disk.unwritten > 0 {
-            self.disk.unwritten -= 1;
+        } else if self.disk.pending_chunks > 0 {
+            self.disk.pending_chunks -= 1;
             self.handle(Input::Staged);
         } else if let Some((ticket, end, _)) = self.disk.complete_install() {
             self.handle(match end {
@@ -222,21 +225,21 @@ impl Fuzzer {
         }
     }
 
-    fn some_link(&mut self) -> Option<LinkId> {
+    fn random_link(&mut self) -> Option<LinkId> {
         let links: Vec<LinkId> = self
             .links
             .keys()
-            .filter(|link| self.up.contains(link))
+            .filter(|link| self.connected.contains(link))
             .copied()
             .collect();
         (!links.is_empty()).then(|| self.random.pick(&links))
     }
 
-    fn peer(&mut self) -> ServerId {
+    fn random_peer(&mut self) -> ServerId {
         ServerId(self.random.pick(&[2, 2, 3, 3, 1, 4, 999]))
     }
 
-    fn epoch(&mut self) -> Epoch {
+    fn random_epoch(&mut self) -> Epoch {
         let near = self.zab.summary().accepted.0;
         Epoch(
             self.random
@@ -244,9 +247,12 @@ impl Fuzzer {
         )
     }
 
-    fn zxid(&mut self) -> Zxid {
+    fn random_zxid(&mut self) -> Zxid {
         let summary = self.zab.summary();
-        let any = Zxid::new(self.epoch(), u32::try_from(self.random.below(3)).unwrap());
+        let any = Zxid::new(
+            self.random_epoch(),
+            u32::try_from(self.random.below(3)).unwrap(),
+        );
         let near = [
             summary.last,
             summary.last,
@@ -257,7 +263,7 @@ impl Fuzzer {
         self.random.pick(&near)
     }
 
-    fn standing(&mut self) -> Standing {
+    fn random_standing(&mut self) -> Standing {
         let mine = self.zab.summary().standing;
         self.random.pick(&[
             mine,
@@ -269,12 +275,12 @@ impl Fuzzer {
         ])
     }
 
-    fn notification(&mut self) -> Notification {
+    fn random_notification(&mut self) -> Notification {
         let summary = self.zab.summary();
-        let leader = self.peer();
+        let leader = self.random_peer();
         let any = Vote {
-            epoch: self.epoch(),
-            zxid: self.zxid(),
+            epoch: self.random_epoch(),
+            zxid: self.random_zxid(),
             leader,
         };
         let vote = self
@@ -302,13 +308,13 @@ impl Fuzzer {
             vote,
             round,
             state,
-            standing: self.standing(),
+            standing: self.random_standing(),
         }
     }
 
-    fn segments(&mut self) -> EpochSegments {
+    fn random_segments(&mut self) -> EpochSegments {
         let mut lasts = self.zab.cx.store.log.segments().lasts().to_vec();
-        let zxid = self.zxid();
+        let zxid = self.random_zxid();
         match self.random.below(5) {
             0 => lasts.push(zxid),
             1 => {
@@ -322,7 +328,7 @@ impl Fuzzer {
     }
 
     fn snapshot(&mut self) -> (SnapshotId, SnapshotMeta, Vec<u8>) {
-        let epoch = self.epoch();
+        let epoch = self.random_epoch();
         let zxid = Zxid::new(epoch, 5);
         let segments = EpochSegments::from_lasts(std::vec![zxid]).unwrap();
         let meta = SnapshotMeta {
@@ -335,17 +341,17 @@ impl Fuzzer {
     }
 
     /// A record that continues the log, most of the time.
-    fn record(&mut self) -> Record {
+    fn random_record(&mut self) -> Record {
         let (last, chain) = (
             self.zab.cx.store.log.last(),
             self.zab.cx.store.log.last_chain(),
         );
-        let epoch = self.epoch();
+        let epoch = self.random_epoch();
         let next = self
             .random
             .pick(&[last.successor().unwrap(), Zxid::marker(epoch)]);
         let zxid = if self.random.one_in(8) {
-            self.zxid()
+            self.random_zxid()
         } else {
             next
         };
@@ -361,17 +367,17 @@ impl Fuzzer {
     }
 
     /// Approximates a well-behaved peer's next message on this link.
-    fn expected(&mut self, link: LinkId) -> Message {
+    fn legal_message(&mut self, link: LinkId) -> Message {
         let summary = self.zab.summary();
         let step = self.progress.entry(link).or_default();
         *step += 1;
         let (step, epoch) = (*step, summary.accepted);
         let number = u64::try_from(step).unwrap();
         for _ in 0..20 {
-            self.write();
+            self.complete_disk_op();
         }
-        if link.0 < 1 << 63 {
-            return self.expected_of_leader(step, link);
+        if link.0 < ACCEPTED {
+            return self.legal_leader_message(step, link);
         }
         match step {
             1 => Message::FollowerInfo {
@@ -394,7 +400,7 @@ impl Fuzzer {
         }
     }
 
-    fn expected_of_leader(&mut self, step: usize, link: LinkId) -> Message {
+    fn legal_leader_message(&mut self, step: usize, link: LinkId) -> Message {
         let summary = self.zab.summary();
         let epoch = summary.accepted;
         let (id, meta, bytes) = self.snapshot();
@@ -456,18 +462,18 @@ impl Fuzzer {
         }
     }
 
-    fn message(&mut self) -> Message {
-        let (zxid, epoch) = (self.zxid(), self.epoch());
+    fn random_message(&mut self) -> Message {
+        let (zxid, epoch) = (self.random_zxid(), self.random_epoch());
         let number = u64::try_from(self.random.below(4)).unwrap();
         let summary = self.zab.summary();
         match self.random.below(24) {
             0 | 1 => Message::FollowerInfo {
                 accepted: epoch,
-                standing: self.standing(),
+                standing: self.random_standing(),
             },
             2 | 3 => Message::LeaderInfo { epoch },
             4 | 5 => Message::AckEpoch {
-                segments: self.segments(),
+                segments: self.random_segments(),
                 base: Zxid::ZERO,
                 committed: self.random.pick(&[Zxid::ZERO, zxid]),
                 counted: self.random.one_in(2),
@@ -497,12 +503,12 @@ impl Fuzzer {
                 }
             }
             12 => Message::SnapDone {
-                segments: self.segments(),
+                segments: self.random_segments(),
                 base: Zxid::ZERO,
                 committed: Zxid::ZERO,
             },
             13 | 14 => Message::Proposal {
-                record: self.record(),
+                record: self.random_record(),
             },
             15 => Message::Ack { zxid },
             16 => Message::Commit { zxid },
@@ -536,21 +542,21 @@ impl Fuzzer {
 #[test]
 fn no_peer_message_causes_a_panic() {
     let seeds = super::runs::env_or("ZAB_SEEDS", 150);
-    let mut reached: BTreeMap<&'static str, usize> = BTreeMap::new();
+    let mut coverage: BTreeMap<&'static str, usize> = BTreeMap::new();
     for seed in 0..seeds {
         let mut fuzzer = Fuzzer::new(seed);
         for _ in 0..1500 {
             fuzzer.step();
         }
-        for (name, count) in fuzzer.reached {
-            *reached.entry(name).or_default() += count;
+        for (name, count) in fuzzer.coverage {
+            *coverage.entry(name).or_default() += count;
         }
     }
-    std::println!("{reached:?}");
+    std::println!("{coverage:?}");
     for name in ["leading", "following", "truncate", "install"] {
         assert!(
-            reached.contains_key(name),
-            "no run reached {name}: {reached:?}"
+            coverage.contains_key(name),
+            "no run reached {name}: {coverage:?}"
         );
     }
 }

@@ -1,4 +1,5 @@
-//! Rules across servers, checked after every step. Source: `zab.md` §20.
+//! Safety invariants across servers, checked after every step. S1, S2 and so on are the rules of `zab.md` §20. A *chain* is the
+//! hash of a history up to a record. Each disk image comes with a flag that says whether it has lost data.
 
 use super::disk::Image;
 use crate::config_record::ConfigRecord;
@@ -16,10 +17,9 @@ pub(super) type Incarnation = (ServerId, u32);
 pub(super) struct Oracle {
     /// Everything that any server applied, in order.
     pub(super) ledger: Vec<(Zxid, Chain)>,
-    /// The chains of all records.
     chains: BTreeMap<Zxid, Chain>,
-    /// The members that records name.
-    named: BTreeMap<Zxid, Membership>,
+    /// The members in each configuration record.
+    configs: BTreeMap<Zxid, Membership>,
     /// The leader of each epoch.
     leaders: BTreeMap<Epoch, Incarnation>,
     /// The leader to which each server gave its counted promise for an epoch.
@@ -33,7 +33,7 @@ impl Oracle {
         assert_eq!(known, record.chain, "{:?} names two histories", record.zxid);
         if let RecordBody::Config(body) = &record.body {
             let members = ConfigRecord::decode(body).unwrap().members;
-            self.named.insert(record.zxid, members);
+            self.configs.insert(record.zxid, members);
         }
     }
 
@@ -80,10 +80,10 @@ impl Oracle {
         known.expect("a snapshot holds what was applied") + 1
     }
 
-    /// The members that the ledger names through `upto`, if a record does.
+    /// The members in the last committed configuration record up to `upto`.
     pub(super) fn members_at(&self, upto: Zxid) -> Option<Membership> {
-        let named = self.named.range(..=upto).rev();
-        let mut committed = named.filter(|(zxid, _)| self.is_committed(**zxid));
+        let configs = self.configs.range(..=upto).rev();
+        let mut committed = configs.filter(|(zxid, _)| self.is_committed(**zxid));
         committed.next().map(|(_, members)| members.clone())
     }
 
@@ -94,11 +94,11 @@ impl Oracle {
 
     /// The quorums that the last record of the ledger needed: of the old and the new members, if the record names new
     /// members.
-    pub(super) fn rule(&self, listed: &Membership) -> QuorumRule {
+    pub(super) fn rule(&self, initial: &Membership) -> QuorumRule {
         let last = self.ledger.last().map_or(Zxid::ZERO, |(zxid, _)| *zxid);
-        let now = self.members_at(last).unwrap_or_else(|| listed.clone());
+        let now = self.members_at(last).unwrap_or_else(|| initial.clone());
         let before = self.members_at(Zxid(last.0.saturating_sub(1)));
-        let before = before.unwrap_or_else(|| listed.clone());
+        let before = before.unwrap_or_else(|| initial.clone());
         let rule = QuorumRule::from(&now);
         if now == before {
             rule
@@ -108,8 +108,8 @@ impl Oracle {
     }
 
     /// The quorums that a server with this disk needs.
-    pub(super) fn rule_of(&self, image: &Image, listed: &Membership) -> QuorumRule {
-        let mut configs = Configs::new(QuorumRule::from(listed), listed.clone());
+    pub(super) fn rule_of(&self, image: &Image, initial: &Membership) -> QuorumRule {
+        let mut configs = Configs::new(QuorumRule::from(initial), initial.clone());
         configs.restart(self.members_at(image.base_zxid()));
         let committed = image.recovered().committed;
         for record in &image.records {
@@ -121,7 +121,7 @@ impl Oracle {
 
     /// S21: an applied record is on a quorum of disks; disks that were wiped or damaged after their
     /// acknowledgement are excused.
-    pub(super) fn check_durable(&self, images: &[(&Image, bool)], listed: &Membership) {
+    pub(super) fn check_durable(&self, images: &[(&Image, bool)], initial: &Membership) {
         let Some((zxid, chain)) = self.ledger.last() else {
             return;
         };
@@ -129,13 +129,13 @@ impl Oracle {
         let holding = disks.filter(|(_, (image, lost))| *lost || image.holds(*zxid, *chain));
         let holding: ServerSet = holding.map(|(id, _)| id).collect();
         assert!(
-            self.rule(listed).is_quorum(holding),
+            self.rule(initial).is_quorum(holding),
             "{zxid:?} is applied and on the disks of {holding:?}"
         );
     }
 
     /// S22: every server that could be elected, under the configuration in its own log, holds the whole ledger.
-    pub(super) fn check_survival(&self, images: &[(&Image, bool)], listed: &Membership) {
+    pub(super) fn check_survival(&self, images: &[(&Image, bool)], initial: &Membership) {
         let Some((zxid, chain)) = self.ledger.last() else {
             return;
         };
@@ -150,7 +150,7 @@ impl Oracle {
         };
         let lacking = (1..).map(ServerId).take(images.len());
         for leader in lacking.filter(|id| !image_of(*id).holds(*zxid, *chain)) {
-            let rule = self.rule_of(image_of(leader), listed);
+            let rule = self.rule_of(image_of(leader), initial);
             let voters: Vec<ServerId> = rule.voters().iter().collect();
             // A bootstrap needs all voters, or a quorum of marked disks.
             let is_fresh = |id: &ServerId| image_of(*id).promise.standing == Standing::Fresh;

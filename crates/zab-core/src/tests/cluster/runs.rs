@@ -191,7 +191,7 @@ fn random_runs_with_observers_are_safe_and_converge() {
 fn random_runs_with_observer_masters_are_safe_and_converge() {
     let steps = usize::try_from(env_or("ZAB_STEPS", 1500)).unwrap();
     let first = env_or("ZAB_SEED", 0);
-    let mut fed = 0;
+    let mut relayed_observers = 0;
     for seed in first..first + env_or("ZAB_SEEDS", 60) {
         let mut setup = setup(seed);
         setup.observers = 1 + seed % 3;
@@ -200,9 +200,12 @@ fn random_runs_with_observer_masters_are_safe_and_converge() {
         setup.reconfigures = seed % 4 == 3;
         std::eprintln!("seed {seed}: {setup:?}");
         let world = run_with(setup, seed, steps);
-        fed += world.fed();
+        relayed_observers += world.relayed_observers();
     }
-    assert!(fed > 0, "some observers have a master at the end");
+    assert!(
+        relayed_observers > 0,
+        "some observers have a master at the end"
+    );
 }
 
 /// As above, with members that change at any time.
@@ -274,15 +277,15 @@ fn a_server_far_behind_catches_up_by_snapshot() {
     world.heal();
     converge(&mut world, "bootstrap");
     let leader = world.leader().unwrap();
-    let away = ServerId(if leader.0 == 1 { 2 } else { 1 });
-    world.crash_and_stay_down(away);
+    let lagging = ServerId(if leader.0 == 1 { 2 } else { 1 });
+    world.crash_and_stay_down(lagging);
     for _ in 0..50 {
         world.propose(leader, 30);
         world.run_until(Duration::from_millis(5), |_| false);
     }
-    world.start(away);
+    world.start(lagging);
     converge(&mut world, "return");
-    assert!(!world.snapshots_of(away).is_empty());
+    assert!(!world.snapshots_of(lagging).is_empty());
 }
 
 #[test]
@@ -388,7 +391,7 @@ fn wait(world: &mut World, millis: u64) {
 fn a_deposed_leader_confirms_no_sync() {
     let (mut world, old, a, b) = three_servers();
     for other in [a, b] {
-        world.cut_unaware(old, other);
+        world.break_half_open(old, other);
         world.block(old, other);
     }
     let is_replaced = world.run_until(Duration::from_millis(300), |world| {
@@ -415,9 +418,9 @@ fn a_deposed_leader_confirms_no_sync() {
 #[test]
 fn readmission_waits_for_a_partitioned_voter() {
     let (mut world, leader, wiped, candidate) = three_servers();
-    world.hold_disk(wiped);
+    world.pause_disk(wiped);
     for other in [candidate, wiped] {
-        world.cut_unaware(leader, other);
+        world.break_half_open(leader, other);
         world.block(leader, other);
     }
     let promised =
@@ -426,8 +429,8 @@ fn readmission_waits_for_a_partitioned_voter() {
     wait(&mut world, 1);
     world.crash_and_stay_down(wiped);
     world.wipe(wiped);
-    world.free_disk(wiped);
-    world.cut_unaware(candidate, wiped);
+    world.resume_disk(wiped);
+    world.break_half_open(candidate, wiped);
     world.unblock_all();
     world.block(leader, candidate);
     world.block(wiped, candidate);
@@ -453,13 +456,13 @@ fn a_record_of_an_earlier_epoch_is_not_committed_by_being_on_many_disks() {
     let [a, b, c] = [1, 2, 3].map(ServerId);
     for id in [a, b] {
         world.block(id, c);
-        world.hold_disk(id);
+        world.pause_disk(id);
         world.suggest(id, a);
     }
     wait(&mut world, 50);
     assert_eq!(world.summary(a).unwrap().phase, Phase::Synchronisation);
-    world.free_disk(a);
-    world.free_disk(b);
+    world.resume_disk(a);
+    world.resume_disk(b);
     world.heal();
     converge(&mut world, "healing");
 }
@@ -467,7 +470,7 @@ fn a_record_of_an_earlier_epoch_is_not_committed_by_being_on_many_disks() {
 #[test]
 fn a_leader_whose_disk_stalls_gives_way_to_one_that_can_write() {
     let (mut world, old, a, b) = three_servers();
-    world.hold_disk(old);
+    world.pause_disk(old);
     world.propose(old, 5);
     let is_replaced = world.run_until(Duration::from_secs(3), |world| {
         [a, b]
@@ -475,7 +478,7 @@ fn a_leader_whose_disk_stalls_gives_way_to_one_that_can_write() {
             .any(|id| matches!(world.role(*id), Role::Leading { .. }))
     });
     assert!(is_replaced, "{}", world.describe());
-    world.free_disk(old);
+    world.resume_disk(old);
     converge(&mut world, "the disk works again");
 }
 
@@ -490,16 +493,16 @@ fn a_snapshot_transfer_resumes_after_a_broken_link() {
     world.heal();
     converge(&mut world, "bootstrap");
     let leader = world.leader().unwrap();
-    let away = ServerId(if leader.0 == 1 { 2 } else { 1 });
-    world.crash_and_stay_down(away);
+    let lagging = ServerId(if leader.0 == 1 { 2 } else { 1 });
+    world.crash_and_stay_down(lagging);
     for _ in 0..50 {
         world.propose(leader, 30);
         wait(&mut world, 5);
     }
-    world.start(away);
+    world.start(lagging);
     let staged = |world: &World| world.counts.get("StageSnapshot").copied().unwrap_or(0);
     assert!(world.run_until(CONVERGE_TIMEOUT, |world| staged(world) >= 40));
-    world.cut_unaware(leader, away);
+    world.break_half_open(leader, lagging);
     converge(&mut world, "return");
     assert!(
         staged(&world) < 90,
@@ -511,11 +514,11 @@ fn a_snapshot_transfer_resumes_after_a_broken_link() {
 #[test]
 fn a_voter_that_promised_a_later_epoch_is_let_in_by_a_new_one() {
     let (mut world, leader, a, b) = three_servers();
-    world.cut_unaware(leader, a);
+    world.break_half_open(leader, a);
     world.block(leader, a);
     world.suggest(a, a);
     world.suggest(b, a);
-    world.cut_unaware(leader, b);
+    world.break_half_open(leader, b);
     world.suggest(b, a);
     wait(&mut world, 5);
     world.heal();

@@ -1,31 +1,32 @@
-//! The messages that a follower accepts in each stage. Any other message closes the link.
+//! The messages that a follower accepts in each stage. Any other message closes the link. `z(e, c)` is the zxid with epoch `e`
+//! and counter `c`.
 
 use super::*;
 use crate::message::{Notification, PeerState};
 use xxhash_rust::xxh3::xxh3_64;
 use zk_types::{Membership, SnapshotId, SnapshotMeta};
 
-const E: Epoch = Epoch(2);
+const EPOCH: Epoch = Epoch(2);
 
 /// A follower and its link to the leader.
 type Connected = (Machine, LinkId);
 
 /// Server 2 follows server 1, and has sent `FOLLOWERINFO`.
-fn informed() -> Connected {
+fn awaiting_epoch() -> Connected {
     let member = promise(1, Standing::Member);
     let mut machine = Machine::new(config(2, 3), recovered(&[z(1, 0), z(1, 1)], member));
     let link = machine.connect_to_leader();
     (machine, link)
 }
 
-fn planned() -> Connected {
-    let (mut machine, link) = informed();
-    machine.recv(link, Message::LeaderInfo { epoch: E });
+fn awaiting_sync() -> Connected {
+    let (mut machine, link) = awaiting_epoch();
+    machine.recv(link, Message::LeaderInfo { epoch: EPOCH });
     (machine, link)
 }
 
 fn synchronising() -> Connected {
-    let (mut machine, link) = planned();
+    let (mut machine, link) = awaiting_sync();
     machine.recv(link, Message::Diff);
     (machine, link)
 }
@@ -45,8 +46,8 @@ fn new_leader(epoch: Epoch, target: Zxid) -> Message {
 fn acknowledged() -> Connected {
     let (mut machine, link) = synchronising();
     machine.recv(link, proposal(0));
-    machine.take();
-    machine.recv(link, new_leader(E, z(2, 0)));
+    machine.take_outputs();
+    machine.recv(link, new_leader(EPOCH, z(2, 0)));
     assert_eq!(machine.messages(), [Message::Ack { zxid: z(2, 0) }]);
     (machine, link)
 }
@@ -92,7 +93,7 @@ fn the_first_message_must_be_a_valid_leaderinfo() {
     let above = Epoch(Epoch::MAX.0 + 1);
     let (id, meta) = snapshot(b"0123456789");
     assert_rejected(
-        informed(),
+        awaiting_epoch(),
         std::vec![
             Message::LeaderInfo { epoch: Epoch(0) },
             Message::LeaderInfo { epoch: above },
@@ -100,7 +101,7 @@ fn the_first_message_must_be_a_valid_leaderinfo() {
             Message::Trunc { to: z(1, 0) },
             Message::Snap { id, meta },
             proposal(0),
-            new_leader(E, z(1, 1)),
+            new_leader(EPOCH, z(1, 1)),
             Message::UpToDate { committed: z(1, 1) },
             Message::Ping {
                 round: 1,
@@ -110,7 +111,7 @@ fn the_first_message_must_be_a_valid_leaderinfo() {
             Message::Heartbeat { timeout_ms: 1 },
         ],
     );
-    let (machine, link) = informed();
+    let (machine, link) = awaiting_epoch();
     let last = Message::LeaderInfo { epoch: Epoch::MAX };
     assert_eq!(
         machine.close_reason(link, last),
@@ -135,7 +136,7 @@ fn only_a_new_promise_of_an_eligible_voter_counts() {
             machine.close_reason(link, stale),
             Some(CloseReason::StaleEpoch)
         );
-        machine.take();
+        machine.take_outputs();
         machine.recv(
             link,
             Message::LeaderInfo {
@@ -153,11 +154,11 @@ fn only_a_new_promise_of_an_eligible_voter_counts() {
 
 #[test]
 fn invalid_trunc_and_snap_messages_are_rejected() {
-    let (machine, link) = planned();
+    let (machine, link) = awaiting_sync();
     let (id, meta) = snapshot(b"0123456789");
     let snap = |id, meta| Message::Snap { id, meta };
     assert_eq!(machine.close_reason(link, snap(id, meta.clone())), None);
-    let with = |lasts: Vec<Zxid>, zxid: Zxid| {
+    let snap_with = |lasts: Vec<Zxid>, zxid: Zxid| {
         let encoded = postcard::to_allocvec(&lasts).unwrap();
         let segments = postcard::from_bytes(&encoded).unwrap();
         let meta = SnapshotMeta {
@@ -168,13 +169,13 @@ fn invalid_trunc_and_snap_messages_are_rejected() {
         snap(SnapshotId { zxid, ..id }, meta)
     };
     assert_rejected(
-        planned(),
+        awaiting_sync(),
         std::vec![
             Message::Trunc { to: z(1, 7) },
             Message::Trunc { to: z(1, 1) },
-            Message::LeaderInfo { epoch: E },
+            Message::LeaderInfo { epoch: EPOCH },
             proposal(0),
-            new_leader(E, z(1, 1)),
+            new_leader(EPOCH, z(1, 1)),
             snap(SnapshotId { bytes: 0, ..id }, meta.clone()),
             snap(
                 SnapshotId {
@@ -183,9 +184,9 @@ fn invalid_trunc_and_snap_messages_are_rejected() {
                 },
                 meta
             ),
-            with(std::vec![z(2, 3), z(2, 5)], z(2, 5)),
-            with(std::vec![z(2, 5)], z(2, 4)),
-            with(std::vec![z(3, 5)], z(3, 5)),
+            snap_with(std::vec![z(2, 3), z(2, 5)], z(2, 5)),
+            snap_with(std::vec![z(2, 5)], z(2, 4)),
+            snap_with(std::vec![z(3, 5)], z(3, 5)),
         ],
     );
     assert_eq!(
@@ -213,7 +214,7 @@ fn records_follow_each_other_and_newleader_names_the_last_of_them() {
                 record: record(Chain(77), z(2, 1))
             },
             new_leader(Epoch(3), z(2, 0)),
-            new_leader(E, z(2, 1)),
+            new_leader(EPOCH, z(2, 1)),
             Message::Diff,
             Message::Trunc { to: z(1, 1) },
             Message::Commit { zxid: z(2, 0) },
@@ -221,9 +222,9 @@ fn records_follow_each_other_and_newleader_names_the_last_of_them() {
         ],
     );
     assert_eq!(machine.close_reason(link, proposal(1)), None);
-    assert_eq!(machine.close_reason(link, new_leader(E, z(2, 0))), None);
+    assert_eq!(machine.close_reason(link, new_leader(EPOCH, z(2, 0))), None);
     // Without the epoch's marker the follower has no record of the epoch.
-    assert_rejected(synchronising(), std::vec![new_leader(E, z(1, 1))]);
+    assert_rejected(synchronising(), std::vec![new_leader(EPOCH, z(1, 1))]);
 }
 
 #[test]
@@ -238,7 +239,7 @@ fn uptodate_must_lie_between_the_marker_and_the_last_ack() {
             up_to_date(z(1, 1)),
             up_to_date(z(2, 1)),
             up_to_date(z(2, 9)),
-            new_leader(E, z(2, 1)),
+            new_leader(EPOCH, z(2, 1)),
             Message::App {
                 bytes: Bytes::from([1])
             },
@@ -277,15 +278,8 @@ fn a_follower_rejects_unknown_commits_and_unsolicited_replies() {
 }
 
 /// The offsets of the chunks that the server has requested.
-fn wants(machine: &mut Machine) -> Vec<u64> {
-    let offset = |message| {
-        if let Message::SnapWant { offset, .. } = message {
-            Some(offset)
-        } else {
-            None
-        }
-    };
-    machine.messages().into_iter().filter_map(offset).collect()
+fn requested_offsets(machine: &mut Machine) -> Vec<u64> {
+    select!(machine.messages(), Message::SnapWant { offset, .. } => offset)
 }
 
 fn chunk(id: SnapshotId, offset: u64, bytes: &[u8]) -> Message {
@@ -299,62 +293,62 @@ fn chunk(id: SnapshotId, offset: u64, bytes: &[u8]) -> Message {
 
 #[test]
 fn a_slow_disk_throttles_the_snapshot_download() {
-    let (mut machine, link) = planned();
+    let (mut machine, link) = awaiting_sync();
     let body = [7; 100];
     let (id, meta) = snapshot(&body);
-    machine.take();
+    machine.take_outputs();
     machine.recv(link, Message::Snap { id, meta });
-    let mut asked = wants(&mut machine);
+    let mut asked = requested_offsets(&mut machine);
     for at in 0..34 {
         assert!(asked.contains(&at), "{at} is asked for");
         machine.recv(link, chunk(id, at, &[7]));
-        asked.extend(wants(&mut machine));
+        asked.extend(requested_offsets(&mut machine));
     }
     assert_eq!(asked.len(), 34, "the disk has written nothing");
     machine.step(Input::Staged);
-    assert_eq!(wants(&mut machine), []);
+    assert_eq!(requested_offsets(&mut machine), []);
     machine.step(Input::Staged);
-    assert_eq!(wants(&mut machine), [34, 35]);
+    assert_eq!(requested_offsets(&mut machine), [34, 35]);
 }
 
 #[test]
 fn snapshot_chunks_are_prefetched_and_installed_when_complete() {
-    let (mut machine, link) = planned();
+    let (mut machine, link) = awaiting_sync();
     let body = b"0123456789abcdef0123";
     let (id, meta) = snapshot(body);
-    machine.take();
+    machine.take_outputs();
     machine.recv(link, Message::Snap { id, meta });
-    assert_eq!(wants(&mut machine), [0]);
+    assert_eq!(requested_offsets(&mut machine), [0]);
     let too_long = chunk(id, 0, b"0123456789abcdef01234");
     assert_rejected(
         (machine.clone(), link),
         std::vec![too_long, chunk(id, 4, &body[4..8])],
     );
     machine.recv(link, chunk(id, 0, &body[..4]));
-    assert_eq!(wants(&mut machine), [4, 8]);
+    assert_eq!(requested_offsets(&mut machine), [4, 8]);
     let beyond = chunk(id, 4, &[&body[4..], b"x"].concat());
     assert_rejected((machine.clone(), link), std::vec![beyond]);
     machine.recv(link, chunk(id, 4, &body[4..8]));
-    assert_eq!(wants(&mut machine), [12]);
+    assert_eq!(requested_offsets(&mut machine), [12]);
     // A short chunk leaves a gap, which is requested after the later chunks.
     machine.recv(link, chunk(id, 8, &body[8..10]));
-    assert_eq!(wants(&mut machine), []);
+    assert_eq!(requested_offsets(&mut machine), []);
     machine.recv(link, chunk(id, 12, &body[12..16]));
-    assert_eq!(wants(&mut machine), [10, 12]);
+    assert_eq!(requested_offsets(&mut machine), [10, 12]);
     machine.recv(link, chunk(id, 10, &body[10..18]));
-    machine.take();
+    machine.take_outputs();
     machine.recv(link, chunk(id, 12, &body[12..20]));
-    let [18] = wants(&mut machine)[..] else {
+    let [18] = requested_offsets(&mut machine)[..] else {
         panic!("expected a request for the rest");
     };
     machine.recv(link, chunk(id, 18, &body[18..]));
-    let Some(Output::Install { ticket, .. }) = machine.take().pop() else {
+    let Some(Output::Install { ticket, .. }) = machine.take_outputs().pop() else {
         panic!("expected an install");
     };
-    let mut left = machine.clone();
-    left.step(Input::Disconnected { link });
+    let mut disconnected = machine.clone();
+    disconnected.step(Input::Disconnected { link });
     let votes = |machine: &mut Machine| {
-        let voted = machine.take().into_iter().filter_map(|output| {
+        let voted = machine.take_outputs().into_iter().filter_map(|output| {
             if let Output::Notify { notification, .. } = output {
                 notification.vote.map(|vote| vote.zxid)
             } else {
@@ -363,12 +357,12 @@ fn snapshot_chunks_are_prefetched_and_installed_when_complete() {
         });
         voted.collect::<Vec<Zxid>>()
     };
-    assert_eq!(votes(&mut left), [], "no vote during an install");
-    left.step(Input::Installed {
+    assert_eq!(votes(&mut disconnected), [], "no vote during an install");
+    disconnected.step(Input::Installed {
         ticket,
         members: None,
     });
-    assert_eq!(votes(&mut left), [z(2, 5), z(2, 5)]);
+    assert_eq!(votes(&mut disconnected), [z(2, 5), z(2, 5)]);
     for (ended, last) in [
         (
             Input::Installed {
@@ -396,12 +390,12 @@ fn the_next_election_uses_the_members_of_an_installed_snapshot() {
         let member = promise(1, Standing::Member);
         let mut machine = Machine::new(config(me, 3), recovered(&[z(1, 0), z(1, 1)], member));
         let link = machine.connect_to_leader();
-        machine.recv(link, Message::LeaderInfo { epoch: E });
+        machine.recv(link, Message::LeaderInfo { epoch: EPOCH });
         let body = b"0123456789";
         let (id, meta) = snapshot(body);
         machine.recv(link, Message::Snap { id, meta });
         machine.recv(link, chunk(id, 0, body));
-        let Some(Output::Install { ticket, .. }) = machine.take().pop() else {
+        let Some(Output::Install { ticket, .. }) = machine.take_outputs().pop() else {
             panic!("expected an install");
         };
         machine.step(Input::Disconnected { link });
@@ -422,7 +416,7 @@ fn the_next_election_uses_the_members_of_an_installed_snapshot() {
 
 #[test]
 fn a_new_plan_is_rejected_while_old_chunks_are_outstanding() {
-    let (mut machine, link) = planned();
+    let (mut machine, link) = awaiting_sync();
     let body = b"0123456789abcdef";
     let (id, meta) = snapshot(body);
     let snap = Message::Snap { id, meta };

@@ -1,11 +1,12 @@
-//! The messages that a leader accepts from learners, and which learners count.
+//! The messages that a leader accepts from learners, and which learners count. A *promise* is an accepted epoch, with the voter
+//! state that `standing.rs` explains. `z(e, c)` is the zxid with epoch `e` and counter `c`.
 
 use super::*;
 use crate::interface::Role;
 use core::num::NonZeroUsize;
 use zk_types::{Membership, SnapshotId, SnapshotMeta};
 
-pub(super) const E: Epoch = Epoch(2);
+pub(super) const EPOCH: Epoch = Epoch(2);
 
 pub(super) fn link(peer: u64) -> LinkId {
     LinkId(1000 + peer)
@@ -17,7 +18,7 @@ pub(super) fn connect(machine: &mut Machine, peer: u64) {
     machine.step(Input::Connected { link, peer });
 }
 
-pub(super) fn inform(machine: &mut Machine, peer: u64, promise: Promise) {
+pub(super) fn send_info(machine: &mut Machine, peer: u64, promise: Promise) {
     connect(machine, peer);
     let Promise { accepted, standing } = promise;
     machine.recv(link(peer), Message::FollowerInfo { accepted, standing });
@@ -34,7 +35,7 @@ fn ack_epoch(zxids: &[Zxid], counted: bool) -> Message {
 }
 
 /// Server 1 has been elected among `voters` voters, and none has connected yet.
-pub(super) fn choosing(voters: u64) -> Machine {
+pub(super) fn elected(voters: u64) -> Machine {
     let member = promise(1, Standing::Member);
     let mut machine = Machine::new(config(1, voters), recovered(&[z(1, 0), z(1, 1)], member));
     machine.suggest(1);
@@ -43,28 +44,28 @@ pub(super) fn choosing(voters: u64) -> Machine {
 
 /// A quorum has been sent the epoch.
 fn collecting(voters: u64) -> Machine {
-    let mut machine = choosing(voters);
+    let mut machine = elected(voters);
     for peer in 2..=voters / 2 + 1 {
-        inform(&mut machine, peer, promise(1, Standing::Member));
+        send_info(&mut machine, peer, promise(1, Standing::Member));
     }
     assert!(
         machine
             .messages()
-            .contains(&Message::LeaderInfo { epoch: E })
+            .contains(&Message::LeaderInfo { epoch: EPOCH })
     );
     machine
 }
 
-pub(super) fn synchronise(machine: &mut Machine, peer: u64) {
+pub(super) fn send_ack_epoch(machine: &mut Machine, peer: u64) {
     machine.recv(link(peer), ack_epoch(&[z(1, 0), z(1, 1)], true));
 }
 
 pub(super) fn leading() -> Machine {
     let mut machine = collecting(3);
-    synchronise(&mut machine, 2);
+    send_ack_epoch(&mut machine, 2);
     machine.recv(link(2), Message::Ack { zxid: z(2, 0) });
-    let role = Output::Role(Role::Leading { epoch: E });
-    let outputs = std::format!("{:?}", machine.take());
+    let role = Output::Role(Role::Leading { epoch: EPOCH });
+    let outputs = std::format!("{:?}", machine.take_outputs());
     assert!(outputs.contains(&std::format!("{role:?}")), "{outputs}");
     machine
 }
@@ -85,7 +86,7 @@ fn duplicate_and_premature_learner_messages_are_rejected() {
     let Some(Message::Ping { round, .. }) = machine.messages().pop() else {
         panic!("expected a ping");
     };
-    let (accepted, standing) = (E, Standing::Member);
+    let (accepted, standing) = (EPOCH, Standing::Member);
     assert_rejected(
         &machine,
         2,
@@ -131,7 +132,7 @@ fn requests_before_uptodate_are_rejected() {
                     standing: Standing::Member,
                 },
             ),
-            _ => synchronise(&mut machine, 3),
+            _ => send_ack_epoch(&mut machine, 3),
         }
         let bytes = Bytes::from([1]);
         assert_rejected(
@@ -144,7 +145,7 @@ fn requests_before_uptodate_are_rejected() {
                 Message::Readmitted,
             ],
         );
-        machine.take();
+        machine.take_outputs();
         machine.step(Input::ToLearner {
             to: ServerId(3),
             bytes: Bytes::from([1]),
@@ -163,8 +164,8 @@ fn a_learner_with_a_later_promise_forces_a_new_epoch() {
     let machine = leading();
     let sent = |accepted: u32| {
         let mut copy = machine.clone();
-        inform(&mut copy, 3, promise(accepted, Standing::Member));
-        let outputs = copy.take();
+        send_info(&mut copy, 3, promise(accepted, Standing::Member));
+        let outputs = copy.take_outputs();
         let is_sent = outputs.iter().any(|output| {
             matches!(output, Output::Send { link: l, message: Message::LeaderInfo { .. } } if *l == link(3))
         });
@@ -176,7 +177,7 @@ fn a_learner_with_a_later_promise_forces_a_new_epoch() {
     // The leader steps down only once its term has lasted `sync_limit`.
     let mut again = locked_out.clone();
     again.wait(TICK);
-    inform(&mut again, 3, promise(3, Standing::Member));
+    send_info(&mut again, 3, promise(3, Standing::Member));
     for machine in [&mut locked_out, &mut again] {
         machine.now = Instant::from_millis(1000 + 499);
         machine.step(Input::Timeout);
@@ -191,21 +192,21 @@ fn a_learner_with_a_later_promise_forces_a_new_epoch() {
 fn one_false_promise_does_not_exhaust_the_epochs() {
     let mut machine = leading();
     // Server 9 is not a member.
-    inform(&mut machine, 9, promise(Epoch::MAX.0 - 1, Standing::Member));
+    send_info(&mut machine, 9, promise(Epoch::MAX.0 - 1, Standing::Member));
     machine.wait(TICK * 5);
     machine.step(Input::Timeout);
     assert_eq!(machine.zab.summary().role, Role::Looking);
     machine.suggest(1);
-    machine.take();
-    inform(&mut machine, 2, promise(2, Standing::Member));
+    machine.take_outputs();
+    send_info(&mut machine, 2, promise(2, Standing::Member));
     let sent = machine.messages();
     assert!(
-        matches!(&sent[..], [Message::LeaderInfo { epoch }] if (E.0 + 1..1 << 21).contains(&epoch.0)),
+        matches!(&sent[..], [Message::LeaderInfo { epoch }] if (EPOCH.0 + 1..1 << 21).contains(&epoch.0)),
         "{sent:?}"
     );
 }
 
-/// A follower feeds the observer 4, which gets a vote while the voter 3 is down.
+/// Observer 4, which is connected to an observer master, is promoted while voter 3 is down.
 #[test]
 fn a_promoted_observer_gets_time_to_connect_to_the_leader() {
     let mut machine = leading();
@@ -216,25 +217,19 @@ fn a_promoted_observer_gets_time_to_connect_to_the_leader() {
     machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
     // The leader checks its quorum twice per tick.
     let advance = |machine: &mut Machine| {
-        machine.take();
+        machine.take_outputs();
         machine.wait(TICK / 2);
         machine.step(Input::Timeout);
-        let asked = machine.messages().into_iter().find_map(|message| {
-            if let Message::Ping { round, .. } = message {
-                Some(round)
-            } else {
-                None
-            }
-        });
-        if let Some(round) = asked {
+        let pings = select!(machine.messages(), Message::Ping { round, .. } => round);
+        if let Some(&round) = pings.first() {
             machine.recv(link(2), Message::Pong { round });
         }
         matches!(machine.zab.summary().role, Role::Leading { .. })
     };
     assert!(advance(&mut machine));
-    let mut alone = machine.clone();
+    let mut without_new_voter = machine.clone();
 
-    inform(&mut machine, 4, promise(2, Standing::Member));
+    send_info(&mut machine, 4, promise(2, Standing::Member));
     let history = [z(1, 0), z(1, 1), z(2, 0)];
     machine.recv(link(4), ack_epoch(&history, false));
     machine.recv(link(4), Message::Ack { zxid: z(2, 1) });
@@ -242,18 +237,18 @@ fn a_promoted_observer_gets_time_to_connect_to_the_leader() {
     assert!(advance(&mut machine));
 
     // Without the new voter nothing can be committed, and clients must not wait for ever.
-    assert!((0..8).all(|_| advance(&mut alone)));
-    assert!(!advance(&mut alone));
+    assert!((0..8).all(|_| advance(&mut without_new_voter)));
+    assert!(!advance(&mut without_new_voter));
 }
 
 #[test]
 fn before_the_epoch_is_established_only_a_counted_voter_ends_it_by_a_later_promise() {
     for (standing, ends) in [(Standing::Member, true), (Standing::Amnesiac, false)] {
         let mut machine = collecting(5);
-        inform(&mut machine, 5, promise(9, standing));
+        send_info(&mut machine, 5, promise(9, standing));
         let still_prepares = matches!(
             machine.zab.summary().role,
-            Role::LeadingPrepare { epoch: Some(E) }
+            Role::LeadingPrepare { epoch: Some(EPOCH) }
         );
         assert_eq!(still_prepares, !ends, "{standing:?}");
     }
@@ -268,8 +263,8 @@ fn the_leader_counts_only_new_promises_of_members() {
         (Standing::Damaged, true, false),
     ] {
         let mut machine = collecting(3);
-        inform(&mut machine, 3, promise(1, standing));
-        machine.take();
+        send_info(&mut machine, 3, promise(1, standing));
+        machine.take_outputs();
         machine.recv(link(3), ack_epoch(&[z(1, 0), z(1, 1)], counted));
         let begins = machine.zab.summary().last == z(2, 0);
         assert_eq!(begins, suffices, "{standing:?}, {counted}");
@@ -279,10 +274,10 @@ fn the_leader_counts_only_new_promises_of_members() {
 #[test]
 fn damaged_voters_do_not_count_as_support() {
     // Of five voters two support the candidate; without a third that counts it gives up.
-    let mut machine = choosing(5);
+    let mut machine = elected(5);
     connect(&mut machine, 2);
     for peer in [3, 4, 5] {
-        inform(&mut machine, peer, promise(1, Standing::Damaged));
+        send_info(&mut machine, peer, promise(1, Standing::Damaged));
     }
     machine.step(Input::Disconnected { link: link(3) });
     assert_eq!(machine.zab.summary().role, Role::Looking);
@@ -307,7 +302,7 @@ fn snapshot() -> (SnapshotId, SnapshotMeta) {
 }
 
 /// A leader that has offered its snapshot to server 3, which is empty.
-pub(super) fn offering() -> Machine {
+pub(super) fn offering_snapshot() -> Machine {
     let config = Settings {
         window_bytes_max: 200,
         ..config(1, 3)
@@ -320,11 +315,11 @@ pub(super) fn offering() -> Machine {
     };
     let mut machine = Machine::new(config, before);
     machine.suggest(1);
-    inform(&mut machine, 2, promise(1, Standing::Member));
+    send_info(&mut machine, 2, promise(1, Standing::Member));
     machine.recv(link(2), ack_epoch(&[z(1, 0), z(1, 1)], true));
     machine.recv(link(2), Message::Ack { zxid: z(2, 0) });
-    inform(&mut machine, 3, promise(1, Standing::Member));
-    machine.take();
+    send_info(&mut machine, 3, promise(1, Standing::Member));
+    machine.take_outputs();
     machine.recv(link(3), ack_epoch(&[], true));
     let (id, meta) = snapshot();
     assert_eq!(machine.messages(), [Message::Snap { id, meta }]);
@@ -334,16 +329,16 @@ pub(super) fn offering() -> Machine {
 #[test]
 fn a_follower_that_catches_up_does_not_cancel_the_new_epoch_for_a_locked_out_observer() {
     let mut machine = leading();
-    inform(&mut machine, 4, promise(9, Standing::Member));
-    inform(&mut machine, 3, promise(1, Standing::Member));
-    synchronise(&mut machine, 3);
+    send_info(&mut machine, 4, promise(9, Standing::Member));
+    send_info(&mut machine, 3, promise(1, Standing::Member));
+    send_ack_epoch(&mut machine, 3);
     machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
     assert!(machine.zab.cx.timers.is_set(crate::timers::Timer::Renew));
 }
 
 #[test]
 fn observers_queue_for_snapshots_but_voters_do_not() {
-    let mut machine = offering();
+    let mut machine = offering_snapshot();
     machine.zab.cx.settings.observer_snapshots_max = NonZeroUsize::MIN;
     let offered = |machine: &mut Machine| -> Vec<LinkId> {
         let to = |output| {
@@ -353,23 +348,23 @@ fn observers_queue_for_snapshots_but_voters_do_not() {
                 None
             }
         };
-        machine.take().into_iter().filter_map(to).collect()
+        machine.take_outputs().into_iter().filter_map(to).collect()
     };
-    let come = |machine: &mut Machine, peer| {
-        inform(machine, peer, promise(1, Standing::Member));
+    let join_empty = |machine: &mut Machine, peer| {
+        send_info(machine, peer, promise(1, Standing::Member));
         machine.recv(link(peer), ack_epoch(&[], false));
     };
     for peer in [4, 5, 6] {
-        come(&mut machine, peer);
+        join_empty(&mut machine, peer);
     }
     assert_eq!(offered(&mut machine), [link(4)]);
     machine.step(Input::Disconnected { link: link(3) });
-    come(&mut machine, 3);
+    join_empty(&mut machine, 3);
     assert_eq!(offered(&mut machine), [link(3)]);
 
     // A newcomer does not overtake the queue.
     machine.step(Input::Disconnected { link: link(4) });
-    come(&mut machine, 7);
+    join_empty(&mut machine, 7);
     assert_eq!(offered(&mut machine), []);
     machine.wait(TICK / 2);
     machine.step(Input::Timeout);
@@ -378,21 +373,15 @@ fn observers_queue_for_snapshots_but_voters_do_not() {
 
 #[test]
 fn chunk_requests_are_limited_in_range_and_number() {
-    let mut machine = offering();
+    let mut machine = offering_snapshot();
     let (id, _) = snapshot();
     let other = SnapshotId { checksum: 8, ..id };
     let want = |id, offset| Message::SnapWant { id, offset };
     assert_rejected(&machine, 3, std::vec![want(other, 0), want(id, 40)]);
     machine.recv(link(3), want(id, 0));
     machine.recv(link(3), want(id, 30));
-    let length = |output| {
-        if let Output::ReadSnapshot { bytes_max, .. } = output {
-            Some(bytes_max)
-        } else {
-            None
-        }
-    };
-    let lengths: Vec<u32> = machine.take().into_iter().filter_map(length).collect();
+    let lengths =
+        select!(machine.take_outputs(), Output::ReadSnapshot { bytes_max, .. } => bytes_max);
     assert_eq!(lengths, [16, 10]);
     assert_rejected(&machine, 3, std::vec![want(id, 16)]);
 }
@@ -408,27 +397,27 @@ fn a_snapshot_that_a_learner_could_not_install_is_offered_no_more() {
         let messages = machine.messages();
         messages.iter().any(|m| matches!(m, Message::Snap { .. }))
     };
-    let mut failed = offering();
+    let mut failed = offering_snapshot();
     failed.recv(link(3), done(&[], Zxid::ZERO));
     assert!(!is_offered(&mut failed));
-    let mut installed = offering();
+    let mut installed = offering_snapshot();
     installed.recv(link(3), done(&[z(1, 0), z(1, 1)], z(1, 1)));
     connect(&mut installed, 3);
     installed.recv(
         link(3),
         Message::FollowerInfo {
-            accepted: E,
+            accepted: EPOCH,
             standing: Standing::Member,
         },
     );
-    installed.take();
+    installed.take_outputs();
     installed.recv(link(3), ack_epoch(&[], false));
     assert!(is_offered(&mut installed));
 }
 
 #[test]
 fn records_after_a_snapshot_in_transfer_are_pinned_until_the_term_ends() {
-    let mut machine = offering();
+    let mut machine = offering_snapshot();
     for counter in 1..=3 {
         let payload = Bytes::from([1]);
         machine.step(Input::Propose { payload });

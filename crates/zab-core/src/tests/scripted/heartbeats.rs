@@ -1,7 +1,7 @@
 //! Failure detection: followers leave a silent leader, and a leader steps down if it is isolated or its disk stalls.
 
 use super::at_follower::{following, proposal};
-use super::at_leader::{E, connect, link, synchronise};
+use super::at_leader::{EPOCH, connect, link, send_ack_epoch};
 use super::*;
 use crate::interface::Role;
 use crate::io::Note;
@@ -29,7 +29,7 @@ fn has_noted(machine: &Machine, wanted: &Note) -> bool {
     machine.outputs.iter().any(is_it)
 }
 
-fn has_asked(machine: &Machine) -> bool {
+fn polled_voters(machine: &Machine) -> bool {
     let asks = |output: &Output| matches!(output, Output::Notify { .. });
     machine.outputs.iter().any(asks)
 }
@@ -59,7 +59,7 @@ fn receive_vote(
 /// Server 2 of three has just had a heartbeat from server 1.
 fn follower() -> (Machine, LinkId) {
     let (mut machine, link) = following();
-    machine.take();
+    machine.take_outputs();
     machine.recv(link, HEARTBEAT);
     assert_eq!(machine.messages(), [Message::HeartbeatAck]);
     (machine, link)
@@ -69,11 +69,11 @@ fn follower() -> (Machine, LinkId) {
 fn a_follower_asks_after_the_timeout_and_leaves_only_with_a_quorum() {
     let (mut machine, _) = follower();
     receive_vote(&mut machine, PeerState::Looking, None, Standing::Member);
-    machine.take();
+    machine.take_outputs();
     advance(&mut machine, TIMEOUT - Duration::from_millis(1));
-    assert!(!has_asked(&machine));
+    assert!(!polled_voters(&machine));
     advance(&mut machine, Duration::from_millis(1));
-    assert!(has_asked(&machine));
+    assert!(polled_voters(&machine));
     receive_vote(
         &mut machine,
         PeerState::Following,
@@ -101,13 +101,13 @@ fn pauses_and_long_messages_do_not_count_as_silence() {
     machine.wait(TIMEOUT * 2);
     machine.step(Input::Timeout);
     advance(&mut machine, TIMEOUT / 4);
-    assert!(!has_asked(&machine));
+    assert!(!polled_voters(&machine));
 
     let (mut machine, _) = follower();
     for _ in 0..4 {
         advance(&mut machine, TIMEOUT / 2);
         machine.step(Input::Receiving { link });
-        assert!(!has_asked(&machine));
+        assert!(!polled_voters(&machine));
         assert_eq!(machine.messages(), [Message::HeartbeatAck]);
     }
 }
@@ -117,9 +117,9 @@ fn a_leader_without_heartbeats_is_never_suspected() {
     let (mut withdrawn, link) = follower();
     withdrawn.recv(link, Message::Heartbeat { timeout_ms: 0 });
     for mut machine in [following().0, withdrawn] {
-        machine.take();
+        machine.take_outputs();
         advance(&mut machine, TIMEOUT * 2);
-        assert!(serves(&machine) && !has_asked(&machine));
+        assert!(serves(&machine) && !polled_voters(&machine));
     }
 }
 
@@ -130,7 +130,7 @@ fn join(machine: &mut Machine, peer: u64, reads_heartbeats: bool) {
     }
     let (accepted, standing) = (Epoch(1), Standing::Member);
     machine.recv(link(peer), Message::FollowerInfo { accepted, standing });
-    synchronise(machine, peer);
+    send_ack_epoch(machine, peer);
     machine.recv(link(peer), Message::Ack { zxid: z(2, 0) });
 }
 
@@ -147,7 +147,7 @@ fn leader(voters: u64) -> Machine {
     let mut machine = Machine::new(settings, disk);
     machine.suggest(1);
     join(&mut machine, 2, true);
-    assert_eq!(machine.zab.summary().role, Role::Leading { epoch: E });
+    assert_eq!(machine.zab.summary().role, Role::Leading { epoch: EPOCH });
     assert!(machine.messages().contains(&HEARTBEAT));
     machine
 }
@@ -179,7 +179,7 @@ fn an_older_learner_gets_no_heartbeat_and_restores_the_sync_limit() {
     advance(&mut machine, TIMEOUT * 10);
     assert!(serves(&machine));
     let mut heartbeats = Vec::new();
-    for output in machine.take() {
+    for output in machine.take_outputs() {
         if let Output::Send { link, message } = output
             && let Message::Heartbeat { timeout_ms } = message
         {

@@ -1,12 +1,13 @@
-//! Observer masters: how followers feed observers, and when the leader takes over.
+//! Observer masters: how followers *feed* (replicate to) observers, and when the leader takes over. A master sends records in
+//! batched rounds, with a pause after each.
 
 use super::at_follower::proposal;
-use super::at_leader::{connect, inform, leading, link};
+use super::at_leader::{connect, leading, link, send_info};
 use super::*;
 use crate::timers::Timer;
 use zk_types::Membership;
 
-const E: Epoch = Epoch(2);
+const EPOCH: Epoch = Epoch(2);
 const MEMBER: Promise = Promise {
     accepted: Epoch(1),
     standing: Standing::Member,
@@ -42,17 +43,23 @@ fn follow(mut machine: Machine) -> Machine {
     machine.suggest(1);
     let (link, peer) = (LEADER, ServerId(1));
     machine.step(Input::Connected { link, peer });
-    machine.recv(LEADER, Message::LeaderInfo { epoch: E });
+    machine.recv(LEADER, Message::LeaderInfo { epoch: EPOCH });
     machine.recv(LEADER, Message::Diff);
     machine.recv(LEADER, proposal(0));
     let target = z(2, 0);
-    machine.recv(LEADER, Message::NewLeader { epoch: E, target });
+    machine.recv(
+        LEADER,
+        Message::NewLeader {
+            epoch: EPOCH,
+            target,
+        },
+    );
     machine.recv(LEADER, Message::UpToDate { committed: target });
-    machine.take();
+    machine.take_outputs();
     machine
 }
 
-fn position(zxids: &[Zxid]) -> Message {
+fn ack_epoch(zxids: &[Zxid]) -> Message {
     let last = zxids.last().copied().unwrap_or(Zxid::ZERO);
     Message::AckEpoch {
         segments: segments_of(zxids),
@@ -70,8 +77,8 @@ fn feeding() -> Machine {
 
 fn feed(mut machine: Machine) -> Machine {
     machine.step(Input::FeedObservers);
-    inform(&mut machine, 4, MEMBER);
-    machine.recv(link(4), position(&[z(1, 0), z(1, 1)]));
+    send_info(&mut machine, 4, MEMBER);
+    machine.recv(link(4), ack_epoch(&[z(1, 0), z(1, 1)]));
     machine.recv(link(4), Message::Ack { zxid: z(2, 0) });
     let messages = sent(&mut machine, link(4));
     let committed = z(2, 0);
@@ -80,36 +87,29 @@ fn feed(mut machine: Machine) -> Machine {
 }
 
 pub(super) fn sent(machine: &mut Machine, over: LinkId) -> Vec<Message> {
-    let sent = machine.take().into_iter().filter_map(|output| {
-        if let Output::Send { link, message } = output
-            && link == over
-        {
-            Some(message)
-        } else {
-            None
-        }
-    });
-    sent.collect()
+    let mut outputs = machine.take_outputs();
+    outputs.retain(|output| matches!(output, Output::Send { link, .. } if *link == over));
+    select!(outputs, Output::Send { message, .. } => message)
 }
 
 #[test]
 fn observers_wait_until_the_leader_agrees() {
     let mut machine = following();
-    inform(&mut machine, 4, MEMBER);
+    send_info(&mut machine, 4, MEMBER);
     assert_eq!(machine.messages(), []);
     machine.step(Input::FeedObservers);
-    let messages = [Message::LeaderInfo { epoch: E }];
+    let messages = [Message::LeaderInfo { epoch: EPOCH }];
     assert_eq!(sent(&mut machine, link(4)), messages);
 }
 
 #[test]
 fn followers_share_the_observers_that_wait_after_an_election() {
     let mut machine = following_with_two_observers();
-    inform(&mut machine, 4, MEMBER);
-    inform(&mut machine, 5, MEMBER);
-    machine.take();
+    send_info(&mut machine, 4, MEMBER);
+    send_info(&mut machine, 5, MEMBER);
+    machine.take_outputs();
     machine.step(Input::FeedObservers);
-    let messages = [Message::LeaderInfo { epoch: E }];
+    let messages = [Message::LeaderInfo { epoch: EPOCH }];
     assert_eq!(sent(&mut machine.clone(), link(4)), messages);
     assert_eq!(sent(&mut machine, link(5)), [], "it is for server 3");
     machine.wait(TICK / 8);
@@ -158,7 +158,7 @@ fn commit(machine: &mut Machine, counter: u32) -> Message {
 fn pausing() -> Machine {
     let mut machine = feeding();
     commit(&mut machine, 1);
-    machine.take();
+    machine.take_outputs();
     machine
 }
 
@@ -224,13 +224,13 @@ fn an_observer_with_a_full_backlog_is_sent_more_when_it_acknowledges() {
 fn an_observer_that_knows_more_than_its_master_waits() {
     let mut machine = following();
     machine.step(Input::FeedObservers);
-    inform(&mut machine, 4, MEMBER);
-    machine.take();
-    machine.recv(link(4), position(&[z(1, 0), z(1, 1), z(2, 0), z(2, 1)]));
+    send_info(&mut machine, 4, MEMBER);
+    machine.take_outputs();
+    machine.recv(link(4), ack_epoch(&[z(1, 0), z(1, 1), z(2, 0), z(2, 1)]));
     machine.recv(LEADER, proposal(1));
     assert_eq!(sent(&mut machine, link(4)), []);
     machine.recv(LEADER, Message::Commit { zxid: z(2, 1) });
-    let (epoch, target) = (E, z(2, 1));
+    let (epoch, target) = (EPOCH, z(2, 1));
     let plan = [Message::Diff, Message::NewLeader { epoch, target }];
     assert_eq!(sent(&mut machine, link(4)), plan);
 }
@@ -242,7 +242,7 @@ fn a_sync_of_an_observer_is_answered_by_the_leader() {
     assert_eq!(sent(&mut machine, LEADER), [Message::Sync { serial: 1 }]);
     machine.recv(LEADER, proposal(1));
     machine.recv(LEADER, Message::Commit { zxid: z(2, 1) });
-    machine.take();
+    machine.take_outputs();
     machine.recv(LEADER, Message::SyncDone { serial: 1 });
     let done = [Message::SyncDone { serial: 7 }];
     assert_eq!(sent(&mut machine, link(4)), done);
@@ -279,12 +279,15 @@ fn a_silent_observer_is_dropped_and_voters_are_sent_away() {
 fn a_leader_accepts_an_observer_that_found_no_master_for_a_tick() {
     let mut machine = leading();
     machine.zab.cx.settings.observer_masters = true;
-    inform(&mut machine, 4, MEMBER);
+    send_info(&mut machine, 4, MEMBER);
     assert_eq!(machine.messages(), []);
     for _ in 0..3 {
         machine.wait(TICK / 2);
         machine.step(Input::Timeout);
     }
     let messages = sent(&mut machine, link(4));
-    assert_eq!(messages.first(), Some(&Message::LeaderInfo { epoch: E }));
+    assert_eq!(
+        messages.first(),
+        Some(&Message::LeaderInfo { epoch: EPOCH })
+    );
 }

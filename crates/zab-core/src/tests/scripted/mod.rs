@@ -15,6 +15,7 @@ use crate::io::{Input, Output};
 use crate::message::Message;
 use crate::quorum::QuorumRule;
 use crate::settings::{Ensemble, Settings};
+use crate::tests::select;
 use crate::zab::Zab;
 use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
@@ -139,6 +140,7 @@ impl Machine {
         self.step(Input::Message { link, message });
     }
 
+    /// Makes the server act as if it had elected `leader`.
     fn suggest(&mut self, leader: u64) {
         let leader = ServerId(leader);
         self.step(Input::Suggest { leader });
@@ -190,37 +192,23 @@ impl Machine {
         write(&self.outputs.remove(at))
     }
 
-    fn take(&mut self) -> Vec<Output> {
+    fn take_outputs(&mut self) -> Vec<Output> {
         core::mem::take(&mut self.outputs)
     }
 
     /// Consumes all outputs, and returns the messages among them.
     fn messages(&mut self) -> Vec<Message> {
-        let sent = self.take().into_iter().filter_map(|output| {
-            if let Output::Send { message, .. } = output {
-                Some(message)
-            } else {
-                None
-            }
-        });
-        sent.collect()
+        select!(self.take_outputs(), Output::Send { message, .. } => message)
     }
 
     fn closed(&mut self) -> Vec<(LinkId, CloseReason)> {
-        let closed = self.take().into_iter().filter_map(|output| {
-            if let Output::Close { link, why } = output {
-                Some((link, why))
-            } else {
-                None
-            }
-        });
-        closed.collect()
+        select!(self.take_outputs(), Output::Close { link, why } => (link, why))
     }
 
     /// Delivers `message` to a copy of the server, and returns the reason if that closes the link.
     fn close_reason(&self, link: LinkId, message: Message) -> Option<CloseReason> {
         let mut copy = self.clone();
-        copy.take();
+        copy.take_outputs();
         copy.recv(link, message);
         let closed = copy.closed();
         closed.iter().find(|(l, _)| *l == link).map(|(_, why)| *why)

@@ -1,6 +1,6 @@
 //! Observers: how they find a leader, and what it sends them.
 
-use super::at_leader::{E, connect, inform, leading, link};
+use super::at_leader::{EPOCH, connect, leading, link, send_info};
 use super::masters::sent;
 use super::*;
 use crate::interface::{DiskMark, Role};
@@ -16,14 +16,8 @@ const FRESH: Promise = Promise {
 /// Server 4, an observer of three voters, with the links that it dialled.
 fn seeking() -> (Machine, Vec<LinkId>) {
     let mut machine = Machine::new(config(4, 3), recovered(&[], FRESH));
-    let dialled = machine.take().into_iter().filter_map(|output| {
-        if let Output::Dial { link, peer } = output {
-            Some((link, peer))
-        } else {
-            None
-        }
-    });
-    let (links, peers): (Vec<LinkId>, Vec<ServerId>) = dialled.unzip();
+    let dialled = select!(machine.take_outputs(), Output::Dial { link, peer } => (link, peer));
+    let (links, peers): (Vec<LinkId>, Vec<ServerId>) = dialled.into_iter().unzip();
     assert_eq!(peers, [1, 2, 3].map(ServerId));
     for (link, peer) in links.iter().copied().zip(peers) {
         machine.step(Input::Connected { link, peer });
@@ -40,8 +34,8 @@ fn an_observer_asks_all_voters_and_follows_the_one_that_leads() {
     };
     assert_eq!(machine.messages(), std::vec![info; 3]);
     machine.step(Input::Disconnected { link: links[0] });
-    machine.recv(links[1], Message::LeaderInfo { epoch: E });
-    let outputs = machine.take();
+    machine.recv(links[1], Message::LeaderInfo { epoch: EPOCH });
+    let outputs = machine.take_outputs();
     let closed =
         |output: &Output| matches!(output, Output::Close { link, .. } if *link == links[2]);
     assert!(outputs.iter().any(closed), "{outputs:?}");
@@ -56,14 +50,14 @@ fn an_observer_asks_all_voters_and_follows_the_one_that_leads() {
 #[test]
 fn an_observer_without_a_leader_redials_and_never_votes() {
     let (mut machine, links) = seeking();
-    machine.take();
+    machine.take_outputs();
     for link in links {
         machine.step(Input::Disconnected { link });
     }
     machine.wait(TICK);
     machine.step(Input::Timeout);
     let dials = |output: &Output| matches!(output, Output::Dial { .. });
-    let outputs = machine.take();
+    let outputs = machine.take_outputs();
     assert_eq!(outputs.iter().filter(|output| dials(output)).count(), 3);
     assert_eq!(outputs.len(), 3, "{outputs:?}");
 }
@@ -116,29 +110,22 @@ fn ack_epoch() -> Message {
 }
 
 fn zxids(messages: &[Message]) -> Vec<Zxid> {
-    let zxid = |message: &Message| {
-        if let Message::Proposal { record } = message {
-            Some(record.zxid)
-        } else {
-            None
-        }
-    };
-    messages.iter().filter_map(zxid).collect()
+    select!(messages, Message::Proposal { record } => record.zxid)
 }
 
 #[test]
 fn an_observer_is_sent_what_is_committed_and_commits_nothing() {
     let mut machine = leading();
-    inform(&mut machine, 4, FRESH);
+    send_info(&mut machine, 4, FRESH);
     assert_eq!(
         sent(&mut machine, link(4)),
-        [Message::LeaderInfo { epoch: E }]
+        [Message::LeaderInfo { epoch: EPOCH }]
     );
     machine.recv(link(4), ack_epoch());
     let plan = [z(1, 0), z(1, 1), z(2, 0)];
     assert_eq!(zxids(&sent(&mut machine, link(4))), plan);
     machine.recv(link(4), Message::Ack { zxid: z(2, 0) });
-    machine.take();
+    machine.take_outputs();
     let payload = Bytes::from([1]);
     machine.step(Input::Propose { payload });
     assert_eq!(sent(&mut machine, link(4)), [], "it is not committed");
@@ -153,7 +140,7 @@ fn an_observer_is_sent_what_is_committed_and_commits_nothing() {
 #[test]
 fn an_amnesiac_observer_is_readmitted_without_waiting_for_voters() {
     let mut machine = leading();
-    inform(&mut machine, 4, promise(0, Standing::Amnesiac));
+    send_info(&mut machine, 4, promise(0, Standing::Amnesiac));
     machine.recv(link(4), ack_epoch());
     machine.recv(link(4), Message::Ack { zxid: z(2, 0) });
     machine.wait(TICK);
@@ -172,17 +159,10 @@ fn observers_make_no_quorum() {
         machine.recv(link(peer), Message::FollowerInfo { accepted, standing });
     }
     assert_eq!(machine.messages(), [], "no epoch is chosen");
-    inform(&mut machine, 2, member);
-    let messages = machine.take();
-    let messages = messages.iter().filter_map(|output| {
-        if let Output::Send { link, .. } = output {
-            Some(*link)
-        } else {
-            None
-        }
-    });
+    send_info(&mut machine, 2, member);
+    let recipients = select!(machine.take_outputs(), Output::Send { link, .. } => link);
     assert!(
-        messages.eq([link(2)]),
+        recipients == [link(2)],
         "observers get the epoch only once it is established"
     );
 }

@@ -1,6 +1,6 @@
 //! Role transitions: dialling and leaving a leader, losing support, and closing a role's links.
 
-use super::at_leader::{choosing, connect, inform, leading, link, synchronise};
+use super::at_leader::{connect, elected, leading, link, send_ack_epoch, send_info};
 use super::*;
 use crate::interface::Role;
 use crate::io::Note;
@@ -30,14 +30,7 @@ impl Machine {
     }
 
     fn dials(&mut self) -> Vec<ServerId> {
-        let dialled = self.take().into_iter().filter_map(|output| {
-            if let Output::Dial { peer, .. } = output {
-                Some(peer)
-            } else {
-                None
-            }
-        });
-        dialled.collect()
+        select!(self.take_outputs(), Output::Dial { peer, .. } => peer)
     }
 
     fn until_deadline(&self) -> Duration {
@@ -49,7 +42,7 @@ impl Machine {
 fn looking() -> Machine {
     let member = promise(1, Standing::Member);
     let mut machine = Machine::new(config(2, 3), recovered(&[z(1, 0), z(1, 1)], member));
-    machine.take();
+    machine.take_outputs();
     machine
 }
 
@@ -57,7 +50,7 @@ fn looking() -> Machine {
 fn following() -> (Machine, LinkId) {
     let mut machine = looking();
     let link = machine.connect_to_leader();
-    machine.take();
+    machine.take_outputs();
     (machine, link)
 }
 
@@ -79,10 +72,10 @@ fn a_follower_in_discovery_leaves_a_server_that_reports_not_leading() {
         let closed = std::vec![(link, CloseReason::RoleEnded)];
         assert_eq!(machine.closed() == closed, leaves);
     }
-    let mut planned = machine;
-    planned.recv(link, Message::LeaderInfo { epoch: Epoch(2) });
-    planned.receive_vote(1, votes(PeerState::Looking, round + 1, 1));
-    assert_ne!(planned.role(), Role::Looking, "now only the link matters");
+    let mut has_epoch = machine;
+    has_epoch.recv(link, Message::LeaderInfo { epoch: Epoch(2) });
+    has_epoch.receive_vote(1, votes(PeerState::Looking, round + 1, 1));
+    assert_ne!(has_epoch.role(), Role::Looking, "now only the link matters");
 }
 
 #[test]
@@ -98,7 +91,7 @@ fn a_follower_accepts_leader_messages_only_on_its_dialled_link() {
     assert_eq!(machine.closed(), closed);
     let mut dialling = looking();
     dialling.suggest(1);
-    dialling.take();
+    dialling.take_outputs();
     dialling.recv(link, Message::Diff);
     assert_eq!(dialling.closed(), []);
 }
@@ -139,7 +132,7 @@ fn repeated_failures_delay_dialling_the_same_leader_only() {
     let mut machine = looking();
     let mut links = 0;
     let mut fail = |machine: &mut Machine, leader: u64| {
-        machine.take();
+        machine.take_outputs();
         machine.suggest(leader);
         let mut pause = Duration::ZERO;
         if machine.dials().is_empty() {
@@ -167,16 +160,16 @@ fn repeated_failures_delay_dialling_the_same_leader_only() {
 
 #[test]
 fn losing_support_ends_a_term_before_it_is_established() {
-    for (vote, ends) in [
+    for ((state, rounds_ahead, leader), ends) in [
         ((PeerState::Following, 0, 4), true),
         ((PeerState::Leading, 0, 4), true),
         ((PeerState::Looking, 1, 4), true),
         ((PeerState::Looking, 0, 1), false),
         ((PeerState::Following, 0, 1), false),
     ] {
-        let mut machine = choosing(5);
+        let mut machine = elected(5);
         let round = machine.zab.summary().round;
-        let vote = votes(vote.0, round + vote.1, vote.2);
+        let vote = votes(state, round + rounds_ahead, leader);
         for from in [3, 4] {
             machine.receive_vote(from, vote);
             assert_ne!(machine.role(), Role::Looking, "there is a quorum left");
@@ -185,11 +178,11 @@ fn losing_support_ends_a_term_before_it_is_established() {
         connect(&mut linked, 5);
         linked.receive_vote(5, vote);
         assert_ne!(linked.role(), Role::Looking, "server 5 is connected");
-        machine.take();
+        machine.take_outputs();
         machine.receive_vote(5, vote);
         assert_eq!(machine.role() == Role::Looking, ends, "{vote:?}");
         let note = Output::Note(Note::QuorumLost);
-        let notes = std::format!("{:?}", machine.take());
+        let notes = std::format!("{:?}", machine.take_outputs());
         assert!(!notes.contains(&std::format!("{note:?}")));
     }
 }
@@ -200,7 +193,7 @@ fn an_established_leader_reports_a_lost_quorum() {
     machine.step(Input::Disconnected { link: link(2) });
     assert_eq!(machine.role(), Role::Looking);
     let is_note = |output: &Output| matches!(output, Output::Note(Note::QuorumLost));
-    assert!(machine.take().iter().any(is_note));
+    assert!(machine.take_outputs().iter().any(is_note));
 }
 
 #[test]
@@ -221,10 +214,10 @@ fn learners_that_connect_during_an_election_are_kept_only_by_the_winner() {
 
 #[test]
 fn looking_voters_are_notified_of_the_new_leader_unless_connected() {
-    for comes in [false, true] {
-        let mut machine = choosing(3);
+    for connects in [false, true] {
+        let mut machine = elected(3);
         let round = machine.zab.summary().round;
-        machine.take();
+        machine.take_outputs();
         machine.receive_vote(3, votes(PeerState::Looking, round, 3));
         let notified = |machine: &mut Machine| {
             let notified = |output: &Output| {
@@ -236,17 +229,17 @@ fn looking_voters_are_notified_of_the_new_leader_unless_connected() {
                     }
                 )
             };
-            machine.take().into_iter().filter(notified).count()
+            machine.take_outputs().into_iter().filter(notified).count()
         };
         assert_eq!(notified(&mut machine), 1);
-        if comes {
-            inform(&mut machine, 3, promise(1, Standing::Member));
+        if connects {
+            send_info(&mut machine, 3, promise(1, Standing::Member));
         }
-        inform(&mut machine, 2, promise(1, Standing::Member));
-        synchronise(&mut machine, 2);
+        send_info(&mut machine, 2, promise(1, Standing::Member));
+        send_ack_epoch(&mut machine, 2);
         machine.recv(link(2), Message::Ack { zxid: z(2, 0) });
         assert!(matches!(machine.role(), Role::Leading { .. }));
-        assert_eq!(notified(&mut machine), usize::from(!comes));
+        assert_eq!(notified(&mut machine), usize::from(!connects));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Startup: repair of a lost promise, and the initial summary and deadline.
+//! Startup: the initial summary and deadline, and a lost promise (`acceptedEpoch`), which costs a server its vote (*amnesiac*).
 
 use super::*;
 use crate::interface::Role;
@@ -16,17 +16,17 @@ fn a_promise_older_than_the_log_makes_the_server_amnesiac() {
 
 #[test]
 fn a_sole_voter_readmits_itself() {
-    let of = |standing, voters| {
+    let start = |standing, voters| {
         let lost = recovered(&[z(1, 0)], promise(1, standing));
         Machine::new(config(1, voters), lost).zab.summary()
     };
-    assert_eq!(of(Standing::Amnesiac, 1).standing, Standing::Member);
+    assert_eq!(start(Standing::Amnesiac, 1).standing, Standing::Member);
     assert!(matches!(
-        of(Standing::Amnesiac, 1).role,
+        start(Standing::Amnesiac, 1).role,
         Role::Leading { .. }
     ));
-    assert_eq!(of(Standing::Amnesiac, 2).standing, Standing::Amnesiac);
-    assert_eq!(of(Standing::Damaged, 1).standing, Standing::Damaged);
+    assert_eq!(start(Standing::Amnesiac, 2).standing, Standing::Amnesiac);
+    assert_eq!(start(Standing::Damaged, 1).standing, Standing::Damaged);
 }
 
 #[test]
@@ -49,11 +49,11 @@ fn a_timeout_before_the_deadline_has_no_effect() {
     let mut machine = Machine::new(config(2, 3), recovered(&[z(1, 0)], member));
     let due = machine.zab.next_deadline().expect("the vote is resent");
     assert!(due > machine.now);
-    machine.take();
+    machine.take_outputs();
     machine.step(Input::Timeout);
-    assert!(machine.take().is_empty());
+    assert!(machine.take_outputs().is_empty());
     machine.now = due;
     machine.step(Input::Timeout);
-    let outputs = machine.take();
+    let outputs = machine.take_outputs();
     assert_eq!(outputs.len(), 2, "both peers are notified: {outputs:?}");
 }

@@ -1,6 +1,6 @@
 //! Timeouts for silent peers, late acknowledgements and slow disks.
 
-use super::at_leader::{connect, inform, leading, link, offering};
+use super::at_leader::{connect, leading, link, offering_snapshot, send_info};
 use super::*;
 use crate::interface::Role;
 use crate::io::Note;
@@ -13,27 +13,14 @@ fn advance(machine: &mut Machine, until: Instant, answering: &[u64]) {
         let next = machine.zab.next_deadline().expect("a leader pulses");
         machine.now = next.min(until).max(machine.now);
         machine.step(Input::Timeout);
-        answer(machine, answering);
+        answer_pings(machine, answering);
     }
 }
 
-fn answer(machine: &mut Machine, answering: &[u64]) {
-    let pings: Vec<(LinkId, u64)> = machine
-        .outputs
-        .iter()
-        .filter_map(|output| {
-            if let Output::Send {
-                link,
-                message: Message::Ping { round, .. },
-            } = output
-            {
-                Some((*link, *round))
-            } else {
-                None
-            }
-        })
-        .collect();
-    let other = |output: &Output| {
+fn answer_pings(machine: &mut Machine, answering: &[u64]) {
+    let pings = select!(&machine.outputs,
+        Output::Send { link, message: Message::Ping { round, .. } } => (*link, *round));
+    let is_not_ping = |output: &Output| {
         !matches!(
             output,
             Output::Send {
@@ -42,7 +29,7 @@ fn answer(machine: &mut Machine, answering: &[u64]) {
             }
         )
     };
-    machine.outputs.retain(other);
+    machine.outputs.retain(is_not_ping);
     for (to, round) in pings {
         if answering.iter().any(|peer| link(*peer) == to) {
             machine.recv(to, Message::Pong { round });
@@ -53,10 +40,10 @@ fn answer(machine: &mut Machine, answering: &[u64]) {
 /// A leader with servers 2 and 3 as followers.
 fn leading_two() -> Machine {
     let mut machine = leading();
-    inform(&mut machine, 3, promise(1, Standing::Member));
-    super::at_leader::synchronise(&mut machine, 3);
+    send_info(&mut machine, 3, promise(1, Standing::Member));
+    super::at_leader::send_ack_epoch(&mut machine, 3);
     machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
-    machine.take();
+    machine.take_outputs();
     machine
 }
 
@@ -77,13 +64,13 @@ fn a_learner_that_does_not_acknowledge_is_dropped_after_sync_limit() {
     let payload = Bytes::from([1]);
     machine.step(Input::Propose { payload });
     machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
-    // Pulses come every half tick, and this pulse exactly at the limit.
+    // The leader checks its learners every half tick. Make one check fall exactly on the limit.
     let end = machine.now + TICK * 5;
     let before = machine.now + TICK * 3;
     advance(&mut machine, before, &[2, 3]);
     machine.now = end;
     machine.step(Input::Timeout);
-    answer(&mut machine, &[2, 3]);
+    answer_pings(&mut machine, &[2, 3]);
     assert_eq!(machine.closed(), []);
     advance(&mut machine, end + TICK, &[2, 3]);
     assert_eq!(machine.closed(), [(link(3), CloseReason::Slow)]);
@@ -100,7 +87,7 @@ fn a_learner_that_never_synchronises_is_dropped() {
     assert_eq!(machine.closed(), [(link(3), CloseReason::Silence)]);
 
     let mut machine = leading();
-    inform(&mut machine, 3, promise(1, Standing::Member));
+    send_info(&mut machine, 3, promise(1, Standing::Member));
     let end = machine.now + TICK * 15;
     advance(&mut machine, end, &[2, 3]);
     assert_eq!(machine.closed(), []);
@@ -111,9 +98,9 @@ fn a_learner_that_never_synchronises_is_dropped() {
 #[test]
 fn a_leader_steps_down_if_its_own_write_exceeds_sync_limit() {
     let mut machine = leading_two();
-    // Let one pulse sample the idle disk.
+    // Let one periodic check sample the idle disk.
     advance(&mut machine, Instant::from_millis(1050), &[2, 3]);
-    let calm = machine.now;
+    let idle_at = machine.now;
     machine.disk = Disk::Hangs;
     let mut writes = Vec::new();
     for counter in 1..=2 {
@@ -125,19 +112,19 @@ fn a_leader_steps_down_if_its_own_write_exceeds_sync_limit() {
             machine.recv(link(peer), Message::Ack { zxid });
         }
     }
-    advance(&mut machine, calm + TICK * 5, &[2, 3]);
+    advance(&mut machine, idle_at + TICK * 5, &[2, 3]);
     assert!(matches!(machine.zab.summary().role, Role::Leading { .. }));
 
     let mut quick = machine.clone();
     quick.step(Input::Persisted { ticket: writes[1] });
-    advance(&mut quick, calm + TICK * 9, &[2, 3]);
+    advance(&mut quick, idle_at + TICK * 9, &[2, 3]);
     assert!(matches!(quick.zab.summary().role, Role::Leading { .. }));
 
     // One finished write is not enough: more writes may keep coming.
     machine.step(Input::Persisted { ticket: writes[0] });
-    advance(&mut machine, calm + TICK * 6, &[2, 3]);
+    advance(&mut machine, idle_at + TICK * 6, &[2, 3]);
     let noted = |output: &Output| matches!(output, Output::Note(Note::DiskStalled));
-    assert!(machine.take().iter().any(noted));
+    assert!(machine.take_outputs().iter().any(noted));
     let vote = |machine: &Machine| machine.zab.summary().vote;
     assert_eq!(vote(&machine), None, "it is no candidate meanwhile");
     machine.step(Input::Persisted { ticket: writes[1] });
@@ -146,7 +133,7 @@ fn a_leader_steps_down_if_its_own_write_exceeds_sync_limit() {
 
 #[test]
 fn records_stay_pinned_for_a_while_after_a_transfer_is_interrupted() {
-    let mut machine = offering();
+    let mut machine = offering_snapshot();
     machine.step(Input::Disconnected { link: link(3) });
     let writes = |machine: &mut Machine, counters: core::ops::RangeInclusive<u32>| {
         for counter in counters {

@@ -1,6 +1,7 @@
-//! Which servers count towards a quorum: fresh servers, and servers that lost their promises.
+//! Which servers count towards a quorum. A *fresh* server has not joined an ensemble yet. An *amnesiac* one lost its disk and its
+//! promise (`acceptedEpoch`), and counts only after the leader *readmits* it. See `standing.rs`.
 
-use super::at_leader::{E, connect, inform, leading, link, synchronise};
+use super::at_leader::{EPOCH, connect, leading, link, send_ack_epoch, send_info};
 use super::*;
 use crate::config_record::ConfigRecord;
 use crate::interface::{Role, SyncTag};
@@ -8,18 +9,8 @@ use crate::message::{Notification, PeerState};
 use zk_types::Membership;
 
 fn pings(machine: &mut Machine) -> Vec<(LinkId, u64)> {
-    let pings = machine.take().into_iter().filter_map(|output| {
-        if let Output::Send {
-            link,
-            message: Message::Ping { round, .. },
-        } = output
-        {
-            Some((link, round))
-        } else {
-            None
-        }
-    });
-    pings.collect()
+    select!(machine.take_outputs(),
+        Output::Send { link, message: Message::Ping { round, .. } } => (link, round))
 }
 
 fn is_readmitted(machine: &mut Machine) -> bool {
@@ -29,8 +20,8 @@ fn is_readmitted(machine: &mut Machine) -> bool {
 /// Server 3, which lost its promises, is synchronised; returns the round under way.
 fn with_an_amnesiac() -> (Machine, u64) {
     let mut machine = leading();
-    inform(&mut machine, 3, promise(1, Standing::Amnesiac));
-    synchronise(&mut machine, 3);
+    send_info(&mut machine, 3, promise(1, Standing::Amnesiac));
+    send_ack_epoch(&mut machine, 3);
     machine.wait(TICK);
     machine.step(Input::Timeout);
     let round = pings(&mut machine)[0].1;
@@ -44,7 +35,7 @@ fn with_an_amnesiac() -> (Machine, u64) {
 fn an_amnesiac_is_readmitted_after_all_voters_answer_a_later_ping() {
     let (mut machine, round) = with_an_amnesiac();
     let info = |standing| Message::FollowerInfo {
-        accepted: E,
+        accepted: EPOCH,
         standing,
     };
     let close_reason = |machine: &Machine, standing| machine.close_reason(link(3), info(standing));
@@ -72,13 +63,13 @@ fn an_amnesiac_is_readmitted_after_all_voters_answer_a_later_ping() {
 
 #[test]
 fn readmission_waits_for_a_missing_voter() {
-    let mut machine = super::at_leader::choosing(5);
+    let mut machine = super::at_leader::elected(5);
     for peer in [2, 3] {
-        inform(&mut machine, peer, promise(1, Standing::Member));
+        send_info(&mut machine, peer, promise(1, Standing::Member));
     }
-    inform(&mut machine, 4, promise(1, Standing::Amnesiac));
+    send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
     for peer in [2, 3, 4] {
-        synchronise(&mut machine, peer);
+        send_ack_epoch(&mut machine, peer);
     }
     for peer in [2, 3, 4] {
         machine.recv(link(peer), Message::Ack { zxid: z(2, 0) });
@@ -98,8 +89,8 @@ fn readmission_waits_for_a_missing_voter() {
 #[test]
 fn a_learner_is_counted_once_it_acknowledged_newleader_and_no_sooner() {
     let mut machine = leading();
-    inform(&mut machine, 3, promise(1, Standing::Member));
-    synchronise(&mut machine, 3);
+    send_info(&mut machine, 3, promise(1, Standing::Member));
+    send_ack_epoch(&mut machine, 3);
     let seen = |machine: &Machine| {
         let learner = machine.zab.summary().learners[1].clone();
         (learner.state, learner.counted)
@@ -108,7 +99,7 @@ fn a_learner_is_counted_once_it_acknowledged_newleader_and_no_sooner() {
     assert_eq!(seen(&machine), (Synchronising, false));
     machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
     assert_eq!(seen(&machine), (Synced, true));
-    machine.take();
+    machine.take_outputs();
     let payload = Bytes::from([1]);
     machine.step(Input::Propose { payload });
     machine.recv(link(3), Message::Ack { zxid: z(2, 1) });
@@ -119,9 +110,9 @@ fn a_learner_is_counted_once_it_acknowledged_newleader_and_no_sooner() {
 fn a_sync_is_confirmed_by_servers_that_are_synchronised_and_counted() {
     for standing in [Standing::Member, Standing::Amnesiac] {
         let mut machine = leading();
-        inform(&mut machine, 3, promise(1, standing));
+        send_info(&mut machine, 3, promise(1, standing));
         if standing == Standing::Amnesiac {
-            synchronise(&mut machine, 3);
+            send_ack_epoch(&mut machine, 3);
             machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
         }
         machine.wait(TICK);
@@ -129,7 +120,7 @@ fn a_sync_is_confirmed_by_servers_that_are_synchronised_and_counted() {
         for (link, round) in pings(&mut machine) {
             machine.recv(link, Message::Pong { round });
         }
-        machine.take();
+        machine.take_outputs();
         machine.step(Input::Sync { tag: SyncTag(5) });
         let asked = pings(&mut machine);
         let mut is_done = |peer: u64| {
@@ -139,7 +130,7 @@ fn a_sync_is_confirmed_by_servers_that_are_synchronised_and_counted() {
                 }
             }
             let done = |output: &Output| matches!(output, Output::SyncDone { .. });
-            machine.take().iter().any(done)
+            machine.take_outputs().iter().any(done)
         };
         assert!(!is_done(3), "{standing:?}");
         assert!(is_done(2), "{standing:?}, {asked:?}");
@@ -149,8 +140,8 @@ fn a_sync_is_confirmed_by_servers_that_are_synchronised_and_counted() {
 #[test]
 fn a_full_epoch_ends_when_all_of_it_is_delivered() {
     let mut machine = leading();
-    inform(&mut machine, 3, promise(1, Standing::Member));
-    synchronise(&mut machine, 3);
+    send_info(&mut machine, 3, promise(1, Standing::Member));
+    send_ack_epoch(&mut machine, 3);
     machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
     machine.zab.cx.settings.counter_max = 1;
     machine.disk = Disk::Hangs;
@@ -173,7 +164,7 @@ fn fresh() -> (Machine, LinkId) {
     let link = machine.connect_to_leader();
     machine.recv(link, Message::LeaderInfo { epoch: Epoch(1) });
     machine.recv(link, Message::Diff);
-    machine.take();
+    machine.take_outputs();
     (machine, link)
 }
 
@@ -185,7 +176,7 @@ fn a_plan_beyond_the_marker_makes_a_fresh_follower_a_member_before_it_acknowledg
         for record in records(&zxids).0 {
             machine.recv(link, Message::Proposal { record });
         }
-        machine.take();
+        machine.take_outputs();
         let (epoch, target) = (Epoch(1), z(1, last));
         machine.recv(link, Message::NewLeader { epoch, target });
         assert_eq!(machine.messages(), [Message::Ack { zxid: target }]);
@@ -225,7 +216,7 @@ fn readmission_is_confirmed_once_it_is_durable() {
     ] {
         machine.recv(link, message);
     }
-    machine.take();
+    machine.take_outputs();
     machine.disk = Disk::Hangs;
     machine.recv(link, Message::Readmitted);
     let again = machine.close_reason(link, Message::Readmitted);
@@ -250,7 +241,7 @@ fn followerinfo_waits_until_the_promise_is_durable() {
     let (link, peer) = (LinkId(2), ServerId(1));
     let mut written = machine.clone();
     let ticket = machine.pop_write().expect("a promise");
-    machine.take();
+    machine.take_outputs();
     machine.step(Input::Connected { link, peer });
     assert_eq!(machine.messages(), []);
     machine.step(Input::Persisted { ticket });
@@ -263,9 +254,9 @@ fn followerinfo_waits_until_the_promise_is_durable() {
     written.step(Input::Timeout);
     assert_eq!(written.zab.summary().role, Role::Looking);
     let ticket = written.pop_write().expect("a promise");
-    written.take();
+    written.take_outputs();
     written.step(Input::Persisted { ticket });
-    assert!(written.take().is_empty());
+    assert!(written.take_outputs().is_empty());
 }
 
 #[test]
@@ -292,7 +283,7 @@ fn a_non_member_may_connect_but_not_vote() {
             standing,
         },
     });
-    assert!(machine.take().is_empty());
+    assert!(machine.take_outputs().is_empty());
 }
 
 /// The leader stops before committing a reconfiguration that would make this fresh server the only voter.
@@ -336,9 +327,9 @@ fn a_bootstrapping_leader_logs_the_new_members_before_becoming_a_member() {
         .push(Record::new(chain, z(1, 1), z(1, 0), body));
     let mut machine = Machine::new(member_of(1, &new), found);
     machine.suggest(1);
-    inform(&mut machine, 2, promise(1, Standing::Fresh));
-    synchronise(&mut machine, 2);
-    machine.take();
+    send_info(&mut machine, 2, promise(1, Standing::Fresh));
+    send_ack_epoch(&mut machine, 2);
+    machine.take_outputs();
 
     machine.disk = Disk::Hangs;
     machine.recv(link(2), Message::Ack { zxid: z(2, 0) });

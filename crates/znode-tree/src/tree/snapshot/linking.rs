@@ -12,31 +12,31 @@ use alloc::vec::Vec;
 use core::mem;
 use zk_types::NodeKind;
 
-/// The parents and children found so far.
+/// The linker's state while a snapshot loads.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Families {
-    places: Places,
+pub(super) struct Linker {
+    slots: SlotMap,
     /// The number of children that each node still expects.
-    missing: Vec<u32>,
+    children_left: Vec<u32>,
     /// The hash of each node's path. The index is built from these, because the nodes have left the cache by then.
     hashes: Vec<u32>,
     /// The slot and index of the last parent that was looked up.
-    latest: Option<(NodeIndex, NodeIndex)>,
+    last_parent: Option<(NodeIndex, NodeIndex)>,
     /// Nodes that precede their parents in the snapshot.
     orphans: Vec<NodeIndex>,
     /// Orphans and their descendants, whose paths are not known yet.
-    unnamed: BTreeSet<NodeIndex>,
+    pathless: BTreeSet<NodeIndex>,
     /// Parents with children out of the order of creation.
-    disordered: BTreeSet<NodeIndex>,
-    paths: Paths,
+    unsorted: BTreeSet<NodeIndex>,
+    paths: PathBuilder,
     /// Containers, TTL nodes and ephemerals; they enter their indexes after all children are known.
-    kinds: Vec<NodeIndex>,
+    non_persistent: Vec<NodeIndex>,
 }
 
-impl Families {
+impl Linker {
     /// Slots must ascend.
     pub(super) fn is_in_order(&self, slot: NodeIndex) -> bool {
-        u64::from(slot) >= self.places.next
+        u64::from(slot) >= self.slots.next
     }
 
     /// Adds a node whose `parent` and `children` fields still hold the snapshot's values.
@@ -49,13 +49,13 @@ impl Families {
     ) -> Result<(), Damage> {
         let index = tree.nodes.slots();
         let children = mem::take(&mut node.children);
-        self.places.push(slot, index);
-        self.missing.push(children);
+        self.slots.push(slot, index);
+        self.children_left.push(children);
         match node.kind() {
             NodeKind::Persistent => {}
             NodeKind::Ephemeral(_) if children > 0 => return Err(Damage::Children),
             NodeKind::Ephemeral(_) | NodeKind::Container | NodeKind::Ttl(_) => {
-                self.kinds.push(index);
+                self.non_persistent.push(index);
             }
         }
         let path = if index == ROOT {
@@ -64,9 +64,9 @@ impl Families {
             node.parent = parent;
             let older = tree.link_new(index, &mut node);
             if older.is_some_and(|older| older.czxid > node.czxid) {
-                self.disordered.insert(parent);
+                self.unsorted.insert(parent);
             }
-            (!self.is_unnamed(parent)).then(|| self.paths.of(tree, &node))
+            (!self.is_pathless(parent)).then(|| self.paths.of(tree, &node))
         } else {
             self.orphans.push(index);
             None
@@ -75,9 +75,9 @@ impl Families {
         self.hashes.push(node.path_hash);
         tree.nodes.insert(node);
         if let Some(path) = path {
-            tree.count(path, index);
+            tree.add_to_totals(path, index);
         } else {
-            self.unnamed.insert(index);
+            self.pathless.insert(index);
         }
         Ok(())
     }
@@ -90,26 +90,30 @@ impl Families {
             let parent = parent.ok_or(Damage::Parent)?;
             tree.nodes[index].parent = parent;
             tree.link(parent, index);
-            self.disordered.insert(parent);
+            self.unsorted.insert(parent);
         }
-        if self.missing.iter().any(|missing| *missing > 0) {
+        if self
+            .children_left
+            .iter()
+            .any(|children_left| *children_left > 0)
+        {
             return Err(Damage::Children);
         }
         for index in orphans {
             // An orphan below another orphan has a path by now.
-            if self.is_unnamed(index) && !self.is_unnamed(tree.nodes[index].parent) {
+            if self.is_pathless(index) && !self.is_pathless(tree.nodes[index].parent) {
                 self.assign_paths(tree, index);
             }
         }
         // Nodes in a cycle are unreachable from the root, so they never get a path.
-        if !self.unnamed.is_empty() {
+        if !self.pathless.is_empty() {
             return Err(Damage::Cycle);
         }
         // Slots are reused, so slot order can differ from creation order.
-        for parent in self.disordered {
+        for parent in self.unsorted {
             tree.order_children(parent);
         }
-        for index in self.kinds {
+        for index in self.non_persistent {
             tree.index_by_kind(index);
         }
         let nodes = &tree.nodes;
@@ -129,42 +133,42 @@ impl Families {
         slot: NodeIndex,
         nodes: NodeIndex,
     ) -> Result<Option<NodeIndex>, Damage> {
-        let parent = match self.latest {
-            Some((latest, parent)) if latest == slot => parent,
+        let parent = match self.last_parent {
+            Some((last_parent, parent)) if last_parent == slot => parent,
             Some(_) | None => {
-                let Some(parent) = self.places.find(slot, nodes) else {
+                let Some(parent) = self.slots.find(slot, nodes) else {
                     return Ok(None);
                 };
-                self.latest = Some((slot, parent));
+                self.last_parent = Some((slot, parent));
                 parent
             }
         };
-        let missing = &mut self.missing[to_usize(parent)];
-        *missing = missing.checked_sub(1).ok_or(Damage::Children)?;
+        let children_left = &mut self.children_left[to_usize(parent)];
+        *children_left = children_left.checked_sub(1).ok_or(Damage::Children)?;
         Ok(Some(parent))
     }
 
-    fn is_unnamed(&self, index: NodeIndex) -> bool {
-        !self.unnamed.is_empty() && self.unnamed.contains(&index)
+    fn is_pathless(&self, index: NodeIndex) -> bool {
+        !self.pathless.is_empty() && self.pathless.contains(&index)
     }
 
     /// Sets the paths of an orphan and its descendants.
-    fn assign_paths(&mut self, tree: &mut Tree, top: NodeIndex) {
-        let mut at = top;
+    fn assign_paths(&mut self, tree: &mut Tree, root: NodeIndex) {
+        let mut at = root;
         loop {
-            self.unnamed.remove(&at);
+            self.pathless.remove(&at);
             let path = self.paths.of(tree, &tree.nodes[at]);
             let hash = tree.hash_bytes(path);
             (tree.nodes[at].path_hash, self.hashes[to_usize(at)]) = (hash, hash);
-            tree.count(path, at);
+            tree.add_to_totals(path, at);
             if tree.nodes[at].first_child != NO_NODE {
                 at = tree.nodes[at].first_child;
                 continue;
             }
-            while at != top && tree.nodes[at].next_sibling == NO_NODE {
+            while at != root && tree.nodes[at].next_sibling == NO_NODE {
                 at = tree.nodes[at].parent;
             }
-            if at == top {
+            if at == root {
                 return;
             }
             at = tree.nodes[at].next_sibling;
@@ -174,14 +178,14 @@ impl Families {
 
 /// Builds node paths. Caches the parent's path, because consecutive nodes are usually siblings.
 #[derive(Clone, Debug, Default)]
-struct Paths {
+struct PathBuilder {
     parent: Option<NodeIndex>,
     /// Length of the parent's path, without the slash of the root.
     parent_bytes: usize,
     path: Vec<u8>,
 }
 
-impl Paths {
+impl PathBuilder {
     #[inline]
     fn of(&mut self, tree: &Tree, node: &Node) -> &[u8] {
         if self.parent != Some(node.parent) {
@@ -197,13 +201,13 @@ impl Paths {
 
 /// Maps slots to indexes. Each run of consecutive slots is stored as its first slot and first index.
 #[derive(Clone, Debug, Default)]
-struct Places {
+struct SlotMap {
     runs: Vec<(NodeIndex, NodeIndex)>,
     /// The slot after the last run.
     next: u64,
 }
 
-impl Places {
+impl SlotMap {
     /// `slot` must be at least `next`.
     fn push(&mut self, slot: NodeIndex, index: NodeIndex) {
         if u64::from(slot) != self.next || self.runs.is_empty() {

@@ -1,7 +1,7 @@
 //! Loads a tree from a snapshot, which may be arbitrarily corrupt.
 
 use super::damage::{Damage, LoadError};
-use super::linking::Families;
+use super::linking::Linker;
 use super::node_record::{self, NodeRecord};
 use super::record::{FORMAT, PREFIX_BYTES, RECORD_BYTES_MAX, Record};
 use crate::TreeConfig;
@@ -26,8 +26,8 @@ pub struct Loader {
     /// The beginning of a record whose end was not pushed yet.
     partial: Vec<u8>,
     phase: Phase,
-    stated: Stated,
-    families: Families,
+    header: Header,
+    linker: Linker,
     acls: BTreeMap<u32, u32>,
     quotas: Vec<(Box<str>, Usage)>,
     failed: Option<LoadError>,
@@ -43,7 +43,7 @@ enum Phase {
 
 /// The values in the snapshot's header, which are verified at the end.
 #[derive(Clone, Copy, Debug, Default)]
-struct Stated {
+struct Header {
     zxid: Zxid,
     digest: u64,
     nodes: u64,
@@ -57,8 +57,8 @@ impl Loader {
             offset: 0,
             partial: Vec::new(),
             phase: Phase::BeforeHead,
-            stated: Stated::default(),
-            families: Families::default(),
+            header: Header::default(),
+            linker: Linker::default(),
             acls: BTreeMap::new(),
             quotas: Vec::new(),
             failed: None,
@@ -149,7 +149,7 @@ impl Loader {
                 if format != FORMAT {
                     return Err(Damage::Format);
                 }
-                self.stated = Stated {
+                self.header = Header {
                     zxid,
                     digest,
                     nodes,
@@ -194,7 +194,7 @@ impl Loader {
                 return Err(Damage::Order);
             }
         } else {
-            if !self.families.is_in_order(record.index) {
+            if !self.linker.is_in_order(record.index) {
                 return Err(Damage::Order);
             }
             if !ZnodePath::is_name(record.name) {
@@ -226,7 +226,7 @@ impl Loader {
             acl,
             path_hash: 0,
         };
-        self.families.push(&mut self.tree, record.index, node)
+        self.linker.push(&mut self.tree, record.index, node)
     }
 
     fn complete(&mut self) -> Result<(), Damage> {
@@ -234,14 +234,14 @@ impl Loader {
             return Err(Damage::Incomplete);
         }
         let nodes = u64::from(self.tree.nodes.slots());
-        if nodes == 0 || nodes != self.stated.nodes {
+        if nodes == 0 || nodes != self.header.nodes {
             return Err(Damage::NodeCount);
         }
-        core::mem::take(&mut self.families).finish(&mut self.tree)?;
+        core::mem::take(&mut self.linker).finish(&mut self.tree)?;
         for &interned in self.acls.values() {
             self.tree.acls.release(interned);
         }
-        if self.tree.digest() != self.stated.digest {
+        if self.tree.digest() != self.header.digest {
             return Err(Damage::Digest);
         }
         for path in ["/zookeeper", "/zookeeper/quota", "/zookeeper/config"] {
@@ -252,7 +252,7 @@ impl Loader {
                 return Err(Damage::Quota);
             }
         }
-        self.tree.last_zxid = self.stated.zxid;
+        self.tree.last_zxid = self.header.zxid;
         Ok(())
     }
 }

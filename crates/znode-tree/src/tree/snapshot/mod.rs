@@ -47,9 +47,9 @@ pub(crate) struct Snapshot {
     /// The number of slots when the snapshot began.
     end: NodeIndex,
     /// The original contents of changed slots ahead of the cursor; `None` for a slot that was free.
-    kept: BTreeMap<NodeIndex, Option<Node>>,
+    originals: BTreeMap<NodeIndex, Option<Node>>,
     /// The ACLs already written. An id that is still needed cannot be reused, because unwritten nodes reference it.
-    listed: BTreeSet<AclId>,
+    written_acls: BTreeSet<AclId>,
     /// The records before the nodes, until they are written.
     head: Vec<u8>,
     ended: bool,
@@ -83,8 +83,8 @@ impl Tree {
         self.snapshot = Some(Snapshot {
             cursor: 0,
             end: self.nodes.slots(),
-            kept: BTreeMap::new(),
-            listed: BTreeSet::new(),
+            originals: BTreeMap::new(),
+            written_acls: BTreeSet::new(),
             head,
             ended: false,
         });
@@ -123,7 +123,7 @@ impl Tree {
                 fetch_data(&self.nodes, index..snapshot.end.min(index + PREFETCH_NODES));
             }
             snapshot.cursor += 1;
-            match snapshot.kept.remove(&index) {
+            match snapshot.originals.remove(&index) {
                 Some(Some(node)) => {
                     snapshot.append_node(&mut chunk, index, &node, &self.acls);
                     self.acls.release(node.acl);
@@ -146,29 +146,29 @@ impl Tree {
         let Some(snapshot) = self.snapshot.take() else {
             return;
         };
-        for node in snapshot.kept.into_values().flatten() {
+        for node in snapshot.originals.into_values().flatten() {
             self.acls.release(node.acl);
         }
     }
 
-    /// Called when a node has appeared.
+    /// Excludes a new node from the running snapshot.
     pub(crate) fn note_created(&mut self, index: NodeIndex) {
         if let Some(snapshot) = &mut self.snapshot
             && snapshot.is_ahead(index)
         {
-            snapshot.kept.entry(index).or_insert(None);
+            snapshot.originals.entry(index).or_insert(None);
         }
     }
 
-    /// Called before a node changes or disappears.
-    pub(crate) fn preserve(&mut self, index: NodeIndex) {
+    /// Saves a node for the running snapshot. Call this before changing or deleting the node.
+    pub(crate) fn save_for_snapshot(&mut self, index: NodeIndex) {
         if let Some(snapshot) = &mut self.snapshot
             && snapshot.is_ahead(index)
-            && !snapshot.kept.contains_key(&index)
+            && !snapshot.originals.contains_key(&index)
         {
             let node = self.nodes[index].clone();
             self.acls.retain(node.acl);
-            snapshot.kept.insert(index, Some(node));
+            snapshot.originals.insert(index, Some(node));
         }
     }
 }
@@ -183,7 +183,7 @@ impl Snapshot {
     }
 
     fn append_node(&mut self, chunk: &mut Vec<u8>, index: NodeIndex, node: &Node, acls: &AclTable) {
-        if self.listed.insert(node.acl) {
+        if self.written_acls.insert(node.acl) {
             let entries = Cow::Borrowed(&**acls.get(node.acl));
             record::append(
                 chunk,

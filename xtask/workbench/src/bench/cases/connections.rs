@@ -1,9 +1,9 @@
-//! Many connections: new sessions, idle sessions, and sessions that watch one znode.
+//! Benchmarks with many connections. Each function returns a `Trial`: a closure that takes one measurement.
 
 use crate::bench::Bench;
-use crate::bench::case::Turn;
-use crate::bench::figures::{Figure, Figures};
-use crate::bench::programs::Kind;
+use crate::bench::case::Trial;
+use crate::bench::figures::{Metric, Metrics};
+use crate::bench::programs::Product;
 use crate::bench::rounds::{STABLE_RUNS, until_stable};
 use anyhow::Result;
 use serde::Deserialize;
@@ -11,7 +11,7 @@ use std::thread;
 use std::time::Duration;
 
 /// Time for the servers to close the connections of the previous run.
-const SETTLING: Duration = Duration::from_millis(300);
+const SETTLE_TIME: Duration = Duration::from_millis(300);
 
 /// The output of `load sessions` and `load watch`. Times are in microseconds.
 #[derive(Deserialize)]
@@ -23,54 +23,54 @@ struct Outcome {
     processor_percent: f64,
 }
 
-/// The rate at which three servers open 3,000 sessions. The floor is a single server, which syncs its log once per batch
-/// of sessions.
-pub(in crate::bench) fn sessions(bench: &Bench, kind: Kind) -> Result<Turn<'_>> {
-    let cluster = bench.start(kind, 3, "")?;
+/// The rate at which three servers open 3,000 sessions, after a warm-up. The floor (our I/O-only stub) is a single
+/// server, which syncs its log once per batch of sessions.
+pub(in crate::bench) fn sessions(bench: &Bench, product: Product) -> Result<Trial<'_>> {
+    let cluster = bench.start(product, 3, "")?;
     let open = move |count: &str| -> Result<Outcome> {
         let mut command = bench.programs.load("sessions");
         command.args(["--connections", count]);
         let outcome = cluster.execute(command)?;
-        thread::sleep(SETTLING);
+        thread::sleep(SETTLE_TIME);
         Ok(outcome)
     };
     open("12000")?;
-    until_stable(kind, STABLE_RUNS, || {
+    until_stable(product, STABLE_RUNS, || {
         let outcome = open("3000")?;
         Ok([1.0 / outcome.per_second, outcome.server_us])
     })?;
     Ok(Box::new(move || {
         let outcome = open("3000")?;
-        Ok(Figures::from([
-            (Figure::Throughput, outcome.per_second),
-            (Figure::CpuTime, outcome.server_us),
+        Ok(Metrics::from([
+            (Metric::Throughput, outcome.per_second),
+            (Metric::CpuTime, outcome.server_us),
         ]))
     }))
 }
 
 /// The time from a change until the last of 1,000 watchers has its event, as the median of 30 changes.
-pub(in crate::bench) fn watchers(bench: &Bench, kind: Kind) -> Result<Turn<'_>> {
-    let cluster = bench.start(kind, 1, "")?;
+pub(in crate::bench) fn watchers(bench: &Bench, product: Product) -> Result<Trial<'_>> {
+    let cluster = bench.start(product, 1, "")?;
     let last_event = move || {
         let mut command = bench.programs.load("watch");
         command.args(["--connections", "1000", "--changes", "30"]);
         anyhow::Ok(cluster.execute::<Outcome>(command)?.middle_us / 1e3)
     };
-    until_stable(kind, STABLE_RUNS, || Ok([last_event()?; 2]))?;
+    until_stable(product, STABLE_RUNS, || Ok([last_event()?; 2]))?;
     Ok(Box::new(move || {
-        Ok([(Figure::LastEvent, last_event()?)].into())
+        Ok([(Metric::LastEvent, last_event()?)].into())
     }))
 }
 
-/// The cost of 10,000 silent connections. Each turn needs a new server, whose memory has not grown yet.
-pub(in crate::bench) fn idle(bench: &Bench, kind: Kind) -> Result<Turn<'_>> {
+/// The cost of 10,000 silent connections. Each trial needs a new server, whose memory has not grown yet.
+pub(in crate::bench) fn idle(bench: &Bench, product: Product) -> Result<Trial<'_>> {
     Ok(Box::new(move || {
         let mut command = bench.programs.load("sessions");
         command.args(["--connections", "10000", "--hold-ms", "5000"]);
-        let outcome: Outcome = bench.start(kind, 1, "")?.execute(command)?;
-        Ok(Figures::from([
-            (Figure::BytesEach, outcome.bytes_each),
-            (Figure::CpuShare, outcome.processor_percent),
+        let outcome: Outcome = bench.start(product, 1, "")?.execute(command)?;
+        Ok(Metrics::from([
+            (Metric::BytesEach, outcome.bytes_each),
+            (Metric::CpuShare, outcome.processor_percent),
         ]))
     }))
 }

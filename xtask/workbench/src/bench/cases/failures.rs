@@ -6,10 +6,10 @@ mod writer;
 use self::slow_disk::SlowDisk;
 use self::writer::Writer;
 use crate::bench::Bench;
-use crate::bench::case::Turn;
+use crate::bench::case::Trial;
 use crate::bench::cluster::{Cluster, LINES};
-use crate::bench::figures::{Figure, Figures, as_float, milliseconds};
-use crate::bench::programs::Kind;
+use crate::bench::figures::{Metric, Metrics, as_float, milliseconds};
+use crate::bench::programs::Product;
 use crate::ensemble::{Ensemble, Mode};
 use crate::real::network::Network;
 use anyhow::{Result, ensure};
@@ -23,8 +23,8 @@ const STEADY_PERIOD: Duration = Duration::from_millis(500);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(50);
 
-pub(in crate::bench) const SLOW_DISK: Fault = Fault::SyncsTake(Duration::from_secs(2));
-pub(in crate::bench) const HANGING_DISK: Fault = Fault::SyncsTake(Duration::from_secs(3_600));
+pub(in crate::bench) const SLOW_DISK: Fault = Fault::SlowFsync(Duration::from_secs(2));
+pub(in crate::bench) const HANGING_DISK: Fault = Fault::SlowFsync(Duration::from_secs(3_600));
 
 #[derive(Clone, Copy)]
 pub(in crate::bench) enum Role {
@@ -42,13 +42,13 @@ pub(in crate::bench) enum Fault {
     Frozen,
     /// Nothing passes between the server and its peers, and no connection closes.
     Isolated,
-    SyncsTake(Duration),
+    SlowFsync(Duration),
 }
 
 impl Fault {
     /// After a disk fault, the server is still expected to serve its clients or to disconnect them.
     fn is_disk_fault(self) -> bool {
-        matches!(self, Fault::SyncsTake(_))
+        matches!(self, Fault::SlowFsync(_))
     }
 
     /// The fault lasts this long, and then until every pending write is acknowledged.
@@ -63,36 +63,36 @@ impl Fault {
     }
 }
 
-/// Each turn injects the fault once, and repairs it.
+/// Starts an ensemble, and returns a closure that injects the fault once, repairs it, and reports the clients' waits.
 pub(in crate::bench) fn inject(
     bench: &Bench,
-    kind: Kind,
+    product: Product,
     role: Role,
     fault: Fault,
-) -> Result<Turn<'_>> {
-    let mut cluster = Cluster::prepare(&bench.programs, kind, SERVERS, "")?;
+) -> Result<Trial<'_>> {
+    let mut cluster = Cluster::prepare(&bench.programs, product, SERVERS, "")?;
     let ensemble = cluster.ensemble()?;
     if fault.is_disk_fault() {
         slow_disk::preload(ensemble)?;
     }
     let network = (fault == Fault::Isolated).then(|| Network::start_proxies(ensemble, 0, LINES));
     let network = network.transpose()?;
-    if let (Some(network), Kind::Apache) = (&network, kind) {
+    if let (Some(network), Product::Apache) = (&network, product) {
         network.rewrite_election_addresses(ensemble);
     }
     cluster.run()?;
     Ok(Box::new(move || {
-        fail(cluster.ensemble()?, network.as_ref(), role, fault)
+        measure_fault(cluster.ensemble()?, network.as_ref(), role, fault)
     }))
 }
 
 /// Injects the fault and repairs it, while clients write.
-fn fail(
+fn measure_fault(
     ensemble: &mut Ensemble,
     network: Option<&Network>,
     role: Role,
     fault: Fault,
-) -> Result<Figures> {
+) -> Result<Metrics> {
     let leader = wait_for_leader(ensemble)?;
     let victim = match role {
         Role::Leader => leader,
@@ -116,7 +116,7 @@ fn fail(
             Fault::Terminated => drop(ensemble.terminate(victim)?),
             Fault::Frozen => ensemble.signal(victim, "STOP")?,
             Fault::Isolated => proxies().isolate(victim),
-            Fault::SyncsTake(time) => disk.delay_syncs(time)?,
+            Fault::SlowFsync(time) => disk.delay_syncs(time)?,
         }
         thread::sleep(fault.duration());
         Ok(())
@@ -126,7 +126,7 @@ fn fail(
             Fault::Killed | Fault::Terminated => ensemble.spawn(victim)?,
             Fault::Frozen => ensemble.signal(victim, "CONT")?,
             Fault::Isolated => proxies().block(&[]),
-            Fault::SyncsTake(_) => disk.repair()?,
+            Fault::SlowFsync(_) => disk.repair()?,
         }
         wait_for_leader(ensemble)?;
         thread::sleep(STEADY_PERIOD);
@@ -136,10 +136,10 @@ fn fail(
     let longest = stats().map(|it| it.longest_wait).max().unwrap_or_default();
     let long_waits = stats().map(|it| it.long_waits).max().unwrap_or_default();
     let disturbed = stats().filter(|it| it.errors > 0).count();
-    Ok(Figures::from([
-        (Figure::WriteWait, milliseconds(longest)),
-        (Figure::LongWaits, as_float(long_waits as u64)),
-        (Figure::Disturbed, as_float(disturbed as u64)),
+    Ok(Metrics::from([
+        (Metric::WriteWait, milliseconds(longest)),
+        (Metric::LongWaits, as_float(long_waits as u64)),
+        (Metric::Disturbed, as_float(disturbed as u64)),
     ]))
 }
 

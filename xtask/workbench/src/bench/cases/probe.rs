@@ -30,11 +30,11 @@ pub(super) fn during<T>(
 ) -> Result<(T, f64)> {
     let mut zk = Zk::connect_with(server, TIMEOUT, Session::default(), TIMEOUT)?;
     let path = zk.create("/probe-", b"", SEQUENTIAL)?;
-    let is_over = AtomicBool::new(false);
+    let should_stop = AtomicBool::new(false);
     thread::scope(|scope| {
         let probe = scope.spawn(|| {
             let mut longest = Duration::ZERO;
-            while !is_over.load(Ordering::Relaxed) {
+            while !should_stop.load(Ordering::Relaxed) {
                 let start = Instant::now();
                 request(&mut zk, &path).context("a concurrent client's request failed")?;
                 longest = longest.max(start.elapsed());
@@ -43,7 +43,7 @@ pub(super) fn during<T>(
             anyhow::Ok(milliseconds(longest))
         });
         let outcome = action();
-        is_over.store(true, Ordering::Relaxed);
+        should_stop.store(true, Ordering::Relaxed);
         Ok((outcome?, probe.join().expect("a probe does not panic")?))
     })
 }

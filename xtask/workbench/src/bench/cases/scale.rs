@@ -2,9 +2,9 @@
 
 use super::tree::{self, FLAT, NO_SNAPSHOTS};
 use crate::bench::Bench;
-use crate::bench::case::{Load, Turn};
-use crate::bench::figures::Figure;
-use crate::bench::programs::Kind;
+use crate::bench::case::{Load, Trial};
+use crate::bench::figures::Metric;
+use crate::bench::programs::Product;
 use crate::bench::rounds::{STABLE_RUNS, warm_up};
 use anyhow::Result;
 
@@ -12,19 +12,19 @@ use anyhow::Result;
 /// server, which holds only that load's znodes.
 pub(in crate::bench) fn compare(
     bench: &Bench,
-    kind: Kind,
+    product: Product,
     [small, large]: [Load; 2],
-) -> Result<Turn<'_>> {
+) -> Result<Trial<'_>> {
     let prepare = |load: Load| {
         // The cost of snapshots grows with the data, and has its own benchmark.
-        let cluster = bench.start(kind, 1, NO_SNAPSHOTS)?;
+        let cluster = bench.start(product, 1, NO_SNAPSHOTS)?;
         tree::fill(bench, &cluster, FLAT, 0..load.nodes)?;
         warm_up(bench, &cluster, &load, STABLE_RUNS)?;
-        anyhow::Ok(move || anyhow::Ok(cluster.measure(&load, bench.length())?.server_us))
+        anyhow::Ok(move || anyhow::Ok(cluster.measure(&load, bench.timing())?.server_us))
     };
     let (small, large) = (prepare(small)?, prepare(large)?);
     Ok(Box::new(move || {
         let (small, large) = (small()?, large()?);
-        Ok([(Figure::CpuTime, large), (Figure::Ratio, large / small)].into())
+        Ok([(Metric::CpuTime, large), (Metric::Ratio, large / small)].into())
     }))
 }

@@ -4,8 +4,8 @@ use super::probe;
 use super::tree::{self, CLICKHOUSE, SNAP_COUNT};
 use crate::bench::Bench;
 use crate::bench::cluster::Cluster;
-use crate::bench::figures::{Figure, Figures, as_float, mebibytes, milliseconds};
-use crate::bench::programs::Kind;
+use crate::bench::figures::{Metric, Metrics, as_float, mebibytes, milliseconds};
+use crate::bench::programs::Product;
 use crate::processes::{memory, resident};
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
@@ -15,22 +15,22 @@ use std::time::Instant;
 const NO_LIMIT: &str = "vivarium.memoryLimit=off\n";
 
 /// Runs a size test with this many znodes or watches.
-pub(in crate::bench) type Measure = fn(&Bench, u32) -> Result<Figures>;
+pub(in crate::bench) type Measure = fn(&Bench, u32) -> Result<Metrics>;
 
 /// Fills a tree of ClickHouse's shape, takes a snapshot of it, and restarts from that snapshot.
-pub(in crate::bench) fn znodes(bench: &Bench, count: u32) -> Result<Figures> {
-    let mut cluster = bench.start(Kind::Vivarium, 1, &format!("{NO_LIMIT}{SNAP_COUNT}"))?;
+pub(in crate::bench) fn znodes(bench: &Bench, count: u32) -> Result<Metrics> {
+    let mut cluster = bench.start(Product::Vivarium, 1, &format!("{NO_LIMIT}{SNAP_COUNT}"))?;
     let mut last = String::new();
-    let mut figures = observe(&mut cluster, count, |cluster| {
+    let mut metrics = measure_fill(&mut cluster, count, |cluster| {
         let (filled, took) = tree::fill_and_snapshot(bench, cluster, CLICKHOUSE, count)?;
         last = filled.last;
         Ok((took, resident(cluster.pid()?)?))
     })?;
     let ensemble = cluster.ensemble()?;
     let snapshot = tree::metric(ensemble.client(0), "zk_max_snapshottime")?;
-    figures.insert(Figure::Snapshot, snapshot);
-    // If the restart fails, the figures that took minutes to get are not lost.
-    let shown = figures
+    metrics.insert(Metric::Snapshot, snapshot);
+    // If the restart fails, the metrics that took minutes to get are not lost.
+    let shown = metrics
         .iter()
         .map(|(it, value)| format!("{} {}", it.title(), it.show(*value)));
     eprintln!(
@@ -39,24 +39,24 @@ pub(in crate::bench) fn znodes(bench: &Bench, count: u32) -> Result<Figures> {
     );
     let before = ensemble.status(0).context("the server is gone")?.nodes;
     ensemble.kill(0)?;
-    figures.insert(Figure::Start, tree::time_start(ensemble, &last)?);
+    metrics.insert(Metric::Start, tree::time_start(ensemble, &last)?);
     let after = ensemble.status(0).context("the server is gone")?.nodes;
     ensure!(
         after == before,
         "{after} of {before} znodes survived the restart"
     );
-    Ok(figures)
+    Ok(metrics)
 }
 
 /// Sets watches on distinct paths from 100 sessions, which then all disconnect at once. Watches are neither in snapshots
 /// nor restored by a restart.
-pub(in crate::bench) fn watches(bench: &Bench, count: u32) -> Result<Figures> {
+pub(in crate::bench) fn watches(bench: &Bench, count: u32) -> Result<Metrics> {
     #[derive(Deserialize)]
     struct Watched {
         resident: u64,
     }
-    let mut cluster = bench.start(Kind::Vivarium, 1, NO_LIMIT)?;
-    observe(&mut cluster, count, |cluster| {
+    let mut cluster = bench.start(Product::Vivarium, 1, NO_LIMIT)?;
+    measure_fill(&mut cluster, count, |cluster| {
         let mut command = bench.programs.load("fill-watches");
         command.args(["--shape", CLICKHOUSE, "--to", &count.to_string()]);
         let start = Instant::now();
@@ -71,24 +71,24 @@ pub(in crate::bench) fn watches(bench: &Bench, count: u32) -> Result<Figures> {
     })
 }
 
-/// Runs `fill` with a concurrent reader and writer. It returns its milliseconds, and the full server's resident bytes.
-fn observe(
+/// Runs `fill` with a concurrent reader and writer. `fill` returns its duration in ms and the server's RSS in bytes.
+fn measure_fill(
     cluster: &mut Cluster<'_>,
     count: u32,
     fill: impl FnOnce(&mut Cluster<'_>) -> Result<(f64, u64)>,
-) -> Result<Figures> {
+) -> Result<Metrics> {
     let (server, pid) = (cluster.clients()[0], cluster.pid()?);
     let empty = resident(pid)?;
     let (((took, full), read), write) = probe::during(server, probe::WRITE, || {
         probe::during(server, probe::READ, || fill(cluster))
     })?;
     let each = as_float(full.saturating_sub(empty)) / f64::from(count);
-    Ok(Figures::from([
-        (Figure::Fill, took),
-        (Figure::ReadWait, read),
-        (Figure::WriteWait, write),
-        (Figure::BytesEach, each),
-        (Figure::Memory, mebibytes(full)),
-        (Figure::PeakMemory, mebibytes(memory(pid, "VmHWM:")?)),
+    Ok(Metrics::from([
+        (Metric::Fill, took),
+        (Metric::ReadWait, read),
+        (Metric::WriteWait, write),
+        (Metric::BytesEach, each),
+        (Metric::Memory, mebibytes(full)),
+        (Metric::PeakMemory, mebibytes(memory(pid, "VmHWM:")?)),
     ]))
 }

@@ -20,6 +20,7 @@ pub(super) const CLICKHOUSE: &str = "clickhouse";
 
 /// The `zoo.cfg` line that [`fill_and_snapshot`] needs. The value is Apache's default.
 pub(super) const SNAP_COUNT: &str = "snapCount=100000\n";
+/// Just above `snapCount`, so that a snapshot is certain.
 const WRITES_FOR_A_SNAPSHOT: u32 = 100_002;
 /// `zoo.cfg` lines under which snapshots are as rare as possible.
 pub(super) const NO_SNAPSHOTS: &str = "snapCount=100000000\nsnapSizeLimitInKb=-1\n";
@@ -124,7 +125,7 @@ pub(super) fn time_start(ensemble: &mut Ensemble, path: &str) -> Result<f64> {
         let zk = Zk::connect(ensemble.client(0), CONNECT_TIMEOUT, Session::default());
         match zk.and_then(|mut zk| zk.get(path)) {
             Ok(_) => Ok(true),
-            Err(Failure::Unknown(_) | Failure::Expired) => Ok(false),
+            Err(Failure::ConnectionLoss(_) | Failure::Expired) => Ok(false),
             Err(Failure::Refused(code)) => bail!("reading {path} failed with error {code}"),
         }
     })?;

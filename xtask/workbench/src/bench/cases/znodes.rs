@@ -1,19 +1,19 @@
-//! Large trees: their memory, and the time to restart, to catch up and to take snapshots.
+//! Benchmarks of large trees: memory, restart, catch-up and snapshots. A `Trial` is a closure that measures once.
 
 use super::probe;
 use super::tree::{self, FLAT, Filled, NO_SNAPSHOTS, SNAP_COUNT};
 use crate::bench::Bench;
-use crate::bench::case::{Load, Turn, WRITES};
-use crate::bench::cluster::{Cluster, Length};
-use crate::bench::figures::{Figure, Figures, as_float, milliseconds};
-use crate::bench::programs::Kind;
+use crate::bench::case::{Load, Trial, WRITES};
+use crate::bench::cluster::{Cluster, Timing};
+use crate::bench::figures::{Metric, Metrics, as_float, milliseconds};
+use crate::bench::programs::Product;
 use crate::process::{output, program};
 use crate::processes::{cpu_time, resident};
 use anyhow::{Context, Result};
 use std::time::Instant;
 
 /// Prepares servers with this many znodes.
-pub(in crate::bench) type Setup = fn(&Bench, Kind, u32) -> Result<Turn<'_>>;
+pub(in crate::bench) type Setup = fn(&Bench, Product, u32) -> Result<Trial<'_>>;
 
 /// Under load, the next snapshot is due almost as soon as the last one is complete.
 const MANY_SNAPSHOTS: &str = "snapCount=20000\n";
@@ -26,46 +26,50 @@ fn fill(bench: &Bench, cluster: &mut Cluster<'_>, znodes: u32) -> Result<Filled>
 }
 
 /// Memory per znode, and the time until a killed server replies again.
-pub(in crate::bench) fn restart(bench: &Bench, kind: Kind, znodes: u32) -> Result<Turn<'_>> {
-    let mut cluster = bench.start(kind, 1, SNAP_COUNT)?;
+pub(in crate::bench) fn restart(bench: &Bench, product: Product, znodes: u32) -> Result<Trial<'_>> {
+    let mut cluster = bench.start(product, 1, SNAP_COUNT)?;
     let pid = cluster.pid()?;
     let empty = resident(pid)?;
     let filled = fill(bench, &mut cluster, znodes)?;
-    let each = |bytes| as_float(bytes) / f64::from(znodes);
+    let per_znode = |bytes| as_float(bytes) / f64::from(znodes);
     let grown = resident(pid)?.saturating_sub(empty);
-    let mut figures = Figures::from([(Figure::BytesEach, each(grown))]);
-    if kind.is_java() {
-        figures.extend(live_heap(pid).map(|bytes| (Figure::JavaHeapEach, each(bytes))));
+    let mut metrics = Metrics::from([(Metric::BytesEach, per_znode(grown))]);
+    if product.is_java() {
+        metrics.extend(live_heap(pid).map(|bytes| (Metric::JavaHeapEach, per_znode(bytes))));
     }
-    // Keep the server down between its turns, so that it does not compete with the others.
+    // Keep the server down between its trials, so that it does not compete with the others.
     cluster.ensemble()?.kill(0)?;
     Ok(Box::new(move || {
-        figures.insert(
-            Figure::Start,
+        metrics.insert(
+            Metric::Start,
             tree::time_start(cluster.ensemble()?, &filled.last)?,
         );
-        figures.insert(
-            Figure::StartCpuTime,
+        metrics.insert(
+            Metric::StartCpuTime,
             milliseconds(cpu_time(cluster.pid()?)?),
         );
         cluster.ensemble()?.kill(0)?;
-        Ok(figures.clone())
+        Ok(metrics.clone())
     }))
 }
 
 /// The heap of a JVM after a garbage collection; `None` without the JDK's `jcmd`.
 fn live_heap(pid: u32) -> Option<u64> {
-    let ask = |what: &str| output(program("jcmd").arg(pid.to_string()).arg(what)).ok();
-    ask("GC.run")?;
-    let heap = ask("GC.heap_info")?;
+    let jcmd = |what: &str| output(program("jcmd").arg(pid.to_string()).arg(what)).ok();
+    jcmd("GC.run")?;
+    let heap = jcmd("GC.heap_info")?;
     let (_, used) = heap.split_once("used ")?;
     let (kib, _) = used.split_once('K')?;
     Some(kib.parse::<u64>().ok()? << 10)
 }
 
 /// The time until a follower that lost its disk serves all znodes, and the longest write at the leader meanwhile.
-pub(in crate::bench) fn catch_up(bench: &Bench, kind: Kind, znodes: u32) -> Result<Turn<'_>> {
-    let mut cluster = bench.start(kind, 3, SNAP_COUNT)?;
+pub(in crate::bench) fn catch_up(
+    bench: &Bench,
+    product: Product,
+    znodes: u32,
+) -> Result<Trial<'_>> {
+    let mut cluster = bench.start(product, 3, SNAP_COUNT)?;
     fill(bench, &mut cluster, znodes)?;
     Ok(Box::new(move || {
         let ensemble = cluster.ensemble()?;
@@ -84,13 +88,17 @@ pub(in crate::bench) fn catch_up(bench: &Bench, kind: Kind, znodes: u32) -> Resu
             })?;
             Ok(milliseconds(start.elapsed()))
         })?;
-        Ok([(Figure::CatchUp, took), (Figure::WriteWait, wait)].into())
+        Ok([(Metric::CatchUp, took), (Metric::WriteWait, wait)].into())
     }))
 }
 
 /// The 99th percentile of writes while snapshots are taken, and its ratio to that without snapshots.
-pub(in crate::bench) fn snapshots(bench: &Bench, kind: Kind, znodes: u32) -> Result<Turn<'_>> {
-    let mut cluster = bench.start(kind, 1, NO_SNAPSHOTS)?;
+pub(in crate::bench) fn snapshots(
+    bench: &Bench,
+    product: Product,
+    znodes: u32,
+) -> Result<Trial<'_>> {
+    let mut cluster = bench.start(product, 1, NO_SNAPSHOTS)?;
     let filled = tree::fill(bench, &cluster, FLAT, 0..znodes)?;
     cluster.ensemble()?.kill(0)?;
     let load = Load {
@@ -98,19 +106,19 @@ pub(in crate::bench) fn snapshots(bench: &Bench, kind: Kind, znodes: u32) -> Res
         ..Load::of(32, 1, WRITES)
     };
     // The first snapshot must begin during the warm-up.
-    let length = Length {
-        warm_up: bench.ms,
-        counted: 2 * bench.ms,
+    let timing = Timing {
+        warm_up_ms: bench.ms,
+        measure_ms: 2 * bench.ms,
     };
     let mut p99 = move |lines| {
         cluster.configure(lines)?;
         tree::time_start(cluster.ensemble()?, &filled.last)?;
-        let measured = cluster.measure(&load, length)?;
+        let measured = cluster.measure(&load, timing)?;
         cluster.ensemble()?.kill(0)?;
         anyhow::Ok(measured.p99)
     };
     Ok(Box::new(move || {
         let (without, with) = (p99(NO_SNAPSHOTS)?, p99(MANY_SNAPSHOTS)?);
-        Ok([(Figure::P99, with), (Figure::Ratio, with / without)].into())
+        Ok([(Metric::P99, with), (Metric::Ratio, with / without)].into())
     }))
 }

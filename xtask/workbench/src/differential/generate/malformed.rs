@@ -50,7 +50,7 @@ impl Generator {
         }
         match self.below(12) {
             0..5 => {
-                request.cut = 1 + self.index(12);
+                request.cut = 1 + self.index(12); // Bytes to drop from the end.
                 // Truncating these requests closes the connection: they lose their header or their credentials.
                 if matches!(
                     request.op,

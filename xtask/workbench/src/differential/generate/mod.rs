@@ -1,5 +1,5 @@
-//! Generates a random script from a seed. Most requests target existing znodes, watches and sessions, because that is
-//! where servers can differ.
+//! Generates a random differential test script from a seed. Most requests target existing znodes, watches and sessions,
+//! because that is where servers can differ. A script stays in its own subtree unless it is `exclusive`.
 
 mod malformed;
 mod multi;
@@ -9,7 +9,7 @@ mod values;
 
 use super::opcodes;
 use super::profiles::Profile;
-use super::script::{Base, Field, Handshake, Name, Password, Request, Script, Step};
+use super::script::{ConnName, Field, Handshake, Password, Prefix, Request, Script, Step};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
@@ -18,14 +18,14 @@ const CONNS_MAX: usize = 5;
 /// The minimum number of requests in a script, and the range of a random number added to it.
 const REQUESTS: (usize, usize) = (34, 26);
 /// One script in this many uses the whole tree, and so must run alone.
-pub(super) const ALONE_ONE_IN: u64 = 25;
+pub(super) const EXCLUSIVE_ONE_IN: u64 = 25;
 
 pub(super) fn script(seed: u64, profile: &Profile, servers: usize) -> Script {
     let mut generator = Generator {
         rng: ChaCha8Rng::seed_from_u64(seed),
         profile: *profile,
         servers,
-        alone: false,
+        exclusive: false,
         nodes: Vec::new(),
         watched: Vec::new(),
         conns: Vec::new(),
@@ -37,12 +37,12 @@ pub(super) fn script(seed: u64, profile: &Profile, servers: usize) -> Script {
         steps: Vec::new(),
         requests: 0,
     };
-    generator.alone = generator.one_in(ALONE_ONE_IN);
-    generator.write();
+    generator.exclusive = generator.one_in(EXCLUSIVE_ONE_IN);
+    generator.generate();
     Script {
         profile: profile.name.to_owned(),
         servers,
-        alone: generator.alone,
+        exclusive: generator.exclusive,
         steps: generator.steps,
     }
 }
@@ -51,7 +51,7 @@ struct Generator {
     rng: ChaCha8Rng,
     profile: Profile,
     servers: usize,
-    alone: bool,
+    exclusive: bool,
     /// Paths below the script's subtree that were created, and perhaps are still there.
     nodes: Vec<Node>,
     /// Paths on which a watch was requested.
@@ -76,14 +76,13 @@ struct Node {
     path: String,
     /// The likely version of the node.
     version: i32,
-    children: i32,
 }
 
 #[derive(Clone)]
 struct Conn {
-    name: Name,
+    name: ConnName,
     server: usize,
-    session: Name,
+    session: ConnName,
     /// Whether the connection is still open: the client has not cut it, and no request has ended it.
     open: bool,
     /// Whether the session was not closed.
@@ -91,7 +90,7 @@ struct Conn {
 }
 
 impl Generator {
-    fn write(&mut self) {
+    fn generate(&mut self) {
         for _ in 0..1 + self.below(3) {
             self.open_new();
         }
@@ -118,7 +117,7 @@ impl Generator {
                 self.send_and_await(conn, request);
             }
             760..850 => self.pipeline(conn),
-            850..885 => self.cut_and_reopen(conn),
+            850..885 => self.reconnect(conn),
             885..905 => self.take_over(conn),
             905..925 => self.open_new(),
             925..935 => self.close(conn),
@@ -153,7 +152,7 @@ impl Generator {
     /// Sends a request. A `setWatches` is followed by an `exists` for each path, which shows `rules.rs` whether the
     /// client may read it.
     fn send_and_await(&mut self, conn: usize, request: Request) {
-        let is_path = |field: &&Field| matches!(field, Field::Text(Base::Subtree, _));
+        let is_path = |field: &&Field| matches!(field, Field::Text(Prefix::Subtree, _));
         let watched: Vec<Field> = match request.op {
             opcodes::SET_WATCHES | opcodes::SET_WATCHES_2 => {
                 request.fields.iter().filter(is_path).cloned().collect()
@@ -227,9 +226,9 @@ impl Generator {
     }
 
     /// Drops the connection, and usually reconnects to the same or another server.
-    fn cut_and_reopen(&mut self, conn: usize) {
+    fn reconnect(&mut self, conn: usize) {
         let name = self.conns[conn].name;
-        self.steps.push(Step::Cut { conn: name });
+        self.steps.push(Step::Disconnect { conn: name });
         self.conns[conn].open = false;
         if self.chance(70) {
             self.reopen(conn);
@@ -310,7 +309,7 @@ impl Generator {
     /// Only sessions on the leader qualify: on an Apache follower, a resumed session keeps its original timeout.
     fn may_expire(&self, conn: usize) -> bool {
         let is_on_leader = self.conns[conn].server == 0;
-        self.profile.expires && is_on_leader && !self.alone && !self.has_expired
+        self.profile.expires && is_on_leader && !self.exclusive && !self.has_expired
     }
 
     fn expire(&mut self, conn: usize) {
@@ -348,10 +347,12 @@ impl Generator {
             8 => [Field::text("ip"), Field::text("")],
             _ => return self.fail_to_authenticate(conn),
         };
-        let fields = [Field::Int(self.odd_int())].into_iter().chain(credentials);
+        let fields = [Field::Int(self.edge_case_int())]
+            .into_iter()
+            .chain(credentials);
         let mut request = Request::new(opcodes::AUTH, fields.collect());
         if self.chance(50) {
-            request.xid = Some(-4);
+            request.xid = Some(-4); // The xid that clients reserve for auth.
         }
         self.send(conn, request, false);
     }
@@ -370,7 +371,8 @@ impl Generator {
         self.conns[conn].open = false;
     }
 
-    fn next_name(&mut self) -> Name {
+    fn next_name(&mut self) -> ConnName {
+        // Only `a` to `v`: the later letters name the admin session and failing handshakes.
         let name = char::from(b'a' + self.names_used % 22);
         self.names_used += 1;
         name

@@ -1,4 +1,4 @@
-//! Generates `multi` and `multiRead` requests.
+//! Generates random `multi` and `multiRead` requests for differential tests, a few of them malformed.
 
 use super::super::opcodes;
 use super::super::script::{Field, Request};
@@ -19,7 +19,7 @@ impl Generator {
         }
         self.in_multi = false;
         if self.profile.local_sessions || !self.one_in(60) {
-            fields.push(Field::Done);
+            fields.push(Field::MultiEnd);
         }
         Request::new(opcodes::MULTI, fields)
     }
@@ -31,36 +31,42 @@ impl Generator {
         match self.below(kinds) {
             0..45 => {
                 let (op, record) = self.create_fields();
-                fields.push(Field::Part(op));
+                fields.push(Field::MultiOp(op));
                 fields.extend(record);
             }
             45..62 => {
                 let part = self.set_data();
-                fields.push(Field::Part(part.op));
+                fields.push(Field::MultiOp(part.op));
                 fields.extend(part.fields);
             }
             62..77 => {
                 let part = self.delete();
-                fields.push(Field::Part(part.op));
+                fields.push(Field::MultiOp(part.op));
                 fields.extend(part.fields);
             }
             77..95 => {
                 let path = self.path();
                 let version = self.version_of(&path);
-                fields.extend([Field::Part(opcodes::CHECK), path, Field::Int(version)]);
+                fields.extend([Field::MultiOp(opcodes::CHECK), path, Field::Int(version)]);
             }
-            95..97 => fields.extend([Field::Part(opcodes::GET_DATA), self.path(), Field::Byte(0)]),
+            95..97 => fields.extend([
+                Field::MultiOp(opcodes::GET_DATA),
+                self.path(),
+                Field::Byte(0),
+            ]),
             97 => {
                 let path = self.path();
-                fields.extend([Field::Part(opcodes::SET_ACL), path]);
+                fields.extend([Field::MultiOp(opcodes::SET_ACL), path]);
                 fields.extend(self.acl());
                 fields.push(Field::Int(-1));
             }
             98 => {
+                // Opcodes that are unknown or not allowed in a multi.
                 let op = self.pick(&[99, -11, 0, 20, 14, 22, 9]);
-                fields.push(Field::Part(op));
+                fields.push(Field::MultiOp(op));
             }
             _ => fields.extend([
+                // A delete header with unusual `done` and `err` values.
                 Field::Raw(vec![0, 0, 0, 2, 7, 0, 0, 0, 9]),
                 self.path(),
                 Field::Int(-1),
@@ -82,10 +88,10 @@ impl Generator {
                 ]),
             };
             let watch = self.pick(&[0, 1]);
-            fields.extend([Field::Part(op), self.path(), Field::Byte(watch)]);
+            fields.extend([Field::MultiOp(op), self.path(), Field::Byte(watch)]);
         }
         if !self.one_in(40) {
-            fields.push(Field::Done);
+            fields.push(Field::MultiEnd);
         }
         Request::new(opcodes::MULTI_READ, fields)
     }

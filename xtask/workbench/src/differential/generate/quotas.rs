@@ -1,7 +1,7 @@
-//! Quotas on the script's own subtree.
+//! Generates the requests with which a differential test script sets a quota on its subtree or on a child of it.
 
 use super::super::opcodes;
-use super::super::script::{Base, Field, Request};
+use super::super::script::{Field, Prefix, Request};
 use super::Generator;
 
 impl Generator {
@@ -10,7 +10,7 @@ impl Generator {
         let Some(conn) = self.pick_open() else {
             return;
         };
-        let node = if !self.alone && self.chance(70) {
+        let node = if !self.exclusive && self.chance(70) {
             String::new()
         } else {
             let path = format!("/{}", self.pick(&["n0", "n1"]));
@@ -28,7 +28,7 @@ impl Generator {
 
     fn create_quota_node(&mut self, conn: usize, path: &str, data: Field) {
         let fields = vec![
-            Field::Text(Base::Quota, path.as_bytes().to_vec()),
+            Field::Text(Prefix::Quota, path.as_bytes().to_vec()),
             data,
             Field::OpenAcl,
             Field::Int(0),

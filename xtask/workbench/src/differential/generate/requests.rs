@@ -1,7 +1,7 @@
-//! Generates well-formed requests, some with invalid arguments.
+//! Generates well-formed requests for differential test scripts, some with invalid arguments.
 
 use super::super::opcodes;
-use super::super::script::{Base, Field, Request};
+use super::super::script::{Field, Prefix, Request};
 use super::Generator;
 
 const TTLS: [i64; 8] = [
@@ -51,6 +51,7 @@ impl Generator {
             16..18 => opcodes::CREATE_CONTAINER,
             _ => opcodes::CREATE_TTL,
         };
+        // Create modes: 0 persistent, 1 ephemeral, 2 and 3 their sequential forms, 4 container, 5 and 6 TTL.
         let flags: i32 = match self.below(30) {
             0..15 => 0,
             15..20 => 1,
@@ -68,7 +69,7 @@ impl Generator {
             flags
         };
         let path = self.path_to_create(flags);
-        let data = if is_limits(&path) {
+        let data = if is_quota_limits(&path) {
             Field::text("count=-1,bytes=-1")
         } else {
             self.data()
@@ -82,14 +83,14 @@ impl Generator {
             } else {
                 flags
             };
-            let is_timed = matches!(flags, 5 | 6);
+            let has_ttl = matches!(flags, 5 | 6);
             let ttl = if self.chance(60) {
                 TTLS[0]
             } else {
                 self.pick(&TTLS)
             };
             fields.push(Field::Int(flags));
-            fields.push(Field::Long(if is_timed { ttl } else { ttl.max(0) }));
+            fields.push(Field::Long(if has_ttl { ttl } else { ttl.max(0) }));
         } else {
             // Apache treats a pending container as ephemeral if the request has the ephemeral flag.
             let flags = match (op, flags) {
@@ -106,10 +107,10 @@ impl Generator {
         if self.one_in(10) {
             let path = self.path();
             // A sequence suffix on the subtree's root would create a znode outside the subtree.
-            let is_top = matches!(&path, Field::Text(_, text) if text.is_empty());
-            return if is_top { Field::path("/") } else { path };
+            let is_root = matches!(&path, Field::Text(_, text) if text.is_empty());
+            return if is_root { Field::path("/") } else { path };
         }
-        if self.alone && self.one_in(6) {
+        if self.exclusive && self.one_in(6) {
             return Field::text("/zookeeper/other");
         }
         let path = self.fresh_path();
@@ -137,21 +138,21 @@ impl Generator {
 
     pub(super) fn set_data(&mut self) -> Request {
         let path = self.path();
-        if is_usage(&path) {
+        if is_quota_stats(&path) {
             return self.set_data();
         }
-        let path = if is_limits(&path) && self.chance(90) {
+        let path = if is_quota_limits(&path) && self.chance(90) {
             let limits = self.limits();
             let version = Field::Int(-1);
             return Request::new(opcodes::SET_DATA, vec![path, limits, version]);
         } else {
             path
         };
-        if is_limits(&path) {
+        if is_quota_limits(&path) {
             return self.set_data();
         }
         let version = self.version_of(&path);
-        if let Field::Text(Base::Subtree, path) = &path
+        if let Field::Text(Prefix::Subtree, path) = &path
             && let Some(node) = self
                 .nodes
                 .iter_mut()
@@ -167,7 +168,11 @@ impl Generator {
     fn set_acl(&mut self) -> Request {
         let mut fields = vec![self.path()];
         fields.extend(self.acl());
-        let version = if self.chance(70) { -1 } else { self.odd_int() };
+        let version = if self.chance(70) {
+            -1
+        } else {
+            self.edge_case_int()
+        };
         fields.push(Field::Int(version));
         Request::new(opcodes::SET_ACL, fields)
     }
@@ -213,7 +218,7 @@ impl Generator {
                 let mode = match self.below(20) {
                     0..10 => 0,
                     10..18 => 1,
-                    _ => self.odd_int(),
+                    _ => self.edge_case_int(),
                 };
                 self.remember_watch(&path);
                 Request::new(opcodes::ADD_WATCH, vec![path, Field::Int(mode)])
@@ -274,7 +279,7 @@ impl Generator {
     }
 
     fn remember_watch(&mut self, path: &Field) {
-        if let Field::Text(Base::Subtree, path) = path
+        if let Field::Text(Prefix::Subtree, path) = path
             && let Ok(path) = std::str::from_utf8(path)
         {
             self.watched.push(path.to_owned());
@@ -322,17 +327,17 @@ impl Generator {
             spec(self),
             spec(self),
             spec(self),
-            Field::Long(i64::from(self.odd_int())),
+            Field::Long(i64::from(self.edge_case_int())),
         ];
         Request::new(opcodes::RECONFIG, fields)
     }
 }
 
 /// Whether the path is a quota's stats znode, whose data the server maintains.
-pub(super) fn is_usage(path: &Field) -> bool {
+pub(super) fn is_quota_stats(path: &Field) -> bool {
     matches!(path, Field::Text(_, path) if path.ends_with(b"zookeeper_stats"))
 }
 
-pub(super) fn is_limits(path: &Field) -> bool {
+pub(super) fn is_quota_limits(path: &Field) -> bool {
     matches!(path, Field::Text(_, path) if path.ends_with(b"zookeeper_limits"))
 }

@@ -1,9 +1,11 @@
-//! Generates paths, data, ACLs and numbers, most of them valid.
+//! Generates paths, data, ACLs and numbers for differential test scripts, most of them valid. `Field::path` is relative
+//! to the script's subtree, and `Field::text` is literal. Only an `exclusive` script may touch the rest of the tree.
 
-use super::super::script::{Base, Field};
+use super::super::script::{Field, Prefix};
 use super::{Generator, Node};
 
 const NAMES: [&str; 6] = ["n0", "n1", "n2", "n3", "c0", "c1"];
+const HEADER_AND_STAT_BYTES: usize = 88;
 const NODES_KEPT: usize = 12;
 /// `jute.maxbuffer` of both servers.
 pub(super) const FRAME_BYTES_MAX: usize = 1_048_575;
@@ -48,8 +50,8 @@ const ODD_NAMES: [&[u8]; 11] = [
     b"/a\xef\xbf\xaf",
     b"/a%:\"\\b",
 ];
-const NO_PATHS: [&str; 5] = ["a", "a/b", "//", "/nobody/has/this", "zookeeper"];
-const SHARED: [&str; 6] = [
+const INVALID_PATHS: [&str; 5] = ["a", "a/b", "//", "/nobody/has/this", "zookeeper"];
+const SYSTEM_PATHS: [&str; 6] = [
     "/",
     "/zookeeper",
     "/zookeeper/quota",
@@ -70,13 +72,13 @@ impl Generator {
 
     /// A path for a request, usually that of an existing znode.
     pub(super) fn path(&mut self) -> Field {
-        if self.alone && self.chance(35) {
-            let path = self.pick(&SHARED);
+        if self.exclusive && self.chance(35) {
+            let path = self.pick(&SYSTEM_PATHS);
             return Field::text(path);
         }
         match self.below(100) {
             0..78 => Field::path(&self.known_path()),
-            78..83 if self.alone => Field::text("/"),
+            78..83 if self.exclusive => Field::text("/"),
             78..83 => Field::path(""),
             83..90 => Field::path(&self.fresh_path()),
             90..93 => self.quota_path(),
@@ -88,14 +90,14 @@ impl Generator {
         match self.below(10) {
             0..4 => {
                 let name = self.pick(&BAD_NAMES);
-                self.below_known(name)
+                self.child_of_known(name)
             }
             4..7 => {
                 let name = self.pick(&ODD_NAMES);
-                self.below_known(name)
+                self.child_of_known(name)
             }
             7 | 8 => {
-                let path = self.pick(&NO_PATHS);
+                let path = self.pick(&INVALID_PATHS);
                 Field::text(path)
             }
             _ if self.in_multi => Field::path("/no such node"),
@@ -103,24 +105,24 @@ impl Generator {
         }
     }
 
-    fn below_known(&mut self, name: &[u8]) -> Field {
+    fn child_of_known(&mut self, name: &[u8]) -> Field {
         let parent = if self.chance(50) {
             String::new()
         } else {
             self.known_path()
         };
-        Field::Text(Base::Subtree, [parent.as_bytes(), name].concat())
+        Field::Text(Prefix::Subtree, [parent.as_bytes(), name].concat())
     }
 
     fn quota_path(&mut self) -> Field {
         let name = self.pick(&["", "/zookeeper_limits", "/zookeeper_stats"]);
         // A quota on the root would crash Apache.
-        let node = if !self.alone && self.chance(60) {
+        let node = if !self.exclusive && self.chance(60) {
             String::new()
         } else {
             self.known_path()
         };
-        Field::Text(Base::Quota, format!("{node}{name}").into_bytes())
+        Field::Text(Prefix::Quota, format!("{node}{name}").into_bytes())
     }
 
     /// A path that does not exist yet, below a path that may exist.
@@ -140,11 +142,6 @@ impl Generator {
 
     /// Records a path that the script tried to create, so that later requests can target it.
     pub(super) fn remember(&mut self, path: String) {
-        if let Some((parent, _)) = path.rsplit_once('/')
-            && let Some(parent) = self.nodes.iter_mut().find(|node| node.path == parent)
-        {
-            parent.children += 1;
-        }
         if self.nodes.iter().any(|node| node.path == path) {
             return;
         }
@@ -152,11 +149,7 @@ impl Generator {
             let index = self.index(self.nodes.len());
             self.nodes.remove(index);
         }
-        self.nodes.push(Node {
-            path,
-            version: 0,
-            children: 0,
-        });
+        self.nodes.push(Node { path, version: 0 });
     }
 
     /// A version to expect: any, the right one as far as is known, or a wrong one.
@@ -170,11 +163,11 @@ impl Generator {
             0..5 => -1,
             5..8 => known,
             8 => known + 1,
-            _ => self.odd_int(),
+            _ => self.edge_case_int(),
         }
     }
 
-    pub(super) fn odd_int(&mut self) -> i32 {
+    pub(super) fn edge_case_int(&mut self) -> i32 {
         self.pick(&[0, 1, -1, -2, 2, 7, i32::MAX, i32::MIN])
     }
 
@@ -187,7 +180,7 @@ impl Generator {
                 let size = self.index(60);
                 Field::Fill(size)
             }
-            85..92 => Field::Text(Base::Nothing, vec![0, 0xff, 0x80, b'\n']),
+            85..92 => Field::Text(Prefix::None, vec![0, 0xff, 0x80, b'\n']),
             92..99 => {
                 let size = self.index(3_000);
                 Field::Fill(size)
@@ -195,7 +188,7 @@ impl Generator {
             _ => {
                 // Just short enough to be read back, or too long in any request. Between the two lengths, Apache's
                 // server stores values that no client with the same limit can read.
-                let short = FRAME_BYTES_MAX - 88 - self.index(40);
+                let short = FRAME_BYTES_MAX - HEADER_AND_STAT_BYTES - self.index(40);
                 let long = FRAME_BYTES_MAX - self.index(20);
                 let size = if self.in_pipeline || self.in_multi {
                     200_000
@@ -236,7 +229,7 @@ impl Generator {
             6 => 30,
             7 => self.pick(&[2, 4, 8, 16, 17, 15]),
             8 => 0,
-            _ => self.odd_int(),
+            _ => self.edge_case_int(),
         };
         let (scheme, id) = match self.below(40) {
             0..14 => ("world", "anyone"),

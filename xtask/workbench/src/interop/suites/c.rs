@@ -16,13 +16,13 @@ use std::thread;
 use std::time::Duration;
 
 const SCRIPT: &str = include_str!("../../../../interop/c_shell.txt");
-const LINES: &str = "tickTime=2000\n";
+const CONFIG_LINES: &str = "tickTime=2000\n";
 
 const DIFFERENCES: &[Difference] = &[];
 
 const DIALECT: Dialect = Dialect {
     name: "c",
-    // One thread prints answers and events in the order of arrival, and so prints the answer to the marker last.
+    // This command follows each script line. The shell prints in order, so its reply marks the end of the output.
     end_marker: |number| format!("sync /{number}"),
     is_complete,
     normalise,
@@ -34,14 +34,10 @@ const LOAD_ROUNDS: usize = 3;
 const LOAD_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
-    let tools = match install::c() {
-        Ok(tools) => tools,
-        Err(error) => {
-            report.skipped(&format!("c: {error:#}"));
-            return Ok(());
-        }
+    let Some(tools) = report.or_skip(install::c()) else {
+        return Ok(());
     };
-    let lines = format!("{LINES}extendedTypesEnabled=true\n");
+    let lines = format!("{CONFIG_LINES}extendedTypesEnabled=true\n");
     let mut ensemble = Ensemble::start("c", 3, &lines)?;
     match apache::jars() {
         Ok(_) => transcripts(&tools, &ensemble, report)?,
@@ -66,7 +62,7 @@ fn transcripts(tools: &Path, ensemble: &Ensemble, report: &mut Report) -> Result
     };
     let script = parse(SCRIPT);
     let settings = Settings {
-        lines: LINES,
+        lines: CONFIG_LINES,
         properties: &[("zookeeper.extendedTypesEnabled", "true")],
     };
     let apache = apache::start("c", 3, settings)?;

@@ -21,7 +21,8 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut script = program(root().join("crates/tls/tests/matrix.sh"));
     for line in output(script.arg(folder.path()).arg("all"))?.lines() {
-        let [name, own, trusted, of_apache, of_ours] = line.split('\t').collect::<Vec<_>>()[..]
+        let [name, own, trusted, apache_expected, ours_expected] =
+            line.split('\t').collect::<Vec<_>>()[..]
         else {
             bail!("matrix.sh printed {line}");
         };
@@ -29,10 +30,10 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
         let theirs = apache.dial(stores, 0)?;
         let ours = verdict(serve(stores, |port| dial(stores, port)));
         let mut failures = Vec::new();
-        if !theirs.starts_with(of_apache) {
+        if !theirs.starts_with(apache_expected) {
             failures.push(format!("Apache {theirs}"));
         }
-        if !ours.contains(of_ours) {
+        if !ours.contains(ours_expected) {
             failures.push(format!("Vivarium {ours}"));
         }
         if theirs == ACCEPTS && ours == ACCEPTS {
@@ -130,7 +131,7 @@ fn dial(stores: Stores<'_>, port: u16) -> Result<()> {
     Ok(())
 }
 
-/// `Certificates.java`.
+/// A JVM that runs `Certificates.java`, which performs handshakes with Apache's TLS code.
 struct Apache {
     process: Child,
     answers: Lines<BufReader<ChildStdout>>,

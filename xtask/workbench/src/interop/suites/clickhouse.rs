@@ -7,12 +7,8 @@ use crate::process::{program, root, target};
 use anyhow::Result;
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
-    let python = match install::clickhouse() {
-        Ok(python) => python,
-        Err(error) => {
-            report.skipped(&format!("clickhouse: {error:#}"));
-            return Ok(());
-        }
+    let Some(python) = report.or_skip(install::clickhouse()) else {
+        return Ok(());
     };
     let mut ensemble = Ensemble::start("clickhouse", 3, "")?;
     let mut command = program(python);

@@ -23,12 +23,8 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         report.skipped("console: Apache has none");
         return Ok(());
     }
-    let modules = match install::browser() {
-        Ok(modules) => modules,
-        Err(error) => {
-            report.skipped(&format!("console: {error:#}"));
-            return Ok(());
-        }
+    let Some(modules) = report.or_skip(install::browser()) else {
+        return Ok(());
     };
     let (server, consoles) = start("console-znodes", 1)?;
     create_orders(&server)?;

@@ -1,5 +1,5 @@
 //! Checks written with go-zookeeper/zk, and that library's own tests. The latter start servers with `zkServer.sh`,
-//! whose stand-in starts Vivarium.
+//! which `stand_in` shims to start Vivarium.
 
 use super::super::report::Report;
 use super::super::{Against, CONFIG_LINES, checks, install, stand_in};
@@ -10,12 +10,8 @@ use anyhow::Result;
 use std::fs;
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
-    let folder = match install::go() {
-        Ok(folder) => folder,
-        Err(error) => {
-            report.skipped(&format!("go: {error:#}"));
-            return Ok(());
-        }
+    let Some(folder) = report.or_skip(install::go()) else {
+        return Ok(());
     };
     fs::copy(
         root().join("xtask/interop/go/main.go"),
@@ -37,12 +33,8 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
 }
 
 pub(in super::super) fn run_tests(against: Against, report: &mut Report) -> Result<()> {
-    let folder = match install::go_tests() {
-        Ok(folder) => folder,
-        Err(error) => {
-            report.skipped(&format!("go-tests: {error:#}"));
-            return Ok(());
-        }
+    let Some(folder) = report.or_skip(install::go_tests()) else {
+        return Ok(());
     };
     let mut command = program("go");
     stand_in::prepare(&mut command, against)?;

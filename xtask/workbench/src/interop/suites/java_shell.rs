@@ -12,7 +12,7 @@ use std::process::Command;
 const SCRIPT: &str = include_str!("../../../../interop/java_shell.txt");
 
 /// `zoo.cfg` lines for both ensembles.
-const LINES: &str = "tickTime=2000\nenforceQuota=true\n";
+const CONFIG_LINES: &str = "tickTime=2000\nenforceQuota=true\n";
 
 const DIFFERENCES: &[Difference] = &[Difference {
     typed: "deleteall /",
@@ -35,12 +35,8 @@ const DIALECT: Dialect = Dialect {
 };
 
 pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
-    let jars = match apache::jars() {
-        Ok(jars) => jars,
-        Err(error) => {
-            report.skipped(&format!("java-shell: {error:#}"));
-            return Ok(());
-        }
+    let Some(jars) = report.or_skip(apache::jars()) else {
+        return Ok(());
     };
     let shell = |server: &str| -> Command {
         let mut command = program("java");
@@ -53,14 +49,14 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     };
     let script = parse(SCRIPT);
     let settings = Settings {
-        lines: LINES,
+        lines: CONFIG_LINES,
         properties: &[("zookeeper.extendedTypesEnabled", "true")],
     };
     let apache = apache::start("java-shell", 3, settings)?;
     let address = apache.clients()[0].to_string();
     let theirs = record(&DIALECT, "apache", &mut shell(&address), &script, &address)?;
     drop(apache);
-    let lines = format!("{LINES}extendedTypesEnabled=true\n");
+    let lines = format!("{CONFIG_LINES}extendedTypesEnabled=true\n");
     let ensemble = Ensemble::start("java-shell", 3, &lines)?;
     let address = ensemble.client(0).to_string();
     let ours = record(&DIALECT, "ours", &mut shell(&address), &script, &address)?;
@@ -75,8 +71,9 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     Ok(())
 }
 
+/// Whether zkCli has printed all output for `line`: its events, and the reply to the end marker typed after it.
 fn is_complete(text: &str, line: &Line, _: usize) -> bool {
-    let (answer, events) = parts(text);
+    let (answer, events) = split_events(text);
     let count = |what: &str| answer.iter().filter(|line| line.starts_with(what)).count();
     let mut markers = 1 + usize::from(line.typed == "printwatches");
     // Without a connection, the shell answers a line with "Not connected" at the end.
@@ -92,11 +89,11 @@ fn is_complete(text: &str, line: &Line, _: usize) -> bool {
 /// Masks timestamps, and moves events after the command's output, because a separate thread prints them. Watch removal
 /// events have no fixed order, so they are sorted.
 fn normalise(text: &str) -> Vec<String> {
-    let (answer, mut events) = parts(text);
+    let (answer, mut events) = split_events(text);
     if events.iter().all(|event| event.contains("Removed")) {
         events.sort_unstable();
     }
-    let timeless = |line: &str| {
+    let mask_time = |line: &str| {
         let time = ["ctime = ", "mtime = "]
             .into_iter()
             .find(|time| line.starts_with(time));
@@ -108,11 +105,11 @@ fn normalise(text: &str) -> Vec<String> {
     } else {
         answer
     };
-    answer.into_iter().chain(events).map(timeless).collect()
+    answer.into_iter().chain(events).map(mask_time).collect()
 }
 
 /// Splits the text into command output and watch events.
-fn parts(text: &str) -> (Vec<&str>, Vec<&str>) {
+fn split_events(text: &str) -> (Vec<&str>, Vec<&str>) {
     let lines = text.lines().map(str::trim_end);
     lines
         .filter(|line| !line.is_empty() && *line != "WATCHER::")

@@ -9,12 +9,8 @@ use anyhow::Result;
 use std::path::Path;
 
 pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
-    let python = match install::kazoo() {
-        Ok(python) => python,
-        Err(error) => {
-            report.skipped(&format!("kazoo: {error:#}"));
-            return Ok(());
-        }
+    let Some(python) = report.or_skip(install::kazoo()) else {
+        return Ok(());
     };
     let ensemble = Ensemble::start("kazoo", 3, CONFIG_LINES)?;
     let servers: Vec<String> = (0..ensemble.size())

@@ -1,4 +1,4 @@
-//! Runs kazoo's own tests. They start servers with `java`, whose stand-in starts Vivarium.
+//! Runs kazoo's own tests. They start servers with `java`, which `stand_in` shims to start Vivarium.
 
 use super::super::report::{KnownFailure, Report};
 use super::super::{Against, checks, install, stand_in};
@@ -27,12 +27,8 @@ const REFUSED_SOONER: &str =
     "kazoo was refused before it had noticed that it was connected, and calls that a timeout";
 
 pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
-    let python = match install::kazoo_tests() {
-        Ok(python) => python,
-        Err(error) => {
-            report.skipped(&format!("kazoo-tests: {error:#}"));
-            return Ok(());
-        }
+    let Some(python) = report.or_skip(install::kazoo_tests()) else {
+        return Ok(());
     };
     let mut command = program(python);
     let home = target().join("interop").join("kazoo-home");

@@ -9,7 +9,7 @@ use crate::apache;
 use crate::ensemble::Ensemble;
 use crate::process::program;
 use anyhow::Result;
-use kdc::{Kdc, with_key};
+use kdc::{Kdc, keytab_options};
 use std::path::Path;
 use std::process::Command;
 
@@ -17,22 +17,20 @@ const SERVER: &str = "zookeeper/localhost@EXAMPLE.ORG";
 const CLIENT: &str = "alice@EXAMPLE.ORG";
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
-    let (programs, jars) = match install::kerberos().and_then(|it| Ok((it, apache::jars()?))) {
-        Ok(found) => found,
-        Err(error) => {
-            report.skipped(&format!("kerberos: {error:#}"));
-            return Ok(());
-        }
+    let Some((programs, jars)) =
+        report.or_skip(install::kerberos().and_then(|it| Ok((it, apache::jars()?))))
+    else {
+        return Ok(());
     };
     let kdc = Kdc::start(programs, &[SERVER, CLIENT])?;
     let (own, client) = (kdc.keytab("server", SERVER)?, kdc.keytab("client", CLIENT)?);
-    let login = kdc.login("Server", &[("Server", with_key(&own, SERVER))])?;
+    let login = kdc.jaas_file("Server", &[("Server", keytab_options(&own, SERVER))])?;
     let lines = format!(
         "{CONFIG_LINES}java.security.auth.login.config={}\nsessionRequireClientSASLAuth=true\n",
         login.display()
     );
     let ensemble = Ensemble::start("kerberos", 1, &lines)?;
-    let login = kdc.login("Client", &[("Client", with_key(&client, CLIENT))])?;
+    let login = kdc.jaas_file("Client", &[("Client", keytab_options(&client, CLIENT))])?;
     let mut check = |message: &str, expected: &str| -> Result<()> {
         let text = whoami(&jars, &kdc, &login, &ensemble)?;
         if text.contains(expected) {

@@ -31,23 +31,23 @@ const REMOVED: &str = "is not a member of the ensemble";
 const SERVES: &str = "serves clients";
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
-    let mut machines = Machines {
+    let mut cluster = Cluster {
         program: binary()?,
         ensemble: Ensemble::prepare("members", SERVERS, CONFIG_LINES)?,
         members: BTreeSet::new(),
         steps: Vec::new(),
     };
-    machines.start(0)?;
-    machines.members.insert(0);
-    machines.ensemble.wait_until_all_serve(TIMEOUT)?;
-    let first = machines.ensemble.client(0);
+    cluster.start(0)?;
+    cluster.members.insert(0);
+    cluster.ensemble.wait_until_all_serve(TIMEOUT)?;
+    let first = cluster.ensemble.client(0);
     let writers = Writers::start(first, CLIENTS)?;
-    let changed = machines.change_all();
+    let changed = cluster.run_reconfigs();
     let written = writers.stop();
     changed?;
 
-    let last = *machines.members.first().context("servers are left")?;
-    let mut reader = connect(&machines.ensemble, last)?;
+    let last = *cluster.members.first().context("servers are left")?;
+    let mut reader = connect(&cluster.ensemble, last)?;
     let (mut lost, mut expired) = (0, 0);
     for writer in &written.clients {
         let names = reader.children(&parent_path(writer.number))?;
@@ -66,37 +66,30 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
         .map(|one| one.acknowledged.len())
         .sum();
     let mut longest = Duration::ZERO;
-    for (what, from, to) in &machines.steps {
+    for (what, from, to) in &cluster.steps {
         let gap = longest_gap(&written.times, *from, *to);
         let took = (*to - *from).as_millis();
         println!("        {what:<22} took {took:>5} ms, longest time without a write {gap:>3?}");
         longest = longest.max(gap);
     }
-    let mut check = |is_good: bool, what: &str| {
-        if is_good {
-            report.ok(what);
-        } else {
-            report.failed(what);
-        }
-    };
-    check(
+    report.check(
         expired == 0,
         &format!("sessions lost: {expired} of {CLIENTS}"),
     );
-    check(
+    report.check(
         lost == 0,
         &format!("acknowledged writes lost: {lost} of {count}"),
     );
     let gap =
         format!("longest time without an acknowledged write: {longest:?}, at most {GAP_MAX:?}");
-    check(longest <= GAP_MAX, &gap);
-    let silent = machines.unlogged_removals()?;
-    check(
-        silent.is_empty(),
-        &format!("removed servers that do not say so once: {silent:?}"),
+    report.check(longest <= GAP_MAX, &gap);
+    let unlogged = cluster.unlogged_removals()?;
+    report.check(
+        unlogged.is_empty(),
+        &format!("removed servers that do not say so once: {unlogged:?}"),
     );
     if report.is_success() {
-        machines.ensemble.discard();
+        cluster.ensemble.discard();
     }
     Ok(())
 }
@@ -107,18 +100,18 @@ fn connect(ensemble: &Ensemble, server: usize) -> Result<Zk> {
 }
 
 /// All servers, the current members, and the start and end time of each reconfiguration.
-struct Machines {
+struct Cluster {
     program: PathBuf,
     ensemble: Ensemble,
     members: BTreeSet<usize>,
     steps: Vec<(String, Instant, Instant)>,
 }
 
-impl Machines {
-    fn change_all(&mut self) -> Result<()> {
+impl Cluster {
+    fn run_reconfigs(&mut self) -> Result<()> {
         for new in 1..PEAK_MEMBERS {
             self.start(new)?;
-            self.step(format!("add {}", new + 1), |all| {
+            self.timed_step(format!("add {}", new + 1), |all| {
                 all.command(&["add", &all.line(new)])
             })?;
             self.members.insert(new);
@@ -126,7 +119,7 @@ impl Machines {
         for old in 0..PEAK_MEMBERS {
             let new = old + PEAK_MEMBERS;
             self.start(new)?;
-            self.step(format!("replace {} by {}", old + 1, new + 1), |all| {
+            self.timed_step(format!("replace {} by {}", old + 1, new + 1), |all| {
                 all.command(&["replace", &(old + 1).to_string(), &all.line(new)])
             })?;
             self.members.insert(new);
@@ -135,7 +128,7 @@ impl Machines {
         while self.members.len() > FINAL_MEMBERS {
             // The removal of a leader interrupts writes the longest.
             let leader = self.ensemble.leader().context("nobody leads")?;
-            self.step(format!("remove {}, the leader", leader + 1), |all| {
+            self.timed_step(format!("remove {}, the leader", leader + 1), |all| {
                 all.command(&["remove", &(leader + 1).to_string()])
             })?;
             self.stop(leader)?;
@@ -143,7 +136,7 @@ impl Machines {
         Ok(())
     }
 
-    fn step(&mut self, what: String, act: impl FnOnce(&Machines) -> Result<()>) -> Result<()> {
+    fn timed_step(&mut self, what: String, act: impl FnOnce(&Cluster) -> Result<()>) -> Result<()> {
         let from = Instant::now();
         act(self).with_context(|| what.clone())?;
         self.steps.push((what, from, Instant::now()));
@@ -203,12 +196,12 @@ impl Machines {
     }
 
     fn unlogged_removals(&self) -> Result<Vec<usize>> {
-        let mut silent = Vec::new();
+        let mut unlogged = Vec::new();
         for server in (0..SERVERS).filter(|server| !self.members.contains(server)) {
             if !self.logged_removal(server)? {
-                silent.push(server + 1);
+                unlogged.push(server + 1);
             }
         }
-        Ok(silent)
+        Ok(unlogged)
     }
 }

@@ -1,4 +1,4 @@
-//! Three servers with a memory limit are offered three times as much: as large values, as tiny znodes and as watches.
+//! Checks that three servers stay within their memory limit while clients try to store three times as much.
 
 use super::super::Against;
 use super::super::report::Report;
@@ -12,7 +12,7 @@ use std::thread;
 use std::time::Duration;
 
 const LIMIT: usize = 192 << 20;
-const OFFERED: usize = 3 * LIMIT;
+const ATTEMPTED_BYTES: usize = 3 * LIMIT;
 const CONFIG_LINES: &str =
     "vivarium.memoryLimit=192MiB\nmaxClientCnxns=0\nclientPortAddress=127.0.0.1\n";
 
@@ -57,8 +57,8 @@ impl Run<'_> {
             numbers.map(|number| format!("/{number}")).collect()
         };
         let (mut client, mut stored) = (self.connect(0)?, Vec::new());
-        for multi in 0..OFFERED / TINY_BYTES / TINY_PER_MULTI {
-            if fits(client.create_all(&paths(multi)))? {
+        for multi in 0..ATTEMPTED_BYTES / TINY_BYTES / TINY_PER_MULTI {
+            if was_accepted(client.create_all(&paths(multi)))? {
                 stored.push(multi);
             }
         }
@@ -69,17 +69,17 @@ impl Run<'_> {
         for multi in stored {
             client.delete_all(&paths(multi))?;
         }
-        self.check_peaks("the tiny znodes are deleted")
+        self.check_peak_rss("the tiny znodes are deleted")
     }
 
-    /// Short paths have the most overhead, and long ones reach the offered size soon.
+    /// Short paths have the most overhead, and long ones exceed the limit quickly, so this sets watches on both.
     fn watches(&mut self) -> Result<()> {
         const PIPELINED: usize = 500;
         const LONG_BYTES: usize = 4_000;
         let mut watchers = Vec::new();
         for server in 0..SERVERS {
             let (width, count) = match server {
-                0 => (LONG_BYTES, OFFERED / LONG_BYTES),
+                0 => (LONG_BYTES, ATTEMPTED_BYTES / LONG_BYTES),
                 _ => (1, 150_000),
             };
             let (mut client, mut refused) = (self.connect(server)?, 0);
@@ -91,7 +91,7 @@ impl Run<'_> {
                 for xid in before + 1..=client.last_xid() {
                     match client.await_reply(xid) {
                         Err(Failure::Refused(NO_NODE)) => {}
-                        outcome => refused += usize::from(!fits(outcome)?),
+                        outcome => refused += usize::from(!was_accepted(outcome)?),
                     }
                 }
             }
@@ -101,11 +101,11 @@ impl Run<'_> {
             );
             watchers.push(client);
         }
-        self.check_peaks("watches on top of the full tree")
+        self.check_peak_rss("watches on top of the full tree")
     }
 
     fn large_values(&mut self) -> Result<()> {
-        let paths = (0..OFFERED / VALUE_BYTES).map(|number| format!("/large{number}"));
+        let paths = (0..ATTEMPTED_BYTES / VALUE_BYTES).map(|number| format!("/large{number}"));
         let stored = self.write_values(&paths.collect::<Vec<_>>(), &[0, 1, 2], Zk::send_create)?;
         self.check_usable("large values", stored.len() * VALUE_BYTES)?;
 
@@ -119,14 +119,14 @@ impl Run<'_> {
         );
         self.ensemble.spawn(follower)?;
         self.ensemble.wait_until_all_serve(TIMEOUT)?;
-        self.check_peaks("all values are rewritten, and a follower replaces its tree")?;
+        self.check_peak_rss("all values are rewritten, and a follower replaces its tree")?;
 
         self.stalled_clients(&stored[0])?;
         self.catch_up_and_restart()?;
         let mut client = self.connect(0)?;
         client.delete_all(&stored)?;
         client.create("/after", &vec![0; VALUE_BYTES], 0)?;
-        self.check_peaks("the large values are deleted, and there is room again")
+        self.check_peak_rss("the large values are deleted, and there is room again")
     }
 
     /// Writes a large value to each path, from many clients at once. Returns the paths that had room.
@@ -141,7 +141,7 @@ impl Run<'_> {
             let mut stored = Vec::new();
             for path in paths.iter().skip(writer).step_by(WRITERS) {
                 send(&mut client, path, &value)?;
-                if fits(client.await_reply(client.last_xid()))? {
+                if was_accepted(client.await_reply(client.last_xid()))? {
                     stored.push(path.clone());
                 }
             }
@@ -177,7 +177,7 @@ impl Run<'_> {
         let (value, _) = client.get(path)?;
         client.send_set(path, &value)?;
         client.await_reply(client.last_xid())?;
-        self.check_peaks("a client is served among stalled ones")
+        self.check_peak_rss("a client is served among stalled ones")
     }
 
     fn catch_up_and_restart(&mut self) -> Result<()> {
@@ -186,7 +186,7 @@ impl Run<'_> {
         self.ensemble.wipe(follower)?;
         self.ensemble.spawn(follower)?;
         self.ensemble.wait_until_all_serve(TIMEOUT)?;
-        self.check_peaks("a wiped follower has caught up")?;
+        self.check_peak_rss("a wiped follower has caught up")?;
         for server in 0..SERVERS {
             self.ensemble.kill(server)?;
         }
@@ -194,7 +194,7 @@ impl Run<'_> {
             self.ensemble.spawn(server)?;
         }
         self.ensemble.wait_until_all_serve(TIMEOUT)?;
-        self.check_peaks("all servers have restarted")
+        self.check_peak_rss("all servers have restarted")
     }
 
     fn check_usable(&mut self, what: &str, stored: usize) -> Result<()> {
@@ -202,21 +202,18 @@ impl Run<'_> {
             (LIMIT / 3..LIMIT).contains(&stored),
             "{stored} bytes of {what} were stored"
         );
-        self.check_peaks(&format!("{} MiB of {what} are stored", stored >> 20))
+        self.check_peak_rss(&format!("{} MiB of {what} are stored", stored >> 20))
     }
 
-    fn check_peaks(&mut self, when: &str) -> Result<()> {
+    fn check_peak_rss(&mut self, when: &str) -> Result<()> {
         self.ensemble.check_running()?;
         let pids = (0..SERVERS).filter_map(|server| self.ensemble.pid(server));
         let peaks = pids.map(|pid| Ok(usize::try_from(memory(pid, "VmHWM:")?)?));
         let peaks = peaks.collect::<Result<Vec<_>>>()?;
         let mebibytes: Vec<String> = peaks.iter().map(|peak| (peak >> 20).to_string()).collect();
         let text = format!("{when}: peak RSS {} MiB", mebibytes.join(", "));
-        if peaks.iter().all(|peak| *peak < LIMIT) {
-            self.report.ok(&text);
-        } else {
-            self.report.failed(&text);
-        }
+        self.report
+            .check(peaks.iter().all(|peak| *peak < LIMIT), &text);
         Ok(())
     }
 
@@ -243,7 +240,7 @@ impl Run<'_> {
 }
 
 /// Whether there was room for a request. Any other failure is an error.
-fn fits(outcome: Result<(), Failure>) -> Result<bool> {
+fn was_accepted(outcome: Result<(), Failure>) -> Result<bool> {
     match outcome {
         Err(Failure::Refused(QUOTA_EXCEEDED)) => Ok(false),
         outcome => Ok(outcome.map(|()| true)?),

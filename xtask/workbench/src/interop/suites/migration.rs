@@ -40,7 +40,7 @@ pub(in super::super) fn run(seeds: Option<Range<u64>>, report: &mut Report) -> R
     let writers = writers(report)?;
     if let Some(seeds) = seeds {
         for seed in seeds {
-            let fault = Fault::draw(seed);
+            let fault = Fault::from_seed(seed);
             println!("        seed {seed}: {fault}");
             let run = Run {
                 nodes: 2_000,
@@ -136,19 +136,19 @@ fn migrate(run: &Run<'_>, writers: &[(&str, String)], report: &mut Report) -> Re
     }
     lines.push('\n');
     let new = Ensemble::prepare("migration", 3, &lines)?;
-    let between = Network::start_proxies(&new, 0, &lines)?;
+    let new_network = Network::start_proxies(&new, 0, &lines)?;
     let mut ensembles = Ensembles {
         old,
         new,
         to_old,
-        between,
+        new_network,
         fault: run.fault,
     };
     for index in 0..ensembles.new.size() {
         ensembles.new.spawn(index)?;
     }
     let deadline = Instant::now() + START_TIMEOUT;
-    while !ensembles.new.clients().into_iter().all(follows) {
+    while !ensembles.new.clients().into_iter().all(is_following) {
         ensembles.new.check_running()?;
         ensure!(
             Instant::now() < deadline,
@@ -191,7 +191,7 @@ fn check(
     let mut handle_request = |request: &str| match request {
         "fault" => Ok(ensembles
             .fault
-            .map_or("none".to_owned(), |fault| fault.when())),
+            .map_or("none".to_owned(), |fault| fault.schedule())),
         "strike" => ensembles.inject_fault().map(|()| "done".to_owned()),
         "relent" => ensembles.heal_fault().map(|()| "done".to_owned()),
         _ => bail!("nobody can {request}"),
@@ -202,7 +202,7 @@ fn check(
 }
 
 /// Whether a new server has the data of the old ensemble.
-fn follows(server: SocketAddr) -> bool {
+fn is_following(server: SocketAddr) -> bool {
     let answer = four_letter_word(server, "srvr", Duration::from_secs(1));
     answer.is_ok_and(|answer| answer.contains("Migration: following"))
 }

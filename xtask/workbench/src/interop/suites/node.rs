@@ -7,12 +7,8 @@ use crate::process::{program, root};
 use anyhow::Result;
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
-    let modules = match install::node() {
-        Ok(modules) => modules,
-        Err(error) => {
-            report.skipped(&format!("node: {error:#}"));
-            return Ok(());
-        }
+    let Some(modules) = report.or_skip(install::node()) else {
+        return Ok(());
     };
     let mut ensemble = Ensemble::start("node", 3, CONFIG_LINES)?;
     let mut command = program("node");

@@ -1,8 +1,8 @@
 //! Checks with the third-party crates `zookeeper-client` and `zookeeper-async`, and the latter's own tests. Those start
-//! servers from a jar, whose stand-in starts Vivarium. The former's tests are not run, because they need containers.
+//! servers from a jar, which `stand_in` shims to start Vivarium. The former's tests need containers and are not run.
 
 use super::super::Against;
-use super::super::report::{KnownFailure, Report};
+use super::super::report::Report;
 use super::super::{CONFIG_LINES, checks, install, stand_in};
 use crate::ensemble::Ensemble;
 use crate::process::{cargo, program, run as run_to_end, target};
@@ -24,8 +24,6 @@ impl Crate {
         }
     }
 }
-
-const KNOWN: &[KnownFailure] = &[];
 
 pub(in super::super) fn run(client: Crate, report: &mut Report) -> Result<()> {
     let name = client.name();
@@ -50,14 +48,10 @@ pub(in super::super) fn run(client: Crate, report: &mut Report) -> Result<()> {
 }
 
 pub(in super::super) fn run_tests(report: &mut Report) -> Result<()> {
-    let sources = match install::rust_sources(Crate::Async.name()) {
-        Ok(sources) => sources,
-        Err(error) => {
-            report.skipped(&format!("zookeeper-async-tests: {error:#}"));
-            return Ok(());
-        }
+    let Some(sources) = report.or_skip(install::rust_sources(Crate::Async.name())) else {
+        return Ok(());
     };
-    report.expect(KNOWN);
+    report.expect(&[]);
     let mut command = cargo();
     stand_in::put_first(&mut command)?;
     stand_in::prepare(&mut command, Against::Ours)?;

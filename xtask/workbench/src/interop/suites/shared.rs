@@ -12,12 +12,8 @@ const PROGRAM: &str = "shared_recipes";
 
 pub(in super::super) fn run(seconds: u32, report: &mut Report) -> Result<()> {
     let installed = install::kazoo().and_then(|python| Ok((python, install::curator()?)));
-    let (python, jars) = match installed {
-        Ok(installed) => installed,
-        Err(error) => {
-            report.skipped(&format!("shared: {error:#}"));
-            return Ok(());
-        }
+    let Some((python, jars)) = report.or_skip(installed) else {
+        return Ok(());
     };
     let mut command = cargo();
     command.args(["build", "--quiet", "--workspace"]);

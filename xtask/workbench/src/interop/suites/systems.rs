@@ -1,4 +1,4 @@
-//! Whole systems that keep their state in ZooKeeper, while leaders are killed.
+//! Runs Kafka, Solr, HBase, ClickHouse, Patroni and Flink on Vivarium, each from a Python script that kills leaders.
 
 use super::super::report::Report;
 use super::super::{CONFIG_LINES, checks, install};
@@ -8,7 +8,6 @@ use anyhow::{Result, ensure};
 use std::fs;
 use std::path::PathBuf;
 
-/// A system under test.
 pub(in super::super) struct System {
     /// Also the name of its script.
     name: &'static str,

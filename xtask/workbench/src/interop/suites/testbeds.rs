@@ -15,12 +15,8 @@ const JAVA_SOURCES: [&str; 3] = [
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let installed = install::pytest().and_then(|python| Ok((python, install::curator()?)));
-    let (python, jars) = match installed {
-        Ok(installed) => installed,
-        Err(error) => {
-            report.skipped(&format!("testbeds: {error:#}"));
-            return Ok(());
-        }
+    let Some((python, jars)) = report.or_skip(installed) else {
+        return Ok(());
     };
     let binary = ensemble::binary()?;
     let script = root().join("xtask/packaging/python/build.py");

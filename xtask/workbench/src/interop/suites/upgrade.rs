@@ -45,7 +45,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         upgraded: BTreeSet::new(),
         steps: Vec::new(),
     };
-    add_client_addresses(&rollout.ensemble)?;
+    rollout.ensemble.add_client_addresses()?;
     rollout.ensemble.start_all()?;
     let writers = Writers::start(rollout.ensemble.client(0), CLIENTS)?;
     let upgraded = rollout.upgrade_all();
@@ -98,21 +98,6 @@ fn released() -> Result<Option<PathBuf>> {
     Ok(Some(built))
 }
 
-/// Adds client addresses to the `server.N` lines, from which the writers discover the servers.
-fn add_client_addresses(ensemble: &Ensemble) -> Result<()> {
-    for server in 0..SERVERS {
-        let file = ensemble.home(server).join("zoo.cfg");
-        let mut text = fs::read_to_string(&file)?;
-        for named in 0..SERVERS {
-            let [quorum, election] = ensemble.peer_ports(named);
-            let ports = format!(":{quorum}:{election}");
-            text = text.replace(&ports, &format!("{ports};{}", ensemble.client(named)));
-        }
-        fs::write(file, text)?;
-    }
-    Ok(())
-}
-
 /// Checks that every server has every client's session and acknowledged writes.
 fn verify(ensemble: &Ensemble, written: &Written, report: &mut Report) -> Result<()> {
     let (mut expired, mut lost) = (BTreeSet::new(), BTreeSet::new());
@@ -134,11 +119,7 @@ fn verify(ensemble: &Ensemble, written: &Written, report: &mut Report) -> Result
         ("acknowledged writes", lost.len(), written.times.len()),
     ] {
         let text = format!("{what} lost: {count} of {all}");
-        if count == 0 {
-            report.ok(&text);
-        } else {
-            report.failed(&text);
-        }
+        report.check(count == 0, &text);
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ use zk_types::{Bytes, ServerId, SnapshotMeta, Standing, Zxid};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Event {
+    /// A connection's index, and the end (0 or 1) that receives.
     Receive(usize, usize),
     Dial(usize),
     Notification(usize),
@@ -22,6 +23,7 @@ pub(super) enum Event {
     Read(ServerId),
     Snapshot(ServerId),
     Timeout(ServerId),
+    /// A follower is allowed to act as an observer master.
     Feed(ServerId),
 }
 
@@ -32,7 +34,7 @@ impl World {
         for (index, connection) in self.connections.iter().enumerate() {
             for side in 0..2 {
                 let (from, to) = (connection.ends[1 - side].0, connection.ends[side].0);
-                let waits = !connection.queues[side].is_empty() || connection.gone[side];
+                let waits = !connection.queues[side].is_empty() || connection.peer_closed[side];
                 if connection.open[side] && waits && !self.is_blocked(from, to) {
                     events.push(Event::Receive(index, side));
                 }
@@ -49,13 +51,13 @@ impl World {
             let Some(zab) = &node.zab else {
                 continue;
             };
-            if !node.disk.log_queue.is_empty() && !self.held.contains(id) {
+            if !node.disk.log_queue.is_empty() && !self.paused_disks.contains(id) {
                 events.push(Event::LogWritten(*id));
             }
             if !node.disk.promise_queue.is_empty() {
                 events.push(Event::PromiseWritten(*id));
             }
-            if node.disk.unwritten > 0 {
+            if node.disk.pending_chunks > 0 {
                 events.push(Event::Staged(*id));
             }
             if node.disk.install.is_some() {
@@ -109,7 +111,7 @@ impl World {
                 self.persisted(id, &tickets);
             }
             Event::Staged(id) => {
-                self.node(id).disk.unwritten -= 1;
+                self.node(id).disk.pending_chunks -= 1;
                 self.handle(id, Input::Staged);
             }
             Event::Install(id) => self.install(id),
@@ -123,7 +125,7 @@ impl World {
         }
     }
 
-    /// A shell may report each write, or the newest of a batch only.
+    /// Reports completed writes: either each one, or only the newest, as the contract allows.
     fn persisted(&mut self, id: ServerId, tickets: &[Ticket]) {
         let first = if self.random.one_in(2) {
             tickets.len() - 1
@@ -163,8 +165,8 @@ impl World {
             ends: [(from, link), (to, accepted)],
             queues: [VecDeque::new(), VecDeque::new()],
             open: [true, true],
-            gone: [false, false],
-            late: [self.random.one_in(2), self.random.one_in(2)],
+            peer_closed: [false, false],
+            slow_close: [self.random.one_in(2), self.random.one_in(2)],
         });
         let mark = self.nodes[&from].disk.image.mark;
         self.handle(to, Input::DiskMarked { server: from, mark });
@@ -204,12 +206,12 @@ impl World {
     }
 
     fn read(&mut self, id: ServerId) {
-        let gone = !self.healed && self.random.one_in(60);
+        let is_deleted = !self.healed && self.random.one_in(60);
         let corrupts = !self.healed && self.random.one_in(60);
         let short = self.random.one_in(20);
         let disk = &mut self.node(id).disk;
         let (ticket, file, offset, bytes_max) = disk.reads.pop_front().unwrap();
-        if gone {
+        if is_deleted {
             disk.image.snapshots.remove(&file);
         }
         if corrupts && let Some(bytes) = disk.image.snapshots.get_mut(&file) {

@@ -1,4 +1,4 @@
-//! Fault injection.
+//! Injects random faults into the simulated cluster: crashes, resets, partitions, slow routes, clock jumps and data loss.
 
 use super::super::disk::{Disk, Image};
 use super::{Node, World};
@@ -99,8 +99,8 @@ impl World {
                     continue;
                 }
                 self.reset(index);
-                self.connections[index].late[side] = true;
-                self.connections[index].late[1 - side] = false;
+                self.connections[index].slow_close[side] = true;
+                self.connections[index].slow_close[1 - side] = false;
             }
         }
         if self.random.one_in(2) {
@@ -117,7 +117,7 @@ impl World {
     pub(super) fn reset(&mut self, index: usize) {
         let connection = &mut self.connections[index];
         for side in 0..2 {
-            connection.gone[side] = true;
+            connection.peer_closed[side] = true;
             let kept = self.random.below(connection.queues[side].len() + 1);
             connection.queues[side].truncate(kept);
         }

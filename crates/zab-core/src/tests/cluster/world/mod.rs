@@ -31,9 +31,9 @@ pub(crate) struct Setup {
     pub(crate) groups: &'static str,
     /// Whether the members change.
     pub(crate) reconfigures: bool,
-    /// The first this many servers are marked as new.
+    /// How many servers, counted from the first, have a disk that is marked as new.
     pub(crate) marked: u64,
-    /// The last this many servers start late.
+    /// How many servers, counted from the last, start late.
     pub(crate) late: u64,
     pub(crate) counter_max: u32,
     pub(crate) window_bytes_max: usize,
@@ -76,6 +76,7 @@ struct Node {
     /// Whether the leader has agreed that this server feeds observers.
     feeds: bool,
     snapshot_wanted: bool,
+    /// For each pending sync, the number of applied records that it must see.
     syncs: BTreeMap<SyncTag, usize>,
     down_until: Option<usize>,
 }
@@ -91,9 +92,9 @@ struct Connection {
     /// Whether each end still receives.
     open: [bool; 2],
     /// Whether the other end has closed. An end notices the close when its queue is empty.
-    gone: [bool; 2],
+    peer_closed: [bool; 2],
     /// Whether each end is slow to notice the close.
-    late: [bool; 2],
+    slow_close: [bool; 2],
 }
 
 #[derive(Debug)]
@@ -104,6 +105,7 @@ pub(crate) struct World {
     nodes: BTreeMap<ServerId, Node>,
     connections: Vec<Connection>,
     dials: Vec<(ServerId, LinkId, ServerId)>,
+    /// Election notifications in flight, as (from, to, notification).
     mesh: Vec<(ServerId, ServerId, Notification)>,
     blocked: BTreeSet<(ServerId, ServerId)>,
     /// Pairs of servers: the first cannot dial the second.
@@ -112,7 +114,7 @@ pub(crate) struct World {
     slow: BTreeSet<(ServerId, ServerId)>,
     pub(crate) oracle: Oracle,
     accepted: u64,
-    tags: u64,
+    last_sync_tag: u64,
     pub(crate) steps: usize,
     /// The members in the servers' configuration files.
     listed: Membership,
@@ -122,7 +124,7 @@ pub(crate) struct World {
     /// Whether fault injection has ended.
     healed: bool,
     /// Disks whose log writes are paused.
-    held: BTreeSet<ServerId>,
+    paused_disks: BTreeSet<ServerId>,
     /// Delivered application messages, as (from, to).
     pub(crate) app_messages: Vec<(ServerId, ServerId)>,
     /// Counts of outputs, by name.
@@ -170,13 +172,13 @@ impl World {
             slow: BTreeSet::new(),
             oracle: Oracle::default(),
             accepted: 0,
-            tags: 0,
+            last_sync_tag: 0,
             steps: 0,
             listed: members(&setup),
             dialled: BTreeMap::new(),
             trace: std::env::var("ZAB_TRACE").is_ok(),
             healed: false,
-            held: BTreeSet::new(),
+            paused_disks: BTreeSet::new(),
             app_messages: Vec::new(),
             counts: BTreeMap::new(),
             setup,
@@ -282,7 +284,7 @@ impl World {
         let connection = &mut self.connections[index];
         connection.open[side] = false;
         connection.queues[side].clear();
-        connection.gone[1 - side] = true;
+        connection.peer_closed[1 - side] = true;
         let left = &mut connection.queues[1 - side];
         let kept = self.random.below(left.len() + 1);
         left.truncate(kept);
@@ -345,7 +347,7 @@ impl World {
                     let connection = &mut self.connections[index];
                     connection.open[side] = false;
                     connection.queues[side].clear();
-                    connection.gone[1 - side] = true;
+                    connection.peer_closed[1 - side] = true;
                 }
                 self.dials.retain(|dial| (dial.0, dial.1) != (id, link));
             }
@@ -354,16 +356,14 @@ impl World {
                 self.check_send(id, link, &message);
                 if let Some((index, side)) = self.find((id, link)) {
                     let connection = &mut self.connections[index];
-                    if connection.open[1 - side] && !connection.gone[1 - side] {
+                    if connection.open[1 - side] && !connection.peer_closed[1 - side] {
                         connection.queues[1 - side].push_back(message);
                     }
                 }
             }
             Output::WritePromise { ticket, promise } => {
-                self.node(id)
-                    .disk
-                    .promise_queue
-                    .push_back((ticket, promise));
+                let queue = &mut self.node(id).disk.promise_queue;
+                queue.push_back((ticket, promise));
             }
             Output::Append { ticket, record } => {
                 self.oracle.on_append(&record);
@@ -376,16 +376,12 @@ impl World {
                     self.oracle
                         .on_marker(record.zxid.epoch(), self.incarnation(id));
                 }
-                self.node(id)
-                    .disk
-                    .log_queue
-                    .push_back((ticket, LogOp::Append(record)));
+                let queue = &mut self.node(id).disk.log_queue;
+                queue.push_back((ticket, LogOp::Append(record)));
             }
             Output::Truncate { ticket, to } => {
-                self.node(id)
-                    .disk
-                    .log_queue
-                    .push_back((ticket, LogOp::Truncate(to)));
+                let queue = &mut self.node(id).disk.log_queue;
+                queue.push_back((ticket, LogOp::Truncate(to)));
             }
             Output::SetAside { .. } => unreachable!("no state diverges here"),
             Output::TakeSnapshot => self.node(id).snapshot_wanted = true,
@@ -396,10 +392,8 @@ impl World {
                 bytes_max,
             } => {
                 assert!(bytes_max > 0);
-                self.node(id)
-                    .disk
-                    .reads
-                    .push_back((ticket, file, offset, bytes_max));
+                let queue = &mut self.node(id).disk.reads;
+                queue.push_back((ticket, file, offset, bytes_max));
             }
             Output::StageSnapshot {
                 id: file,
@@ -470,7 +464,7 @@ impl World {
         });
     }
 
-    /// S18 to S20: a server's statements about its disk are true.
+    /// Checks that a message claims only what the sender's disk holds (`zab.md` §20, S18 to S20).
     fn check_send(&mut self, id: ServerId, link: LinkId, message: &Message) {
         let image = &self.nodes[&id].disk.image;
         match message {

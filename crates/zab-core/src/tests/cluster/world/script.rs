@@ -89,7 +89,7 @@ impl World {
             return false;
         };
         let follows = |node: &Node| node.role == Role::Following { leader, epoch };
-        let is_fed = |node: &Node| match node.role {
+        let is_relayed = |node: &Node| match node.role {
             Role::Following {
                 leader,
                 epoch: same,
@@ -100,7 +100,7 @@ impl World {
             | Role::FollowingPrepare { .. } => false,
         };
         self.nodes.iter().all(|(id, node)| {
-            (*id == leader || follows(node) || is_fed(node))
+            (*id == leader || follows(node) || is_relayed(node))
                 && node.app.applied == self.oracle.ledger.len()
                 && node.disk.image.last() == node.app.zxid
                 && node
@@ -114,23 +114,17 @@ impl World {
     }
 
     /// The number of servers that follow a follower.
-    pub(crate) fn fed(&self) -> usize {
-        let is_fed = |node: &&Node| match node.role {
-            Role::Following { leader, .. } => {
-                matches!(self.nodes[&leader].role, Role::Following { .. })
-            }
-            Role::Looking
-            | Role::LeadingPrepare { .. }
-            | Role::Leading { .. }
-            | Role::FollowingPrepare { .. } => false,
-        };
-        self.nodes.values().filter(is_fed).count()
+    pub(crate) fn relayed_observers(&self) -> usize {
+        let follows = |id| matches!(self.role(id), Role::Following { .. });
+        let is_relayed =
+            |node: &&Node| matches!(node.role, Role::Following { leader, .. } if follows(leader));
+        self.nodes.values().filter(is_relayed).count()
     }
 
     /// The number of connections that are open at both ends.
     pub(crate) fn links(&self) -> usize {
         let is_whole = |connection: &&Connection| {
-            connection.open == [true, true] && connection.gone == [false, false]
+            connection.open == [true, true] && connection.peer_closed == [false, false]
         };
         self.connections.iter().filter(is_whole).count()
     }
@@ -195,7 +189,7 @@ impl World {
     }
 
     /// Breaks all links between two servers, and notifies only `other`.
-    pub(crate) fn cut_unaware(&mut self, unaware: ServerId, other: ServerId) {
+    pub(crate) fn break_half_open(&mut self, unaware: ServerId, other: ServerId) {
         let mut aware = Vec::new();
         for connection in &mut self.connections {
             let ends = connection.ends.map(|(id, _)| id);
@@ -213,12 +207,12 @@ impl World {
         }
     }
 
-    pub(crate) fn hold_disk(&mut self, id: ServerId) {
-        self.held.insert(id);
+    pub(crate) fn pause_disk(&mut self, id: ServerId) {
+        self.paused_disks.insert(id);
     }
 
-    pub(crate) fn free_disk(&mut self, id: ServerId) {
-        self.held.remove(&id);
+    pub(crate) fn resume_disk(&mut self, id: ServerId) {
+        self.paused_disks.remove(&id);
     }
 
     pub(crate) fn unblock_all(&mut self) {
@@ -227,8 +221,8 @@ impl World {
 
     /// Asks for a sync; it must see everything that is applied anywhere now.
     pub(crate) fn sync(&mut self, id: ServerId) {
-        self.tags += 1;
-        let tag = SyncTag(self.tags);
+        self.last_sync_tag += 1;
+        let tag = SyncTag(self.last_sync_tag);
         let finished = self.oracle.ledger.len();
         self.node(id).syncs.insert(tag, finished);
         self.handle(id, Input::Sync { tag });

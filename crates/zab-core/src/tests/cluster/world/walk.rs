@@ -17,8 +17,8 @@ impl World {
         let micros = u64::try_from(self.random.below(self.setup.step_micros) + 1).unwrap();
         self.now += Duration::from_micros(micros);
         // Faults come in bursts, so that the ensemble can commit records in between.
-        let calm = if self.steps % 400 < 100 { 1 } else { 8 };
-        if self.setup.fault_every > 0 && self.random.one_in(self.setup.fault_every * calm) {
+        let rarity = if self.steps % 400 < 100 { 1 } else { 8 };
+        if self.setup.fault_every > 0 && self.random.one_in(self.setup.fault_every * rarity) {
             self.fault();
         }
         self.restart_due();
@@ -53,7 +53,7 @@ impl World {
             return false;
         };
         let connection = &self.connections[index];
-        connection.queues[side].is_empty() && connection.late[side]
+        connection.queues[side].is_empty() && connection.slow_close[side]
     }
 
     fn is_slow(&self, event: Event) -> bool {
@@ -133,10 +133,10 @@ impl World {
         let may_propose = zab.next_zxid().is_some() && zab.pending_members().is_none();
         let members = Membership::parse(&lines).unwrap();
         if may_propose && members.voters().next().is_some() {
-            let is_here = |learner: &LearnerSummary| learner.state == LearnerState::Synced;
-            let here = zab.summary().learners.into_iter().filter(is_here);
-            let here = here.map(|learner| learner.server).chain([leader]);
-            if QuorumRule::from(&members).is_quorum(here.collect()) {
+            let is_synced = |learner: &LearnerSummary| learner.state == LearnerState::Synced;
+            let synced = zab.summary().learners.into_iter().filter(is_synced);
+            let synced = synced.map(|learner| learner.server).chain([leader]);
+            if QuorumRule::from(&members).is_quorum(synced.collect()) {
                 let payload = [].into();
                 zab.step(now, Input::ProposeMembers { members, payload });
                 self.drain(leader);
@@ -146,8 +146,8 @@ impl World {
 
     fn sync_somewhere(&mut self) {
         let id = self.random_server();
-        self.tags += 1;
-        let tag = SyncTag(self.tags);
+        self.last_sync_tag += 1;
+        let tag = SyncTag(self.last_sync_tag);
         let finished = self.oracle.ledger.len();
         let node = self.node(id);
         let behind = finished > node.app.applied;
@@ -169,10 +169,8 @@ impl World {
         let all = self.random.one_in(3);
         for _ in 0..if all { self.nodes.len() } else { 1 } {
             let id = self.random_server();
-            let now = self.now;
-            if let Some(zab) = self.node(id).zab.as_mut() {
-                zab.step(now, Input::Suggest { leader });
-                self.drain(id);
+            if self.nodes[&id].zab.is_some() {
+                self.suggest(id, leader);
             }
         }
         // Some notifications are delivered, because servers learn voter states from notifications.

@@ -42,18 +42,18 @@ pub(super) fn write_during(
     writers: &mut [Writer],
     action: impl FnOnce() -> Result<()>,
 ) -> Result<()> {
-    let is_over = AtomicBool::new(false);
+    let should_stop = AtomicBool::new(false);
     thread::scope(|scope| {
         for writer in writers {
             scope.spawn(|| {
-                while !is_over.load(Ordering::Relaxed) {
+                while !should_stop.load(Ordering::Relaxed) {
                     writer.write();
                     thread::sleep(writer.pace);
                 }
             });
         }
         let outcome = action();
-        is_over.store(true, Ordering::Relaxed);
+        should_stop.store(true, Ordering::Relaxed);
         outcome
     })
 }

@@ -67,7 +67,7 @@ impl Kdc {
     }
 
     pub(super) fn add(&self, principal: &str) -> Result<()> {
-        self.administer(&format!("addprinc -randkey {principal}"))
+        self.kadmin(&format!("addprinc -randkey {principal}"))
             .map(drop)
     }
 
@@ -87,14 +87,14 @@ impl Kdc {
         command
     }
 
-    fn administer(&self, command: &str) -> Result<String> {
+    fn kadmin(&self, command: &str) -> Result<String> {
         output(self.program("sbin/kadmin.local").args(["-q", command]))
     }
 
     /// Rotates the principal's key and writes it to a keytab. Older keytabs cannot decrypt new tickets.
     pub(super) fn keytab(&self, name: &str, principal: &str) -> Result<PathBuf> {
         let path = self.folder.join(format!("{name}.keytab"));
-        self.administer(&format!("ktadd -k {} {principal}", path.display()))?;
+        self.kadmin(&format!("ktadd -k {} {principal}", path.display()))?;
         Ok(path)
     }
 
@@ -108,7 +108,7 @@ impl Kdc {
     }
 
     /// A JAAS file with sections, each with the options of its module.
-    pub(super) fn login(&self, name: &str, sections: &[(&str, String)]) -> Result<PathBuf> {
+    pub(super) fn jaas_file(&self, name: &str, sections: &[(&str, String)]) -> Result<PathBuf> {
         let path = self.folder.join(format!("{name}.conf"));
         let text = sections.iter().map(|(section, options)| {
             format!(
@@ -131,7 +131,7 @@ impl Drop for Kdc {
 }
 
 /// The `Krb5LoginModule` options for logging in with a keytab.
-pub(super) fn with_key(keytab: &Path, principal: &str) -> String {
+pub(super) fn keytab_options(keytab: &Path, principal: &str) -> String {
     format!(
         "useKeyTab=true storeKey=true useTicketCache=false keyTab=\"{}\" principal=\"{principal}\"",
         keytab.display()

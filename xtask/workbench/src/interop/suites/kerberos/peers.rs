@@ -3,7 +3,7 @@
 use super::super::super::CONFIG_LINES;
 use super::super::super::report::Report;
 use super::java;
-use super::kdc::{Kdc, with_key};
+use super::kdc::{Kdc, keytab_options};
 use crate::ensemble::{self, Ensemble};
 use crate::process::{root, target};
 use anyhow::{Result, ensure};
@@ -13,25 +13,25 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// The principal that all local servers share.
-const OWN: &str = "zkquorum/127.0.0.1@EXAMPLE.ORG";
-const FOREIGN: &str = "zkquorum/elsewhere@EXAMPLE.ORG";
+const MEMBER: &str = "zkquorum/127.0.0.1@EXAMPLE.ORG";
+const NON_MEMBER: &str = "zkquorum/elsewhere@EXAMPLE.ORG";
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn run(report: &mut Report, kdc: &Kdc, jars: &Path) -> Result<()> {
-    kdc.add(OWN)?;
-    kdc.add(FOREIGN)?;
-    let key = kdc.keytab("own", OWN)?;
-    let server = ("QuorumServer", with_key(&key, OWN));
+    kdc.add(MEMBER)?;
+    kdc.add(NON_MEMBER)?;
+    let key = kdc.keytab("own", MEMBER)?;
+    let server = ("QuorumServer", keytab_options(&key, MEMBER));
     let login = |name: &str, learner: String| {
         let sections = [server.clone(), ("QuorumLearner", learner)];
-        kdc.login(name, &sections)
+        kdc.jaas_file(name, &sections)
     };
-    let own = login("own", with_key(&key, OWN))?;
-    let foreign = with_key(&kdc.keytab("foreign", FOREIGN)?, FOREIGN);
+    let own = login("own", keytab_options(&key, MEMBER))?;
+    let foreign = keytab_options(&kdc.keytab("foreign", NON_MEMBER)?, NON_MEMBER);
     let foreign = login("foreign", foreign)?;
-    let tickets = kdc.ticket_cache(&key, OWN)?;
+    let tickets = kdc.ticket_cache(&key, MEMBER)?;
     let tickets = format!("useTicketCache=true ticketCache=\"{}\"", tickets.display());
-    let cached = login("cached", format!("{tickets} principal=\"{OWN}\""))?;
+    let cached = login("cached", format!("{tickets} principal=\"{MEMBER}\""))?;
 
     let mut ensemble = prepare("kerberos-peers", 3, kdc, &own)?;
     ensemble.start_all()?;
@@ -117,7 +117,7 @@ fn switch_jaas_file(ensemble: &Ensemble, before: &Path, after: &Path) -> Result<
 
 /// Waits until one of the first two servers logs that it rejected the third.
 fn wait_for_refusal(ensemble: &Ensemble) -> Result<()> {
-    let message = format!("it is {FOREIGN}, and no `server.N` line has the host");
+    let message = format!("it is {NON_MEMBER}, and no `server.N` line has the host");
     let end = Instant::now() + TIMEOUT;
     loop {
         for index in 0..2 {

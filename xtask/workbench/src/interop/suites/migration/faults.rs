@@ -1,4 +1,4 @@
-//! A random fault that is injected into an old or a new server during a migration.
+//! A random fault that is injected into an old (Apache) or a new (Vivarium) server during a live migration.
 
 use crate::ensemble::Ensemble;
 use crate::proxy::{BOTH, Flow, Proxy};
@@ -24,18 +24,18 @@ enum Kind {
     Kill,
     Pause,
     /// Partitions the server from the new servers. Clients can still reach it.
-    CutOff,
+    Partition,
 }
 
 impl Fault {
-    pub(super) fn draw(seed: u64) -> Fault {
+    pub(super) fn from_seed(seed: u64) -> Fault {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut below = |bound: u32| rng.next_u32() % bound;
         let step = if below(3) == 0 { "lead" } else { "finish" };
         Fault {
             is_old: below(2) == 0,
             server: usize::try_from(below(3)).expect("it is small"),
-            kind: [Kind::Kill, Kind::Pause, Kind::CutOff]
+            kind: [Kind::Kill, Kind::Pause, Kind::Partition]
                 [usize::try_from(below(3)).expect("small")],
             step,
             after_ms: below(1_000),
@@ -44,7 +44,7 @@ impl Fault {
     }
 
     /// The step, the delay from its start and the fault's duration, formatted for `checks.py`.
-    pub(super) fn when(self) -> String {
+    pub(super) fn schedule(self) -> String {
         let seconds = |ms: u32| f64::from(ms) / 1_000.0;
         let (after, lasts) = (seconds(self.after_ms), seconds(self.lasts_ms));
         format!("{} {after} {lasts}", self.step)
@@ -57,7 +57,7 @@ impl fmt::Display for Fault {
         let what = match self.kind {
             Kind::Kill => "killed",
             Kind::Pause => "paused",
-            Kind::CutOff => "cut off",
+            Kind::Partition => "cut off",
         };
         let Fault {
             server,
@@ -80,60 +80,41 @@ pub(super) struct Ensembles {
     pub(super) new: Ensemble,
     /// From all new servers to the quorum port of each old one.
     pub(super) to_old: Vec<Proxy>,
-    pub(super) between: Network,
+    pub(super) new_network: Network,
     pub(super) fault: Option<Fault>,
 }
 
 impl Ensembles {
     pub(super) fn inject_fault(&mut self) -> Result<()> {
-        let Some(Fault {
-            is_old,
-            server,
-            kind,
-            ..
-        }) = self.fault
-        else {
+        let Some(fault) = self.fault else {
             return Ok(());
         };
-        match (kind, is_old) {
-            (Kind::Kill, true) => self.old.kill(server),
-            (Kind::Kill, false) => self.new.kill(server),
-            (Kind::Pause, true) => self.old.signal(server, "STOP"),
-            (Kind::Pause, false) => self.new.signal(server, "STOP"),
-            (Kind::CutOff, true) => {
-                self.set_flow(server, Flow::Held);
-                Ok(())
-            }
-            (Kind::CutOff, false) => {
-                self.between.isolate(server);
-                Ok(())
-            }
+        match fault.kind {
+            Kind::Kill => self.target(fault).kill(fault.server)?,
+            Kind::Pause => self.target(fault).signal(fault.server, "STOP")?,
+            Kind::Partition if fault.is_old => self.set_flow(fault.server, Flow::Held),
+            Kind::Partition => self.new_network.isolate(fault.server),
         }
+        Ok(())
     }
 
     pub(super) fn heal_fault(&mut self) -> Result<()> {
-        let Some(Fault {
-            is_old,
-            server,
-            kind,
-            ..
-        }) = self.fault
-        else {
+        let Some(fault) = self.fault else {
             return Ok(());
         };
-        match (kind, is_old) {
-            (Kind::Kill, true) => self.old.spawn(server),
-            (Kind::Kill, false) => self.new.spawn(server),
-            (Kind::Pause, true) => self.old.signal(server, "CONT"),
-            (Kind::Pause, false) => self.new.signal(server, "CONT"),
-            (Kind::CutOff, true) => {
-                self.set_flow(server, Flow::Open);
-                Ok(())
-            }
-            (Kind::CutOff, false) => {
-                self.between.block(&[]);
-                Ok(())
-            }
+        match fault.kind {
+            Kind::Kill => self.target(fault).spawn(fault.server)?,
+            Kind::Pause => self.target(fault).signal(fault.server, "CONT")?,
+            Kind::Partition if fault.is_old => self.set_flow(fault.server, Flow::Open),
+            Kind::Partition => self.new_network.block(&[]),
+        }
+        Ok(())
+    }
+
+    fn target(&mut self, fault: Fault) -> &mut Ensemble {
+        match fault.is_old {
+            true => &mut self.old,
+            false => &mut self.new,
         }
     }
 
