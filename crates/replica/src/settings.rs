@@ -72,7 +72,7 @@ pub struct Settings {
     pub root_age: i32,
     /// For simulations: an epoch's first transaction gets this one of [`zk_types::Zxid::LATE_FIRST_COUNTERS`] instead of 1.
     #[doc(hidden)]
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_counter: Option<u32>,
     /// The silence after which the followers of this server replace it (`vivarium.failoverTimeout`); one second by default. With
     /// `None`, only [`Config::sync_limit`] applies.

@@ -437,3 +437,20 @@ fn servers_of<'e>(edits: impl Iterator<Item = &'e Edit>) -> Vec<ServerId> {
     let servers: BTreeSet<ServerId> = edits.map(|edit| edit.server).collect();
     servers.into_iter().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_history_in_the_format_of_9446534_is_read_whole() {
+        let bytes = b"VIVA\x01\x14server.1=b:2888:3888\x00\x01\x01\x00\x0ba:2888:3888\x05\x01\x01\x01\x0ba:2888:3888\x07";
+        let history = Edits::decode(bytes).expect("it is readable");
+        let address = Part::Peer.of(&history.file, ServerId(1));
+        assert_eq!(address.as_deref(), Some("b:2888:3888"));
+        assert_eq!(history.edits[0].replaced, "a:2888:3888");
+        assert_eq!(history.moves[0][&ServerId(1)], "a:2888:3888");
+        assert_eq!((history.edits[0].version, history.logged_at), (5, 7));
+        assert!(history.written.is_none() && history.recent.is_empty());
+    }
+}

@@ -197,13 +197,19 @@ impl Leader {
                 session,
                 timeout_ms,
                 scope,
-            } => Some(Submission::Revalidate {
-                from,
-                tag,
-                session,
-                timeout_ms,
-                scope,
-            }),
+            } => {
+                // The submission may wait behind a reconfiguration, and the session must not expire meanwhile.
+                if let Some(term) = &mut self.term {
+                    term.expiry.touch(session, now);
+                }
+                Some(Submission::Revalidate {
+                    from,
+                    tag,
+                    session,
+                    timeout_ms,
+                    scope,
+                })
+            }
             ToLeader::Touched { sessions } => {
                 if let Some(term) = &mut self.term {
                     for session in sessions {
