@@ -1,4 +1,4 @@
-//! Searches for runs that detect a mutant.
+//! Searches for runs that detect ("kill") a mutant: a deliberate bug from `sim/mutants.md` that can be switched on.
 
 use crate::shrink::{Shrunk, shrink};
 use sim_engine::report::Report;
@@ -19,8 +19,8 @@ pub fn kills(mutant: &str, runs: impl Iterator<Item = Options>) -> impl Iterator
     })
 }
 
-/// Shrinks a run that notices a mutant, so that the same run without the mutant breaks no rule. `None` if the run does
-/// not notice the mutant.
+/// Minimizes a run that fails with the mutant, ensuring that it still passes without it. Returns `None` if the run does
+/// not detect the mutant.
 ///
 /// # Panics
 /// As [`kills`].

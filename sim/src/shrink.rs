@@ -114,7 +114,7 @@ pub fn shrink(
     })
 }
 
-/// The signature that is equal for equal failures.
+/// Two failures count as the same if they have the same verdict and violate the same rule.
 fn signature(report: &Report) -> (Verdict, Option<String>) {
     (report.verdict, report.rule.clone())
 }
@@ -132,7 +132,7 @@ struct Shrinker<'m> {
 impl Shrinker<'_> {
     fn run(&mut self) {
         self.drop_tail();
-        self.silence();
+        self.try_without_noise();
         self.run_rounds();
         let (own, report) = (self.best.clone(), self.report.clone());
         if own.noise != NoiseRules::silent() && self.find_silent_neighbour() {
@@ -161,8 +161,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Takes the candidate if it breaks the same rule.
-    fn offer(&mut self, candidate: Script) -> bool {
+    /// Runs the candidate and keeps it as the best script if it violates the same rule. Returns whether it was kept.
+    fn try_script(&mut self, candidate: Script) -> bool {
         if candidate == self.best {
             return true;
         }
@@ -179,17 +179,16 @@ impl Shrinker<'_> {
         is_same
     }
 
-    /// Offers a modified copy of the best script.
-    fn offer_with(&mut self, change: impl FnOnce(&mut Script)) -> bool {
+    fn try_change(&mut self, change: impl FnOnce(&mut Script)) -> bool {
         let mut candidate = self.best.clone();
         change(&mut candidate);
-        self.offer(candidate)
+        self.try_script(candidate)
     }
 
     /// Removes everything after the violation, and ends the faults soon after the last one.
     fn drop_tail(&mut self) {
         let end = self.report.sim_ms * 1_000 + 1_000;
-        self.offer_with(|script| {
+        self.try_change(|script| {
             script.ops.retain(|op| op.at <= end);
             script.faults.retain(|injection| injection.at <= end);
         });
@@ -199,16 +198,15 @@ impl Shrinker<'_> {
         let tick = self.best.knobs.tick;
         for after in [1_000, tick, tick * 4, tick * 20] {
             if last + after < self.best.knobs.faults_end
-                && self.offer_with(|script| script.knobs.faults_end = last + after)
+                && self.try_change(|script| script.knobs.faults_end = last + after)
             {
                 break;
             }
         }
     }
 
-    /// Tries the run without noise.
-    fn silence(&mut self) -> bool {
-        self.offer_with(|script| script.noise = NoiseRules::silent())
+    fn try_without_noise(&mut self) -> bool {
+        self.try_change(|script| script.noise = NoiseRules::silent())
     }
 
     /// Looks for another seed that violates the same rule without noise, which gives a much shorter scenario.
@@ -230,7 +228,7 @@ impl Shrinker<'_> {
                 continue;
             }
             script.noise = NoiseRules::silent();
-            if self.offer(script) {
+            if self.try_script(script) {
                 self.drop_tail();
                 return true;
             }

@@ -1,16 +1,17 @@
-//! Damage beyond the fault budget: service may stop, but no reply may be wrong.
+//! Tests with more disk damage than an ensemble can survive. The service may stop, but no reply may be wrong.
 
 use crate::disks::power_loss;
+use crate::helpers::counter;
 use sim::{
     Crash, CrashKind, Fault, IoFault, Options, Profile, Report, Stage, StageOptions, Tracing,
 };
 
-fn damaged(seed: u64, damage: impl Fn(&mut Stage, usize)) -> Report {
-    let sizes = StageOptions {
+fn run_with_majority_damaged(seed: u64, damage: impl Fn(&mut Stage, usize)) -> Report {
+    let options = StageOptions {
         beyond: true,
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(seed, sizes);
+    let mut stage = Stage::new(seed, options);
     stage.work_ms(3_000);
     for server in 0..2 {
         damage(&mut stage, server);
@@ -19,7 +20,7 @@ fn damaged(seed: u64, damage: impl Fn(&mut Stage, usize)) -> Report {
     stage.finish()
 }
 
-fn back_soon() -> Crash {
+fn brief_crash() -> Crash {
     Crash {
         kind: CrashKind::Process,
         key: 3,
@@ -27,31 +28,27 @@ fn back_soon() -> Crash {
     }
 }
 
-fn times(report: &Report, what: &str) -> u64 {
-    report.faults.get(what).copied().unwrap_or_default()
-}
-
 #[test]
 fn service_stops_when_most_disks_are_wiped() {
-    let crash = back_soon();
-    let report = damaged(1, |stage, server| {
+    let crash = brief_crash();
+    let report = run_with_majority_damaged(1, |stage, server| {
         assert!(stage.inject(Fault::Wipe { server, crash }));
     });
-    assert_eq!(times(&report, "a stop with a reason"), 1);
+    assert_eq!(counter(&report, "a stop with a reason"), 1);
 }
 
 #[test]
 fn no_leader_is_elected_when_most_promises_are_lost() {
-    let crash = back_soon();
-    let report = damaged(2, |stage, server| {
+    let crash = brief_crash();
+    let report = run_with_majority_damaged(2, |stage, server| {
         assert!(stage.inject(Fault::LosePromise { server, crash }));
     });
-    assert_eq!(times(&report, "a stop with a reason"), 1);
+    assert_eq!(counter(&report, "a stop with a reason"), 1);
 }
 
 #[test]
 fn no_leader_is_elected_when_most_logs_miss_a_record() {
-    let report = damaged(3, |stage, server| {
+    let report = run_with_majority_damaged(3, |stage, server| {
         let (file, offset) = stage.old_sector(server);
         assert!(stage.inject(Fault::MisdirectWrite {
             server,
@@ -60,12 +57,12 @@ fn no_leader_is_elected_when_most_logs_miss_a_record() {
             crash: power_loss()
         }));
     });
-    assert_eq!(times(&report, "a stop with a reason"), 1);
+    assert_eq!(counter(&report, "a stop with a reason"), 1);
 }
 
 #[test]
 fn writes_stop_while_all_disks_are_full() {
-    let report = damaged(4, |stage, server| {
+    let report = run_with_majority_damaged(4, |stage, server| {
         let error = IoFault::Full;
         let duration = 1_500_000;
         assert!(stage.inject(Fault::IoErrors {
@@ -75,7 +72,7 @@ fn writes_stop_while_all_disks_are_full() {
             crash: None
         }));
     });
-    assert_eq!(times(&report, "a stop with a reason"), 0);
+    assert_eq!(counter(&report, "a stop with a reason"), 0);
 }
 
 #[test]

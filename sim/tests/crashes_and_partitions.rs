@@ -1,31 +1,32 @@
-//! Single crashes, partitions and broken connections.
+//! Tests recovery from one crash, partition or broken connection. A [`Stage`] is a simulated ensemble that a test
+//! drives step by step, while the simulator checks its invariants.
 
+use crate::helpers::{counter, follower_conn};
 use sim::{
-    ConnName, Crash, CrashKind, Fault, Machine, Partition, Port, Report, Side, Stage, StageOptions,
-    Survival,
+    Crash, CrashKind, Fault, Machine, Partition, Port, Report, Side, Stage, StageOptions, Survival,
 };
 
 const SECOND: u64 = 1_000_000;
 
 /// Runs the workload during these faults, and checks that service returns.
-fn survives(seed: u64, breaks: impl FnOnce(&mut Stage) -> Vec<Fault>) -> Report {
-    let sizes = StageOptions {
+fn survives(seed: u64, faults: impl FnOnce(&mut Stage) -> Vec<Fault>) -> Report {
+    let options = StageOptions {
         snapshot_txns: 40,
         // The first segments of a log are shorter than the rest, and shorter ones are not kept as
         // spares.
         segment_bytes: Some(4_096),
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(seed, sizes);
+    let mut stage = Stage::new(seed, options);
     stage.work_ms(2_000);
-    for fault in breaks(&mut stage) {
+    for fault in faults(&mut stage) {
         assert!(stage.inject(fault.clone()), "{fault}");
     }
     stage.work_ms(4_000);
     stage.finish()
 }
 
-fn back_soon(kind: CrashKind) -> Crash {
+fn brief_crash(kind: CrashKind) -> Crash {
     Crash {
         kind,
         key: 7,
@@ -33,25 +34,11 @@ fn back_soon(kind: CrashKind) -> Crash {
     }
 }
 
-fn times(report: &Report, what: &str) -> u64 {
-    report.faults.get(what).copied().unwrap_or_default()
-}
-
-/// A follower's connection to its leader.
-fn following(stage: &mut Stage) -> ConnName {
-    ConnName {
-        from: Machine::Server(stage.follower()),
-        to: Machine::Server(stage.leader()),
-        port: Port::Quorum,
-        nth: 0,
-    }
-}
-
 #[test]
 fn links_that_are_reset_are_dialled_again() {
     survives(1, |stage| {
         let server = stage.leader();
-        let conn = following(stage);
+        let conn = follower_conn(stage);
         vec![
             Fault::Reset { conn },
             Fault::ResetLinks { server, after: 100 },
@@ -63,7 +50,7 @@ fn links_that_are_reset_are_dialled_again() {
 fn a_partial_message_is_ignored() {
     for bytes in [0, 1, 5, 40] {
         survives(2, |stage| {
-            let conn = following(stage);
+            let conn = follower_conn(stage);
             let side = Side::Accepter;
             vec![Fault::ResetAfter { conn, side, bytes }]
         });
@@ -161,7 +148,7 @@ fn servers_rejoin_after_long_pauses() {
 fn a_server_may_crash_between_any_two_outputs() {
     for outputs in 0..12 {
         survives(9, |stage| {
-            let crash = back_soon(CrashKind::Power(Survival::Torn));
+            let crash = brief_crash(CrashKind::Power(Survival::Torn));
             vec![Fault::CrashAtOutput {
                 server: stage.leader(),
                 outputs,
@@ -175,7 +162,7 @@ fn a_server_may_crash_between_any_two_outputs() {
 fn a_server_may_crash_while_writing_any_file() {
     for prefix in ["log.", "spare.", "manifest", "snapshot"] {
         let report = survives(10, |stage| {
-            let crash = back_soon(CrashKind::Power(Survival::Mixed));
+            let crash = brief_crash(CrashKind::Power(Survival::Mixed));
             vec![Fault::CrashAtFile {
                 server: stage.follower(),
                 prefix: prefix.to_owned(),
@@ -183,7 +170,7 @@ fn a_server_may_crash_while_writing_any_file() {
                 crash,
             }]
         });
-        assert!(times(&report, "deaths at an effect") > 0, "{prefix}");
+        assert!(counter(&report, "deaths at an effect") > 0, "{prefix}");
     }
 }
 
@@ -192,7 +179,7 @@ fn a_server_may_crash_repeatedly_during_recovery() {
     for operations in [0, 3, 9, 20] {
         survives(11, |stage| {
             let server = stage.follower();
-            let crash = back_soon(CrashKind::Power(Survival::Mixed));
+            let crash = brief_crash(CrashKind::Power(Survival::Mixed));
             vec![
                 Fault::Crash { server, crash },
                 Fault::CrashInRecovery {
@@ -213,7 +200,7 @@ fn a_server_may_crash_repeatedly_during_recovery() {
 #[test]
 fn all_processes_may_die_at_once() {
     survives(12, |_| {
-        let crash = back_soon(CrashKind::Process);
+        let crash = brief_crash(CrashKind::Process);
         (0..3)
             .map(|server| Fault::Crash { server, crash })
             .collect()
@@ -240,7 +227,7 @@ fn a_slow_or_stalled_disk_only_causes_delays() {
 #[test]
 fn a_server_that_lost_its_promise_is_readmitted() {
     survives(14, |stage| {
-        let crash = back_soon(CrashKind::Process);
+        let crash = brief_crash(CrashKind::Process);
         let server = stage.follower();
         vec![Fault::LosePromise { server, crash }]
     });
@@ -256,10 +243,10 @@ fn a_flipped_bit_in_an_old_record_is_detected() {
             file,
             offset: offset + 100,
             bit: 3,
-            crash: Some(back_soon(CrashKind::Process)),
+            crash: Some(brief_crash(CrashKind::Process)),
         }]
     });
-    assert_eq!(times(&report, "rot in a log"), 1);
+    assert_eq!(counter(&report, "rot in a log"), 1);
 }
 
 #[test]
@@ -272,8 +259,8 @@ fn a_flipped_bit_invalidates_only_its_snapshot() {
             file,
             offset: 100,
             bit: 3,
-            crash: Some(back_soon(CrashKind::Process)),
+            crash: Some(brief_crash(CrashKind::Process)),
         }]
     });
-    assert_eq!(times(&report, "rot in a snapshot"), 1);
+    assert_eq!(counter(&report, "rot in a snapshot"), 1);
 }

@@ -1,5 +1,7 @@
-//! Single disk faults.
+//! Tests that acknowledged writes survive a disk fault. A [`Stage`] is a simulated ensemble that a test drives step by
+//! step, while the simulator checks its invariants.
 
+use crate::helpers::counter;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, Response};
 use sim::{Crash, Fault, IoFault, LieKind, Report, Stage, StageOptions};
 use zk_types::{Acl, Perms};
@@ -27,10 +29,10 @@ fn prepare(seed: u64, snapshot_txns: u32) -> Stage {
     )
 }
 
-fn prepare_with(seed: u64, sizes: StageOptions) -> Stage {
-    let mut stage = Stage::new(seed, sizes);
+fn prepare_with(seed: u64, options: StageOptions) -> Stage {
+    let mut stage = Stage::new(seed, options);
     stage.work_ms(2_000);
-    stage.ask(0, create()).expect("all is well");
+    stage.ask(0, create()).expect("no fault yet");
     stage.work_ms(2_000);
     stage
 }
@@ -54,10 +56,6 @@ pub(crate) fn power_loss() -> Option<Crash> {
     Some(Crash::lost().back_after(1_000_000))
 }
 
-fn times(report: &Report, what: &str) -> u64 {
-    report.faults.get(what).copied().unwrap_or_default()
-}
-
 #[test]
 fn data_of_a_failed_sync_is_not_acknowledged_from_the_cache() {
     for seed in 1..4 {
@@ -74,7 +72,7 @@ fn data_of_a_failed_sync_is_not_acknowledged_from_the_cache() {
         stage.work_ms(500);
         stage.start(follower);
         let report = finish(stage);
-        assert_eq!(times(&report, "failed sync"), 1);
+        assert_eq!(counter(&report, "failed sync"), 1);
     }
 }
 
@@ -98,7 +96,7 @@ fn a_server_stops_when_an_operation_fails_and_comes_back() {
         }));
         stage.work_ms(4_000);
         let report = finish(stage);
-        assert!(times(&report, name) > 0, "{name}");
+        assert!(counter(&report, name) > 0, "{name}");
     }
 }
 
@@ -114,18 +112,18 @@ fn a_server_stops_while_its_snapshot_disk_is_missing() {
     }));
     stage.work_ms(4_000);
     let report = finish(stage);
-    assert!(times(&report, "snapshot disk gone") > 0);
-    assert!(times(&report, "refused to start") > 0);
+    assert!(counter(&report, "snapshot disk gone") > 0);
+    assert!(counter(&report, "refused to start") > 0);
 }
 
 #[test]
 fn snapshots_wait_for_space_and_nobody_stops() {
-    let sizes = StageOptions {
+    let options = StageOptions {
         snapshot_txns: 20,
         segment_bytes: Some(1 << 20),
         ..StageOptions::default()
     };
-    let mut stage = prepare_with(7, sizes);
+    let mut stage = prepare_with(7, options);
     let leader = stage.leader();
     let deaths = stage.noted("dies");
     assert!(stage.inject(Fault::IoErrors {
@@ -138,8 +136,8 @@ fn snapshots_wait_for_space_and_nobody_stops() {
     assert_eq!(stage.noted("dies"), deaths);
     stage.work_ms(3_000);
     let report = finish(stage);
-    assert!(times(&report, "disk full at a write") > 0);
-    assert!(times(&report, "waited for space") > 0);
+    assert!(counter(&report, "disk full at a write") > 0);
+    assert!(counter(&report, "waited for space") > 0);
 }
 
 #[test]
@@ -157,7 +155,7 @@ fn a_full_snapshot_disk_does_not_block_the_log() {
     stage.work_ms(10_000);
     assert_eq!(stage.noted("dies"), deaths);
     let report = finish(stage);
-    assert!(times(&report, "snapshot disk full") > 0);
+    assert!(counter(&report, "snapshot disk full") > 0);
 }
 
 #[test]
@@ -172,7 +170,7 @@ fn running_out_of_space_in_a_sync_stops_a_server() {
     }));
     stage.work_ms(4_000);
     let report = finish(stage);
-    assert!(times(&report, "disk full at a sync") > 0);
+    assert!(counter(&report, "disk full at a sync") > 0);
 }
 
 #[test]
@@ -235,8 +233,8 @@ fn a_server_without_an_identity_refuses_to_start() {
     }));
     stage.work_ms(3_000);
     let report = finish(stage);
-    assert_eq!(times(&report, "refused to start"), 1);
-    assert_eq!(times(&report, "disk replaced"), 1);
+    assert_eq!(counter(&report, "refused to start"), 1);
+    assert_eq!(counter(&report, "disk replaced"), 1);
 }
 
 #[test]
@@ -252,7 +250,7 @@ fn misdirected_reads_and_writes_are_detected() {
     }));
     stage.work_ms(2_000);
     let report = finish(stage);
-    assert_eq!(times(&report, "misdirected write"), 1);
+    assert_eq!(counter(&report, "misdirected write"), 1);
 
     let mut stage = prepare(14, 10_000);
     let follower = stage.follower();
@@ -267,7 +265,7 @@ fn misdirected_reads_and_writes_are_detected() {
     }));
     stage.work_ms(2_000);
     let report = finish(stage);
-    assert_eq!(times(&report, "misdirected read"), 1);
+    assert_eq!(counter(&report, "misdirected read"), 1);
 }
 
 #[test]
@@ -283,8 +281,8 @@ fn a_server_that_cannot_read_its_log_stops_until_it_has_another_disk() {
     }));
     stage.work_ms(3_000);
     let report = finish(stage);
-    assert!(times(&report, "unreadable sector") > 0);
-    assert_eq!(times(&report, "disk replaced"), 1);
+    assert!(counter(&report, "unreadable sector") > 0);
+    assert_eq!(counter(&report, "disk replaced"), 1);
 }
 
 #[test]
@@ -359,7 +357,7 @@ fn lost_writes_are_recovered_from_other_servers() {
             stage.cut_power(follower);
             stage.start(follower);
             stage.work_ms(1_000);
-            times(&finish(stage), name) > 0
+            counter(&finish(stage), name) > 0
         };
         assert!((19..25).any(has_occurred), "{name}");
     }
@@ -384,7 +382,7 @@ fn a_restored_backup_is_brought_up_to_date() {
     }));
     stage.work_ms(2_000);
     let report = finish(stage);
-    assert_eq!(times(&report, "old backup"), 1);
+    assert_eq!(counter(&report, "old backup"), 1);
 }
 
 #[test]
@@ -400,6 +398,6 @@ fn servers_with_each_others_disks_refuse_to_start() {
     }));
     stage.work_ms(6_000);
     let report = finish(stage);
-    assert!(times(&report, "refused to start") >= 2);
-    assert_eq!(times(&report, "disk replaced"), 0);
+    assert!(counter(&report, "refused to start") >= 2);
+    assert_eq!(counter(&report, "disk replaced"), 0);
 }

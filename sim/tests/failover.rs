@@ -1,4 +1,5 @@
-//! What clients see of a silent leader, and of a bad disk.
+//! Tests how long clients wait when the leader goes silent or a disk misbehaves. A [`Stage`] is a simulated ensemble
+//! that a test drives step by step, while the simulator checks its invariants.
 
 use crate::one_bad_server::create;
 use sim::{Fault, Machine, Partition, Stage, StageOptions};
@@ -14,7 +15,7 @@ fn stage(servers: usize, observers: usize, observer_masters: bool) -> Stage {
 }
 
 fn seeded_stage(seed: u64, servers: usize, observers: usize, observer_masters: bool) -> Stage {
-    let sizes = StageOptions {
+    let options = StageOptions {
         servers,
         observers,
         observer_masters,
@@ -24,7 +25,7 @@ fn seeded_stage(seed: u64, servers: usize, observers: usize, observer_masters: b
         failover_ms: Some(TIMEOUT / MS),
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(seed, sizes);
+    let mut stage = Stage::new(seed, options);
     stage.settle();
     stage.pass_ms(500);
     stage

@@ -45,14 +45,14 @@ fn the_manual_lists_every_fault() {
 #[test]
 fn every_kind_is_injected_and_survived() {
     for kind in FaultKind::ALL {
-        let sizes = StageOptions {
+        let options = StageOptions {
             servers: kind.servers_min().max(3),
             reconfigures: true,
             snapshot_txns: 150,
             segment_bytes: Some(4_096),
             ..StageOptions::default()
         };
-        let mut stage = Stage::new(1, sizes);
+        let mut stage = Stage::new(1, options);
         let is_injected = (0..50).any(|_| {
             stage.work_ms(150);
             stage.inject_kind(*kind)

@@ -1,10 +1,11 @@
-//! Servers that diverge, and files that become corrupt while their server runs.
+//! Tests servers whose trees diverge, and files that become corrupt while their server runs. A [`Stage`] is a simulated
+//! ensemble that a test drives step by step, while the simulator checks its invariants.
 
 use sim::{Crash, Fault, Stage, StageOptions};
 
 /// A run with some history.
-fn prepare(sizes: StageOptions) -> Stage {
-    let mut stage = Stage::new(1, StageOptions { ..sizes });
+fn prepare(options: StageOptions) -> Stage {
+    let mut stage = Stage::new(1, options);
     stage.work_ms(400);
     stage
 }
@@ -25,8 +26,8 @@ fn misapply(stage: &mut Stage, server: usize) {
 
 #[test]
 fn a_misapplied_write_is_healed_on_a_follower_and_on_the_leader() {
-    for sizes in [StageOptions::default(), with_snapshots()] {
-        let mut stage = prepare(sizes);
+    for options in [StageOptions::default(), with_snapshots()] {
+        let mut stage = prepare(options);
         for (times, choose) in [
             (1, Stage::follower as fn(&mut Stage) -> usize),
             (2, Stage::leader),

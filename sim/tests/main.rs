@@ -9,6 +9,7 @@ mod disks;
 mod failover;
 mod faults;
 mod golden;
+mod helpers;
 mod integrity;
 mod members;
 mod migration;

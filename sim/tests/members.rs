@@ -1,10 +1,11 @@
-//! Reconfigurations.
+//! Tests dynamic reconfiguration. A [`Stage`] is a simulated ensemble that a test drives step by step, while the
+//! simulator checks its invariants.
 
 use sim::{Fault, MemberRole, Stage, StageOptions};
 
-const VOTES: MemberRole = MemberRole::Voter(1);
+const VOTER: MemberRole = MemberRole::Voter(1);
 
-fn change(stage: &mut Stage, roles: &[MemberRole]) {
+fn reconfigure(stage: &mut Stage, roles: &[MemberRole]) {
     let roles = roles.to_vec();
     assert!(stage.inject(Fault::Reconfig { roles }));
     stage.pass_ms(2_000);
@@ -13,22 +14,22 @@ fn change(stage: &mut Stage, roles: &[MemberRole]) {
 
 #[test]
 fn an_ensemble_grows_and_shrinks_while_clients_write() {
-    let sizes = StageOptions {
+    let options = StageOptions {
         servers: 5,
         reconfigures: true,
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(1, sizes);
+    let mut stage = Stage::new(1, options);
     let (out, observes) = (MemberRole::Absent, MemberRole::Observer);
     for roles in [
-        [VOTES, VOTES, VOTES, observes, out],
-        [VOTES, out, out, out, out],
-        [VOTES, observes, VOTES, VOTES, MemberRole::Voter(3)],
-        [out, VOTES, VOTES, VOTES, out],
-        [VOTES; 5],
+        [VOTER, VOTER, VOTER, observes, out],
+        [VOTER, out, out, out, out],
+        [VOTER, observes, VOTER, VOTER, MemberRole::Voter(3)],
+        [out, VOTER, VOTER, VOTER, out],
+        [VOTER; 5],
     ] {
         stage.work_ms(500);
-        change(&mut stage, &roles);
+        reconfigure(&mut stage, &roles);
         stage.work_ms(500);
     }
     stage.finish();
@@ -36,14 +37,14 @@ fn an_ensemble_grows_and_shrinks_while_clients_write() {
 
 #[test]
 fn a_leader_that_leaves_is_replaced_at_once() {
-    let sizes = StageOptions {
+    let options = StageOptions {
         reconfigures: true,
         ..StageOptions::default()
     };
     for seed in 0..5 {
-        let mut stage = Stage::new(seed, sizes);
+        let mut stage = Stage::new(seed, options);
         let leader = stage.leader();
-        let mut roles = vec![VOTES; 3];
+        let mut roles = vec![VOTER; 3];
         roles[leader] = MemberRole::Absent;
         let before = stage.now();
         assert!(stage.inject(Fault::Reconfig { roles }));
@@ -55,15 +56,15 @@ fn a_leader_that_leaves_is_replaced_at_once() {
 
 #[test]
 fn members_may_change_while_a_server_is_cut_off_or_dies() {
-    let sizes = StageOptions {
+    let options = StageOptions {
         servers: 4,
         reconfigures: true,
         ..StageOptions::default()
     };
     for seed in 0..10 {
-        let mut stage = Stage::new(seed, sizes);
+        let mut stage = Stage::new(seed, options);
         let leader = stage.leader();
-        let roles = vec![MemberRole::Absent, VOTES, VOTES, VOTES];
+        let roles = vec![MemberRole::Absent, VOTER, VOTER, VOTER];
         assert!(stage.inject(Fault::Reconfig { roles }));
         if seed % 2 == 0 {
             stage.isolate(leader);
@@ -77,14 +78,14 @@ fn members_may_change_while_a_server_is_cut_off_or_dies() {
 
 #[test]
 fn observers_find_another_server_when_the_one_they_follow_is_cut_off_or_dies() {
-    let sizes = StageOptions {
+    let options = StageOptions {
         servers: 5,
         observers: 2,
         observer_masters: true,
         ..StageOptions::default()
     };
     for seed in 3..7 {
-        let mut stage = Stage::new(seed, sizes);
+        let mut stage = Stage::new(seed, options);
         stage.work_ms(1_000);
         let leader = stage.leader();
         let server = match seed % 3 {
@@ -101,7 +102,7 @@ fn observers_find_another_server_when_the_one_they_follow_is_cut_off_or_dies() {
     }
 }
 
-const OUT: MemberRole = MemberRole::Absent;
+const ABSENT: MemberRole = MemberRole::Absent;
 
 fn stop(stage: &mut Stage, server: usize) {
     stage.kill(server);
@@ -111,15 +112,15 @@ fn stop(stage: &mut Stage, server: usize) {
 /// Server 0 has the role `first`, and knows only servers 1 and 2. While it is down, the ensemble is reconfigured and server
 /// 3 becomes the leader.
 fn after_a_missed_reconfiguration(seed: u64, first: MemberRole, roles: [MemberRole; 4]) -> Stage {
-    let sizes = StageOptions {
+    let options = StageOptions {
         servers: 4,
         reconfigures: true,
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(seed, sizes);
+    let mut stage = Stage::new(seed, options);
     stage.settle();
-    let before = [first, VOTES, VOTES, OUT];
-    change(&mut stage, &before);
+    let before = [first, VOTER, VOTER, ABSENT];
+    reconfigure(&mut stage, &before);
     stop(&mut stage, 0);
     stage.edit_members(0, &before);
     stage.leader();
@@ -144,11 +145,11 @@ fn after_a_missed_reconfiguration(seed: u64, first: MemberRole, roles: [MemberRo
 fn a_server_that_was_down_finds_a_leader_that_joined_meanwhile() {
     // A voter, an observer, and a voter that is removed.
     for (seed, before, after) in [
-        (1, VOTES, VOTES),
+        (1, VOTER, VOTER),
         (2, MemberRole::Observer, MemberRole::Observer),
-        (3, VOTES, OUT),
+        (3, VOTER, ABSENT),
     ] {
-        let mut stage = after_a_missed_reconfiguration(seed, before, [after, VOTES, OUT, VOTES]);
+        let mut stage = after_a_missed_reconfiguration(seed, before, [after, VOTER, ABSENT, VOTER]);
         stage.start(0);
         stage.settle();
         assert_eq!(stage.leader(), 3);
@@ -158,7 +159,7 @@ fn a_server_that_was_down_finds_a_leader_that_joined_meanwhile() {
 
 #[test]
 fn a_server_that_was_down_forms_a_quorum_with_a_voter_that_joined_meanwhile() {
-    let mut stage = after_a_missed_reconfiguration(4, VOTES, [VOTES, VOTES, OUT, VOTES]);
+    let mut stage = after_a_missed_reconfiguration(4, VOTER, [VOTER, VOTER, ABSENT, VOTER]);
     stop(&mut stage, 1);
     stop(&mut stage, 2);
     stage.pass_ms(2_000);

@@ -1,36 +1,17 @@
-//! Single faults of networks, clocks and clients.
+//! Tests recovery from one fault of the network, a clock or a client. A [`Stage`] is a simulated ensemble that a test
+//! drives step by step, while the simulator checks its invariants.
 
-use client_core::{ClientRequest, Create, CreateMode, CreateReply};
+use crate::helpers::follower_conn;
+use crate::one_bad_server::create;
 use sim::{
     ConnName, Dials, Fault, Limits, Machine, Partition, Port, Report, Side, Stage, StageOptions,
     StormKind,
 };
-use zk_types::{Acl, Perms};
 
 const SECOND: u64 = 1_000_000;
 
-fn create(path: &str) -> ClientRequest {
-    ClientRequest::Create(Create {
-        path: path.to_owned(),
-        data: None,
-        acl: vec![Acl::world(Perms::ALL)],
-        mode: CreateMode::Persistent,
-        reply: CreateReply::Path,
-    })
-}
-
 fn inject(stage: &mut Stage, fault: Fault) {
     assert!(stage.inject(fault));
-}
-
-/// A follower's connection to its leader.
-fn following(stage: &mut Stage) -> ConnName {
-    ConnName {
-        from: Machine::Server(stage.follower()),
-        to: Machine::Server(stage.leader()),
-        port: Port::Quorum,
-        nth: 0,
-    }
 }
 
 fn client_conn(stage: &Stage) -> ConnName {
@@ -55,13 +36,13 @@ fn survives(seed: u64, fault: impl FnOnce(&mut Stage) -> Fault) -> Report {
 #[test]
 fn a_half_open_link_is_replaced() {
     let blackhole = |stage: &mut Stage| Fault::Blackhole {
-        conn: following(stage),
+        conn: follower_conn(stage),
     };
     let report = survives(1, blackhole);
     assert!(report.faults["bytes swallowed"] > 0);
     let lose = |side| {
         move |stage: &mut Stage| Fault::BlackholeAfter {
-            conn: following(stage),
+            conn: follower_conn(stage),
             side,
             bytes: 100,
         }
@@ -77,7 +58,7 @@ fn a_half_open_link_is_replaced() {
 #[test]
 fn a_closed_link_is_dialled_again() {
     let finish = |stage: &mut Stage| Fault::Close {
-        conn: following(stage),
+        conn: follower_conn(stage),
     };
     survives(5, finish);
 }
@@ -159,11 +140,11 @@ fn a_name_may_resolve_to_the_wrong_server() {
 
 #[test]
 fn service_survives_a_bridge_and_a_ring() {
-    let sizes = StageOptions {
+    let options = StageOptions {
         servers: 5,
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(10, sizes);
+    let mut stage = Stage::new(10, options);
     let leader = stage.leader();
     let others: Vec<usize> = (0..5).filter(|server| *server != leader).collect();
     let mut apart = Vec::new();

@@ -1,4 +1,5 @@
-//! One faulty follower neither stops commits nor causes elections.
+//! Tests that one faulty follower neither stops commits nor causes elections. A [`Stage`] is a simulated ensemble that
+//! a test drives step by step, while the simulator checks its invariants.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use sim::{Fault, Machine, Partition, Port, Stage, StageOptions};
@@ -8,9 +9,9 @@ const SECOND: u64 = 1_000_000;
 /// A tick of a stage.
 const TICK: u64 = 200_000;
 
-pub(crate) fn create(path: String) -> ClientRequest {
+pub(crate) fn create(path: impl Into<String>) -> ClientRequest {
     ClientRequest::Create(Create {
-        path,
+        path: path.into(),
         data: None,
         acl: vec![Acl::world(Perms::ALL)],
         mode: CreateMode::Persistent,
@@ -133,7 +134,7 @@ fn a_candidate_that_cannot_be_reached_is_passed_over() {
         }
         let asked = stage.now();
         assert_ne!(stage.leader(), best);
-        let answer = stage.ask(0, create("/a".into()));
+        let answer = stage.ask(0, create("/a"));
         assert!(answer.is_ok(), "{answer:?}");
         let waited = stage.now() - asked;
         assert!(waited < 10 * SECOND, "{waited} us");

@@ -1,4 +1,4 @@
-//! Runs of the profile `operator`.
+//! Tests the profile `operator`, in which a simulated administrator runs maintenance commands.
 
 use sim::{Options, Profile};
 

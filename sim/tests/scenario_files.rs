@@ -1,4 +1,4 @@
-//! Every scenario has its expected verdict and its reviewed transcript.
+//! Runs each file in `sim/scenarios`, and compares its transcript with the `.txt` beside it, which `BLESS=1` rewrites.
 
 use sim::{Expect, Options, Profile, Scenario, Tracing};
 use std::fs;

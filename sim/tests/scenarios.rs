@@ -1,4 +1,5 @@
-//! Short scripted runs with one fault each.
+//! Short end-to-end tests with one fault each. A [`Stage`] is a simulated ensemble that a test drives step by step,
+//! while the simulator checks its invariants.
 
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response};
 use sim::{Locality, ReadOnly, Stage, StageOptions};
@@ -122,12 +123,12 @@ fn a_wiped_server_of_a_minority_joins_again() {
 
 #[test]
 fn a_server_far_behind_catches_up_from_a_snapshot() {
-    let sizes = StageOptions {
+    let options = StageOptions {
         snapshot_txns: 20,
         window_bytes_max: 512,
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(5, sizes);
+    let mut stage = Stage::new(5, options);
     let follower = stage.follower();
     stage.kill(follower);
     stage.work_ms(6_000);
@@ -225,7 +226,7 @@ fn move_away(stage: &mut Stage, client: usize, home: Option<usize>) {
             return;
         }
     }
-    panic!("the client was served elsewhere");
+    panic!("the client never moved to another server");
 }
 
 #[test]
@@ -272,11 +273,11 @@ fn a_local_session_expires() {
 
 #[test]
 fn a_minority_is_read_only_until_the_quorum_returns() {
-    let sizes = StageOptions {
+    let options = StageOptions {
         read_only: ReadOnly::On,
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(13, sizes);
+    let mut stage = Stage::new(13, options);
     retry(&mut stage, 0, &create("/a", CreateMode::Persistent));
     let survivor = stage.leader();
     for server in (0..3).filter(|server| *server != survivor) {

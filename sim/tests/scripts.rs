@@ -1,14 +1,7 @@
-//! Scripts are recorded, replayed and reduced.
+//! Tests recording, replaying and reducing scripts: the lists of a run's requests and faults.
 
-use sim::{NoiseRules, Options, Profile, Script, Tracing};
-
-fn options(seed: u64, profile: Profile) -> Options {
-    Options {
-        seed,
-        profile,
-        trace: Tracing::Off,
-    }
-}
+use crate::helpers::options;
+use sim::{NoiseRules, Profile, Script, Tracing};
 
 fn recorded(seed: u64, profile: Profile) -> Script {
     sim::record(&options(seed, profile)).1

@@ -1,15 +1,8 @@
 //! Runs a few seeds of every profile, and checks that runs are deterministic.
 
+use crate::helpers::options;
 use sim::{Checkpoint, Options, Profile, Report, Tracing};
 use sim_oracles::rule::Rule;
-
-fn options(seed: u64, profile: Profile) -> Options {
-    Options {
-        seed,
-        profile,
-        trace: Tracing::Off,
-    }
-}
 
 #[test]
 fn the_same_seed_is_the_same_run() {

@@ -1,4 +1,4 @@
-//! Shrinking of failed runs.
+//! Tests the shrinker, which reduces a failing run to the requests and faults that cause the failure.
 
 use sim::{NoiseRules, Scenario, Script, Tracing, Verdict};
 use std::fmt::Write as _;
@@ -8,16 +8,14 @@ fn script_with_undeclared_fault() -> Script {
     let mut text = String::from("ensemble 1 servers 2 clients\nknob has_scripted_faults = false\n");
     for number in 0..40 {
         let (client, at) = (number % 2 + 1, 2_000 + number * 50);
-        writeln!(text, "at {at}ms: c{client} create /n{number} \"x\"").expect("a string takes all");
+        writeln!(text, "at {at}ms: c{client} create /n{number} \"x\"").expect("cannot fail");
     }
     for at in [150, 2_900, 3_700] {
         let jump = "{\"wall-jump\":{\"server\":0,\"by_ms\":5}}";
-        writeln!(text, "at {at}ms: do {jump}").expect("a string takes all");
+        writeln!(text, "at {at}ms: do {jump}").expect("cannot fail");
     }
     text.push_str("at 3s: pause c1 for 60s\nfaults end at 70s\n");
-    let mut script = Scenario::read(&text)
-        .expect("lines that say something")
-        .script;
+    let mut script = Scenario::read(&text).expect("a valid scenario").script;
     script.noise = NoiseRules::default();
     script
 }

@@ -1,20 +1,22 @@
-//! Volumes that are smaller than the total of the data written.
+//! Tests disks that are smaller than the total amount of data written. A [`Stage`] is a simulated ensemble that a test
+//! drives step by step, while the simulator checks its invariants.
 
+use crate::helpers::counter;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
-use sim::{Fault, IoFault, Report, Stage, StageOptions, Volume};
+use sim::{Fault, IoFault, Stage, StageOptions, Volume};
 use zk_types::{Acl, Perms};
 
 const NODE: &str = "/large";
 const DATA_BYTES: usize = 40_000;
 
 fn prepare(seed: u64, servers: usize, volume: Volume) -> Stage {
-    let sizes = StageOptions {
+    let options = StageOptions {
         servers,
         volume,
         segment_bytes: Some(65_536),
         ..StageOptions::default()
     };
-    let mut stage = Stage::new(seed, sizes);
+    let mut stage = Stage::new(seed, options);
     let create = ClientRequest::Create(Create {
         path: NODE.to_owned(),
         data: None,
@@ -36,10 +38,6 @@ fn overwrite(stage: &mut Stage, times: usize) {
         let answer = stage.ask(0, set);
         assert!(answer.is_ok(), "{answer:?}");
     }
-}
-
-fn times(report: &Report, what: &str) -> u64 {
-    report.faults.get(what).copied().unwrap_or_default()
 }
 
 #[test]
@@ -75,7 +73,7 @@ fn a_lone_server_waits_for_space_even_in_a_segment_filled_with_zeros() {
     assert_eq!(stage.noted("dies"), deaths);
     stage.settle();
     let report = stage.finish();
-    assert!(times(&report, "waited for space") > 0);
+    assert!(counter(&report, "waited for space") > 0);
 }
 
 #[test]
@@ -92,5 +90,5 @@ fn writes_wait_while_other_programs_fill_the_volume() {
     overwrite(&mut stage, 8);
     stage.settle();
     let report = stage.finish();
-    assert!(times(&report, "waited for space") > 0);
+    assert!(counter(&report, "waited for space") > 0);
 }

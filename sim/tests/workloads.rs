@@ -1,4 +1,5 @@
-//! Containers, TTLs, ACLs, persistent watches and pagination, with every reply checked.
+//! Tests containers, TTLs, ACLs, persistent watches and pagination. A [`Stage`] is a simulated ensemble that a test
+//! drives step by step, while the simulator checks its invariants.
 
 use client_core::{
     AddWatchMode, ClientError, ClientRequest, Create, CreateMode, CreateReply, Response, Watcher,

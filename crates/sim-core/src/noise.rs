@@ -1,6 +1,6 @@
-//! Noise: randomness as a pure function of the seed, a domain, an entity and a counter. Every choice has a benign outcome,
-//! and rules can force it. Leaving something out of a run therefore changes no other choice, which is what makes shrinking
-//! work.
+//! Noise is low-level randomness, such as latencies. Each choice is a pure function of the seed, a domain (its
+//! category), the entity concerned and a counter, so removing part of a run changes no other choice. Rules can force
+//! any choice to its benign outcome. Both properties are needed to minimize a failing run.
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,24 +1,25 @@
-//! The random streams from which a run draws its sizes, faults and operations. The draws are recorded as data, so
-//! replaying a script needs none of them; all other randomness is [`sim_core::internal::Noise`].
+//! Identifies the independent streams of random numbers that a simulated run derives from its seed. Each part of the
+//! simulator has its own stream, so an extra draw in one part does not change the others. Changing a stream's number
+//! changes the runs of all seeds. Low-level randomness, such as latencies, comes from [`sim_core::internal::Noise`].
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Stream {
     Settings = 1,
-    /// The faults and their times.
+    /// Which faults are injected, and when.
     Nemesis = 8,
-    /// What one client does.
+    /// The requests of one client.
     Workload = 9,
-    /// The details of a fault that has a key.
+    /// The behaviour of hostile, misbehaving and probing clients, seeded by the `key` of the fault that starts them.
     Action = 11,
-    /// What survives one crash.
+    /// Which unsynced writes survive a crash.
     Crash = 12,
     /// The delay between a burst of requests and its fault.
     Burst = 13,
-    /// The old ensemble and the operator of a migration.
+    /// The setup of a migration from Apache ZooKeeper, and the operator's choices during it.
     Migration = 20,
     Operator = 30,
-    /// The use of `top`, and evictions.
+    /// An operator who runs the `top` command and evicts sessions.
     Console = 35,
 }
 

@@ -1,4 +1,5 @@
-//! The two tables of faults: every [`Fault`] with its syntax, and every [`FaultKind`] that the nemesis draws.
+//! The two tables of faults. A [`Fault`] is one concrete action, listed with its syntax in scenario files. A
+//! [`FaultKind`] is a type of incident, which the nemesis (the fault injector) picks at random and turns into faults.
 
 mod arguments;
 mod syntax;

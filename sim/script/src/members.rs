@@ -1,10 +1,9 @@
-//! The member lists of a run.
+//! Builds the member lists of a simulated ensemble. Servers are indexed from 0, and a server's id is its index plus 1.
 
 use crate::fault::MemberRole;
 use crate::settings::Settings;
 use std::net::{IpAddr, Ipv4Addr};
-use zk_types::PeerRole;
-use zk_types::{Membership, ServerId};
+use zk_types::{Membership, PeerRole, ServerId};
 
 pub fn address(node: usize) -> IpAddr {
     let low = u8::try_from(node + 1).expect("few machines");
@@ -15,12 +14,12 @@ pub fn id(server: usize) -> ServerId {
     ServerId(u64::try_from(server + 1).expect("few servers"))
 }
 
-/// The text after `server.N=`.
-fn line(server: usize, role: PeerRole) -> String {
-    format!("{}:2888:3888:{role};0.0.0.0:2181", address(server))
+fn server_line(server: usize, role: PeerRole) -> String {
+    let (id, address) = (id(server), address(server));
+    format!("server.{id}={address}:2888:3888:{role};0.0.0.0:2181\n")
 }
 
-/// The members in the first config files.
+/// The initial membership, which lists even a standalone server.
 pub fn listed(settings: &Settings) -> Membership {
     let role = |server: usize| match settings.weights.get(server) {
         _ if server >= settings.voters() => MemberRole::Observer,
@@ -33,10 +32,10 @@ pub fn listed(settings: &Settings) -> Membership {
 
 /// The member list with one role for each server.
 pub fn members_of(roles: &[MemberRole]) -> Membership {
-    Membership::parse(&lines_of(roles)).expect("the lines are well formed")
+    Membership::parse(&grouped_lines(roles, 1)).expect("the lines are well formed")
 }
 
-/// The members in the first config files; none for a standalone server.
+/// Like [`listed`], but empty for a standalone server.
 pub fn members(settings: &Settings) -> Membership {
     if settings.servers == 1 {
         Membership::default()
@@ -48,23 +47,12 @@ pub fn members(settings: &Settings) -> Membership {
 /// These members, with all other servers as observers.
 pub fn with_others(members: &Membership, servers: usize) -> Membership {
     let others = (0..servers).filter(|server| members.get(id(*server)).is_none());
-    let line = |server| {
-        format!(
-            "server.{}={}\n",
-            id(server),
-            line(server, PeerRole::Observer)
-        )
-    };
+    let line = |server| server_line(server, PeerRole::Observer);
     let others: String = others.map(line).collect();
     Membership::parse(&format!("{others}{members}")).expect("the lines are well formed")
 }
 
-/// A member list as text. If any weight is not 1, the voters form one group.
-pub(crate) fn lines_of(roles: &[MemberRole]) -> String {
-    grouped_lines(roles, 1)
-}
-
-/// Assigns the voters to `groups` groups in turn.
+/// Formats a member list as config lines. Voters are assigned to `groups` quorum groups in round-robin order.
 fn grouped_lines(roles: &[MemberRole], groups: usize) -> String {
     let mut text = String::new();
     let mut voters = Vec::new();
@@ -77,7 +65,7 @@ fn grouped_lines(roles: &[MemberRole], groups: usize) -> String {
                 PeerRole::Participant
             }
         };
-        text.push_str(&format!("server.{}={}\n", id(server), line(server, role)));
+        text.push_str(&server_line(server, role));
     }
     if groups > 1 || voters.iter().any(|(_, weight)| *weight != 1) {
         for group in 0..groups.min(voters.len()) {

@@ -1,4 +1,4 @@
-//! Names of machines and connections that stay the same when others are left out of a run.
+//! Names for machines and connections. They stay the same when other machines are removed to minimize a failing run.
 
 use core::fmt;
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ impl Machine {
         }
     }
 
-    /// Its name in twelve bits.
+    /// A unique number for the machine, which fits in twelve bits.
     pub fn code(self) -> u64 {
         let number = |index: usize| u64::try_from(index).expect("few machines");
         match self {
@@ -66,7 +66,6 @@ pub struct ConnName {
     pub from: Machine,
     pub to: Machine,
     pub port: Port,
-    /// The number of earlier connections with the same ends.
     pub nth: u32,
 }
 
@@ -81,17 +80,17 @@ impl fmt::Display for ConnName {
     }
 }
 
-/// A server as stories name it: by its id.
+/// Formats a server's index for reports: index 0 is `s1`.
 pub fn server_name(server: usize) -> String {
     format!("s{}", server + 1)
 }
 
-/// A client as stories name it.
+/// Formats a client's index for reports: index 0 is `c1`.
 pub fn client_name(client: usize) -> String {
     format!("c{}", client + 1)
 }
 
-/// A zxid as stories name it: epoch, dot, counter.
+/// Formats a zxid as `epoch.counter`.
 pub fn zxid_name(zxid: u64) -> String {
     format!("{}.{}", zxid >> 32, zxid & 0xffff_ffff)
 }

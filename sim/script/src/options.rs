@@ -27,7 +27,7 @@ impl Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Profile {
-    /// All faults within the budget, with a separate subset for each seed; the default.
+    /// The default. Each seed enables a random subset of the faults, with no more damage than an ensemble must survive.
     Swarm,
     /// No faults at all.
     Quiet,
@@ -35,7 +35,7 @@ pub enum Profile {
     Lite,
     /// As `Swarm`, with constant malformed traffic on all ports.
     Hostile,
-    /// As `Swarm`, and no budget: any number of disks may be damaged, wiped, or lie.
+    /// As `Swarm`, but any number of disks may be damaged, be wiped, or lose synced data.
     Beyond,
     /// As `Lite`, with clients that share locks, queues and groups. Requests depend on replies, so there is no script.
     Recipes,
@@ -103,7 +103,7 @@ impl FromStr for Profile {
 /// How much of a run is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tracing {
-    /// Only the trace hash and the story.
+    /// Only a hash of all events, and the few events that a failure report prints.
     Off,
     /// Every event, with its causes.
     Full,

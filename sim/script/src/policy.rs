@@ -29,10 +29,10 @@ pub const REALM: &str = "SIM";
 /// The name for the scheme `ensemble`.
 pub const ENSEMBLE: &str = "vivarium";
 
-/// The most identities of one connection.
+/// The maximum number of identities on one connection.
 pub const IDENTITIES_MAX: usize = 64;
 
-/// The most entries of one ACL.
+/// The maximum number of entries in one ACL.
 pub const ACL_ENTRIES_MAX: usize = 1_024;
 
 /// The bytes that a reply to `getData` adds to the data. Data is accepted only if that reply fits in a frame.
@@ -42,7 +42,7 @@ pub const DATA_REPLY_BYTES: usize = 88;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Policy {
-    /// The schemes of which a client needs one before its first request.
+    /// A client must authenticate with one of these schemes before its first request.
     pub required: Schemes,
     pub has_sasl: bool,
     /// Needs `has_sasl`.
@@ -81,7 +81,7 @@ impl Schemes {
     }
 }
 
-/// What a server knows of a client before its first byte.
+/// The client's identity at the transport level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Origin {
     pub ip: IpAddr,
@@ -101,7 +101,7 @@ impl Default for Origin {
 /// The first token of a client with a valid Kerberos ticket.
 pub const TICKET: &[u8] = b"\x60ticket";
 
-/// The server's reply to [`TICKET`].
+/// The server's reply to [`TICKET`], which stands for the GSSAPI offer of security layers.
 pub const LAYERS: &[u8] = b"layers";
 
 /// The verdict of the simulated Kerberos library on a client's token.

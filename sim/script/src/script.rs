@@ -1,4 +1,4 @@
-//! A run as data: its settings, its clients' operations, its faults, and its remaining randomness.
+//! A script is a simulated run written down as data, so that it can be replayed and minimized.
 
 use crate::fault::Injection;
 use crate::options::Profile;
@@ -11,7 +11,7 @@ use sim_core::internal::{Micros, NoiseRules};
 /// Randomness is keyed by the entity that it concerns, so removing an operation or a fault changes no other draw.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Script {
-    /// Seeds the noise.
+    /// Seeds the noise: the low-level randomness, such as latencies, that the script does not list.
     pub seed: u64,
     pub profile: Profile,
     pub knobs: Settings,
@@ -19,7 +19,7 @@ pub struct Script {
     pub ops: Vec<Op>,
     /// Sorted by time.
     pub faults: Vec<Injection>,
-    /// The domains in which the run is random.
+    /// Which categories of noise are enabled.
     pub noise: NoiseRules,
 }
 

@@ -115,6 +115,7 @@ pub struct Settings {
     pub session_timeout: (Micros, Micros),
     pub locality: Locality,
     pub read_only: ReadOnly,
+    /// Which servers keep client connections open during an election.
     pub holding: Rollout,
     /// One bit for each server that shares its status. The others act like an earlier release.
     pub status_sharing: u16,
@@ -153,7 +154,7 @@ pub struct Settings {
     pub has_logins: bool,
     /// Whether some clients have a chroot.
     pub has_chroots: bool,
-    /// The mean time between two launches of probes; `None` without probes.
+    /// The mean time between two launches of clients that test access control; `None` if there are none.
     pub probes: Option<Micros>,
     pub throttles: Throttles,
     /// The number of outstanding requests at which a server throttles; 0 for no limit.
@@ -166,7 +167,7 @@ pub struct Settings {
     pub adversary: Option<Micros>,
     /// Whether a test, a scenario or the operator injects faults.
     pub has_scripted_faults: bool,
-    /// Whether faults have no budget.
+    /// Whether disk damage may exceed what an ensemble must survive.
     pub beyond: bool,
     /// The Apache ensemble that the servers migrate from.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -246,13 +247,13 @@ impl Settings {
         usize::try_from(self.memory_limits.get(server)? / 20 * 7).ok()
     }
 
-    /// Whether no client reads the znode that a misapplied write changes, and the disks have room for files that are set
-    /// aside.
+    /// Whether a server may be made to apply a write incorrectly. That requires that no client reads the affected
+    /// znode, and that the disk has room to keep the diverged files.
     pub fn tolerates_divergence(&self) -> bool {
         !self.has_chroots && self.probes.is_none() && self.disk.volume.bytes.is_none()
     }
 
-    /// Whether the nemesis adds, removes, promotes and demotes members.
+    /// Whether any of the run's faults adds, removes, promotes or demotes members.
     pub fn changes_roles(&self) -> bool {
         self.faults.iter().any(|(kind, _)| kind.changes_roles())
     }

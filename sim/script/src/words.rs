@@ -97,7 +97,7 @@ impl Words {
         duration(&self.word(what)?)
     }
 
-    /// `s2` as 1.
+    /// Parses a server's name into its index: `s2` gives 1.
     pub(crate) fn server(&mut self) -> Parsed<usize> {
         numbered(&self.word("a server")?, "s")
     }
@@ -116,7 +116,7 @@ impl Words {
     }
 }
 
-/// `s2` as 1, for the letter `s`.
+/// Parses `letter` and a number into an index from 0: `s2` gives 1.
 pub(crate) fn numbered(word: &str, letter: &str) -> Parsed<usize> {
     let number = word
         .strip_prefix(letter)

@@ -1,4 +1,4 @@
-//! Applies the simulator's oracles to a run on real servers.
+//! Checks a run on real servers with the simulator's oracles (its invariant checkers).
 
 use super::{Conversation, Evidence, Sender};
 use crate::real::logs::committed;

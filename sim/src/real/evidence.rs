@@ -40,7 +40,7 @@ pub struct Conversation {
 /// Bytes as the client sent or received them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chunk {
-    /// The place in the order of all pieces of a run, taken before sending or after receiving.
+    /// A sequence number across all chunks of the run, taken before sending or after receiving.
     pub order: u64,
     /// Time since the start of the run.
     pub time: Micros,

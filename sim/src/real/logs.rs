@@ -132,7 +132,7 @@ fn apache_entry(rest: &mut Bytes<'_>) -> Result<Record, Malformed> {
     })
 }
 
-/// A zxid stands for the same record on all servers.
+/// Checks that all servers have the same record for each zxid.
 fn check_agreement(all: &[Vec<Record>]) -> Result<(), Violation> {
     let mut known: SortedMap<Zxid, (usize, &Record)> = SortedMap::new();
     for (server, records) in all.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Turns a scenario into a plan for real servers.
+//! Turns a scenario file into a plan: the requests and faults that can be carried out on real server processes.
 
 use client_core::ClientRequest;
 use core::fmt;
@@ -58,7 +58,7 @@ pub enum Operation {
         server: usize,
         /// Whether the server's data is wiped too.
         wipes: bool,
-        /// When the server starts again; `None` for not before everything is healed.
+        /// When the server restarts. With `None`, it stays down until all faults end.
         back: Option<Micros>,
     },
     /// A server is paused.

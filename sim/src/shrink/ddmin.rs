@@ -1,6 +1,7 @@
 //! Delta debugging of a list.
 
-/// The items that are left of `items` when no single item can be removed; `fails` says whether a list still fails.
+/// Removes ever smaller chunks of `items` for as long as `fails` holds for the rest, until no single item can be
+/// removed.
 pub(crate) fn ddmin<T: Clone>(items: Vec<T>, fails: &mut dyn FnMut(&[T]) -> bool) -> Vec<T> {
     let mut kept = items;
     if kept.is_empty() || fails(&[]) {
@@ -34,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_it_takes_stays_and_everything_else_goes() {
+    fn only_the_needed_items_remain() {
         let items: Vec<u32> = (0..1_000).collect();
         let needed = [3, 500, 501, 999];
         let mut tries = 0;

@@ -1,4 +1,4 @@
-//! Resets settings to their defaults.
+//! Simplifies a failing run by resetting as many settings ("knobs") as possible to their defaults.
 
 use super::Shrinker;
 use super::ddmin::ddmin;
@@ -6,7 +6,7 @@ use serde_json::Value;
 use sim_script::settings::Settings;
 
 /// The script's names and times depend on these settings.
-const KEPT: [&str; 6] = [
+const NEVER_RESET: [&str; 6] = [
     "servers",
     "clients",
     "tick",
@@ -27,7 +27,7 @@ impl Shrinker<'_> {
         let current = as_json(&self.best.knobs);
         let names = current.as_object().expect("settings have names").keys();
         let changed: Vec<&String> = names
-            .filter(|name| current[name] != defaults[name] && !KEPT.contains(&name.as_str()))
+            .filter(|name| current[name] != defaults[name] && !NEVER_RESET.contains(&name.as_str()))
             .collect();
         // Stricter rules apply to a run without faults, and a script with faults must not turn into one.
         let had_faults = !self.best.knobs.is_fault_free();
@@ -39,7 +39,7 @@ impl Shrinker<'_> {
             let mut settings: Settings =
                 serde_json::from_value(candidate).expect("all values are valid");
             settings.has_scripted_faults |= had_faults;
-            self.offer_with(|script| script.knobs = settings)
+            self.try_change(|script| script.knobs = settings)
         });
     }
 }

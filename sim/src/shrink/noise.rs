@@ -1,4 +1,5 @@
-//! Removes randomness: whole domains first, then single draws.
+//! Simplifies a failing run by turning off its noise (low-level randomness, such as latencies): first whole domains
+//! (categories of random choice), then single choices. The tape lists the choices that a run made.
 
 use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
@@ -11,12 +12,12 @@ const DRAWS_MAX: usize = 4_000;
 
 impl Shrinker<'_> {
     pub(super) fn shrink_noise(&mut self) {
-        if self.silence() {
+        if self.try_without_noise() {
             return;
         }
         let enabled_domains = self.enabled_domains();
         ddmin(enabled_domains, &mut |kept| {
-            self.offer_with(|script| {
+            self.try_change(|script| {
                 for domain in Domain::ALL {
                     if !kept.contains(&domain) {
                         script.noise.0.insert(domain, Rule::Off);
@@ -50,14 +51,14 @@ impl Shrinker<'_> {
         let only = |kept: &[Key]| Rule::Only(kept.iter().copied().collect());
         let drawn: Vec<Key> = drawn.into_iter().collect();
         if drawn.is_empty()
-            || !self.offer_with(|script| {
+            || !self.try_change(|script| {
                 script.noise.0.insert(domain, only(&drawn));
             })
         {
             return;
         }
         ddmin(drawn, &mut |kept| {
-            self.offer_with(|script| {
+            self.try_change(|script| {
                 script.noise.0.insert(domain, only(kept));
             })
         });

@@ -1,4 +1,4 @@
-//! Removes and simplifies faults, requests, clients and servers.
+//! Removes and simplifies faults, requests, clients and servers. `try_change` keeps a change if the run still fails.
 
 use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
@@ -7,41 +7,40 @@ use sim_oracles::collections::SortedSet;
 use sim_script::fault::Fault;
 use sim_script::script::{Ask, Script};
 
-/// Gaps that are not worth a try, in microseconds.
+/// Gaps and durations below this many microseconds are not worth shortening.
 const GAP_MIN: u64 = 20_000;
 
 impl Shrinker<'_> {
     pub(super) fn shrink_faults(&mut self) {
         let faults = self.best.faults.clone();
         ddmin(faults, &mut |kept| {
-            self.offer_with(|script| script.faults = kept.to_vec())
+            self.try_change(|script| script.faults = kept.to_vec())
         });
     }
 
     pub(super) fn shrink_ops(&mut self) {
         let clients: Vec<usize> = (0..self.best.knobs.clients).collect();
         ddmin(clients, &mut |kept| {
-            self.offer_with(|script| script.ops.retain(|op| kept.contains(&op.client)))
+            self.try_change(|script| script.ops.retain(|op| kept.contains(&op.client)))
         });
         let ops = self.best.ops.clone();
         ddmin(ops, &mut |kept| {
-            self.offer_with(|script| script.ops = kept.to_vec())
+            self.try_change(|script| script.ops = kept.to_vec())
         });
     }
 
-    /// Fewer clients and servers.
     pub(super) fn shrink_ensemble(&mut self) {
-        let busy: SortedSet<usize> = self.best.ops.iter().map(|op| op.client).collect();
-        if busy.len() < self.best.knobs.clients {
-            self.offer_with(|script| {
+        let active: SortedSet<usize> = self.best.ops.iter().map(|op| op.client).collect();
+        if active.len() < self.best.knobs.clients {
+            self.try_change(|script| {
                 for op in &mut script.ops {
-                    op.client = busy.range(..op.client).count();
+                    op.client = active.range(..op.client).count();
                 }
-                script.knobs.clients = busy.len().max(1);
+                script.knobs.clients = active.len().max(1);
             });
         }
         for servers in 1..self.best.knobs.servers {
-            let is_smaller = self.offer_with(|script| {
+            let is_smaller = self.try_change(|script| {
                 script.knobs.servers = servers;
                 script.knobs.observers = script.knobs.observers.min(servers - 1);
                 script.knobs.initialized_servers = script.knobs.initialized_servers.min(servers);
@@ -57,11 +56,8 @@ impl Shrinker<'_> {
                     weights.clear();
                 }
                 script.faults.retain(|injection| {
-                    injection
-                        .fault
-                        .servers()
-                        .into_iter()
-                        .all(|server| server < servers)
+                    let targets = injection.fault.servers();
+                    targets.into_iter().all(|server| server < servers)
                 });
             });
             if is_smaller {
@@ -75,17 +71,17 @@ impl Shrinker<'_> {
         for index in 0..self.best.ops.len() {
             let mut simpler = self.best.ops[index].clone();
             if simplify(&mut simpler.ask) {
-                self.offer_with(|script| script.ops[index] = simpler);
+                self.try_change(|script| script.ops[index] = simpler);
             }
         }
         for index in 0..self.best.faults.len() {
-            self.offer_with(|script| {
+            self.try_change(|script| {
                 if let Some(crash) = script.faults[index].fault.crash_mut() {
                     crash.key = 0;
                 }
             });
             for fault in shorter(&self.best.faults[index].fault) {
-                if self.offer_with(|script| script.faults[index].fault = fault) {
+                if self.try_change(|script| script.faults[index].fault = fault) {
                     break;
                 }
             }
@@ -101,10 +97,11 @@ impl Shrinker<'_> {
                 .map_or(0, |index| times(&self.best)[index]);
             let gap = at - before;
             let steps = [gap.saturating_sub(1_000), gap / 2, gap / 4];
-            let _ = gap >= GAP_MIN
-                && steps
-                    .into_iter()
-                    .any(|by| self.offer_with(|script| move_up(script, at, by)));
+            for by in steps {
+                if gap < GAP_MIN || self.try_change(|script| move_earlier(script, at, by)) {
+                    break;
+                }
+            }
             index += 1;
         }
     }
@@ -121,7 +118,7 @@ fn times(script: &Script) -> Vec<u64> {
 }
 
 /// Moves everything from `from` on earlier by `by`.
-fn move_up(script: &mut Script, from: u64, by: u64) {
+fn move_earlier(script: &mut Script, from: u64, by: u64) {
     let at = script.ops.iter_mut().map(|op| &mut op.at);
     let at = at.chain(script.faults.iter_mut().map(|injection| &mut injection.at));
     for time in at.filter(|time| **time >= from) {
@@ -130,10 +127,10 @@ fn move_up(script: &mut Script, from: u64, by: u64) {
     script.knobs.faults_end = script.knobs.faults_end.saturating_sub(by).max(1_000);
 }
 
-/// Whether there was something to make simpler.
+/// Shortens a request's data, or drops the last operation of a multi. Returns whether the request changed.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "the others have nothing to lose"
+    reason = "other requests cannot be simplified"
 )]
 fn simplify(ask: &mut Ask) -> bool {
     let Ask::Request(request) = ask else {

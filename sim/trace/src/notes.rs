@@ -1,4 +1,4 @@
-//! Notes about a run: the few events from which a story is made, and all events if the run is recorded.
+//! A log of a run's notable events, from which failure reports quote. In a traced run it also holds the full recorder.
 
 use crate::trace::{Kind, Recorder, clock};
 use sim_core::internal::Micros;
@@ -7,11 +7,10 @@ use sim_script::options::Tracing;
 /// How many notes are kept; older ones are dropped.
 const NOTES_MAX: usize = 20_000;
 
-/// One line of a story.
 #[derive(Clone, Debug)]
 pub struct Note {
     pub time: Micros,
-    /// The server, client or fault concerned, as stories name it.
+    /// The subject: a server (`s1`), a client (`c1`), `all` or `fault`.
     pub who: String,
     pub what: String,
 }
@@ -53,14 +52,13 @@ impl Notes {
         self.kept.push(Note { time, who, what });
     }
 
-    /// Calls `show` only if the run is traced.
-    pub fn record(&mut self, show: impl FnOnce(&mut Recorder)) {
+    /// Calls `update` only if the run is traced.
+    pub fn record(&mut self, update: impl FnOnce(&mut Recorder)) {
         if let Some(recorder) = &mut self.recorder {
-            show(recorder);
+            update(recorder);
         }
     }
 
-    /// The kept notes, a line per note.
     pub fn lines(&self) -> Vec<String> {
         let line = |note: &Note| format!("{} {} {}", clock(note.time), note.who, note.what);
         self.kept.iter().map(line).collect()

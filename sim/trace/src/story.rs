@@ -1,4 +1,4 @@
-//! A failure in at most a dozen lines.
+//! Writes the story of a failed run: about a dozen lines with the violated rule and the events that led up to it.
 
 use crate::notes::{Note, Notes};
 use crate::trace::clock;
@@ -15,9 +15,14 @@ pub const RULE_PREFIX: &str = "rule: ";
 pub const COMMAND_PREFIX: &str = "cargo xtask simulate";
 
 /// The setup, the rule, the observation, the preceding notes, and the command that reproduces the run.
-pub fn lines(options: &Options, drawn: &str, violation: &Violation, notes: &Notes) -> Vec<String> {
+pub fn lines(
+    options: &Options,
+    settings: &str,
+    violation: &Violation,
+    notes: &Notes,
+) -> Vec<String> {
     let mut story = vec![
-        format!("seed {} ({}): {drawn}", options.seed, options.profile),
+        format!("seed {} ({}): {settings}", options.seed, options.profile),
         format!("{RULE_PREFIX}{}", violation.rule),
         format!("seen: {}", violation.seen),
     ];
@@ -52,7 +57,7 @@ fn relevant<'n>(violation: &Violation, notes: &'n [Note]) -> Vec<&'n Note> {
     let mut last = Vec::new();
     let mut others = 0;
     for note in notes.iter().rev() {
-        // Without named participants, clients are left out: they reconnect all the time while no server serves.
+        // If the violation names no machine, skip the clients (`c1`, ...): they reconnect constantly during an outage.
         let is_concerned = note.who == "all"
             || violation.who.contains(&note.who)
             || violation.who.is_empty() && !note.who.starts_with('c');

@@ -45,7 +45,6 @@ pub struct Header {
     pub drawn: String,
     /// The outcome, in one word.
     pub verdict: String,
-    /// The rule that was violated.
     pub rule: Option<String>,
     /// The observation that broke the rule.
     pub seen: String,
@@ -56,7 +55,6 @@ pub struct Header {
     pub story: Vec<String>,
 }
 
-/// A server, a client, or the environment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lane {
     /// `s1`, `c1` or `world`.
@@ -129,9 +127,7 @@ pub enum Kind {
     Watch,
     /// A client's session or connection state changed.
     Session,
-    /// Any other event.
     Note,
-    /// A rule was violated.
     Violation,
 }
 
@@ -260,7 +256,6 @@ impl Trace {
         self.events.get(usize::try_from(index).ok()?)
     }
 
-    /// Every event with its number.
     pub fn numbered(&self) -> impl DoubleEndedIterator<Item = (EventId, &TraceEvent)> {
         let first = self.first;
         (0u32..)
@@ -295,7 +290,6 @@ impl Trace {
         self.state_at(lane, id.checked_sub(1)?)
     }
 
-    /// Encodes the trace for a file.
     pub fn to_bytes(&self) -> Vec<u8> {
         postcard::to_allocvec(self).expect("plain data serialises")
     }

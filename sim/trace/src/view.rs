@@ -1,4 +1,4 @@
-//! Diagrams of a trace: a ladder for terminals, an SVG drawing and an HTML page.
+//! Diagrams of a trace: a text sequence diagram ("ladder"), an SVG drawing and an HTML page.
 
 mod html;
 mod ladder;

@@ -1,4 +1,4 @@
-//! The compound arguments of faults. Their serde names are those of `do JSON` lines.
+//! The compound arguments of faults. Old scenario files hold them as JSON, so their serde names must not change.
 
 use crate::names::Machine;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Derives the types, the printer, the parser and the shrinker's access from the tables of faults.
+//! The macros behind the tables in `fault.rs`. They generate the enums, their printer and parser, and field accessors.
 
 use super::syntax::Part;
 use super::{Crash, Fault};

@@ -1,4 +1,4 @@
-//! The conditions of `when` lines.
+//! The conditions that a scenario file can wait for, such as `s2 durable 1.2` in `when s2 durable 1.2: crash s2`.
 
 use crate::names::{client_name, server_name};
 use crate::words::{Parsed, Words, invalid, numbered};
@@ -11,28 +11,28 @@ use zk_types::{Epoch, Zxid};
 pub enum Fact {
     /// The server's disk holds the record, whatever happens to the process.
     Durable { server: usize, zxid: Zxid },
-    /// The server has applied the record.
+    /// The server's tree reflects the transaction.
     Applied { server: usize, zxid: Zxid },
     /// The server leads and serves.
     Leads(usize),
     /// The server follows and serves.
     Follows(usize),
-    /// The server looks for a leader.
+    /// The server is in leader election.
     Looks(usize),
     /// No process of the server runs any more.
     IsDown(usize),
-    /// The client is served.
+    /// The client has an established session.
     Connected(usize),
-    /// So many requests of the client were answered.
+    /// The client has received replies to `count` requests.
     Answered { client: usize, count: u64 },
 }
 
 impl Fact {
     pub(super) fn read(words: &mut Words) -> Parsed<Self> {
-        let who = words.word("a server or a client")?;
+        let subject = words.word("a server or a client")?;
         let what = words.word("a condition")?;
-        if who.starts_with('c') {
-            let client = numbered(&who, "c")?;
+        if subject.starts_with('c') {
+            let client = numbered(&subject, "c")?;
             return match what.as_str() {
                 "connected" => Ok(Fact::Connected(client)),
                 "answered" => Ok(Fact::Answered {
@@ -44,7 +44,7 @@ impl Fact {
                 )),
             };
         }
-        let server = numbered(&who, "s")?;
+        let server = numbered(&subject, "s")?;
         match what.as_str() {
             "durable" => Ok(Fact::Durable {
                 server,
@@ -82,7 +82,7 @@ impl fmt::Display for Fact {
     }
 }
 
-/// `1.2` as epoch 1, counter 2.
+/// Parses `epoch.counter`.
 fn zxid(word: &str) -> Parsed<Zxid> {
     let parts = word.split_once('.').and_then(|(epoch, counter)| {
         Some((epoch.parse::<u32>().ok()?, counter.parse::<u32>().ok()?))

@@ -1,4 +1,4 @@
-//! Scenarios as text.
+//! Prints a scenario in the syntax of scenario files (`docs/scenarios.md`).
 
 use super::{Expect, Scenario, What, requests};
 use crate::names::client_name;

@@ -1,4 +1,4 @@
-//! Requests that few scenarios make, in words.
+//! The syntax of the less common client requests in scenario files. `requests.rs` has the common ones.
 
 use crate::scenario::requests::{print_version, version, word};
 use crate::words::{Parsed, Quoted, Words, invalid};
@@ -57,7 +57,7 @@ pub(super) fn read(verb: &str, words: &mut Words) -> Parsed<Option<ClientRequest
     }))
 }
 
-/// Prints a request in the form that [`read`] reads; `None` for requests with words elsewhere, or without words.
+/// Prints a request in the syntax of [`read`]. Returns `None` for requests that this module does not handle.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the rest is in `requests`")]
 pub(super) fn print(request: &ClientRequest) -> Option<String> {
     Some(match request {
@@ -102,7 +102,7 @@ fn print_kind(kind: WatcherType) -> Option<&'static str> {
     Some(known.0)
 }
 
-/// The permissions of everybody, from their letters.
+/// Parses the permission letters of a `world:anyone` ACL.
 fn perms(words: &mut Words) -> Parsed<Perms> {
     let mut perms = Perms(0);
     for letter in words.word("a list of permissions")?.chars() {

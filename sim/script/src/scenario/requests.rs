@@ -1,4 +1,4 @@
-//! The syntax of common requests.
+//! The syntax of the common client requests in scenario files. `rare.rs` has the others.
 
 use super::rare;
 use crate::script::Ask;
@@ -6,7 +6,7 @@ use crate::words::{Parsed, Quoted, SyntaxError, Word, Words, invalid};
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use zk_types::{Acl, Perms};
 
-/// Data of a text this long or longer is written as a piece and how often it is repeated.
+/// Repetitive data of at least this length is printed as `"bytes" times N`.
 const REPEATED_BYTES_MIN: usize = 40;
 
 pub(super) fn read(words: &mut Words) -> Parsed<Ask> {

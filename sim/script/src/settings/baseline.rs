@@ -1,4 +1,4 @@
-//! The settings that scenarios start from and that shrinking returns to: three servers, no faults, no jitter.
+//! The default settings: three servers, no faults, no jitter. Scenario files override them. Times are in microseconds.
 
 use crate::policy::Policy;
 use crate::settings::patterns::Patterns;

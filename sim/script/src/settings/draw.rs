@@ -1,4 +1,5 @@
-//! Draws the settings of a seed. Reordering the draws of one stream changes every run.
+//! Derives a run's random settings from its seed and profile. Times are in microseconds. The order of the draws from
+//! `rng`, including those in struct literals, matters: changing it changes every run.
 
 mod clients;
 mod defaults;
@@ -24,6 +25,68 @@ use crate::settings::deployment::Deployment;
 use crate::settings::security::PeerAuth;
 use crate::settings::{DiskSettings, MemberLists, Settings, Throttles};
 use sim_core::internal::{Micros, Rng};
+use std::ops::RangeInclusive;
+
+/// The ranges from which the size of a run is drawn.
+struct Sizes {
+    /// A repeated entry is more likely to be picked.
+    servers: &'static [usize],
+    clients: RangeInclusive<u64>,
+    /// How long faults are injected.
+    ticks: RangeInclusive<u64>,
+    ops: RangeInclusive<u64>,
+    faults: RangeInclusive<u64>,
+}
+
+impl Sizes {
+    fn of(profile: Profile, rng: &mut Rng) -> Sizes {
+        match profile {
+            Profile::Focus => Sizes {
+                servers: &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5],
+                clients: 2..=3,
+                ticks: 8..=24,
+                ops: 40..=160,
+                faults: 3..=10,
+            },
+            // Most bugs of recipes and commands show within a few rounds, so most of their runs are short.
+            Profile::Recipes if rng.percent(85) => Sizes {
+                servers: &[1, 1, 3],
+                clients: 2..=2,
+                ticks: 5..=12,
+                ops: 15..=50,
+                faults: 1..=4,
+            },
+            Profile::Operator if rng.percent(70) => Sizes {
+                servers: &[3],
+                clients: 2..=2,
+                ticks: 8..=20,
+                ops: 20..=80,
+                faults: 1..=4,
+            },
+            Profile::Lite | Profile::Operator | Profile::Recipes | Profile::Migration => Sizes {
+                servers: &[1, 2, 3, 3, 3, 3, 3, 3],
+                clients: 2..=2,
+                ticks: 20..=50,
+                ops: 100..=500,
+                faults: 4..=20,
+            },
+            Profile::Quiet => Sizes {
+                servers: &[3, 3, 4, 5, 7],
+                clients: 2..=6,
+                ticks: 20..=50,
+                ops: 500..=1_000,
+                faults: 1..=1,
+            },
+            Profile::Swarm | Profile::Hostile | Profile::Beyond => Sizes {
+                servers: &[3, 3, 3, 3, 4, 5, 5, 5, 6, 7],
+                clients: 2..=6,
+                ticks: 60..=140,
+                ops: 1_250..=2_000,
+                faults: 24..=60,
+            },
+        }
+    }
+}
 
 impl Settings {
     pub fn draw(seed: u64, profile: Profile) -> Self {
@@ -48,42 +111,20 @@ impl Settings {
         mechanism: Option<&focus::Mechanism>,
     ) -> Self {
         let rng = &mut Rng::new(seed, Stream::Settings, 0);
-        let (servers, clients, ticks, ops, faults): (&[usize], _, _, _, _) = match profile {
-            Profile::Focus => (
-                &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5],
-                2..=3,
-                8..=24,
-                40..=160,
-                3..=10,
-            ),
-            // Most bugs of recipes and commands show within a few rounds, so most of their runs are short.
-            Profile::Recipes if rng.percent(85) => (&[1, 1, 3], 2..=2, 5..=12, 15..=50, 1..=4),
-            Profile::Operator if rng.percent(70) => (&[3], 2..=2, 8..=20, 20..=80, 1..=4),
-            Profile::Lite | Profile::Operator | Profile::Recipes | Profile::Migration => {
-                (&[1, 2, 3, 3, 3, 3, 3, 3], 2..=2, 20..=50, 100..=500, 4..=20)
-            }
-            Profile::Quiet => (&[3, 3, 4, 5, 7], 2..=6, 20..=50, 500..=1_000, 1..=1),
-            Profile::Swarm | Profile::Hostile | Profile::Beyond => (
-                &[3, 3, 3, 3, 4, 5, 5, 5, 6, 7],
-                2..=6,
-                60..=140,
-                1_250..=2_000,
-                24..=60,
-            ),
-        };
-        let [clients, ticks, ops, faults] =
-            [clients, ticks, ops, faults].map(|range| rng.range(*range.start(), *range.end()));
+        let sizes = Sizes::of(profile, rng);
+        let [clients, ticks, ops, faults] = [sizes.clients, sizes.ticks, sizes.ops, sizes.faults]
+            .map(|range| rng.range(*range.start(), *range.end()));
         let servers = if profile == Profile::Operator {
             operator::servers(seed)
         } else {
-            rng.pick(servers)
+            rng.pick(sizes.servers)
         };
         let tick = if has_defaults {
             defaults::TICK
         } else {
             rng.log_uniform(50, 10_000) * 1_000
         };
-        let small = rng.percent(60);
+        let has_small_logs = rng.percent(60);
         let timeout_min = tick * rng.range(2, 4);
         let timeout_max = timeout_min.max(tick * rng.range(8, 20));
         let faults_end = tick * ticks;
@@ -112,13 +153,15 @@ impl Settings {
             sync_limit: u32::try_from(rng.range(2, 6)).expect("small"),
             failover_timeout: None,
             applies_ahead: storage::applies_ahead(seed),
-            segment_bytes: if small {
+            segment_bytes: if has_small_logs {
                 4_096
             } else {
                 rng.log_uniform(4_096, 262_144)
             },
-            snapshot_txns: u32::try_from(rng.log_uniform(if small { 4 } else { 40 }, 2_000))
-                .expect("small"),
+            snapshot_txns: u32::try_from(
+                rng.log_uniform(if has_small_logs { 4 } else { 40 }, 2_000),
+            )
+            .expect("small"),
             snapshot_nodes_per_txn: storage::snapshot_nodes_per_txn(seed),
             snapshot_log_bytes: if rng.percent(30) {
                 rng.log_uniform(2_048, 65_536)
@@ -149,8 +192,8 @@ impl Settings {
             scrub_interval: None,
             net: network::draw(rng, seed, profile, tick),
             disk: DiskSettings {
-                sync: spread(rng, 100, 8_000),
-                other: spread(rng, 5, 200),
+                sync: latency_range(rng, 100, 8_000),
+                other: latency_range(rng, 5, 200),
                 torn: rng.percent(40),
                 volume: storage::volume(seed),
             },
@@ -160,7 +203,7 @@ impl Settings {
                 0
             },
             batch_max: rng.log_uniform(1, 64),
-            input_cost: spread(rng, 2, 100),
+            input_cost: latency_range(rng, 2, 100),
             faults_end,
             faults: Vec::new(),
             fault_interval: fault_interval * group_size,
@@ -192,6 +235,7 @@ impl Settings {
             beyond: profile == Profile::Beyond,
             migration: None,
         };
+        // The remaining settings depend on earlier ones, and may override them to avoid unsupported combinations.
         settings.add_faults(seed, profile);
         settings.add_heartbeats(seed);
         settings.add_extreme_limits(seed, profile);
@@ -218,7 +262,7 @@ impl Settings {
             ensemble::observer_masters(seed) && (settings.observers > 0 || settings.reconfigures);
         settings.member_lists = clients::member_lists(seed, settings.reconfigures);
         if settings.reconfigures && settings.peer_auth == PeerAuth::Ticket {
-            // A ticket must name a member's host, but removed servers must still be able to follow.
+            // A Kerberos ticket must name a member's host, but removed servers must still be able to follow.
             settings.peer_auth = PeerAuth::Password;
         }
         let is_general = [
@@ -261,8 +305,8 @@ fn rate(rng: &mut Rng, low: u64, high: u64) -> u32 {
     u32::try_from(rng.log_uniform(low, high)).expect("rates are below a million")
 }
 
-/// A range around a typical value.
-fn spread(rng: &mut Rng, low: u64, high: u64) -> (Micros, Micros) {
+/// Draws a typical latency, and returns the range from half of it to twice it.
+fn latency_range(rng: &mut Rng, low: u64, high: u64) -> (Micros, Micros) {
     let typical = rng.log_uniform(low, high);
     (typical / 2 + 1, typical * 2)
 }

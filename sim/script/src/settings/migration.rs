@@ -1,4 +1,4 @@
-//! The settings of a run with a migration.
+//! The settings of a live migration from an Apache ZooKeeper ensemble (the old servers) to Vivarium (the new ones).
 
 use crate::names::Machine;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub struct Setup {
     pub down: Option<usize>,
     /// Whether the operator aborts the first attempt by stopping the new servers.
     pub aborts: bool,
-    /// Whether the new servers report only the English phrase, as released servers do.
+    /// Whether the new servers' status output lacks the `Migration state` line, as in earlier releases.
     pub phrases_only: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The request patterns that a run draws from.
+//! Request patterns: short sequences of related requests with which simulated clients imitate applications.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ pub enum Pattern {
     Deep,
     /// Have many children, and list them in pages.
     Wide,
-    /// Set ACLs, and run into them.
+    /// Set ACLs, and send requests that they deny.
     Access,
     /// Set and remove quotas.
     Quota,

@@ -16,7 +16,6 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// Starts the clock at time 0.
     pub(crate) fn start() -> Self {
         let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let wall_ms = wall.unwrap_or_default().as_millis();

@@ -52,9 +52,12 @@ impl Failure {
 
 impl Runner {
     /// Waits for recovery, then probes and inspects the servers.
-    pub(crate) fn ending(&mut self, paths: &BTreeSet<String>) -> Result<Option<Failure>, String> {
-        let until = self.clock.now() + self.plan.recovery_timeout;
-        if let Some(failure) = self.wait(until)? {
+    pub(crate) fn check_recovery(
+        &mut self,
+        paths: &BTreeSet<String>,
+    ) -> Result<Option<Failure>, String> {
+        let deadline = self.clock.now() + self.plan.recovery_timeout;
+        if let Some(failure) = self.wait_until_idle(deadline)? {
             return Ok(Some(failure));
         }
         self.log("service is back");
@@ -65,7 +68,7 @@ impl Runner {
                     client.ask(request, now, &mut self.capture);
                 }
             }
-            if let Some(failure) = self.wait(until)? {
+            if let Some(failure) = self.wait_until_idle(deadline)? {
                 return Ok(Some(failure));
             }
         }
@@ -81,11 +84,11 @@ impl Runner {
             }
             self.clients.push(inspector);
         }
-        self.wait(until)
+        self.wait_until_idle(deadline)
     }
 
     /// Waits until all servers have been at one zxid, and all clients idle, for `QUIET`.
-    fn wait(&mut self, until: Micros) -> Result<Option<Failure>, String> {
+    fn wait_until_idle(&mut self, deadline: Micros) -> Result<Option<Failure>, String> {
         let mut quiet_since = None;
         loop {
             self.poll()?;
@@ -97,7 +100,7 @@ impl Runner {
                 continue;
             };
             quiet_since = None;
-            if now > until {
+            if now > deadline {
                 return Ok(Some(Failure::service(failure)));
             }
         }
@@ -127,9 +130,9 @@ impl Runner {
 }
 
 /// The paths of nodes that clients ask to change.
-pub(crate) fn paths<'d>(deeds: impl Iterator<Item = &'d Operation>) -> BTreeSet<String> {
+pub(crate) fn paths<'d>(operations: impl Iterator<Item = &'d Operation>) -> BTreeSet<String> {
     let mut paths = BTreeSet::from(["/".to_owned()]);
-    for operation in deeds {
+    for operation in operations {
         if let Operation::Ask {
             ask: Ask::Request(request),
             ..
@@ -143,7 +146,7 @@ pub(crate) fn paths<'d>(deeds: impl Iterator<Item = &'d Operation>) -> BTreeSet<
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "what else is asked changes no node"
+    reason = "other requests change no node"
 )]
 fn paths_of(request: &ClientRequest) -> Vec<String> {
     match request {

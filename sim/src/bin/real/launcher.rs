@@ -37,35 +37,36 @@ impl Launcher {
             "clients": clients,
             "lines": plan.lines,
         });
-        let layout = self.ask(&json!({ "prepare": wanted }))?;
+        let layout = self.call(&json!({ "prepare": wanted }))?;
         serde_json::from_value(layout).map_err(|error| error.to_string())
     }
 
     /// Applies `kill`, `start`, `wipe`, `stop` or `cont` to a server.
-    pub(crate) fn control(&mut self, what: &str, server: usize) -> Result<(), String> {
-        self.ask(&json!({ what: server })).map(drop)
+    pub(crate) fn control(&mut self, command: &str, server: usize) -> Result<(), String> {
+        self.call(&json!({ command: server })).map(drop)
     }
 
     /// Blocks these directions, and unblocks all others.
-    pub(crate) fn block(&mut self, ways: &[Direction]) -> Result<(), String> {
-        self.ask(&json!({ "block": ways })).map(drop)
+    pub(crate) fn block(&mut self, directions: &[Direction]) -> Result<(), String> {
+        self.call(&json!({ "block": directions })).map(drop)
     }
 
     /// Describes the servers that exited unexpectedly, if any.
     pub(crate) fn exited(&mut self) -> Result<Option<String>, String> {
-        let died = self.ask(&json!({ "look": null }))?;
+        let died = self.call(&json!({ "look": null }))?;
         Ok(died.as_str().map(str::to_owned))
     }
 
-    fn ask(&mut self, what: &Value) -> Result<Value, String> {
-        let gone = |error: std::io::Error| format!("lost the connection to the launcher: {error}");
-        let line = format!("{what}\n");
+    fn call(&mut self, command: &Value) -> Result<Value, String> {
+        let io_error =
+            |error: std::io::Error| format!("lost the connection to the launcher: {error}");
+        let line = format!("{command}\n");
         self.lines
             .get_mut()
             .write_all(line.as_bytes())
-            .map_err(gone)?;
+            .map_err(io_error)?;
         let mut line = String::new();
-        self.lines.read_line(&mut line).map_err(gone)?;
+        self.lines.read_line(&mut line).map_err(io_error)?;
         let mut answer: Value = serde_json::from_str(&line).map_err(|error| error.to_string())?;
         match answer.get("failed").and_then(Value::as_str) {
             Some(why) => Err(why.to_owned()),

@@ -22,9 +22,9 @@ pub(crate) struct View {
     /// The server's mode and last applied zxid; `None` while it is not serving.
     pub(crate) serves: Option<(Mode, u64)>,
     /// Whether the server accepted the connection.
-    pub(crate) answers: bool,
+    pub(crate) is_reachable: bool,
     /// When the poll started.
-    pub(crate) asked: Micros,
+    pub(crate) polled_at: Micros,
 }
 
 pub(crate) struct Monitor {
@@ -38,17 +38,17 @@ impl Monitor {
     pub(crate) fn start(servers: &[SocketAddr], clock: Clock) -> Self {
         let watch = |server: &SocketAddr| {
             let view = Arc::new(Mutex::new(View::default()));
-            let (seen, server) = (Arc::clone(&view), *server);
+            let (shared, server) = (Arc::clone(&view), *server);
             thread::spawn(move || {
                 loop {
-                    let asked = clock.now();
+                    let polled_at = clock.now();
                     let answer = srvr(server);
                     let fresh = View {
-                        serves: answer.as_deref().and_then(read),
-                        answers: answer.is_some(),
-                        asked,
+                        serves: answer.as_deref().and_then(parse_srvr),
+                        is_reachable: answer.is_some(),
+                        polled_at,
                     };
-                    *seen.lock().unwrap_or_else(PoisonError::into_inner) = fresh;
+                    *shared.lock().unwrap_or_else(PoisonError::into_inner) = fresh;
                     clock.wait(POLL_INTERVAL);
                 }
             });
@@ -74,7 +74,7 @@ fn srvr(server: SocketAddr) -> Option<String> {
     Some(answer)
 }
 
-fn read(answer: &str) -> Option<(Mode, u64)> {
+fn parse_srvr(answer: &str) -> Option<(Mode, u64)> {
     let field = |name: &str| {
         let value = answer.lines().find_map(|line| line.strip_prefix(name));
         value.map(str::trim)
@@ -96,8 +96,8 @@ mod tests {
     #[test]
     fn srvr_output_gives_the_mode_and_the_zxid() {
         let text = "Zookeeper version: x\nZxid: 0x10000000a\nMode: leader\nNode count: 5\n";
-        assert_eq!(read(text), Some((Mode::Leader, 0x1_0000_000a)));
+        assert_eq!(parse_srvr(text), Some((Mode::Leader, 0x1_0000_000a)));
         let text = "This ZooKeeper instance is not currently serving requests\n";
-        assert_eq!(read(text), None);
+        assert_eq!(parse_srvr(text), None);
     }
 }

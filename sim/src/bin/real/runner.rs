@@ -1,4 +1,5 @@
-//! Runs a plan: passes requests to the clients, and faults to the launcher.
+//! Runs a scenario on real servers: passes requests to the clients, and faults to the launcher, a separate process that
+//! controls the servers and the proxies between them.
 
 use super::client::{Capture, ClientEvent, RealClient};
 use super::clock::Clock;
@@ -20,7 +21,6 @@ enum Repair {
     Unblock(usize),
 }
 
-/// The results of a run.
 pub(crate) struct Outcome {
     pub(crate) evidence: Evidence,
     /// Why service did not come back, if it did not.
@@ -40,9 +40,10 @@ pub(crate) struct Runner {
     pub(crate) is_running: Vec<bool>,
     is_paused: Vec<bool>,
     /// Servers that lost their data and have not served since, with the time of the loss.
-    lost: BTreeMap<usize, Micros>,
-    blocks: Vec<Vec<Direction>>,
-    due: Vec<(Micros, Repair)>,
+    wiped_at: BTreeMap<usize, Micros>,
+    /// The blocked directions of each partition. `Repair::Unblock` holds an index into this list.
+    partitions: Vec<Vec<Direction>>,
+    repairs: Vec<(Micros, Repair)>,
     leaders: BTreeMap<u32, Leadership>,
     modes: Vec<Option<Mode>>,
     is_verbose: bool,
@@ -69,9 +70,9 @@ impl Runner {
             capture: Capture::default(),
             is_running: vec![true; plan.servers],
             is_paused: vec![false; plan.servers],
-            lost: BTreeMap::new(),
-            blocks: Vec::new(),
-            due: Vec::new(),
+            wiped_at: BTreeMap::new(),
+            partitions: Vec::new(),
+            repairs: Vec::new(),
             leaders: BTreeMap::new(),
             modes: vec![None; plan.servers],
             plan,
@@ -89,9 +90,10 @@ impl Runner {
             client.start(now, &mut self.capture);
         }
         let timed = std::mem::take(&mut self.plan.timed);
+        // These come from `when` lines: they run in order, each as soon as its condition is true.
         let anchored = std::mem::take(&mut self.plan.anchored);
-        let deeds = timed.iter().map(|(_, operation)| operation);
-        let paths = paths(deeds.chain(anchored.iter().map(|(_, operation)| operation)));
+        let operations = timed.iter().map(|(_, operation)| operation);
+        let paths = paths(operations.chain(anchored.iter().map(|(_, operation)| operation)));
         let (mut timed, mut anchored) = (timed.into_iter().peekable(), anchored.into_iter());
         let mut next = anchored.next();
         while self.clock.now() < self.plan.ends {
@@ -110,7 +112,7 @@ impl Runner {
             }
         }
         self.heal()?;
-        let mut failure = self.ending(&paths)?;
+        let mut failure = self.check_recovery(&paths)?;
         if let (None, Some((fact, _))) = (&failure, &next) {
             failure = Some(Failure::fact(fact));
         }
@@ -151,19 +153,19 @@ impl Runner {
         }
         self.log_client_events();
         self.record_modes();
-        let due = std::mem::take(&mut self.due);
-        for (at, due) in due {
+        let scheduled = std::mem::take(&mut self.repairs);
+        for (at, repair) in scheduled {
             if at > now {
-                self.due.push((at, due));
+                self.repairs.push((at, repair));
                 continue;
             }
-            self.repair(due)?;
+            self.repair(repair)?;
         }
         Ok(())
     }
 
-    fn repair(&mut self, due: Repair) -> Result<(), String> {
-        match due {
+    fn repair(&mut self, repair: Repair) -> Result<(), String> {
+        match repair {
             Repair::Start(server) => {
                 self.log(&format!("s{} starts", server + 1));
                 self.launcher.control("start", server)?;
@@ -176,8 +178,8 @@ impl Runner {
                 self.is_paused[server] = false;
             }
             Repair::Unblock(number) => {
-                self.blocks[number].clear();
-                self.launcher.block(&self.blocks.concat())?;
+                self.partitions[number].clear();
+                self.launcher.block(&self.partitions.concat())?;
             }
         }
         Ok(())
@@ -197,24 +199,21 @@ impl Runner {
                         since: self.clock.now(),
                     });
                 }
-                if self
-                    .lost
-                    .get(&server)
-                    .is_some_and(|since| view.asked > *since)
-                {
-                    self.lost.remove(&server);
+                let wiped_at = self.wiped_at.get(&server);
+                if wiped_at.is_some_and(|since| view.polled_at > *since) {
+                    self.wiped_at.remove(&server);
                 }
             }
             let mode = serves.map(|(mode, _)| mode);
             if self.modes[server] != mode {
                 self.modes[server] = mode;
-                let words = match mode {
+                let text = match mode {
                     Some(Mode::Leader) => "leads",
                     Some(Mode::Follower) => "follows",
                     Some(Mode::Standalone) => "serves alone",
                     None => "is not serving",
                 };
-                self.log(&format!("s{} {words}", server + 1));
+                self.log(&format!("s{} {text}", server + 1));
             }
         }
     }
@@ -238,7 +237,7 @@ impl Runner {
             Fact::Follows(server) => mode(server) == Some(Mode::Follower),
             Fact::Looks(server) => {
                 let view = self.monitor.view(server);
-                self.is_running[server] && view.answers && view.serves.is_none()
+                self.is_running[server] && view.is_reachable && view.serves.is_none()
             }
             Fact::IsDown(server) => !self.is_running[server],
             Fact::Connected(client) => self.clients[client].is_connected(),
@@ -262,7 +261,7 @@ impl Runner {
                     self.log(&format!("s{} is paused", server + 1));
                     self.launcher.control("stop", *server)?;
                     self.is_paused[*server] = true;
-                    self.due.push((now + length, Repair::Continue(*server)));
+                    self.repairs.push((now + length, Repair::Continue(*server)));
                 }
             }
             Operation::PauseClient { client, length } => {
@@ -271,10 +270,10 @@ impl Runner {
             }
             Operation::Block { ways, length } => {
                 self.log(&format!("{} directions are blocked", ways.len()));
-                self.due
-                    .push((now + length, Repair::Unblock(self.blocks.len())));
-                self.blocks.push(ways.clone());
-                self.launcher.block(&self.blocks.concat())?;
+                self.repairs
+                    .push((now + length, Repair::Unblock(self.partitions.len())));
+                self.partitions.push(ways.clone());
+                self.launcher.block(&self.partitions.concat())?;
             }
         }
         Ok(())
@@ -285,7 +284,7 @@ impl Runner {
         let name = format!("s{}", server + 1);
         if wipes {
             // As in simulation, at most a minority may have lost its data.
-            let wiped = self.lost.len() + usize::from(!self.lost.contains_key(&server));
+            let wiped = self.wiped_at.len() + usize::from(!self.wiped_at.contains_key(&server));
             if wiped > (self.plan.servers - 1) / 2 {
                 self.log(&format!(
                     "{name} keeps its data: too many others lost theirs"
@@ -304,11 +303,12 @@ impl Runner {
         if wipes {
             self.log(&format!("{name} loses its data"));
             self.launcher.control("wipe", server)?;
-            self.lost.insert(server, now);
+            self.wiped_at.insert(server, now);
         }
         if let Some(back) = back {
-            self.due.retain(|(_, due)| *due != Repair::Start(server));
-            self.due.push((now + back, Repair::Start(server)));
+            self.repairs
+                .retain(|(_, repair)| *repair != Repair::Start(server));
+            self.repairs.push((now + back, Repair::Start(server)));
         }
         Ok(())
     }
@@ -316,8 +316,8 @@ impl Runner {
     /// Ends all faults.
     fn heal(&mut self) -> Result<(), String> {
         self.log("all healed");
-        self.due.clear();
-        self.blocks.clear();
+        self.repairs.clear();
+        self.partitions.clear();
         self.launcher.block(&[])?;
         for server in 0..self.plan.servers {
             if !self.is_running[server] {
@@ -349,10 +349,10 @@ impl Runner {
         }
     }
 
-    pub(crate) fn log(&self, words: &str) {
+    pub(crate) fn log(&self, text: &str) {
         if self.is_verbose {
             let now = self.clock.now();
-            println!("{:4}.{:06} {words}", now / 1_000_000, now % 1_000_000);
+            println!("{:4}.{:06} {text}", now / 1_000_000, now % 1_000_000);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Runs a seed again and records the run: as a trace, a ladder, a drawing and a page.
+//! Runs a seed again with full tracing, and writes the trace and its diagrams as text, SVG and HTML.
 
 use clap::Args;
 use sim::trace::{EventId, Kind, Trace};

@@ -1,4 +1,4 @@
-//! How often each kind of fault happened in a range of runs.
+//! `simulate faults`: counts how often each fault in the catalogue, `sim/faults.md`, occurs in a range of seeds.
 
 use crate::exit;
 use crate::reports::reports;
@@ -35,11 +35,10 @@ struct Row {
     times: u64,
 }
 
-/// Runs runs of `swarm` and `lite`, and prints how often each counter of the catalogue rose. Fails when one did not, or
-/// a run failed.
+/// Prints the counts for the profiles `swarm` and `lite`. Fails if a fault never occurred or a run failed.
 pub(crate) fn run(options: &Options) -> ExitCode {
-    let one = options.seed.map(|seed| seed..seed.saturating_add(1));
-    let seeds = one.unwrap_or_else(|| options.seeds.clone());
+    let single_seed = options.seed.map(|seed| seed..seed.saturating_add(1));
+    let seeds = single_seed.unwrap_or_else(|| options.seeds.clone());
     let jobs = options.jobs.unwrap_or_else(cores).max(1);
     let mut times: BTreeMap<&str, u64> = BTreeMap::new();
     let mut failed: Vec<String> = Vec::new();

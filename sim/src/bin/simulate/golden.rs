@@ -1,4 +1,4 @@
-//! Seeds with recorded trace hashes. A different hash shows that the behaviour of a run has changed.
+//! `simulate golden`: detects changes of behaviour by comparing the event hashes of fixed seeds with `sim/golden.json`.
 
 use crate::seeds::untraced;
 use crate::{exit, internal_error};

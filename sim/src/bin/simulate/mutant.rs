@@ -1,4 +1,4 @@
-//! Runs a range of seeds with a mutant.
+//! Runs a range of seeds with a mutant (a deliberate bug) switched on, to see whether they detect it.
 
 use crate::run::Options;
 use crate::seeds::untraced;

@@ -1,4 +1,5 @@
-//! The order in which a search runs the profiles. It depends only on `sim/weights.txt`, never on a clock.
+//! Interleaves the profiles (families of runs) so that each gets its share of CPU time from `sim/weights.txt`. No clock
+//! is read, so the order is reproducible.
 
 use crate::seeds::untraced;
 use sim::{Options, Profile};
@@ -43,7 +44,7 @@ pub(crate) struct Schedule {
 
 struct Entry {
     weight: Weight,
-    due: u64,
+    next_run_at: u64,
 }
 
 impl Schedule {
@@ -51,7 +52,7 @@ impl Schedule {
         // Starting half a period in puts cheap runs first, and keeps the shares right in a short search.
         let entry = |weight: &Weight| Entry {
             weight: *weight,
-            due: weight.period() / 2,
+            next_run_at: weight.period() / 2,
         };
         Schedule {
             next_seed: first_seed,
@@ -64,8 +65,11 @@ impl Iterator for Schedule {
     type Item = Options;
 
     fn next(&mut self) -> Option<Options> {
-        let entry = self.entries.iter_mut().min_by_key(|entry| entry.due)?;
-        entry.due += entry.weight.period();
+        let entry = self
+            .entries
+            .iter_mut()
+            .min_by_key(|entry| entry.next_run_at)?;
+        entry.next_run_at += entry.weight.period();
         let seed = self.next_seed;
         self.next_seed = seed.checked_add(1)?;
         Some(untraced(seed, entry.weight.profile))

@@ -1,4 +1,4 @@
-//! The crash sweep at the command line.
+//! `simulate sweep`: repeats a fixed run, crashing the servers at a different step each time.
 
 use crate::{diagrams, now};
 use clap::Args;

@@ -1,4 +1,4 @@
-//! The summary of one run or of many.
+//! Sums up the reports of one or more runs, and formats the summary that the command line prints.
 
 use sim::{FaultKind, Recoveries, Report};
 use sim_oracles::rule::{Family, Rule, Tally};
@@ -13,7 +13,6 @@ const RULES_NAMED: usize = 4;
 /// The width at which lists are wrapped.
 const COLUMNS: usize = 100;
 
-/// Sums over all runs.
 #[derive(Default)]
 pub(crate) struct Totals {
     runs: u64,
@@ -47,7 +46,6 @@ impl Totals {
         self.recoveries.add(&report.recovery);
     }
 
-    /// The verdict and the size of the runs.
     pub(crate) fn headline(&self, how: &str, seconds: f64) -> String {
         let verdict = match self.runs - self.passed {
             0 => format!("Passed: all {} runs", self.runs),
@@ -65,7 +63,6 @@ impl Totals {
         )
     }
 
-    /// The faults, the rules, and how soon service came back.
     pub(crate) fn details(&self) -> String {
         [self.faults_text(), self.rules_text(), self.recovery_text()].concat()
     }

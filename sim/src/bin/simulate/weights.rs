@@ -1,5 +1,6 @@
-//! Regenerates `sim/weights.txt`. All profiles search for a sample of the mutants with equal CPU time, and each gets a
-//! share in proportion to the mutants that it kills first.
+//! Regenerates `sim/weights.txt`, which divides CPU time between the profiles (families of runs). All profiles search
+//! for a sample of the mutants (deliberate bugs), and each gets a share in proportion to those it detects ("kills")
+//! first.
 
 use crate::schedule::{Schedule, Weight};
 use crate::seeds::{cpu_ms, for_cpu_seconds, untraced};
@@ -16,7 +17,7 @@ use std::process::ExitCode;
 const SHARE_MIN: u64 = 20;
 /// `focus` divides its time between about thirty mechanisms, and each needs a minimum for the same reason.
 const FOCUS_SHARE_MIN: u64 = 300;
-/// A mutant that dies sooner than this, in milliseconds, dies soon under any weights and earns no credit.
+/// A mutant that is detected within this many milliseconds is easy under any weights, so it is not counted.
 const EASY_MS: f64 = 40.0;
 /// The CPU time after which a mutant is skipped.
 const MUTANT_SECONDS: f64 = 4.0;

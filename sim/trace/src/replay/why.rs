@@ -1,4 +1,4 @@
-//! The `why` command: a transaction's history, or an event's causes.
+//! The debugger's `why` command prints a transaction's history or an event's causes. A lane is one server or client.
 
 use super::{Answer, CommandError, Replay, answer, at_clock};
 use crate::trace::{EventId, Kind, LaneKind, TraceEvent};
@@ -25,7 +25,7 @@ impl Replay {
     }
 
     fn stage_line(&self, id: EventId) -> String {
-        let event = self.trace.event(id).expect("it is on the way");
+        let event = self.trace.event(id).expect("the event is in the trace");
         let name = self.trace.name(event.lane);
         let peer = event.peer.map(|peer| self.trace.name(peer));
         let stage = match (event.kind, peer) {
@@ -52,13 +52,14 @@ impl Replay {
         let is_about = |event: &TraceEvent| event.kind == Kind::Durable && event.concerns(zxid);
         let mut holders = Vec::new();
         for (number, lane) in (0u16..).zip(&self.trace.lanes) {
-            let mut has = false;
+            let mut is_durable = false;
             for (_, event) in self.trace.numbered().take_while(|(id, _)| *id <= self.at) {
                 if event.lane == number && is_about(event) {
-                    has = !event.words.contains(" back to ");
+                    // The recorder describes a truncation of the log as "... back to <zxid>".
+                    is_durable = !event.words.contains(" back to ");
                 }
             }
-            if has && lane.kind == LaneKind::Server {
+            if is_durable && lane.kind == LaneKind::Server {
                 holders.push(lane.name.as_str());
             }
         }
@@ -74,11 +75,16 @@ impl Replay {
     pub(super) fn why(&self, id: EventId) -> Result<Answer, CommandError> {
         let known = self.trace.event(id);
         known.ok_or_else(|| CommandError::new(format!("there is no event #{id}")))?;
-        let matters = |id: &EventId| {
+        let is_relevant = |id: &EventId| {
             let event = self.trace.event(*id).expect("a cone holds events");
             !event.is_heartbeat() && event.kind != Kind::Disk
         };
-        let cone: Vec<EventId> = self.trace.cone(id).into_iter().filter(matters).collect();
+        let cone: Vec<EventId> = self
+            .trace
+            .cone(id)
+            .into_iter()
+            .filter(is_relevant)
+            .collect();
         let left_out = cone.len().saturating_sub(CAUSES_MAX);
         let mut shown = self.list(&cone[left_out..]);
         if left_out > 0 {

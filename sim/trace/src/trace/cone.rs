@@ -1,4 +1,4 @@
-//! The causes of an event, direct and indirect.
+//! Queries on a trace: an event's causes, a transaction's history, and excerpts. A lane is one server or client.
 
 use super::{EventId, Kind, Trace, TraceEvent};
 use std::collections::BTreeSet;
@@ -7,12 +7,12 @@ impl Trace {
     /// The causal cone of an event: the event itself, and its direct and indirect causes.
     pub(crate) fn cone(&self, of: EventId) -> BTreeSet<EventId> {
         let mut cone = BTreeSet::new();
-        let mut waiting = vec![of];
-        while let Some(id) = waiting.pop() {
+        let mut to_visit = vec![of];
+        while let Some(id) = to_visit.pop() {
             if let Some(event) = self.event(id)
                 && cone.insert(id)
             {
-                waiting.extend(&event.causes);
+                to_visit.extend(&event.causes);
             }
         }
         cone
@@ -66,8 +66,8 @@ impl Trace {
         let Some((_, state)) = whole.state_before(lane, self.first) else {
             return;
         };
-        let here = |event: &&mut TraceEvent| event.lane == lane;
-        if let Some(event) = self.events.iter_mut().find(here)
+        let is_in_lane = |event: &&mut TraceEvent| event.lane == lane;
+        if let Some(event) = self.events.iter_mut().find(is_in_lane)
             && event.state.is_none()
         {
             event.state = Some(state.clone());
@@ -92,9 +92,9 @@ impl Trace {
                         | Kind::Watch
                         | Kind::Violation
                 );
-            let goes_back = event.words.contains(" back to ");
-            let key = (event.lane, event.kind, event.peer, goes_back);
-            if is_step && (seen.insert(key) || goes_back || event.kind == Kind::Settled) {
+            let is_truncation = event.words.contains(" back to ");
+            let key = (event.lane, event.kind, event.peer, is_truncation);
+            if is_step && (seen.insert(key) || is_truncation || event.kind == Kind::Settled) {
                 steps.insert(id);
             }
         }

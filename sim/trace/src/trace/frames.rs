@@ -1,4 +1,4 @@
-//! Describes frames, using the oracles' parsers.
+//! Decodes protocol frames into the short descriptions that a trace shows, such as `commit 1.2`.
 
 use sim_oracles::peer_frames::{PeerMessage, PeerState, Reader};
 use sim_oracles::wire::{FrameKind, Request, Tap};

@@ -1,4 +1,5 @@
-//! Builds the trace of a run. Recording never changes the run.
+//! Builds the trace of a run: its events and their causes. Each event belongs to a lane (a server, a client or the
+//! environment) and to a step of the simulation. Recording never changes the run.
 
 mod partitions;
 
@@ -124,8 +125,8 @@ impl Recorder {
         if dialler.max(accepter) >= usize::from(self.global_lane()) {
             return;
         }
-        self.streams.connected(conn, dialler, accepter);
-        for (end, description) in self.streams.sent(conn, side, port, bytes) {
+        self.streams.on_connected(conn, dialler, accepter);
+        for (end, description) in self.streams.on_sent(conn, side, port, bytes) {
             let is_ack = description.words.starts_with("ack ");
             let lane = self.lane_of(from);
             let id = self.push(lane, Kind::Sent, description.words);
@@ -137,19 +138,19 @@ impl Recorder {
             event.zxids = description.zxids;
             event.session = description.session;
             event.path = description.path;
-            self.streams.in_flight(conn, side, end, id);
+            self.streams.add_in_flight(conn, side, end, id);
         }
     }
 
     /// Bytes of `side` reached the socket of the other end.
     pub fn arrived(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
-        self.streams.arrived(conn, side, bytes);
+        self.streams.on_arrived(conn, side, bytes);
     }
 
     /// A server or client reads bytes that `side` sent, and is about to act on them.
     pub fn received(&mut self, at: Node, conn: ConnNumber, side: Side, bytes: usize) {
         let lane = self.lane_of(at);
-        let sendings = self.streams.read(conn, side, bytes);
+        let sendings = self.streams.on_read(conn, side, bytes);
         let mut read = Vec::new();
         for sending in sendings {
             let sent = self.event(sending).clone();
@@ -192,8 +193,8 @@ impl Recorder {
     }
 
     /// Records the undelivered messages of closed connections as dropped.
-    pub fn sweep(&mut self, is_gone: impl Fn(ConnNumber) -> bool) {
-        for sending in self.streams.sweep(is_gone) {
+    pub fn sweep(&mut self, is_closed: impl Fn(ConnNumber) -> bool) {
+        for sending in self.streams.remove_closed(is_closed) {
             let sent = self.event(sending).clone();
             let lane = sent.peer.unwrap_or(sent.lane);
             let id = self.push(lane, Kind::Dropped, sent.words);

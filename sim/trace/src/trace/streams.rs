@@ -1,4 +1,5 @@
-//! Assigns the bytes of connections to messages, and notes which messages were read.
+//! Splits each connection's byte stream into messages, so that a trace can link a message's receipt or loss to its
+//! sending.
 
 use super::EventId;
 use crate::trace::frames::{Description, between_servers, with_client};
@@ -21,14 +22,14 @@ pub(super) struct Streams {
 #[derive(Clone, Debug, Default)]
 struct Connection {
     directions: [Direction; 2],
+    /// Decodes the client protocol.
     tap: Tap,
 }
 
-/// One direction.
 #[derive(Clone, Debug, Default)]
 struct Direction {
     /// The beginning of a frame whose end was not sent yet.
-    rest: Vec<u8>,
+    partial_frame: Vec<u8>,
     /// Bytes of whole frames that were sent.
     sent: u64,
     /// Bytes that reached the socket of the other end, and bytes that the other end has read.
@@ -39,17 +40,16 @@ struct Direction {
 }
 
 impl Streams {
-    pub(super) fn connected(&mut self, conn: ConnNumber, dialler: Node, accepter: Node) {
+    pub(super) fn on_connected(&mut self, conn: ConnNumber, dialler: Node, accepter: Node) {
         self.ends.insert(conn, (dialler, accepter));
     }
 
-    /// The dialling and the dialled machine.
     pub(super) fn ends(&self, conn: ConnNumber) -> Option<(Node, Node)> {
         self.ends.get(&conn).copied()
     }
 
     /// Adds sent bytes. Returns the end offset and description of each frame that they complete.
-    pub(super) fn sent(
+    pub(super) fn on_sent(
         &mut self,
         conn: ConnNumber,
         side: Side,
@@ -58,16 +58,16 @@ impl Streams {
     ) -> Vec<(u64, Description)> {
         let connection = self.conns.entry(conn).or_default();
         let direction = &mut connection.directions[side.index()];
-        direction.rest.extend_from_slice(bytes);
+        direction.partial_frame.extend_from_slice(bytes);
         let trailer = if port == Port::Client {
             0
         } else {
             CHECKSUM_BYTES
         };
         let mut parsed = Vec::new();
-        while let Some(length) = frame_length(&direction.rest, trailer) {
-            let rest = direction.rest.split_off(length);
-            let frame = std::mem::replace(&mut direction.rest, rest);
+        while let Some(length) = frame_length(&direction.partial_frame, trailer) {
+            let rest = direction.partial_frame.split_off(length);
+            let frame = std::mem::replace(&mut direction.partial_frame, rest);
             direction.sent += u64::try_from(length).expect("a length");
             let description = match port {
                 Port::Client => with_client(&mut connection.tap, &frame, side == Side::Dialler),
@@ -78,8 +78,7 @@ impl Streams {
         parsed
     }
 
-    /// Notes the event of a message that was just sent.
-    pub(super) fn in_flight(&mut self, conn: ConnNumber, side: Side, end: u64, event: EventId) {
+    pub(super) fn add_in_flight(&mut self, conn: ConnNumber, side: Side, end: u64, event: EventId) {
         let connection = self.conns.entry(conn).or_default();
         connection.directions[side.index()]
             .in_flight
@@ -87,14 +86,14 @@ impl Streams {
     }
 
     /// Bytes of `side` reached the socket of the other end.
-    pub(super) fn arrived(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
+    pub(super) fn on_arrived(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
         if let Some(connection) = self.conns.get_mut(&conn) {
             connection.directions[side.index()].arrived += u64::try_from(bytes).expect("a length");
         }
     }
 
     /// The other end read bytes of `side`. Returns the events of messages that were read to the end.
-    pub(super) fn read(&mut self, conn: ConnNumber, side: Side, bytes: usize) -> Vec<EventId> {
+    pub(super) fn on_read(&mut self, conn: ConnNumber, side: Side, bytes: usize) -> Vec<EventId> {
         let Some(connection) = self.conns.get_mut(&conn) else {
             return Vec::new();
         };
@@ -111,10 +110,10 @@ impl Streams {
     }
 
     /// Forgets closed connections, and returns their undelivered messages.
-    pub(super) fn sweep(&mut self, is_gone: impl Fn(ConnNumber) -> bool) -> Vec<EventId> {
+    pub(super) fn remove_closed(&mut self, is_closed: impl Fn(ConnNumber) -> bool) -> Vec<EventId> {
         let mut lost = Vec::new();
         self.conns.retain(|conn, connection| {
-            if !is_gone(*conn) {
+            if !is_closed(*conn) {
                 return true;
             }
             for direction in &mut connection.directions {
@@ -124,12 +123,8 @@ impl Streams {
                     .iter()
                     .filter(|(end, _)| *end <= arrived)
                     .count();
-                lost.extend(
-                    direction
-                        .in_flight
-                        .drain(delivered..)
-                        .map(|(_, event)| event),
-                );
+                let undelivered = direction.in_flight.drain(delivered..);
+                lost.extend(undelivered.map(|(_, event)| event));
             }
             connection
                 .directions
@@ -160,27 +155,27 @@ mod tests {
         let mut streams = Streams::default();
         assert!(
             streams
-                .sent(7, Side::Dialler, Port::Quorum, &COMMIT[..5])
+                .on_sent(7, Side::Dialler, Port::Quorum, &COMMIT[..5])
                 .is_empty()
         );
-        let parsed = streams.sent(7, Side::Dialler, Port::Quorum, &COMMIT[5..]);
+        let parsed = streams.on_sent(7, Side::Dialler, Port::Quorum, &COMMIT[5..]);
         assert_eq!(parsed.len(), 1);
         assert_eq!(parsed[0].1.words, "commit 1.2");
-        streams.in_flight(7, Side::Dialler, parsed[0].0, 40);
-        assert!(streams.read(7, Side::Dialler, 14).is_empty());
-        assert_eq!(streams.read(7, Side::Dialler, 1), [40]);
+        streams.add_in_flight(7, Side::Dialler, parsed[0].0, 40);
+        assert!(streams.on_read(7, Side::Dialler, 14).is_empty());
+        assert_eq!(streams.on_read(7, Side::Dialler, 1), [40]);
     }
 
     #[test]
     fn closing_a_connection_drops_its_undelivered_messages() {
         let mut streams = Streams::default();
         for event in [1, 2] {
-            let parsed = streams.sent(7, Side::Accepter, Port::Quorum, &COMMIT);
-            streams.in_flight(7, Side::Accepter, parsed[0].0, event);
+            let parsed = streams.on_sent(7, Side::Accepter, Port::Quorum, &COMMIT);
+            streams.add_in_flight(7, Side::Accepter, parsed[0].0, event);
         }
-        streams.arrived(7, Side::Accepter, 20);
-        assert!(streams.sweep(|_| false).is_empty());
-        assert_eq!(streams.sweep(|_| true), [2]);
-        assert_eq!(streams.read(7, Side::Accepter, 15), [1]);
+        streams.on_arrived(7, Side::Accepter, 20);
+        assert!(streams.remove_closed(|_| false).is_empty());
+        assert_eq!(streams.remove_closed(|_| true), [2]);
+        assert_eq!(streams.on_read(7, Side::Accepter, 15), [1]);
     }
 }

@@ -1,4 +1,5 @@
-//! Draws the workload, and the kinds of session.
+//! Chooses a run's random client workload and session features. Most functions set the [`Settings`] field of their
+//! name.
 
 use super::rate;
 use super::substream::Substream;
@@ -69,12 +70,12 @@ pub(super) fn read_only(seed: u64, servers: usize) -> ReadOnly {
     }
 }
 
-/// Never together with read-only mode, as in a config file.
+/// Linearizable reads exclude read-only mode, as they do in a real config file.
 pub(super) fn linearizable_reads(seed: u64, servers: usize) -> bool {
     read_only(seed, servers) == ReadOnly::Off && Substream::LinearizableReads.rng(seed).percent(20)
 }
 
-/// Most runs have the default setting; some have it off, or are in a rolling upgrade.
+/// Which servers keep client connections open during an election. `Mixed` models a rolling upgrade.
 pub(super) fn holding(seed: u64) -> Rollout {
     match Substream::Holding.rng(seed).below(100) {
         0..10 => Rollout::Nowhere,
@@ -100,7 +101,7 @@ pub(super) fn member_lists(seed: u64, reconfigures: bool) -> MemberLists {
     }
 }
 
-/// No session may end in a quiet run, and recipes trust a session for as long as it cannot expire.
+/// Whether an operator evicts sessions. Quiet runs must lose no session, and recipes assume that none ends early.
 pub(super) fn has_console(seed: u64, profile: Profile) -> bool {
     let may_evict = !matches!(
         profile,
@@ -110,7 +111,8 @@ pub(super) fn has_console(seed: u64, profile: Profile) -> bool {
 }
 
 impl Settings {
-    /// In some runs faults meet many requests in flight, and sessions are long enough to be held through an election.
+    /// In some runs, clients send a burst of requests before each fault, and sessions are long enough to outlast an
+    /// election.
     pub(super) fn add_bursts(&mut self, seed: u64) {
         let rng = &mut Substream::Bursts.rng(seed);
         if self.holding != Rollout::Nowhere && !self.faults.is_empty() && rng.percent(35) {
@@ -119,7 +121,7 @@ impl Settings {
         }
     }
 
-    /// Recipes need frequent requests and global sessions.
+    /// Adapts the run to clients that use recipes such as locks, which need frequent requests and global sessions.
     pub(super) fn add_recipe_clients(&mut self, rng: &mut Rng, ops: u64) {
         let clients = rng.range(2, 5);
         self.clients = usize::try_from(clients).expect("few");

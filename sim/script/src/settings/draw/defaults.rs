@@ -1,10 +1,10 @@
-//! Runs whose servers have the timeouts, limits and mechanisms that Vivarium ships with.
+//! Some runs replace their random timeouts, limits and features with Vivarium's default configuration.
 
 use crate::fault::FaultKind;
 use crate::settings::{Locality, ReadOnly, Rollout, Settings, Throttles};
 use sim_core::internal::{Micros, SECOND};
 
-/// The share of such runs.
+/// The percentage of runs that use the default configuration.
 pub(super) const PERCENT: u32 = 40;
 /// `tickTime` in the sample `zoo.cfg`.
 pub(super) const TICK: Micros = 2 * SECOND;

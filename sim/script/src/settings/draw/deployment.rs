@@ -1,4 +1,4 @@
-//! Draws the addresses and config files.
+//! Chooses a run's network layout, such as NAT or a firewall, and whether servers may rewrite their config files.
 
 use super::substream::Substream;
 use crate::settings::deployment::Layout;
@@ -6,8 +6,7 @@ use crate::settings::security::PeerAuth;
 use crate::settings::{MemberLists, Settings};
 
 impl Settings {
-    /// Draws the deployment. Behind a firewall no server changes its role, because the firewall's rules would have to
-    /// change with it.
+    /// Behind a firewall no server changes its role, because the firewall's rules would have to change with it.
     pub(super) fn add_deployment(&mut self, seed: u64) {
         use Layout::{Copy, Firewall, Move, MovingPorts, Names, Nat, TwoNetworks, Wildcards};
         let rng = &mut Substream::Deployment.rng(seed);
@@ -39,7 +38,7 @@ impl Settings {
         self.observer_masters = self.observer_masters || self.deployment.layout == Firewall;
         self.member_lists = MemberLists::Ignored;
         if self.peer_auth == PeerAuth::Ticket {
-            // Tickets name the addresses of the first site.
+            // Kerberos tickets are valid only for the servers' original addresses.
             self.peer_auth = PeerAuth::Password;
         }
     }

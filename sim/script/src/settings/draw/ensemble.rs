@@ -1,4 +1,4 @@
-//! Draws the members, their roles, and the features between servers.
+//! Chooses the random shape of a run's ensemble: observers, vote weights, quorum groups and replication settings.
 
 use super::substream::Substream;
 use crate::settings::Settings;
@@ -17,7 +17,7 @@ pub(super) fn observer_masters(seed: u64) -> bool {
     Substream::ObserverMasters.rng(seed).percent(20)
 }
 
-/// At least one weight is above zero.
+/// The voters' weights, of which at least one is above zero. Empty for plain majority quorums.
 pub(super) fn weights(seed: u64, voters: usize) -> Vec<u32> {
     let rng = &mut Substream::Weights.rng(seed);
     if voters < 3 || !rng.percent(8) {
@@ -49,7 +49,7 @@ pub(super) fn late_and_initialized(seed: u64, servers: usize) -> (usize, usize) 
     (late_servers, initialized_servers)
 }
 
-/// Some runs are in a rolling upgrade from a release that shares no status.
+/// A bit mask of the servers that share their status with peers. Cleared bits model servers of an older release.
 pub(super) fn status_sharing(seed: u64) -> u16 {
     let rng = &mut Substream::Sharing.rng(seed);
     if rng.percent(20) {
@@ -70,7 +70,7 @@ pub(super) fn backlog(seed: u64) -> usize {
 }
 
 impl Settings {
-    /// The runs with the defaults all have fast failover, so many of the others do not.
+    /// Enables fast failover in a minority of runs, since all runs with the default configuration already have it.
     pub(super) fn add_heartbeats(&mut self, seed: u64) {
         let rng = &mut Substream::Failover.rng(seed);
         let tick_ms = self.tick / 1_000;

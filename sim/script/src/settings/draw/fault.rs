@@ -1,4 +1,4 @@
-//! Draws the kinds of fault that a run has.
+//! Chooses which kinds of fault a run injects, and their weights (relative frequencies).
 
 use super::substream::Substream;
 use crate::fault::{Family, FaultKind};
@@ -6,7 +6,7 @@ use crate::options::Profile;
 use crate::settings::Settings;
 use sim_core::internal::Rng;
 
-/// A run with faults is filled up to three kinds with these, because a single kind may rarely have a target.
+/// These are added until a run has three kinds of fault, because a single kind may seldom be applicable.
 const FALLBACKS: [FaultKind; 3] = [
     FaultKind::Reset,
     FaultKind::ProcessCrash,
@@ -14,7 +14,7 @@ const FALLBACKS: [FaultKind; 3] = [
 ];
 
 impl FaultKind {
-    /// Whether a run with these settings has a target for this kind.
+    /// Whether this kind of fault can be injected in a run with these settings.
     pub(crate) fn fits(self, settings: &Settings) -> bool {
         // The clients of these faults do not authenticate.
         let is_anonymous = matches!(
@@ -60,7 +60,8 @@ impl Settings {
         }
     }
 
-    /// Disks lie in only half of the runs, because few rules can be checked after undetectable damage.
+    /// Only half of the runs lose synced data silently, because few invariants can be checked after undetectable
+    /// damage.
     fn add_disk_damage(&mut self, rng: &mut Rng) {
         let may_lie = rng.percent(50);
         for &kind in FaultKind::ALL {

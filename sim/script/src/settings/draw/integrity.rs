@@ -1,11 +1,12 @@
-//! Digest comparison and scrubbing, and the runs in which a server may diverge.
+//! Chooses a run's integrity checks: comparing tree digests between servers, and scrubbing (rereading files to find
+//! corruption). Also decides whether a server may diverge, through a fault that makes it misapply a write.
 
 use super::substream::Substream;
 use crate::fault::FaultKind;
 use crate::settings::{Rollout, Settings};
 use sim_core::internal::Micros;
 
-/// A pass has to begin within the time that a run has to recover.
+/// A scrub must begin before the run's deadline for recovery.
 const SCRUB_INTERVAL_MAX: Micros = 20_000_000;
 
 /// Most runs have the default setting; some are in a rolling upgrade.
@@ -20,18 +21,11 @@ pub(super) fn digests(seed: u64) -> Rollout {
 impl Settings {
     /// Scrubbing adds many events, so it is mostly drawn where files get corrupted.
     pub(super) fn add_integrity(&mut self, seed: u64, may_diverge: bool) {
-        let corrupts = |(fault, _): &(FaultKind, u32)| {
-            matches!(
-                fault,
-                FaultKind::BitFlip | FaultKind::BadSector | FaultKind::TruncatedSnapshot
-            )
-        };
+        use FaultKind::{BadSector, BitFlip, TruncatedSnapshot};
+        let corruptions = [BitFlip, BadSector, TruncatedSnapshot];
+        let corrupts_files = corruptions.into_iter().any(|kind| self.has_fault(kind));
         let rng = &mut Substream::Scrubbing.rng(seed);
-        let share = if self.faults.iter().any(corrupts) {
-            50
-        } else {
-            10
-        };
+        let share = if corrupts_files { 50 } else { 10 };
         let interval = (self.faults_end / rng.range(2, 8)).min(SCRUB_INTERVAL_MAX);
         self.scrub_interval = rng.percent(share).then_some(interval);
         let may_diverge = may_diverge && self.tolerates_divergence();

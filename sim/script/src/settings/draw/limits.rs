@@ -1,4 +1,4 @@
-//! Draws limits that a short run can reach.
+//! Lowers the servers' limits at random, so that even a short run reaches them.
 
 use super::substream::Substream;
 use crate::options::Profile;

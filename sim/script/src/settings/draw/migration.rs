@@ -1,4 +1,4 @@
-//! Draws the settings of the profile `migration`.
+//! Chooses the random settings of a run that migrates from a simulated Apache ZooKeeper ensemble to Vivarium.
 
 use crate::draws::Stream;
 use crate::fault::FaultKind;
@@ -15,12 +15,12 @@ pub(super) fn settings(seed: u64) -> Settings {
     let mut faults = lite.faults;
     faults.retain(|(fault, _)| is_supported(*fault));
     let is_fault_free = faults.is_empty();
-    let is_old = rng.percent(20);
-    let observers = usize::from(!is_old && rng.percent(30));
+    let is_3_4 = rng.percent(20);
+    let observers = usize::from(!is_3_4 && rng.percent(30));
     let setup = Setup {
-        release: if is_old { Release::V3_4 } else { Release::V3_9 },
+        release: if is_3_4 { Release::V3_4 } else { Release::V3_9 },
         observers,
-        allows_all_words: is_old || rng.percent(50),
+        allows_all_words: is_3_4 || rng.percent(50),
         down: (!is_fault_free && rng.percent(15)).then(|| rng.index(VOTERS + observers)),
         aborts: !is_fault_free && rng.percent(25),
         phrases_only: rng.percent(20),
@@ -81,13 +81,9 @@ pub(super) fn settings(seed: u64) -> Settings {
 
 /// The model of Apache has no reconfiguration, and no defence against clients that break the protocol.
 fn is_supported(fault: FaultKind) -> bool {
-    let unsupported = [
-        FaultKind::MalformedTraffic,
-        FaultKind::MisbehavingClients,
-        FaultKind::Reconfig,
-        FaultKind::UnreadyReconfig,
-        FaultKind::InterruptedReconfig,
-        FaultKind::Handover,
-    ];
-    !unsupported.contains(&fault)
+    let breaks_protocol = matches!(
+        fault,
+        FaultKind::MalformedTraffic | FaultKind::MisbehavingClients
+    );
+    !breaks_protocol && !fault.changes_roles()
 }

@@ -1,4 +1,4 @@
-//! Draws latencies, socket buffers, and how streams are split.
+//! Chooses a run's random network settings. The fields are documented in [`NetKnobs`]; rates are per million.
 
 use super::rate;
 use super::substream::Substream;
@@ -9,22 +9,15 @@ pub(super) fn draw(rng: &mut Rng, seed: u64, profile: Profile, tick: Micros) -> 
     let latency_min = rng.log_uniform(20, 500);
     let is_steady = profile == Profile::Quiet || rng.percent(20);
     let substream = &mut Substream::Network.rng(seed);
+    let fault_rate = |rng: &mut Rng, low, high| if is_steady { 0 } else { rate(rng, low, high) };
     NetKnobs {
         latency_min,
         latency_max: latency_min + rng.log_uniform(10, (tick / 40).max(20)),
-        rechunk: if is_steady {
-            0
-        } else {
-            rate(rng, 1_000, 500_000)
-        },
-        late: if is_steady { 0 } else { rate(rng, 100, 50_000) },
+        rechunk: fault_rate(rng, 1_000, 500_000),
+        late: fault_rate(rng, 100, 50_000),
         late_max: tick / 2,
         socket_bytes: usize::try_from(rng.log_uniform(512, 262_144)).expect("small"),
-        abrupt: if is_steady {
-            0
-        } else {
-            rate(rng, 1_000, 500_000)
-        },
+        abrupt: fault_rate(rng, 1_000, 500_000),
         latency_model: substream.pick(&LatencyModel::ALL),
         is_mixed: substream.percent(30),
         backlog: if profile != Profile::Quiet && substream.percent(40) {

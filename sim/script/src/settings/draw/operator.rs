@@ -1,10 +1,10 @@
-//! How a run of the profile `operator` differs from one of `lite`.
+//! The settings specific to the profile `operator`, in which a simulated administrator runs maintenance commands.
 
 use crate::draws::Stream;
 use crate::settings::Settings;
 use sim_core::internal::Rng;
 
-/// The number of servers: mostly enough to replace one.
+/// The number of servers. Most runs have enough to keep a quorum while one is replaced.
 pub(super) fn servers(seed: u64) -> usize {
     match Rng::new(seed, Stream::Operator, 1).below(100) {
         0..4 => 1,

@@ -21,12 +21,12 @@ impl Settings {
         if !rng.percent(55) && !self.requires_auth && self.peer_auth == PeerAuth::Off {
             return;
         }
-        let times = if matches!(profile, Profile::Lite | Profile::Focus) {
+        let probe_count = if matches!(profile, Profile::Lite | Profile::Focus) {
             rng.range(3, 12)
         } else {
             rng.range(6, 24)
         };
-        self.probes = Some(self.faults_end / times);
+        self.probes = Some(self.faults_end / probe_count);
         self.has_logins = rng.percent(60);
         let (has_sasl, has_x509) = (rng.percent(80), rng.percent(70));
         self.policy = Policy {

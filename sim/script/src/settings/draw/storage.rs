@@ -1,27 +1,28 @@
-//! Draws the volumes, and how servers use them.
+//! Chooses a run's random storage settings: disk capacity, and when servers apply records and take snapshots.
 
 use super::substream::Substream;
 use sim_core::internal::Volume;
 
-/// The smallest has room for the largest state twice, and some log.
-const VOLUME_BYTES: (u64, u64) = (1 << 20, 4 << 20);
+/// Enough for two copies of the largest tree, and some log.
+const VOLUME_BYTES_MIN: u64 = 1 << 20;
+const VOLUME_BYTES_MAX: u64 = 4 << 20;
 
 pub(super) fn volume(seed: u64) -> Volume {
     let rng = &mut Substream::Volumes.rng(seed);
     let is_small = rng.percent(12);
-    let bytes = rng.range(VOLUME_BYTES.0, VOLUME_BYTES.1);
+    let bytes = rng.range(VOLUME_BYTES_MIN, VOLUME_BYTES_MAX);
     Volume {
         bytes: is_small.then_some(bytes),
         copies_on_write: rng.percent(12),
     }
 }
 
-/// In a few runs servers wait for their own disks, as those of earlier releases do.
+/// Whether servers apply committed records before syncing them locally. Earlier releases did not.
 pub(super) fn applies_ahead(seed: u64) -> bool {
     Substream::AppliesAhead.rng(seed).percent(90)
 }
 
-/// Low, so that it delays the snapshots of small trees too.
+/// Larger trees are snapshotted less often. These ratios are low, so that the small simulated trees are affected too.
 pub(super) fn snapshot_nodes_per_txn(seed: u64) -> u32 {
     let rng = &mut Substream::LargeTrees.rng(seed);
     [0, 2, 3, 8][rng.index(4)]

@@ -1,4 +1,4 @@
-//! Separate random streams, so that a new setting shifts no other draw.
+//! Gives each group of settings its own stream of random numbers, so that adding a setting does not change the others.
 
 use crate::draws::Stream;
 use sim_core::internal::Rng;

@@ -1,4 +1,4 @@
-//! The state that `fleet` saves: failures by signature, and the next seed.
+//! The state that `simulate fleet` saves between searches: groups of equivalent failures, and the next seed to run.
 
 use crate::failure;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,6 @@ const SEEDS_MAX: usize = 12;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Findings {
-    /// The first seed.
     pub(crate) first: u64,
     /// The seed to resume at: all earlier ones have finished.
     pub(crate) next: u64,

@@ -1,4 +1,5 @@
-//! Follows the fleet's schedule until a run detects a mutant.
+//! `simulate fleet --mutant`: switches on a deliberate bug, and runs seeds until one detects ("kills") it or time is
+//! up.
 
 use super::Options;
 use crate::seeds::{cpu_ms, for_cpu_seconds};

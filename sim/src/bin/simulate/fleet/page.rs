@@ -1,4 +1,4 @@
-//! The page about a fleet: a single file that needs no network.
+//! Renders the results of `simulate fleet`, a timed search of many seeds, as a self-contained HTML page.
 
 use super::findings::{Failure, Findings};
 use super::rules;

@@ -1,4 +1,4 @@
-//! How often each rule was checked and excused.
+//! Reports how often each rule (an invariant in `sim/oracles.md`) was checked, or excused: skipped for a stated reason.
 
 use serde::Serialize;
 use sim_oracles::rule::{Family, Rule, Tally};
@@ -14,7 +14,7 @@ pub(super) struct Row {
     pub(super) reasons: BTreeMap<&'static str, u64>,
 }
 
-/// The rules about the product. Those about the simulator itself only name its errors.
+/// One row for each rule, except the `Harness` rules, which only label errors of the simulator itself.
 pub(super) fn rows(tally: &Tally) -> Vec<Row> {
     let row = |rule: &Rule| Row {
         id: rule.id(),

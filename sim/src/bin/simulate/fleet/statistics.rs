@@ -1,4 +1,4 @@
-//! The statistics of one invocation of `fleet`.
+//! The statistics of one invocation of `simulate fleet`, a timed search of many seeds.
 
 use super::rules::never_checked;
 use crate::totals::{Totals, wrapped};

@@ -9,7 +9,7 @@ impl Recorder {
     /// Partitions may have changed: updates the machines that servers cannot receive from or send to.
     pub fn cuts(&mut self, is_blocked: impl Fn(Node, Node, Port) -> bool) {
         for server in 0..self.servers {
-            let words = self.cut_words(server, &is_blocked);
+            let words = self.describe_partition(server, &is_blocked);
             if words == self.cuts[server] {
                 continue;
             }
@@ -25,12 +25,16 @@ impl Recorder {
         }
     }
 
-    fn cut_words(&self, server: usize, is_blocked: &impl Fn(Node, Node, Port) -> bool) -> String {
+    fn describe_partition(
+        &self,
+        server: usize,
+        is_blocked: &impl Fn(Node, Node, Port) -> bool,
+    ) -> String {
         let nodes = usize::from(self.global_lane());
-        let others = |from_here: bool| {
+        let blocked_by_ports = |is_outgoing: bool| {
             let mut names: SortedMap<Vec<&str>, Vec<&str>> = SortedMap::new();
             for other in (0..nodes).filter(|other| *other != server) {
-                let (from, to) = if from_here {
+                let (from, to) = if is_outgoing {
                     (server, other)
                 } else {
                     (other, server)
@@ -59,7 +63,7 @@ impl Recorder {
             });
             each.collect::<Vec<_>>().join(", ")
         };
-        let (to, from) = (others(true), others(false));
+        let (to, from) = (blocked_by_ports(true), blocked_by_ports(false));
         match (to.is_empty(), from.is_empty()) {
             (true, true) => String::new(),
             _ if to == from => format!("is cut off from {}", words(&to)),
