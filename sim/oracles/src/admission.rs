@@ -1,4 +1,5 @@
-//! Replies that do not depend on the tree: to credentials, to clients without them, and to throttled requests.
+//! Checks the replies that do not depend on the tree: those to authentication, to unauthenticated clients, and to
+//! throttled requests. A [`Tap`] is the recorded traffic of one client connection.
 
 use crate::bytes::Bytes;
 use crate::collections::SortedSet;
@@ -38,16 +39,9 @@ pub(crate) fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Vi
             } else {
                 Rule::Admission
             };
-            if expected.is_some()
-                || tap
-                    .logins
-                    .caller(0)
-                    .policy
-                    .required
-                    .names()
-                    .next()
-                    .is_some()
-            {
+            let caller = tap.logins.caller(0);
+            let requires_login = caller.policy.required.names().next().is_some();
+            if expected.is_some() || requires_login {
                 rule.checked();
             }
             if !is_as_expected(expected, &exchange, &mut nonces) {
@@ -88,7 +82,7 @@ fn describe(expected: Option<&Expected>) -> String {
     }
 }
 
-/// No client checks whether its own housekeeping failed.
+/// Requests that a client library sends for itself must not be throttled, because no library checks their results.
 fn may_be_throttled(request: &Request) -> bool {
     !matches!(
         request,

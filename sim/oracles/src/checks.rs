@@ -1,5 +1,5 @@
-//! The engine's entry points to the oracles. It reports each message, disk change and step, and at the end the whole
-//! history.
+//! The entry points through which the simulation engine reports messages, disk changes and steps to the oracles, which
+//! check the [`Rule`]s. A *step* is one turn of a server's event loop. The *ledger* lists all committed records.
 
 mod budget;
 mod clients;
@@ -17,7 +17,7 @@ use self::digests::Divergence;
 pub use self::end::RunEnd;
 use self::migration::OldCommit;
 use self::scrubbing::Scrub;
-use self::snapshots::Retention;
+use self::snapshots::SnapshotsTaken;
 use crate::collections::{SortedMap, SortedSet};
 use crate::durability::{Commit, Durability};
 use crate::election::Votes;
@@ -52,7 +52,7 @@ pub struct Oracles {
     confirmations: Confirmations,
     /// Epochs that had to end: their counter ran out, or one of their servers diverged.
     expired_epochs: SortedSet<u32>,
-    retention: Retention,
+    snapshots_taken: Vec<SnapshotsTaken>,
     votes: Votes,
     divergence: Divergence,
     scrubs: Vec<Scrub>,
@@ -86,7 +86,7 @@ impl Oracles {
             links: vec![None; servers],
             confirmations: Confirmations::default(),
             expired_epochs: SortedSet::new(),
-            retention: Retention::new(settings),
+            snapshots_taken: vec![SnapshotsTaken::default(); servers],
             votes: Votes::new(servers),
             divergence: Divergence::new(settings),
             scrubs: vec![Scrub::default(); servers],
@@ -113,7 +113,6 @@ impl Oracles {
         }
     }
 
-    /// The operator marks the disk of a server as new.
     pub fn on_marked_new(&mut self, server: usize) {
         self.durability.on_marked_new(server);
     }
@@ -127,16 +126,15 @@ impl Oracles {
     ) -> Result<(), Violation> {
         self.starts[server].push(now);
         self.roles[server] = None;
-        self.votes.started(server);
+        self.votes.on_start(server);
         self.service.reset(server, now, host.clock_rate());
         let may_be_copy = self.peers.offered.contains_key(&server);
-        self.divergence.started(server, may_be_copy);
-        self.scrubs[server].started();
-        let looks = host.disk().as_cached();
-        self.durability.before_start(server, host.disk(), &looks)
+        self.divergence.on_start(server, may_be_copy);
+        self.scrubs[server].on_start();
+        let cached = host.disk().as_cached();
+        self.durability.before_start(server, host.disk(), &cached)
     }
 
-    /// The simulator suggests a leader to this server.
     pub fn on_leader_suggested(&mut self, server: usize) {
         self.votes.on_leader_suggested(server);
     }
@@ -151,7 +149,6 @@ impl Oracles {
         self.peers.messages
     }
 
-    /// A server logs a notice.
     pub fn on_notice(
         &mut self,
         server: usize,
@@ -179,7 +176,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// A server is about to remove or rename a file.
+    /// Checks that a server may remove or rename this file.
     pub fn check_removal(
         &mut self,
         server: usize,
@@ -200,7 +197,6 @@ impl Oracles {
         self.durability.quorums.set_file(server, version);
     }
 
-    /// Whether a server's disk names another voter.
     pub fn names_another_voter(
         &mut self,
         server: usize,
@@ -209,13 +205,13 @@ impl Oracles {
         self.durability.names_another_voter(server, disk)
     }
 
-    /// An idle server waits for space.
+    /// Checks the disk of an idle server that waits for free space.
     pub fn check_full_disk(&mut self, server: usize, disk: &SimDisk) -> Result<(), Violation> {
         let outcome = self.durability.check_full_disk(server, disk);
         outcome.map_err(|violation| self.with_roles(violation))
     }
 
-    /// A server has started.
+    /// Checks the state that a server has just recovered from its disk.
     pub fn check_recovery(
         &mut self,
         server: usize,
@@ -228,7 +224,7 @@ impl Oracles {
         self.durability
             .check_recovery(server, host.disk(), &observed.zab, findings)?;
         self.import_old_history();
-        self.ledger.jumped(server, observed.applied)
+        self.ledger.on_state_loaded(server, observed.applied)
     }
 
     /// A server's step is over: it must have closed the connections that began without authentication.
@@ -243,7 +239,7 @@ impl Oracles {
         }
     }
 
-    /// A server has taken a step.
+    /// Checks a server after a step in which it applied these records. `order` is the step's event number.
     pub fn check_step(
         &mut self,
         server: usize,
@@ -252,12 +248,12 @@ impl Oracles {
         host: &impl Server,
         applied: &[Record],
     ) -> Result<(), Violation> {
-        let outcome = self.step(server, now, host, applied);
+        let outcome = self.check_server_state(server, now, host, applied);
         self.end_link_step(server, order);
         outcome.map_err(|violation| self.with_roles(violation))
     }
 
-    fn step(
+    fn check_server_state(
         &mut self,
         server: usize,
         now: Micros,
@@ -274,19 +270,19 @@ impl Oracles {
             return Ok(());
         }
         self.links_at(server, now);
-        let mut fresh = None;
+        let mut newly_committed = None;
         for record in applied {
             let (zxid, chain) = (record.zxid.0, record.chain.0);
             self.durability.chains.check_history(server, zxid, chain)?;
             if self.ledger.applied(server, now, record)? {
-                fresh = Some(record.zxid);
+                newly_committed = Some(record.zxid);
             }
         }
         check_leader_timer(server, &observed)?;
         let role = observed.zab.role;
         let serves = matches!(role, Role::Leading { .. } | Role::Following { .. });
         if serves && observed.zab.standing == Standing::Member {
-            self.durability.serves(server);
+            self.durability.on_serving(server);
         }
         if !applied.is_empty() {
             self.count_digest_check(server);
@@ -307,43 +303,47 @@ impl Oracles {
             self.check_failover(server, &observed.zab, now)?;
         }
         let committed = observed.zab.committed.0;
-        let was = self.roles[server].replace(role);
+        let previous_role = self.roles[server].replace(role);
         if let Role::Leading { epoch } = role {
-            self.peers.leads_with(epoch.0, observed.zab.last.0, now);
-            self.ledger.leads_with(applied, observed.zab.last.0);
+            self.peers.on_leader_step(epoch.0, observed.zab.last.0, now);
+            self.ledger.on_leader_step(applied, observed.zab.last.0);
         }
-        let led = led_meanwhile(was, role, committed);
-        let now_is = (was != Some(role)).then_some(role);
-        for role in led.into_iter().chain(now_is) {
+        let led = leadership_within_step(previous_role, role, committed);
+        let new_role = (previous_role != Some(role)).then_some(role);
+        for role in led.into_iter().chain(new_role) {
             let term = Term {
                 server,
                 since: now,
                 clock_rate,
             };
-            self.role(term, role)?;
+            self.on_role_change(term, role)?;
         }
         // A leader may commit, end its epoch and prepare the next in one step. A single voter may lead in between.
         let led_before = self.links(server).has_led_in_step() || led.is_some();
-        if let (false, Some(zxid), Role::LeadingPrepare { .. }) = (led_before, fresh, role) {
+        if let (false, Some(zxid), Role::LeadingPrepare { .. }) =
+            (led_before, newly_committed, role)
+        {
             let name = server_name(server);
             let seen = format!("{name} applies {zxid:?}, and its epoch is not established");
             return Err(Rule::EpochMarker.violated(seen).server(server).at(zxid.0));
         }
-        self.commits(server, led.or(was), role, committed)?;
-        self.check_links(server, was, &observed.zab)?;
+        self.check_commit(server, led.or(previous_role), role, committed)?;
+        self.check_links(server, previous_role, &observed.zab)?;
         let committed = self.durability.last_committed();
         self.peers.check_observer_stream(server, committed)
     }
 
     /// Only a leader may be the first to know of a commit.
-    fn commits(
+    fn check_commit(
         &mut self,
         server: usize,
-        was: Option<Role>,
+        previous_role: Option<Role>,
         role: Role,
         committed: u64,
     ) -> Result<(), Violation> {
-        if let (Role::Leading { epoch }, _) | (_, Some(Role::Leading { epoch })) = (role, was) {
+        if let (Role::Leading { epoch }, _) | (_, Some(Role::Leading { epoch })) =
+            (role, previous_role)
+        {
             let commit = Commit {
                 zxid: committed,
                 epoch: epoch.0,
@@ -355,22 +355,18 @@ impl Oracles {
         if committed <= self.durability.last_committed() {
             return Ok(());
         }
-        let seen = format!(
-            "{} regards {} as committed, and no leader committed it",
-            server_name(server),
+        let what = format!(
+            "regards {} as committed, and no leader committed it",
             zxid_name(committed)
         );
-        Err(Rule::CommitPoint
-            .violated(seen)
-            .server(server)
-            .at(committed))
+        Err(Rule::CommitPoint.violated_by(server, &what).at(committed))
     }
 
-    fn role(&mut self, term: Term, role: Role) -> Result<(), Violation> {
+    fn on_role_change(&mut self, term: Term, role: Role) -> Result<(), Violation> {
         let server = term.server;
         let Role::Leading { epoch } = role else {
             if !matches!(role, Role::LeadingPrepare { .. }) {
-                self.durability.leads(server, false);
+                self.durability.set_leading(server, false);
             }
             return Ok(());
         };
@@ -378,15 +374,13 @@ impl Oracles {
         match self.leaders.insert(epoch.0, term) {
             None => self.durability.check_established(server, epoch.0),
             Some(before) => {
-                let seen = format!(
-                    "{} leads epoch {}, which {} led already",
-                    server_name(server),
+                let what = format!(
+                    "leads epoch {}, which {} led already",
                     epoch.0,
                     server_name(before.server)
                 );
                 Err(Rule::ElectionSafety
-                    .violated(seen)
-                    .server(server)
+                    .violated_by(server, &what)
                     .server(before.server))
             }
         }
@@ -414,8 +408,8 @@ impl Oracles {
 }
 
 /// The role of a candidate that established its epoch and ended it within one step.
-fn led_meanwhile(was: Option<Role>, role: Role, committed: u64) -> Option<Role> {
-    let Some(Role::LeadingPrepare { epoch: Some(epoch) }) = was else {
+fn leadership_within_step(previous_role: Option<Role>, role: Role, committed: u64) -> Option<Role> {
+    let Some(Role::LeadingPrepare { epoch: Some(epoch) }) = previous_role else {
         return None;
     };
     let has_committed = committed >> 32 == u64::from(epoch.0);
@@ -431,6 +425,6 @@ fn check_leader_timer(server: usize, observed: &Observation<'_>) -> Result<(), V
     if !leads || observed.has_deadline {
         return Ok(());
     }
-    let seen = format!("{} leads without a timer", server_name(server));
-    Err(Rule::LeaderTimer.violated(seen).server(server))
+    let what = "leads without a timer";
+    Err(Rule::LeaderTimer.violated_by(server, what))
 }

@@ -1,4 +1,6 @@
-//! Durability: a commit is on a quorum of disks, and every server that could be elected has all committed records.
+//! Checks that each commit is on a quorum of disks, and that every electable server has all committed records. An
+//! [`Image`] is the durable contents of a disk. A *promise* is the highest epoch that a server has accepted
+//! (`acceptedEpoch`).
 
 mod commits;
 mod damage;
@@ -21,7 +23,7 @@ use crate::quorum_model::{QuorumModel, QuorumRule, Servers, bit};
 use crate::replication::DiskState;
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_script::names::{server_name, zxid_name};
+use sim_script::names::zxid_name;
 use wal::File;
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};
@@ -34,7 +36,7 @@ pub(crate) struct Durability {
     images: Vec<Image>,
     pub(crate) quorums: QuorumModel,
     /// Servers whose disks their operator marked as new.
-    marked: Servers,
+    marked_new: Servers,
     /// By server: the id of the storage, and the highest promised epoch.
     promised: Vec<(Option<u64>, u32)>,
     /// Servers that lost their disk and do not count again yet: a leader may still count their earlier
@@ -44,11 +46,11 @@ pub(crate) struct Durability {
     corrupt: Vec<SortedSet<File>>,
     /// By server: a record whose loss recovery must notice, because a later record states that it was durable. `None`
     /// if nothing corrupted, or too much.
-    provable: Vec<Option<u64>>,
+    detectable_upto: Vec<Option<u64>>,
     /// By server: damage that is not tied to an existing file, such as a lost write.
     damage: Vec<Damage>,
     /// Servers that lost their promise while they were down.
-    forgot: Vec<bool>,
+    lost_promise: Vec<bool>,
     /// Stopped servers with the disk of another server.
     exchanged: Vec<bool>,
     /// By server: the contents of the disk before the start.
@@ -57,15 +59,16 @@ pub(crate) struct Durability {
     compared: Vec<(u64, Zxid)>,
     /// By server: the last record that its log has stated to be committed since the start. The record that stated it
     /// may be truncated.
-    stated: Vec<u64>,
+    logged_commit: Vec<u64>,
     /// By server: the changes that the log may and may not make next.
     logs: Vec<LogState>,
     pub(crate) chains: Chains,
     commits: Commits,
     /// Servers that are not in recovery. Recovery may make the rest of a batch durable, long after its beginning.
     recovered: Servers,
-    /// Servers that have diverged: until their logs are empty, and until they have a leader's history.
+    /// Diverged servers that are discarding their logs.
     emptying: Servers,
+    /// Diverged servers that have discarded their logs, and do not have a leader's history yet.
     refilling: Servers,
     /// Whether servers apply committed records before their own disks have them.
     pub(crate) applies_ahead: bool,
@@ -93,17 +96,17 @@ impl Durability {
         Durability {
             images: vec![Image::default(); servers],
             quorums: QuorumModel::new(servers, listed),
-            marked: 0,
+            marked_new: 0,
             promised: vec![(None, 0); servers],
             lost: vec![false; servers],
             corrupt: vec![SortedSet::new(); servers],
-            provable: vec![None; servers],
+            detectable_upto: vec![None; servers],
             damage: vec![Damage::None; servers],
-            forgot: vec![false; servers],
+            lost_promise: vec![false; servers],
             exchanged: vec![false; servers],
             expected: vec![None; servers],
             compared: vec![(0, Zxid::ZERO); servers],
-            stated: vec![0; servers],
+            logged_commit: vec![0; servers],
             logs: vec![LogState::default(); servers],
             chains: Chains::default(),
             commits: Commits::default(),
@@ -114,33 +117,31 @@ impl Durability {
         }
     }
 
-    /// The operator marks the disk of a server as new.
     pub(crate) fn on_marked_new(&mut self, server: usize) {
-        self.marked |= bit(server);
+        self.marked_new |= bit(server);
     }
 
     /// A server lost its disk: nothing that it promised counts.
     pub(crate) fn on_disk_lost(&mut self, server: usize) {
-        self.marked &= !bit(server);
+        self.marked_new &= !bit(server);
         self.promised[server] = (None, 0);
-        self.forgot[server] = false;
+        self.lost_promise[server] = false;
         self.lost[server] = true;
         self.logs[server] = LogState::unknown();
         self.damage[server] = Damage::None;
-        self.provable[server] = None;
+        self.detectable_upto[server] = None;
     }
 
     /// A stopped server lost its promise. After its readmission it may promise a lower epoch than before.
     pub(crate) fn on_promise_lost(&mut self, server: usize) {
         self.promised[server].1 = 0;
-        self.forgot[server] = true;
+        self.lost_promise[server] = true;
         self.lost[server] = true;
         self.logs[server] = LogState::unknown();
     }
 
-    /// Whether a server lost its promise while it was down.
     pub(crate) fn has_forgotten(&self, server: usize) -> bool {
-        self.forgot[server]
+        self.lost_promise[server]
     }
 
     /// A file was corrupted. The disk's contents are uncertain for as long as the file exists.
@@ -168,9 +169,9 @@ impl Durability {
         self.promised.swap(one, other);
         self.lost.swap(one, other);
         self.corrupt.swap(one, other);
-        self.provable.swap(one, other);
+        self.detectable_upto.swap(one, other);
         self.damage.swap(one, other);
-        self.forgot.swap(one, other);
+        self.lost_promise.swap(one, other);
         self.logs.swap(one, other);
         self.compared.swap(one, other);
     }
@@ -179,11 +180,11 @@ impl Durability {
         let is_first = !self.is_corrupt(server);
         // A truncation that a leader has ordered may still complete.
         let kept = self.logs[server].keeps.unwrap_or(u64::MAX);
-        self.provable[server] = through.filter(|_| is_first).map(|zxid| zxid.min(kept));
+        self.detectable_upto[server] = through.filter(|_| is_first).map(|zxid| zxid.min(kept));
     }
 
     /// A server serves, so it has repaired any damage that its disk had at the start.
-    pub(crate) fn serves(&mut self, server: usize) {
+    pub(crate) fn on_serving(&mut self, server: usize) {
         if self.damage[server] == Damage::Started {
             self.damage[server] = Damage::None;
         }
@@ -198,7 +199,8 @@ impl Durability {
         applied: u64,
     ) -> Result<(), Violation> {
         self.check_disk(server, disk)?;
-        self.stated[server] = self.stated[server].max(self.images[server].committed());
+        self.logged_commit[server] =
+            self.logged_commit[server].max(self.images[server].committed());
         if self.is_corrupt(server) || self.emptying & bit(server) != 0 {
             for rule in [Rule::CommitPoint, Rule::DiskAgreement] {
                 rule.excused("because this server's disk is damaged, or being emptied");
@@ -229,9 +231,8 @@ impl Durability {
         if agree {
             return Ok(());
         }
-        let seen = format!(
-            "{} relies on {:?} and {}, and its disk holds {} and {}{}",
-            server_name(server),
+        let what = format!(
+            "relies on {:?} and {}, and its disk holds {} and {}{}",
             zab.last,
             promise_of(zab),
             zxid_name(last.0),
@@ -245,8 +246,7 @@ impl Durability {
             }
         );
         Err(Rule::DiskAgreement
-            .violated(seen)
-            .server(server)
+            .violated_by(server, &what)
             .at(zab.last.0)
             .at(last.0))
     }
@@ -343,7 +343,7 @@ impl Durability {
         } else {
             self.log_changed(server, &change)?;
         }
-        self.promise_changed(server, before)?;
+        self.check_promise_change(server, before)?;
         self.check_survival()
     }
 
@@ -366,13 +366,12 @@ impl Durability {
         let Some(zxid) = self.images[server].needs(file) else {
             return Ok(());
         };
-        let seen = format!(
-            "{} removes {}, and its disk needs it for {}",
-            server_name(server),
+        let what = format!(
+            "removes {}, and its disk needs it for {}",
             file.name,
             zxid_name(zxid)
         );
-        Err(Rule::SegmentRemoval.violated(seen).server(server).at(zxid))
+        Err(Rule::SegmentRemoval.violated_by(server, &what).at(zxid))
     }
 
     /// Whether a disk names another voter, in its newest usable snapshot or in the log before the first gap.
@@ -400,12 +399,8 @@ impl Durability {
         let Some(file) = self.images[server].obsolete_file(disk) else {
             return Ok(());
         };
-        let seen = format!(
-            "{} waits for space, and keeps {}",
-            server_name(server),
-            file.name
-        );
-        Err(Rule::SpaceReclaimed.violated(seen).server(server))
+        let what = format!("waits for space, and keeps {}", file.name);
+        Err(Rule::SpaceReclaimed.violated_by(server, &what))
     }
 
     /// Records make only true claims, and truncated records cannot come back.
@@ -413,20 +408,18 @@ impl Durability {
         let image = &self.images[server];
         Rule::NoOverclaim.checked();
         if let Some(zxid) = image.overclaims() {
-            let seen = format!(
-                "{} wrote {} with the claim that it is already durable",
-                server_name(server),
+            let what = format!(
+                "wrote {} with the claim that it is already durable",
                 zxid_name(zxid)
             );
-            return Err(Rule::NoOverclaim.violated(seen).server(server).at(zxid));
+            return Err(Rule::NoOverclaim.violated_by(server, &what).at(zxid));
         }
         if let Some(zxid) = image.stale_record() {
-            let seen = format!(
-                "{} closed a segment that still contains the truncated record {}",
-                server_name(server),
+            let what = format!(
+                "closed a segment that still contains the truncated record {}",
                 zxid_name(zxid)
             );
-            return Err(Rule::NoStaleRecords.violated(seen).server(server).at(zxid));
+            return Err(Rule::NoStaleRecords.violated_by(server, &what).at(zxid));
         }
         Ok(())
     }

@@ -48,7 +48,7 @@ impl Votes {
     }
 
     /// A server starts, and has forgotten earlier notifications.
-    pub(crate) fn started(&mut self, server: usize) {
+    pub(crate) fn on_start(&mut self, server: usize) {
         self.inboxes[server] = Inbox::default();
     }
 
@@ -149,14 +149,13 @@ impl Inbox {
         }
         Rule::ElectionQuorum.checked();
         if !quorums.was_quorum(server, agreeing) && !self.reports_leading(vote) {
-            let seen = format!(
-                "{} elects {} in round {} with the votes of [{}]",
-                server_name(server),
+            let what = format!(
+                "elects {} in round {} with the votes of [{}]",
                 server_name(leader),
                 zab.round,
                 names(agreeing)
             );
-            return Err(Rule::ElectionQuorum.violated(seen).server(server));
+            return Err(Rule::ElectionQuorum.violated_by(server, &what));
         }
         let is_followed = self
             .settled

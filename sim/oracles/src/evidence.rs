@@ -1,4 +1,4 @@
-//! Input of the oracles, from simulated and real runs alike.
+//! The types through which the oracles read disks and connections, in both simulated and real runs.
 
 use sim_core::internal::SimDisk;
 pub use sim_core::internal::{ConnNumber, Micros, Port, Side};
@@ -21,7 +21,6 @@ pub trait DurableDisk {
     /// Files and their bytes, sorted by name.
     fn durable_files(&self) -> impl Iterator<Item = (&File, &[u8])>;
 
-    /// The bytes of one file.
     fn durable_file(&self, file: &File) -> Option<&[u8]>;
 }
 

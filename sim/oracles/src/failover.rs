@@ -199,13 +199,12 @@ impl Failover {
         } else {
             return Ok(());
         };
-        let seen = format!(
-            "{} still follows {} after {} ms of silence, and {why}",
-            server_name(server),
+        let what = format!(
+            "still follows {} after {} ms of silence, and {why}",
             server_name(watch.leader),
             (now - silence.since) / 1_000
         );
-        Err(Rule::Failover.violated(seen).server(server))
+        Err(Rule::Failover.violated_by(server, &what))
     }
 
     /// A running leader has taken a step. `silent` gives the other servers from which it has read nothing for so long.

@@ -1,5 +1,5 @@
-//! Compares the clients' replies with the ledger. Replies carry a zxid, and transactions name their session and
-//! request, so the linearization order is known and needs no search.
+//! Compares the replies on the recorded client connections (*taps*) with the committed records (the *ledger*). Replies
+//! carry a zxid, and transactions name their request, so the linearization order is known and needs no search.
 
 mod answers;
 pub mod linearizable;

@@ -1,9 +1,9 @@
-//! The requests that ClickHouse Keeper adds, as `docs/extensions.md` describes them.
+//! Decodes and models the requests that ClickHouse Keeper adds to the protocol. See `docs/extensions.md`.
 
 use crate::acl::{Caller, perms};
 use crate::bytes::{Bytes, Malformed};
 use crate::model::{Node, code};
-use crate::wire::{Request, WireStat, stat};
+use crate::wire::{Request, WireStat, opcode, stat};
 use smol_str::SmolStr;
 
 /// A condition on a node. Alone it is a read; in a multi it guards the writes.
@@ -20,12 +20,18 @@ impl Guard {
         Ok(Guard {
             path: bytes.text()?,
             version: bytes.int()?,
-            stat: (opcode == 504).then(|| stat(bytes)).transpose()?,
+            stat: (opcode == opcode::CHECK_STAT)
+                .then(|| stat(bytes))
+                .transpose()?,
         })
     }
 
     pub fn opcode(&self) -> i32 {
-        if self.stat.is_some() { 504 } else { 501 }
+        if self.stat.is_some() {
+            opcode::CHECK_STAT
+        } else {
+            opcode::CHECK_NOT_EXISTS
+        }
     }
 
     pub fn check(&self, node: Option<&Node>, caller: &Caller) -> Result<(), i32> {
@@ -83,11 +89,11 @@ pub enum KeeperWrite {
 impl KeeperWrite {
     pub fn read(opcode: i32, bytes: &mut Bytes<'_>) -> Result<KeeperWrite, Malformed> {
         Ok(match opcode {
-            503 => KeeperWrite::DeleteRecursive {
+            opcode::REMOVE_RECURSIVE => KeeperWrite::DeleteRecursive {
                 path: bytes.text()?,
                 nodes_max: bytes.int()?,
             },
-            505 => KeeperWrite::TryDelete {
+            opcode::TRY_REMOVE => KeeperWrite::TryDelete {
                 path: bytes.text()?,
                 version: bytes.int()?,
             },
@@ -98,8 +104,8 @@ impl KeeperWrite {
     pub fn opcode(&self) -> i32 {
         match self {
             KeeperWrite::Guard(guard) => guard.opcode(),
-            KeeperWrite::DeleteRecursive { .. } => 503,
-            KeeperWrite::TryDelete { .. } => 505,
+            KeeperWrite::DeleteRecursive { .. } => opcode::REMOVE_RECURSIVE,
+            KeeperWrite::TryDelete { .. } => opcode::TRY_REMOVE,
         }
     }
 
@@ -134,7 +140,9 @@ impl List {
             watch: bytes.byte()? != 0,
             filter: bytes.byte()?,
             details: match opcode {
-                506 => Some((bytes.byte()? != 0, bytes.byte()? != 0)),
+                opcode::FILTERED_LIST_WITH_DETAILS => {
+                    Some((bytes.byte()? != 0, bytes.byte()? != 0))
+                }
                 _ => None,
             },
         })

@@ -1,4 +1,5 @@
-//! A client's sync succeeds only after a quorum has confirmed that the leader still leads.
+//! Checks that a `sync` succeeds only after a quorum has answered a leader's ping that was sent after the request. A
+//! [`Tap`] is the recorded traffic of one client connection.
 
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -8,9 +9,11 @@ use std::collections::VecDeque;
 
 /// The pings that a quorum has answered, in the order of the answers.
 #[derive(Clone, Default)]
-pub(crate) struct Confirmations(Vec<Confirmation>);
+pub(crate) struct Confirmations {
+    pings: Vec<Confirmation>,
+}
 
-/// Event numbers.
+/// When a ping was sent and when a quorum had answered it, as positions in the run's order of events.
 #[derive(Clone, Copy)]
 struct Confirmation {
     pinged: u64,
@@ -20,8 +23,8 @@ struct Confirmation {
 impl Confirmations {
     /// An older ping with a later answer confirms nothing new, so both numbers increase along the list.
     pub(crate) fn add(&mut self, pinged: u64, answered: u64) {
-        if self.0.last().is_none_or(|last| pinged > last.pinged) {
-            self.0.push(Confirmation { pinged, answered });
+        if self.pings.last().is_none_or(|last| pinged > last.pinged) {
+            self.pings.push(Confirmation { pinged, answered });
         }
     }
 
@@ -56,14 +59,9 @@ impl Confirmations {
             return Ok(());
         }
         Rule::ConfirmedSync.checked();
-        let next = self
-            .0
-            .partition_point(|confirmation| confirmation.pinged <= sent);
-        if self
-            .0
-            .get(next)
-            .is_some_and(|confirmation| confirmation.answered <= answered)
-        {
+        let next = self.pings.partition_point(|ping| ping.pinged <= sent);
+        let next_ping = self.pings.get(next);
+        if next_ping.is_some_and(|ping| ping.answered <= answered) {
             return Ok(());
         }
         let seen = format!(

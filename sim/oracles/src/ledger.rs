@@ -62,7 +62,7 @@ impl Ledger {
     }
 
     /// A leader has applied its log through one record, and proposed through another.
-    pub(crate) fn leads_with(&mut self, applied: u64, proposed: u64) {
+    pub(crate) fn on_leader_step(&mut self, applied: u64, proposed: u64) {
         self.in_flight.entry(applied).or_insert(proposed);
     }
 
@@ -127,17 +127,14 @@ impl Ledger {
     }
 
     /// A server has loaded the state at `zxid` instead of applying records.
-    pub(crate) fn jumped(&mut self, server: usize, zxid: Zxid) -> Result<(), Violation> {
+    pub(crate) fn on_state_loaded(&mut self, server: usize, zxid: Zxid) -> Result<(), Violation> {
         let position = match self.find(zxid) {
             Some(index) => index + 1,
             None if zxid == Zxid::ZERO => 0,
             None => {
+                let what = format!("restored {zxid:?}, which is not committed");
                 return Err(Rule::CommittedSnapshot
-                    .violated(format!(
-                        "{} restored {zxid:?}, which is not committed",
-                        server_name(server)
-                    ))
-                    .server(server)
+                    .violated_by(server, &what)
                     .at(zxid.0));
             }
         };

@@ -6,7 +6,6 @@ use crate::violation::Violation;
 use core::fmt;
 use serde::Serialize;
 use sim_core::internal::Micros;
-use sim_script::names::server_name;
 use sim_script::settings::Settings;
 
 /// The stages of recovery that hold at one moment.
@@ -196,8 +195,8 @@ pub fn check_no_leaks(server: usize, left_over: &[&str]) -> Result<(), Violation
     if left_over.is_empty() {
         return Ok(());
     }
-    let seen = format!("{} keeps {}", server_name(server), left_over.join(", "));
-    Err(Rule::NoLeaks.violated(seen).server(server))
+    let what = format!("keeps {}", left_over.join(", "));
+    Err(Rule::NoLeaks.violated_by(server, &what))
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Log matching: a zxid has the same history wherever it appears, in a message, on a disk or when applied.
+//! Checks that a zxid has the same history wherever it appears: in a message, on a disk or when applied. Histories are
+//! compared by their *chain*, a running hash of all records.
 
 use crate::collections::SortedMap;
 use crate::rule::Rule;

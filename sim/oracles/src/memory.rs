@@ -1,4 +1,4 @@
-//! The memory limit: the data does not grow beyond it, and nothing else is refused because of it.
+//! Checks that the data does not grow beyond the memory limit, and that the limit causes no other refusals.
 
 use crate::acl::{Acl, perms};
 use crate::model::{CONFIG, Model, Node, QUOTAS, Writer, code};

@@ -1,4 +1,5 @@
-//! Everything that the oracles may see of a simulated server or client. The engine implements these traits.
+//! The state of simulated servers and clients that the oracles (the checkers of a run) may read. The simulation engine
+//! implements these traits.
 
 use crate::clients::Watches;
 use crate::ledger::State;
@@ -24,7 +25,7 @@ pub trait Server {
     /// Whether the server runs and is not paused.
     fn is_active(&self) -> bool;
 
-    /// Microseconds on the server's clock per true second.
+    /// How many microseconds the server's drifting clock advances per simulated second.
     fn clock_rate(&self) -> u64;
 }
 
@@ -35,7 +36,7 @@ pub struct Observation<'s> {
     /// Hashes of the tree and the sessions at `applied`.
     pub state: State,
     pub tree: &'s Tree,
-    /// The last record after which a comparison of digests verified the tree.
+    /// The last zxid at which the tree was verified by comparing digests with other servers.
     pub verified_at: Zxid,
     pub session_count: usize,
     /// The number of watches, and of connections that have any.
@@ -43,7 +44,9 @@ pub struct Observation<'s> {
     /// Empty for a standalone server.
     pub members: &'s Membership,
     pub newest_snapshot: Option<SnapshotId>,
+    /// Whether the server delays applying committed records because its log is short of disk space.
     pub delivery_waits_for_space: bool,
+    /// Whether any timer is set.
     pub has_deadline: bool,
     pub is_migrating: bool,
 }
@@ -57,14 +60,17 @@ pub struct Limits {
     pub sync_timeout: Micros,
     /// `None` if only `syncLimit` applies.
     pub failover_timeout: Option<Micros>,
+    /// The limit on records that a learner has not acknowledged, and on records applied before they are durable.
     pub backlog_bytes: usize,
+    /// The limit on recent log records kept in memory.
     pub window_bytes: usize,
+    /// The highest zxid counter of an epoch.
     pub counter_max: u32,
     pub has_observer_masters: bool,
     /// How many observers may receive a snapshot at once.
     pub observer_snapshots: usize,
     pub snapshot_txns: usize,
-    /// Lengthens the snapshot interval to one transaction for this many znodes, unless it is 0.
+    /// Unless this is 0, snapshots are at least `znode count / snapshot_nodes_per_txn` transactions apart.
     pub snapshot_nodes_per_txn: usize,
     pub snapshots_kept: usize,
 }
@@ -75,25 +81,25 @@ pub struct PeerLink {
     pub conn: ConnNumber,
     pub side: Side,
     pub port: Port,
-    /// `None` if the other end is no server of the ensemble.
+    /// The index of the server at the other end, or `None` if that end is not part of the ensemble.
     pub peer: Option<usize>,
 }
 
 /// The log messages of a server that matter to a rule.
 #[derive(Clone, Copy)]
 pub enum Notice<'s> {
-    /// A new role.
     Role {
         role: Role,
     },
     Protocol(&'s Note),
     PeerRejected,
-    /// A majority has another tree than this server.
+    /// This server's tree differs from the majority's.
     Diverged,
-    /// A majority has another tree than this learner.
+    /// This learner's tree differs from the majority's.
     LearnerDiverged(ServerId),
     /// Trees differ, and no majority decides between them.
     DigestMismatch,
+    /// A diverged server has moved its log and snapshots away, to resynchronise from the leader.
     FilesSetAside,
     SnapshotTaken {
         has_space_limit: bool,
@@ -103,12 +109,12 @@ pub enum Notice<'s> {
 
 /// A client at the end of a run.
 pub trait Client {
-    /// The index of its open connection among the taps.
+    /// The index of the [`Tap`](crate::wire::Tap) that records the client's open connection.
     fn open_tap(&self) -> Option<usize>;
 
     fn watches(&self) -> &Watches;
 
-    /// Checks that a client which follows the membership knows this version.
+    /// If the client tracks reconfigurations, checks that it knows this version of the configuration.
     fn check_members(&self, version: u64) -> Result<(), Violation>;
 }
 

@@ -1,4 +1,4 @@
-//! Authentication between servers, where it is required. Source: `docs/formats/peer-wire.md`.
+//! Checks that servers which require peer authentication reject peers without it. See `docs/formats/peer-wire.md`.
 
 use crate::bytes::Bytes;
 use crate::collections::SortedSet;
@@ -30,8 +30,8 @@ pub fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]>, Viol
     while let (Ok(magic), Ok(status)) = (bytes.take(MAGIC.len()), bytes.int()) {
         Rule::PeerAuthentication.checked();
         if magic != MAGIC || status == SUCCESS {
-            let seen = format!("{} accepted an intruder", server_name(server));
-            return Err(Rule::PeerAuthentication.violated(seen).server(server));
+            let what = "accepted an intruder";
+            return Err(Rule::PeerAuthentication.violated_by(server, what));
         }
         let Ok(token) = bytes.buffer() else { break };
         first = first.or(token.filter(|_| status == IN_PROGRESS));
@@ -42,26 +42,26 @@ pub fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]>, Viol
 /// Accepted connections that begin without authentication. A server must close them at once.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Unauthenticated {
-    begun: SortedSet<ConnNumber>,
-    due: Vec<ConnNumber>,
+    with_input: SortedSet<ConnNumber>,
+    must_close: Vec<ConnNumber>,
 }
 
 impl Unauthenticated {
     /// A server reads bytes from a peer that connected to it.
-    pub(crate) fn read(&mut self, conn: ConnNumber, bytes: &[u8]) {
-        if !bytes.is_empty() && self.begun.insert(conn) && bytes[0] != MAGIC[0] {
+    pub(crate) fn on_read(&mut self, conn: ConnNumber, bytes: &[u8]) {
+        if !bytes.is_empty() && self.with_input.insert(conn) && bytes[0] != MAGIC[0] {
             Rule::PeerAuthentication.checked();
-            self.due.push(conn);
+            self.must_close.push(conn);
         }
     }
 
-    /// The server's step is over.
+    /// Checks that the server has closed the unauthenticated connections from which it has just read.
     pub(crate) fn check_closed(
         &mut self,
         server: usize,
         is_open: impl Fn(ConnNumber) -> bool,
     ) -> Result<(), Violation> {
-        if !self.due.drain(..).any(is_open) {
+        if !self.must_close.drain(..).any(is_open) {
             return Ok(());
         }
         let name = server_name(server);

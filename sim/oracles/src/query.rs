@@ -1,8 +1,8 @@
-//! The less common reads: of ACLs, sessions, watches, or many nodes at once.
+//! Decodes the less common read requests: those for ACLs, sessions, watches, or many nodes at once.
 
 use crate::bytes::{Bytes, Malformed};
 use crate::keeper::{Guard, List};
-use crate::wire::{Request, parts, request};
+use crate::wire::{Request, opcode, parts, request};
 use smol_str::SmolStr;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,29 +40,33 @@ impl Query {
     /// Reads the body of a request, if it is one of these.
     pub fn read(code: i32, bytes: &mut Bytes<'_>) -> Result<Option<Self>, Malformed> {
         Ok(Some(match code {
-            6 => Query::Acl {
+            opcode::GET_ACL => Query::Acl {
                 path: bytes.text()?,
             },
-            17 | 18 => Query::Watches {
+            opcode::CHECK_WATCHES | opcode::REMOVE_WATCHES => Query::Watches {
                 path: bytes.text()?,
                 kind: bytes.int()?,
-                is_removal: code == 18,
+                is_removal: code == opcode::REMOVE_WATCHES,
             },
-            22 => Query::Many(parts(bytes, request)?),
-            103 => Query::Ephemerals {
+            opcode::MULTI_READ => Query::Many(parts(bytes, request)?),
+            opcode::GET_EPHEMERALS => Query::Ephemerals {
                 prefix: bytes.text()?,
             },
-            104 => Query::Descendants {
+            opcode::GET_ALL_CHILDREN_NUMBER => Query::Descendants {
                 path: bytes.text()?,
             },
-            107 => Query::WhoAmI,
-            500 | 506 => Query::List(List::read(code, bytes)?),
-            501 | 504 => Query::Guard(Guard::read(code, bytes)?),
-            507 => Query::Subtree {
+            opcode::WHO_AM_I => Query::WhoAmI,
+            opcode::FILTERED_LIST | opcode::FILTERED_LIST_WITH_DETAILS => {
+                Query::List(List::read(code, bytes)?)
+            }
+            opcode::CHECK_NOT_EXISTS | opcode::CHECK_STAT => {
+                Query::Guard(Guard::read(code, bytes)?)
+            }
+            opcode::LIST_RECURSIVE => Query::Subtree {
                 path: bytes.text()?,
                 paths_max: bytes.int()?,
             },
-            2260 => {
+            opcode::GET_CHILDREN_PAGE => {
                 let path = bytes.text()?;
                 bytes.byte()?;
                 Query::Page {

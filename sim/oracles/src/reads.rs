@@ -1,4 +1,4 @@
-//! The correct reply to a read, in the state that its zxid names.
+//! Computes the correct reply to a read from the model's tree at the zxid in the reply's header.
 
 mod lists;
 

@@ -1,10 +1,10 @@
-//! The members change only as valid requests ask.
+//! Checks that the membership changes only as a valid `reconfig` request has asked.
 
 use crate::collections::SortedSet;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::members::listed;
-use sim_script::names::{server_name, zxid_name};
+use sim_script::names::zxid_name;
 use sim_script::settings::Settings;
 use zk_types::Membership;
 
@@ -28,7 +28,7 @@ struct ValidRequest {
     /// The version that it applies to.
     base: u64,
     next: Membership,
-    /// Whether a leader may still come to propose it.
+    /// Whether a leader may still propose this request.
     is_open: bool,
 }
 
@@ -118,10 +118,9 @@ impl ReconfigOracle {
             let mut requested = self.requests.iter().map(|request| &request.next);
             if !requested.any(|next| is_same(next, members)) && !is_same(&listed(settings), members)
             {
-                let seen = format!("{} has {}", server_name(server), one_line(members));
+                let what = format!("has {}", one_line(members));
                 return Err(Rule::RequestedMembers
-                    .violated(seen)
-                    .server(server)
+                    .violated_by(server, &what)
                     .at(version));
             }
         }

@@ -101,11 +101,8 @@ impl Peers {
     pub(crate) fn parse(&mut self, sending: &Sending<'_>) -> Result<Vec<PeerMessage>, Violation> {
         let link = self.links.entry(sending.conn).or_default();
         let Ok(frames) = link.readers[sending.side.index()].push(sending.bytes) else {
-            let seen = format!(
-                "{} sends bytes that are not a valid frame",
-                server_name(sending.from)
-            );
-            return Err(Rule::LegalMessages.violated(seen).server(sending.from));
+            let what = "sends bytes that are not a valid frame";
+            return Err(Rule::LegalMessages.violated_by(sending.from, what));
         };
         self.messages += u64::try_from(frames.len()).expect("few frames");
         Ok(frames)
@@ -200,13 +197,13 @@ impl Peers {
                 if link.is_of_master {
                     return Ok(());
                 }
-                disks.leads(sending.from, true);
+                disks.set_leading(sending.from, true);
                 self.leaders.check_new_leader(epoch, sending, disks)
             }
             PeerMessage::Ack { zxid } => {
                 let is_first = check_ack(link, zxid, sending, &disk)?;
                 self.leaders
-                    .acknowledged(sending.to, link.epoch, sending.from);
+                    .on_new_leader_ack(sending.to, link.epoch, sending.from);
                 if is_first {
                     let epoch = link.epoch.unwrap_or_default();
                     self.failover
@@ -281,18 +278,17 @@ impl Peers {
         if sent <= committed {
             return Ok(());
         }
-        let seen = format!(
-            "{} sent {} to an observer, and {} is the last committed record",
-            server_name(leader),
+        let what = format!(
+            "sent {} to an observer, and {} is the last committed record",
             zxid_name(sent),
             zxid_name(committed)
         );
-        Err(Rule::ObserverStream.violated(seen).server(leader).at(sent))
+        Err(Rule::ObserverStream.violated_by(leader, &what).at(sent))
     }
 
     /// A leader of an epoch has a log up to `last`. Learners may receive these records later, because a leader sends
     /// only a limited number of bytes ahead of acknowledgements.
-    pub(crate) fn leads_with(&mut self, epoch: u32, last: u64, time: Micros) {
+    pub(crate) fn on_leader_step(&mut self, epoch: u32, last: u64, time: Micros) {
         let marker = u64::from(epoch) << 32;
         if last <= marker {
             return;

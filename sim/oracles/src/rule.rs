@@ -143,6 +143,12 @@ impl Rule {
             zxids: Vec::new(),
         }
     }
+
+    /// A violation by one server. The message is the server's name, followed by `what`.
+    pub(crate) fn violated_by(self, server: usize, what: &str) -> Violation {
+        let name = sim_script::names::server_name(server);
+        self.violated(format!("{name} {what}")).server(server)
+    }
 }
 
 impl fmt::Display for Rule {

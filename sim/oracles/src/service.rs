@@ -19,7 +19,6 @@ use crate::rule::Rule;
 use crate::violation::Violation;
 use core::net::IpAddr;
 use sim_core::internal::{ConnNumber, Micros, SECOND};
-use sim_script::names::server_name;
 use sim_script::settings::Settings;
 use zab_core::Role;
 
@@ -206,7 +205,7 @@ impl Service {
         if port.has_leader() {
             port.history_start.get_or_insert(change.applied);
         } else if had_leader {
-            port.lose_leader(now, change);
+            port.on_leader_lost(now, change);
             port.is_dismissing |= !self.settings.holding.is_on_at(server);
         }
         if let Role::Leading { epoch } = change.role {
@@ -310,7 +309,7 @@ impl Service {
     }
 
     /// A server has completed a step. It has been sent `snapshots` snapshots in the whole run.
-    pub(crate) fn stepped(
+    pub(crate) fn on_step(
         &mut self,
         server: usize,
         now: Micros,
@@ -358,10 +357,4 @@ impl Service {
             .iter()
             .chain(self.ports.iter().flat_map(|port| port.open.values()))
     }
-}
-
-/// A violation whose text starts with the server's name.
-fn violation(rule: Rule, server: usize, what: &str) -> Violation {
-    rule.violated(format!("{} {what}", server_name(server)))
-        .server(server)
 }

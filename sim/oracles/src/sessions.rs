@@ -1,4 +1,4 @@
-//! Rules for sessions that can be checked from the clients' side: expiry, moves and local sessions.
+//! Checks session expiry, session moves and local sessions against the recorded client connections (*taps*).
 
 pub(crate) mod handshakes;
 mod lifetimes;
@@ -99,15 +99,13 @@ pub fn check_expiry(
             let timeout_ms = resumed_ms.map_or(timeout_ms, |resumed_ms| resumed_ms.min(timeout_ms));
             let passed = expiry.time.saturating_sub(renewed) * term.clock_rate / 1_000_000;
             if passed < u64::try_from(timeout_ms).unwrap_or(0) * 1_000 {
-                let seen = format!(
-                    "{} expired session {:#x} with a timeout of {timeout_ms} ms only {} ms after its renewal",
-                    server_name(term.server),
+                let what = format!(
+                    "expired session {:#x} with a timeout of {timeout_ms} ms only {} ms after its renewal",
                     expiry.session,
                     passed / 1_000
                 );
                 return Err(Rule::NoEarlyExpiry
-                    .violated(seen)
-                    .server(term.server)
+                    .violated_by(term.server, &what)
                     .at(expiry.zxid));
             }
         }

@@ -1,4 +1,4 @@
-//! The history of the tree according to the ledger: the nodes at any zxid, and the correct answers to writes.
+//! Replays the committed records (the *ledger*) to find the tree at any zxid, and the correct reply to each write.
 
 mod below;
 mod describe;

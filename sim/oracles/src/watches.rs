@@ -1,5 +1,5 @@
-//! Watch events, connection by connection: an event comes exactly once, in order, and before any reply that shows its
-//! change.
+//! Checks the watch events on each recorded client connection (*tap*). An event must arrive exactly once, in order, and
+//! before any reply that shows its change.
 
 mod restore;
 
@@ -13,7 +13,7 @@ use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
-use sim_script::names::{server_name, zxid_name};
+use sim_script::names::zxid_name;
 use smol_str::SmolStr;
 use std::collections::VecDeque;
 
@@ -82,11 +82,9 @@ pub(crate) fn check_no_leak(
     if (watches, watchers) == (all, watching) {
         return Ok(());
     }
-    let seen = format!(
-        "{} has {watches} watches of {watchers} connections, and {all} wait on {watching}",
-        server_name(server)
-    );
-    Err(Rule::NoWatchLeak.violated(seen).server(server))
+    let what =
+        format!("has {watches} watches of {watchers} connections, and {all} wait on {watching}");
+    Err(Rule::NoWatchLeak.violated_by(server, &what))
 }
 
 /// The watches on one path.

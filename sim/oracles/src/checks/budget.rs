@@ -1,10 +1,10 @@
-//! The fault budget: which disks may still be damaged, and where, without losing committed data.
+//! Tells the fault injector which disks it may still damage, and where. The limit, called the *fault budget*, is that a
+//! quorum must keep its data. A *promise* is the highest epoch that a server has accepted (`acceptedEpoch`).
 
 use super::Oracles;
-use crate::violation::Violation;
-
 use crate::observation::Server;
 use crate::quorum_model::{QuorumRule, Servers, bit};
+use crate::violation::Violation;
 use sim_core::internal::{Rng, SimDisk, is_snapshot};
 use wal::File;
 use zk_types::Membership;
@@ -14,12 +14,12 @@ impl Oracles {
     pub fn may_lose(&mut self, server: usize, hosts: &[impl Server]) -> Result<bool, Violation> {
         let lost = self.lost_servers(hosts)? | bit(server);
         let rules = self.durability.possible_rules();
-        let bears = |rule: &&QuorumRule| rule.is_quorum(rule.voters & !lost);
-        Ok(rules.iter().all(|rule| !rule.votes(server)) || rules.iter().all(bears))
+        let keeps_quorum = |rule: &&QuorumRule| rule.is_quorum(rule.voters & !lost);
+        Ok(rules.iter().all(|rule| !rule.votes(server)) || rules.iter().all(keeps_quorum))
     }
 
-    /// Whether these members seem to have a quorum with its data only because of damage that no server has found yet. No
-    /// leader could know that it must reject them.
+    /// Whether `members` appear to have an intact quorum only because some damage is still undetected. A leader cannot
+    /// know that it should reject such a configuration.
     pub fn relies_on_hidden_damage(
         &mut self,
         members: &Membership,
@@ -49,7 +49,7 @@ impl Oracles {
         }
         let is_lost = |other: &usize| {
             !self.durability.is_member(*other)
- || self.durability.is_excused(*other)
+                || self.durability.is_excused(*other)
                 // The server has not noticed yet, or the sector belongs to an unused segment.
                 || hosts[*other].disk().is_unreadable()
         };
@@ -71,19 +71,17 @@ impl Oracles {
         Ok(others.any(|other| self.durability.remembers(other)))
     }
 
-    /// A file was corrupted.
     pub fn on_corrupted(&mut self, server: usize, file: &File) {
-        self.scrubs[server].has_cause = true;
+        self.scrubs[server].had_disk_fault = true;
         self.durability.on_corrupted(server, file);
     }
 
     /// A disk was damaged without leaving a corrupt file. With `is_provable`, recovery must notice any lost record.
     pub fn on_damaged(&mut self, server: usize, is_provable: bool) {
-        self.scrubs[server].has_cause = true;
+        self.scrubs[server].had_disk_fault = true;
         self.durability.on_damaged(server, is_provable);
     }
 
-    /// Two stopped servers have exchanged their disks.
     pub fn on_disks_exchanged(&mut self, one: usize, other: usize) {
         self.durability.on_disks_exchanged(one, other);
     }
@@ -99,7 +97,7 @@ impl Oracles {
         Ok(self.durability.relies_on(server, truth))
     }
 
-    /// Sectors of a log whose loss would be noticed.
+    /// The log sectors whose loss recovery must detect, as files and byte offsets.
     pub fn proven_sectors(
         &mut self,
         server: usize,
@@ -131,7 +129,6 @@ impl Oracles {
         self.durability.has_forgotten(server)
     }
 
-    /// A stopped server lost its promise.
     pub fn on_promise_lost(&mut self, server: usize) {
         self.durability.on_promise_lost(server);
     }
@@ -177,7 +174,7 @@ impl Oracles {
             .is_corruptible(server, host.disk(), name, offset)
     }
 
-    /// The last durable record, read from the disk itself.
+    /// The zxid of the last durable record, read from the disk itself.
     pub fn durable(&mut self, server: usize, disk: &SimDisk) -> Result<u64, Violation> {
         self.durability.check_disk(server, disk)?;
         let image = self.durability.disk(server).image;

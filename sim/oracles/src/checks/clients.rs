@@ -1,4 +1,4 @@
-//! Connects the oracle of the client ports with the other oracles.
+//! Passes each step of a server to [`crate::service`], which checks how servers treat their client connections.
 
 use super::Oracles;
 use crate::service::Process;
@@ -6,21 +6,17 @@ use crate::violation::Violation;
 use sim_core::internal::Micros;
 
 impl Oracles {
-    /// A server has completed a step without crashing.
+    /// Runs after each step (turn of the event loop) that a server completes without crashing.
     pub fn check_client_ports(
         &mut self,
         server: usize,
         now: Micros,
         processes: &[impl Process],
     ) -> Result<(), Violation> {
-        let snapshots = self
-            .peers
-            .snapshots
-            .iter()
-            .filter(|(to, _)| *to == server)
-            .count();
+        let transfers = self.peers.snapshots.iter();
+        let snapshots = transfers.filter(|(to, _)| *to == server).count();
         self.service
-            .stepped(server, now, &processes[server], snapshots)?;
+            .on_step(server, now, &processes[server], snapshots)?;
         self.service
             .check_idle(now, processes, &self.durability.quorums)
     }

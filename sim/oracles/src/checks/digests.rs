@@ -1,4 +1,5 @@
-//! Servers that diverge: no alarm without a cause, nothing discarded without a majority, and none is overlooked.
+//! Checks how servers detect diverged trees by comparing digests. They must report every divergence and no false ones.
+//! A server may *set its files aside* (discard its data and resynchronise) only if a majority contradicts it.
 //!
 //! A misapplied write leaves a negative `mtime` on `/zookeeper`, its *mark*. Snapshots carry it to other servers.
 
@@ -24,7 +25,7 @@ pub(super) struct Divergence {
     /// How many writes were misapplied.
     misapplied: i64,
     /// Servers whose next write will be misapplied.
-    armed: Servers,
+    will_misapply: Servers,
     /// Servers with a wrong tree, when last seen.
     wrong: Servers,
     /// By mark: the servers that ever had it.
@@ -46,18 +47,18 @@ impl Divergence {
 
     /// The servers that may set their files aside.
     pub(super) fn at_risk(&self) -> Servers {
-        self.armed | self.wrong
+        self.will_misapply | self.wrong
     }
 
     pub(super) fn is_wrong(&self, server: usize) -> bool {
         self.wrong & bit(server) != 0
     }
 
-    pub(super) fn started(&mut self, server: usize, may_be_copy: bool) {
+    pub(super) fn on_start(&mut self, server: usize, may_be_copy: bool) {
         if may_be_copy && self.misapplied > 0 {
             self.trusted_copies |= bit(server);
         }
-        self.armed &= !bit(server);
+        self.will_misapply &= !bit(server);
     }
 
     pub(super) fn observe(
@@ -72,7 +73,7 @@ impl Divergence {
         self.wrong &= !bit(server);
         if let Some(mark) = mark_of(observed) {
             self.wrong |= bit(server);
-            self.armed &= !bit(server);
+            self.will_misapply &= !bit(server);
             let holders = self.holders.entry(mark).or_default();
             *holders |= bit(server);
             let rules = durability.possible_rules();
@@ -118,13 +119,12 @@ impl Oracles {
         {
             return Ok(());
         }
-        let seen = format!(
-            "{} overrules the tree of {}, and only [{}] may vote",
-            server_name(leader),
+        let what = format!(
+            "overrules the tree of {}, and only [{}] may vote",
             server_name(learner),
             names(others)
         );
-        Err(Rule::DigestMajority.violated(seen).server(leader))
+        Err(Rule::DigestMajority.violated_by(leader, &what))
     }
 
     pub fn has_wrong_tree(&self) -> bool {
@@ -139,7 +139,7 @@ impl Oracles {
     pub fn on_misapply(&mut self, server: usize) -> i64 {
         let divergence = &mut self.divergence;
         divergence.misapplied += 1;
-        divergence.armed |= bit(server);
+        divergence.will_misapply |= bit(server);
         -divergence.misapplied
     }
 
@@ -154,26 +154,23 @@ impl Oracles {
             Notice::Diverged | Notice::LearnerDiverged(_) | Notice::DigestMismatch
                 if !self.has_misapplied() =>
             {
-                let seen = format!("{} reports that digests differ", server_name(server));
-                return Err(Rule::NoFalseAlarm.violated(seen).server(server));
+                let what = "reports that digests differ";
+                return Err(Rule::NoFalseAlarm.violated_by(server, what));
             }
             Notice::Diverged => {
                 self.check_majority(server, mark_of(observed))?;
                 Rule::DigestMajority.checked();
                 Rule::DivergenceHealed.checked();
-                self.durability.sets_aside(server);
+                self.durability.on_diverged(server);
             }
             Notice::LearnerDiverged(learner) => self.check_voters(server, index_of(learner))?,
             Notice::FilesSetAside if self.durability.is_member(server) => {
-                let seen = format!(
-                    "{} has emptied its log, and its disk lets it vote",
-                    server_name(server)
-                );
-                return Err(Rule::DigestMajority.violated(seen).server(server));
+                let what = "has emptied its log, and its disk lets it vote";
+                return Err(Rule::DigestMajority.violated_by(server, what));
             }
             Notice::FilesSetAside => {
-                self.durability.has_set_aside(server);
-                self.ledger.jumped(server, Zxid::ZERO)?;
+                self.durability.on_log_emptied(server);
+                self.ledger.on_state_loaded(server, Zxid::ZERO)?;
             }
             Notice::DigestMismatch => self.divergence.alarmed |= bit(server),
             Notice::Role { .. } => self.divergence.alarmed &= !bit(server),
@@ -182,16 +179,17 @@ impl Oracles {
         Ok(())
     }
 
-    fn check_majority(&self, server: usize, own: Option<i64>) -> Result<(), Violation> {
+    /// Checks that a majority could have outvoted `server`, with either the correct tree or a shared wrong one.
+    fn check_majority(&self, server: usize, own_mark: Option<i64>) -> Result<(), Violation> {
         let divergence = &self.divergence;
         let others = divergence
             .holders
             .iter()
-            .filter(|(mark, _)| Some(**mark) != own);
+            .filter(|(mark, _)| Some(**mark) != own_mark);
         let mut groups = others
             .map(|(_, holders)| *holders)
             .filter(|holders| holders & divergence.trusted_copies != 0)
-            .chain(own.map(|_| Servers::MAX));
+            .chain(own_mark.map(|_| Servers::MAX));
         let rules = self.durability.possible_rules();
         let outvotes = |group: Servers| {
             let group = group & divergence.comparing & !bit(server);
@@ -200,11 +198,11 @@ impl Oracles {
         if groups.any(outvotes) {
             return Ok(());
         }
-        let seen = format!("{} sets its files aside", server_name(server));
-        Err(Rule::DigestMajority.violated(seen).server(server))
+        let what = "sets its files aside";
+        Err(Rule::DigestMajority.violated_by(server, what))
     }
 
-    /// Why different trees are neither healed nor rightly left with an alarm.
+    /// Describes a remaining divergence, unless no majority can resolve it and the leader has raised the alarm.
     pub fn unhealed(&self, hosts: &[impl Server]) -> Option<String> {
         let divergence = &self.divergence;
         let comparing = (0..hosts.len()).filter(|server| divergence.comparing & bit(*server) != 0);
@@ -212,25 +210,22 @@ impl Oracles {
         let leads = |(_, observed): &(usize, Observation<'_>)| {
             matches!(observed.zab.role, Role::Leading { .. })
         };
-        let (leader, led) = replicas.clone().find(leads)?;
+        let (leader, leader_state) = replicas.clone().find(leads)?;
         let (other, _) = replicas
             .clone()
-            .find(|(_, observed)| mark_of(observed) != mark_of(&led))?;
-        let right = divergence.comparing & !divergence.wrong;
+            .find(|(_, observed)| mark_of(observed) != mark_of(&leader_state))?;
+        let correct = divergence.comparing & !divergence.wrong;
         let rules = self.durability.quorums.rules_of(leader);
-        let right_trees = replicas.filter(|(server, _)| right & bit(*server) != 0);
-        let verified_at = right_trees
+        let correct_trees = replicas.filter(|(server, _)| correct & bit(*server) != 0);
+        let verified_at = correct_trees
             .map(|(_, observed)| observed.verified_at.0)
             .max();
-        let unverified = self
-            .peers
-            .offered
-            .iter()
-            .filter(|(_, zxid)| Some(**zxid) > verified_at);
-        let independent = unverified.fold(right, |set, (server, _)| set & !bit(*server));
-        let decide = |servers| rules.iter().all(|rule| is_majority(rule, servers));
-        let is_decidable = decide(independent);
-        if !decide(right) {
+        let snapshot_offers = self.peers.offered.iter();
+        let unverified = snapshot_offers.filter(|(_, zxid)| Some(**zxid) > verified_at);
+        let independent = unverified.fold(correct, |set, (server, _)| set & !bit(*server));
+        let can_outvote = |servers| rules.iter().all(|rule| is_majority(rule, servers));
+        let is_decidable = can_outvote(independent);
+        if !can_outvote(correct) {
             Rule::DivergenceHealed.excused("because no majority has the correct tree");
         } else if !is_decidable {
             Rule::DivergenceHealed

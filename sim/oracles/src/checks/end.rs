@@ -1,4 +1,5 @@
-//! The checks at the end of a run: of the whole history, and of the final trees.
+//! The checks at the end of a run. They replay the committed records (the *ledger*) into a [`Timeline`] of model trees,
+//! and compare that with the servers' trees and the recorded client connections (*taps*).
 
 use super::Oracles;
 use crate::acl::Id;
@@ -30,7 +31,7 @@ pub struct RunEnd<'r, C> {
 const STOPPED: &str = "because the server ended without a quorum, after damage beyond the budget";
 
 impl Oracles {
-    /// Why not all servers agree yet.
+    /// Describes the first server that has not applied all committed records.
     pub fn disagreement(&self, hosts: &[impl Server]) -> Option<String> {
         for (server, host) in hosts.iter().enumerate() {
             let applied = host.observe()?.applied;
@@ -82,7 +83,7 @@ impl Oracles {
                     "because the server misapplied a write, and no majority can correct it",
                 );
             } else {
-                same_tree(server, host, &timeline)?;
+                check_final_tree(server, host, &timeline)?;
             }
         }
         Ok(())
@@ -94,11 +95,8 @@ impl Oracles {
 
     fn first_proposed_at(&self, zxid: u64) -> Option<Micros> {
         let applied = self.first_applied_at(zxid)?;
-        Some(
-            self.peers
-                .proposed_at(zxid)
-                .map_or(applied, |proposed| proposed.min(applied)),
-        )
+        let proposed = self.peers.proposed_at(zxid);
+        Some(proposed.map_or(applied, |proposed| proposed.min(applied)))
     }
 
     fn check_sessions(
@@ -120,12 +118,12 @@ impl Oracles {
         sessions::check_expiry(&lifetimes, taps, &self.leaders, &bounds_ms)?;
         self.service.check_expiries(&lifetimes)?;
         self.service.check_closes(timeline, &lifetimes)?;
-        let homes = LocalServers {
+        let local_servers = LocalServers {
             starts: &self.starts,
             snapshots: &self.peers.snapshots,
             clock_rates: hosts.iter().map(Server::clock_rate).collect(),
         };
-        sessions::check_local_sessions(timeline, taps, &homes)
+        sessions::check_local_sessions(timeline, taps, &local_servers)
     }
 
     fn check_watches<C: Client>(
@@ -136,10 +134,8 @@ impl Oracles {
     ) -> Result<(), Violation> {
         let open_tap = |client: &C| client.open_tap().filter(|_| end.has_recovered);
         let open: Vec<usize> = end.clients.iter().filter_map(open_tap).collect();
-        let (starts, bytes_max) = (
-            self.service.history_starts(),
-            self.service.settings.watch_history_bytes(),
-        );
+        let starts = self.service.history_starts();
+        let bytes_max = self.service.settings.watch_history_bytes();
         let mut counts = vec![Vec::new(); hosts.len()];
         for (number, tap) in end.taps.iter().enumerate() {
             let at_end = if open.contains(&number) {
@@ -148,12 +144,8 @@ impl Oracles {
                 AtEnd::Gone
             };
             let start = tap.conn.and_then(|conn| starts.get(&conn));
-            let count = watches::check(
-                timeline,
-                tap,
-                at_end,
-                start.map(|&start| History { start, bytes_max }),
-            )?;
+            let history = start.map(|&start| History { start, bytes_max });
+            let count = watches::check(timeline, tap, at_end, history)?;
             if at_end == AtEnd::Open {
                 counts[tap.server].push(count);
             }
@@ -179,31 +171,35 @@ impl Oracles {
         Ok(())
     }
 
-    /// Whether this is the one run in a hundred whose history is also searched.
+    /// Whether this is the one run in a hundred that also gets a full linearizability search.
     fn is_sampled(&self) -> bool {
         let last = self.ledger.entries().last();
-        let chance = last.map_or(1, |entry| entry.record.chain.0);
-        chance.is_multiple_of(100)
+        let hash = last.map_or(1, |entry| entry.record.chain.0);
+        hash.is_multiple_of(100)
     }
 }
 
 /// The nodes of a server are exactly the nodes of the model.
-fn same_tree(server: usize, host: &impl Server, timeline: &Timeline) -> Result<(), Violation> {
+fn check_final_tree(
+    server: usize,
+    host: &impl Server,
+    timeline: &Timeline,
+) -> Result<(), Violation> {
     let Some(observed) = host.observe() else {
         return Ok(());
     };
     Rule::FinalTree.checked();
     let tree = observed.tree;
     let violation = |seen: String| {
-        let seen = format!("{} {seen}", server_name(server));
-        Err(Rule::FinalTree.violated(seen).server(server))
+        let what = format!("{seen}");
+        Err(Rule::FinalTree.violated_by(server, &what))
     };
     let model = &timeline.last;
     if tree.node_count() != model.count() {
         let seen = format!("has {} nodes of {}", tree.node_count(), model.count());
         return violation(seen);
     }
-    let everybody = [Identity {
+    let superuser = [Identity {
         scheme: "super".to_owned(),
         id: String::new(),
     }];
@@ -217,7 +213,7 @@ fn same_tree(server: usize, host: &impl Server, timeline: &Timeline) -> Result<(
             .then(|| model.usage_node(path, u64::MAX))
             .flatten();
         let node = usage.as_ref().unwrap_or(node);
-        let shown = match tree.get_data(path, &everybody) {
+        let matches_model = match tree.get_data(path, &superuser) {
             Ok((data, stat)) => {
                 let stat_is_right = (stat.czxid.0, stat.mzxid.0, stat.pzxid.0)
                     == (node.czxid, node.mzxid, node.pzxid)
@@ -234,7 +230,7 @@ fn same_tree(server: usize, host: &impl Server, timeline: &Timeline) -> Result<(
             Err(ErrorCode::NoNode) => false,
             Err(error) => return violation(format!("answers {error} for {path}")),
         };
-        if !shown {
+        if !matches_model {
             return violation(format!("differs from the model at {path}"));
         }
     }

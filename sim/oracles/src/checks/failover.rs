@@ -1,16 +1,16 @@
-//! Silent leaders and slow disks.
+//! Checks that a silent leader is replaced in time, and that a slow disk does not delay a server. A server may *apply
+//! ahead*: apply committed records that its own disk does not have yet, up to `backlog_bytes`.
 
 use super::Oracles;
 use crate::peer_frames::RECORD_OVERHEAD_BYTES;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
-use sim_script::names::{server_name, zxid_name};
+use sim_script::names::zxid_name;
 use zab_core::{Role, Summary};
 use zk_types::{Record, Standing, Zxid};
 
 impl Oracles {
-    /// A running server has taken a step.
     pub(super) fn check_failover(
         &mut self,
         server: usize,
@@ -40,13 +40,9 @@ impl Oracles {
 
     /// The size of the committed records after one zxid, up to another.
     fn bytes_between(&self, after: Zxid, last: Zxid) -> usize {
-        let records = self
-            .ledger
-            .entries()
-            .iter()
-            .rev()
-            .map(|entry| &entry.record);
-        let records = records
+        let newest_first = self.ledger.entries().iter().rev();
+        let records = newest_first
+            .map(|entry| &entry.record)
             .take_while(|record| record.zxid > after)
             .filter(|record| record.zxid <= last);
         records
@@ -77,11 +73,8 @@ impl Oracles {
         } else {
             return Ok(());
         };
-        let seen = format!("{} applies {what} ahead of its disk", server_name(server));
-        Err(Rule::ApplyAheadLimit
-            .violated(seen)
-            .server(server)
-            .at(first.0))
+        let what = format!("applies {what} ahead of its disk");
+        Err(Rule::ApplyAheadLimit.violated_by(server, &what).at(first.0))
     }
 
     /// A serving server applies what it knows to be committed, whatever its disk does. It may wait only with a full
@@ -100,13 +93,9 @@ impl Oracles {
             Rule::SlowDisk.checked();
             return Ok(());
         }
-        if self
-            .peers
-            .config_records
-            .range(zab.durable.0 + 1..=zab.committed.0)
-            .next()
-            .is_some()
-        {
+        let not_durable = zab.durable.0 + 1..=zab.committed.0;
+        let mut configs = self.peers.config_records.range(not_durable);
+        if configs.next().is_some() {
             Rule::SlowDisk.excused("because this server waits for a configuration record");
             return Ok(());
         }
@@ -119,12 +108,11 @@ impl Oracles {
             Rule::SlowDisk.excused("because this server is a whole backlog ahead of its disk");
             return Ok(());
         }
-        let seen = format!(
-            "{} knows that {} is committed, and waits for its disk at {}",
-            server_name(server),
+        let what = format!(
+            "knows that {} is committed, and waits for its disk at {}",
             zxid_name(zab.committed.0),
             zxid_name(zab.delivered.0)
         );
-        Err(Rule::SlowDisk.violated(seen).server(server))
+        Err(Rule::SlowDisk.violated_by(server, &what))
     }
 }

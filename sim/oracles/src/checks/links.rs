@@ -1,13 +1,12 @@
 //! Passes the traffic between servers to the oracles of replication, elections and quorum links.
 
-use super::Oracles;
+use super::{Oracles, SnapshotsTaken};
 use crate::links::Links;
 use crate::observation::{Limits, Notice, PeerLink};
 use crate::replication::Sending;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side, SimDisk};
-use sim_script::names::server_name;
 use zab_core::io::Note;
 use zab_core::{Role, Summary};
 use zk_types::Standing;
@@ -18,7 +17,7 @@ impl Oracles {
     /// A process is about to start with these limits.
     pub fn on_configured(&mut self, server: usize, limits: Limits, clock: Clock) {
         self.links[server] = Some(Links::new(server, limits, clock));
-        self.retention.reset(server);
+        self.snapshots_taken[server] = SnapshotsTaken::default();
     }
 
     pub(super) fn links(&self, server: usize) -> &Links {
@@ -69,7 +68,7 @@ impl Oracles {
             return;
         }
         if let Some(unauthenticated) = &mut self.unauthenticated {
-            unauthenticated.read(link.conn, bytes);
+            unauthenticated.on_read(link.conn, bytes);
         }
         if let (Some(peer), Port::Election) = (link.peer, link.port) {
             for notification in self.votes.on_read(link.conn, peer, server, bytes) {
@@ -80,7 +79,6 @@ impl Oracles {
         }
     }
 
-    /// A server closes a link.
     pub fn on_peer_close(&mut self, server: usize, now: Micros, conn: ConnNumber) {
         self.links_at(server, now).on_close(conn, true);
     }
@@ -143,20 +141,17 @@ impl Oracles {
         self.durability.quorums.end_step(server);
     }
 
-    /// While all servers serve, nothing keeps a damaged or amnesiac one from becoming a member again.
+    /// Once all servers serve, checks that those which had lost data have regained their votes.
     pub fn check_votes_regained(&self) -> Result<(), Violation> {
         let Some(server) = (0..self.links.len()).find(|server| !self.durability.is_member(*server))
         else {
             return Ok(());
         };
-        let seen = format!(
-            "{} serves, and has not regained its vote",
-            server_name(server)
-        );
-        Err(Rule::EveryServerServes.violated(seen).server(server))
+        let what = "serves, and has not regained its vote";
+        Err(Rule::EveryServerServes.violated_by(server, what))
     }
 
-    /// Checks that the leader stayed, from the time when [`Oracles::epochs`] was `epochs` and the ensemble was healthy.
+    /// Checks that the leader has not changed since the ensemble became healthy, when it had had `epochs` epochs.
     pub fn check_stable_leader(&self, epochs: usize) -> Result<(), Violation> {
         let ended = self.leaders.iter().take(self.epochs() - 1).skip(epochs - 1);
         for (epoch, term) in ended {

@@ -1,5 +1,5 @@
-//! The oracles of a migration. The old ensemble's history enters the ledger when the first new disk holds it as a
-//! snapshot: from then on the cutover is final, and the other oracles check one history from its very beginning.
+//! Checks a live migration from an Apache ("old") ensemble. The *cutover* hands writes to the new servers, and is final
+//! once one of them has it in a snapshot. The old history then enters the *ledger*, the list of committed records.
 
 use super::Oracles;
 use crate::ledger::State;
@@ -8,7 +8,7 @@ use crate::observation::{Observation, hash_sessions};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{Micros, SimDisk};
-use sim_script::names::{server_name, zxid_name};
+use sim_script::names::zxid_name;
 use zk_types::{Bytes, Chain, ErrorCode, Record, RecordBody, Txn, TxnHeader, Zxid};
 
 /// A transaction that the old ensemble committed.
@@ -108,7 +108,7 @@ impl Oracles {
         }
     }
 
-    /// Checks a server whose state comes from the old ensemble, and returns whether this is one.
+    /// Returns whether the server still follows the old ensemble, and if so checks its state against that history.
     pub(super) fn follows_old_history(
         &mut self,
         server: usize,
@@ -133,12 +133,8 @@ impl Oracles {
             Err(_) if zxid != Zxid::ZERO => "which the old ensemble has not committed",
             Ok(_) | Err(_) => return Ok(true),
         };
-        let seen = format!(
-            "{} is at {}, {wrong}",
-            server_name(server),
-            zxid_name(zxid.0)
-        );
-        Err(Rule::OldHistory.violated(seen).server(server).at(zxid.0))
+        let what = format!("is at {}, {wrong}", zxid_name(zxid.0));
+        Err(Rule::OldHistory.violated_by(server, &what).at(zxid.0))
     }
 }
 
@@ -150,6 +146,6 @@ fn check_no_old_members(server: usize, observed: &Observation<'_>) -> Result<(),
     if !config.is_some_and(|data| String::from_utf8_lossy(data).contains("=apache")) {
         return Ok(());
     }
-    let seen = format!("{} lists the old servers in {CONFIG}", server_name(server));
-    Err(Rule::NoOldMembers.violated(seen).server(server))
+    let what = format!("lists the old servers in {CONFIG}");
+    Err(Rule::NoOldMembers.violated_by(server, &what))
 }

@@ -1,4 +1,5 @@
-//! The state of the disks, as the simulated operator needs it.
+//! Queries with which the simulated operator decides whether a repair is needed and safe. One such repair is `vivarium
+//! refound`, which bootstraps a new ensemble from one server's data.
 
 use super::Oracles;
 use crate::checks::views::check_view;
@@ -14,7 +15,7 @@ impl Oracles {
         check_view(view, role, &self.leaders)
     }
 
-    /// Whether a server's disk has lost its promise, or states that it has lost data.
+    /// Whether a server has lost its accepted epoch, or has recorded on its disk that it lost data.
     pub fn knows_of_a_loss(
         &mut self,
         server: usize,

@@ -1,4 +1,5 @@
-//! The scrub reports only corrupt files, sends them to no learner, and replaces them with a new snapshot.
+//! Checks the *scrub*, a server's background verification of its files. A server must report only files that are
+//! corrupt, never send those to a learner, and replace them with a new snapshot.
 
 use super::Oracles;
 use crate::durability::DAMAGED;
@@ -15,19 +16,19 @@ use zk_types::SnapshotId;
 #[derive(Clone, Default)]
 pub(super) struct Scrub {
     /// Whether a file of its disk was ever corrupted, or could not be read.
-    pub(super) has_cause: bool,
+    pub(super) had_disk_fault: bool,
     has_reported: bool,
-    /// The files that it has reported since its last snapshot, and that snapshot.
+    /// The files reported as corrupt since the last snapshot, each with the newest snapshot at that time.
     reported: Vec<(File, Option<SnapshotId>)>,
 }
 
 impl Scrub {
-    pub(super) fn started(&mut self) {
+    pub(super) fn on_start(&mut self) {
         self.reported.clear();
     }
 }
 
-/// Whether the file ends with the hash of the bytes before.
+/// Whether a snapshot's trailing checksum is correct.
 fn is_intact(disk: &SimDisk, snapshot: &File) -> bool {
     let parts = disk
         .durable_file(snapshot)
@@ -37,7 +38,7 @@ fn is_intact(disk: &SimDisk, snapshot: &File) -> bool {
 
 impl Oracles {
     pub fn scrub_read_failed(&mut self, server: usize) {
-        self.scrubs[server].has_cause = true;
+        self.scrubs[server].had_disk_fault = true;
     }
 
     pub(crate) fn check_scrub_notice(
@@ -50,9 +51,9 @@ impl Oracles {
         if let Notice::SnapshotTaken { .. } | Notice::FilesSetAside = notice {
             scrub.reported.clear();
         } else if let Notice::FileCorrupt(file) = notice {
-            if !scrub.has_cause {
-                let seen = format!("{} reports {}", server_name(server), file.name);
-                return Err(Rule::AccurateScrub.violated(seen).server(server));
+            if !scrub.had_disk_fault {
+                let what = format!("reports {}", file.name);
+                return Err(Rule::AccurateScrub.violated_by(server, &what));
             }
             scrub
                 .reported
@@ -63,7 +64,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// Checks a disk operation that a server requests.
+    /// Checks that only the scrub reads a snapshot that was reported as corrupt.
     pub fn check_snapshot_read(
         &self,
         server: usize,
@@ -75,7 +76,7 @@ impl Oracles {
         };
         let scrub = &self.scrubs[server];
         if task.is_scrub() {
-            if scrub.has_cause {
+            if scrub.had_disk_fault {
                 Rule::AccurateScrub.excused(DAMAGED);
             } else {
                 Rule::AccurateScrub.checked();
@@ -89,20 +90,20 @@ impl Oracles {
             && is_snapshot(&file.name)
             && !is_intact(disk, file)
         {
-            let seen = format!("{} reads {} for a learner", server_name(server), file.name);
-            return Err(Rule::Quarantine.violated(seen).server(server));
+            let what = format!("reads {} for a learner", file.name);
+            return Err(Rule::Quarantine.violated_by(server, &what));
         }
         Ok(())
     }
 
-    /// Which server of a run with scrubbing still needs a new snapshot.
+    /// Describes the first server that has yet to replace a corrupt file with a new snapshot.
     pub fn unrepaired<S: Server>(&self, hosts: &[S]) -> Option<String> {
-        let needs_one = |(host, scrub): (&S, &Scrub)| {
+        let needs_snapshot = |(host, scrub): (&S, &Scrub)| {
             let newest = host.observe().and_then(|observed| observed.newest_snapshot);
             let is_corrupt = |id| !is_intact(host.disk(), &wal::snapshot_file(id));
             newest.is_some_and(is_corrupt) || scrub.reported.iter().any(|(_, then)| *then == newest)
         };
-        let server = hosts.iter().zip(&self.scrubs).position(needs_one)?;
+        let server = hosts.iter().zip(&self.scrubs).position(needs_snapshot)?;
         Some(format!("{} needs a corrupt file", server_name(server)))
     }
 }

@@ -1,4 +1,4 @@
-//! Snapshots are taken as often, and kept as long, as the configuration says.
+//! Checks that servers take snapshots at the configured interval, and keep the configured number of them.
 
 use super::Oracles;
 use crate::durability::DAMAGED;
@@ -7,34 +7,23 @@ use crate::observation::{Notice, Observation, Server};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::server_name;
-use sim_script::settings::Settings;
 use zk_types::Zxid;
 
-#[derive(Clone)]
-pub(super) struct Retention {
-    /// By server: its last snapshot, and how many it has taken in its present role. A role may start with a leader's
-    /// snapshot, which replaces all others.
-    taken: Vec<(Option<Zxid>, usize)>,
-}
-
-impl Retention {
-    pub(super) fn new(settings: &Settings) -> Self {
-        Retention {
-            taken: vec![(None, 0); settings.servers],
-        }
-    }
-
-    pub(super) fn reset(&mut self, server: usize) {
-        self.taken[server] = (None, 0);
-    }
+/// The snapshots that one server has taken in its current role. The count restarts with each role, because a snapshot
+/// from the leader replaces all others.
+#[derive(Clone, Default)]
+pub(super) struct SnapshotsTaken {
+    last: Option<Zxid>,
+    count: usize,
 }
 
 impl Oracles {
-    /// A server that runs out of space deletes its older snapshots.
+    /// Restarts the count, because a server that runs out of space deletes its older snapshots.
     pub fn on_out_of_space(&mut self, server: usize) {
-        self.retention.reset(server);
+        self.snapshots_taken[server] = SnapshotsTaken::default();
     }
 
+    /// After each new snapshot, checks that the server has kept all that it took, up to the configured number.
     pub(super) fn check_retention(
         &mut self,
         server: usize,
@@ -42,39 +31,31 @@ impl Oracles {
         notice: Notice<'_>,
     ) -> Result<(), Violation> {
         if let Notice::Role { .. } | Notice::FileCorrupt(_) | Notice::FilesSetAside = notice {
-            self.retention.reset(server);
+            self.snapshots_taken[server] = SnapshotsTaken::default();
         }
         let Notice::SnapshotTaken { has_space_limit } = notice else {
             return Ok(());
         };
         let limit = self.links(server).limits.snapshots_kept;
         let newest = observed.newest_snapshot.map(|id| id.zxid);
-        let (last, taken) = &mut self.retention.taken[server];
+        let SnapshotsTaken { last, count } = &mut self.snapshots_taken[server];
         if *last == newest || observed.zab.phase != zab_core::Phase::Broadcast {
             return Ok(());
         }
-        (*last, *taken) = (newest, *taken + 1);
-        let (kept, due) = (
-            self.durability.disk(server).image.snapshot_count(),
-            limit.min(*taken),
-        );
-        if kept < due && has_space_limit {
+        *last = newest;
+        *count += 1;
+        let disk = self.durability.disk(server);
+        let kept = disk.image.snapshot_count();
+        let kept_min = limit.min(*count);
+        if kept < kept_min && has_space_limit {
             Rule::SnapshotRetention.excused("because this server's volume is small, or was filled");
             return Ok(());
         }
-        if !self
-            .durability
-            .disk(server)
-            .can_verify(Rule::SnapshotRetention)
-            || (due..=limit).contains(&kept)
-        {
+        if !disk.can_verify(Rule::SnapshotRetention) || (kept_min..=limit).contains(&kept) {
             return Ok(());
         }
-        let seen = format!(
-            "{} keeps {kept} snapshots after taking {taken}, and should keep {limit}",
-            server_name(server)
-        );
-        Err(Rule::SnapshotRetention.violated(seen).server(server))
+        let what = format!("keeps {kept} snapshots after taking {count}, and should keep {limit}");
+        Err(Rule::SnapshotRetention.violated_by(server, &what))
     }
 
     /// Checks a server that has been idle long enough to finish its snapshots.
@@ -99,11 +80,13 @@ impl Oracles {
             );
             return Err(Rule::SnapshotRetention.violated(seen).server(server));
         }
-        let by_size = observed
+        let interval_for_tree_size = observed
             .tree
             .node_count()
             .checked_div(limits.snapshot_nodes_per_txn);
-        let interval = limits.snapshot_txns.max(by_size.unwrap_or(0));
+        let interval = limits
+            .snapshot_txns
+            .max(interval_for_tree_size.unwrap_or(0));
         if self.ledger.entries().len() > interval {
             Rule::SnapshotInterval.checked();
         }

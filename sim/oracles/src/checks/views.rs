@@ -1,4 +1,4 @@
-//! The console: each server's view of the ensemble, and evictions.
+//! Checks the admin console: the ensemble status (*view*) that each server shows, and the eviction of sessions.
 
 use crate::collections::SortedMap;
 use crate::observation::Server;
@@ -11,13 +11,13 @@ use sim_script::names::server_name;
 use zab_core::Role;
 use zk_types::SessionId;
 
-/// A view names only the true leader of its server's epoch, and without a leader it vouches for nobody.
+/// A view may name only the true leader of its epoch. Without a leader, it must show all other roles as unknown.
 pub fn check_view(
     view: &EnsembleView,
     role: Role,
     terms: &SortedMap<u32, Term>,
 ) -> Result<(), Violation> {
-    let is_honest = match role {
+    let is_truthful = match role {
         Role::Leading { epoch } | Role::Following { epoch, .. } => {
             let leader = terms.get(&epoch.0).map(|term| term.server);
             let leading = view
@@ -37,7 +37,7 @@ pub fn check_view(
         }
     };
     Rule::TruthfulView.checked();
-    if is_honest {
+    if is_truthful {
         return Ok(());
     }
     Err(Rule::TruthfulView
@@ -53,20 +53,20 @@ pub fn check_complete_views(
 ) -> Result<(), Violation> {
     for view in hosts.iter().filter_map(Server::view) {
         let is_right = |member: &MemberView| {
-            let own = hosts[index_of(member.id)]
+            let actual = hosts[index_of(member.id)]
                 .observe()
                 .expect("all servers run");
-            let role = match (own.zab.role, member.voter) {
-                (Role::Leading { .. }, _) if own.members.is_empty() => MemberRole::Standalone,
+            let role = match (actual.zab.role, member.voter) {
+                (Role::Leading { .. }, _) if actual.members.is_empty() => MemberRole::Standalone,
                 (Role::Leading { .. }, _) => MemberRole::Leader,
                 (_, true) => MemberRole::Follower,
                 (_, false) => MemberRole::Observer,
             };
             let znodes = member.status.as_ref().map(|status| status.znodes);
             let figures = (
-                Some(own.applied),
+                Some(actual.applied),
                 Some(0),
-                Some(own.tree.node_count() as u64),
+                Some(actual.tree.node_count() as u64),
             );
             match all_share {
                 true if with_figures => {
@@ -86,14 +86,14 @@ pub fn check_complete_views(
     Ok(())
 }
 
-/// A session is over when its eviction succeeds.
+/// Checks that a session is closed by the time its eviction reports success.
 pub fn check_evicted(server: usize, session: SessionId, is_open: bool) -> Result<(), Violation> {
     Rule::Eviction.checked();
     if !is_open {
         return Ok(());
     }
-    let seen = format!("{} still has session {session}", server_name(server));
-    Err(Rule::Eviction.violated(seen).server(server))
+    let what = format!("still has session {session}");
+    Err(Rule::Eviction.violated_by(server, &what))
 }
 
 fn describe(view: &EnsembleView) -> String {

@@ -1,4 +1,4 @@
-//! The committed records, from the first sign of a commit, compared with the disks.
+//! Tracks each record from the first evidence that it is committed, and checks that enough disks hold it.
 
 use super::Durability;
 use crate::collections::SortedMap;
@@ -90,12 +90,8 @@ impl Durability {
         }
         Rule::Integrity.checked();
         let Some(chain) = self.chains.get(zxid) else {
-            let seen = format!(
-                "{} commits {}, which was never proposed",
-                server_name(server),
-                zxid_name(zxid)
-            );
-            return Err(Rule::Integrity.violated(seen).server(server).at(zxid));
+            let what = format!("commits {}, which was never proposed", zxid_name(zxid));
+            return Err(Rule::Integrity.violated_by(server, &what).at(zxid));
         };
         let point = (zxid, chain);
         self.commits.by_epoch.insert(epoch, point);
@@ -126,15 +122,13 @@ impl Durability {
         if version == 0 || rule.votes(server) {
             return Ok(());
         }
-        let seen = format!(
-            "{} commits {}, and has no vote since {}",
-            server_name(server),
+        let what = format!(
+            "commits {}, and has no vote since {}",
             zxid_name(zxid),
             zxid_name(version)
         );
         Err(Rule::RemovedLeader
-            .violated(seen)
-            .server(server)
+            .violated_by(server, &what)
             .at(zxid)
             .at(version))
     }
@@ -167,15 +161,12 @@ impl Durability {
             return Ok(());
         }
         let (known, image) = (self.quorums.known(server), &self.images[server]);
-        let committed = zab.committed.0.max(self.stated[server]);
+        let committed = zab.committed.0.max(self.logged_commit[server]);
         let written = self.quorums.derive(server, image, committed);
         Rule::LoggedMembership.checked();
         if known != written {
-            let seen = format!(
-                "{} uses the members of {known}, and its log names those of {written}",
-                server_name(server)
-            );
-            return Err(Rule::LoggedMembership.violated(seen).server(server));
+            let what = format!("uses the members of {known}, and its log names those of {written}");
+            return Err(Rule::LoggedMembership.violated_by(server, &what));
         }
         let open = self.quorums.changes(image, image.committed(), image.last());
         if !open.is_empty() {
@@ -199,12 +190,11 @@ impl Durability {
         if zxid >= marker || zxid <= self.committed_before(epoch) {
             return Ok(());
         }
-        let seen = format!(
-            "{} commits {} in epoch {epoch}, and its marker is not committed",
-            server_name(server),
+        let what = format!(
+            "commits {} in epoch {epoch}, and its marker is not committed",
             zxid_name(zxid)
         );
-        Err(Rule::EpochMarker.violated(seen).server(server).at(zxid))
+        Err(Rule::EpochMarker.violated_by(server, &what).at(zxid))
     }
 
     /// A damaged disk may have held the record when its server acknowledged it.
@@ -242,15 +232,13 @@ impl Durability {
             return Ok(());
         };
         let last = self.images[leader].last();
-        let seen = format!(
-            "{} could be elected with {} as its last record, without {}",
-            server_name(leader),
+        let what = format!(
+            "could be elected with {} as its last record, without {}",
             zxid_name(last),
             zxid_name(point.0)
         );
         Err(Rule::CommitSurvival
-            .violated(seen)
-            .server(leader)
+            .violated_by(leader, &what)
             .at(point.0)
             .at(last))
     }
@@ -260,8 +248,8 @@ impl Durability {
         let last = self.images[leader].last();
         let supporters = self.servers_where(|server| self.images[server].last() <= last);
         let rules = self.quorums.rules_by(leader, &self.images[leader]);
-        let members = supporters & self.standing(VoterState::Member);
-        let fresh = supporters & self.standing(VoterState::Fresh);
+        let members = supporters & self.servers_in_state(VoterState::Member);
+        let fresh = supporters & self.servers_in_state(VoterState::Fresh);
         let is_elected = members & bit(leader) != 0
             && rules.iter().any(|rule| rule.votes(leader))
             && all_agree(&rules, members);
@@ -302,15 +290,13 @@ impl Durability {
         if !self.disk(server).can_verify(Rule::LeaderCompleteness) || self.holds(server, point) {
             return Ok(());
         }
-        let seen = format!(
-            "{} leads epoch {} without {}",
-            server_name(server),
+        let what = format!(
+            "leads epoch {} without {}",
             marker >> 32,
             zxid_name(point.0)
         );
         Err(Rule::LeaderCompleteness
-            .violated(seen)
-            .server(server)
+            .violated_by(server, &what)
             .at(point.0))
     }
 

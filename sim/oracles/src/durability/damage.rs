@@ -1,4 +1,5 @@
-//! Which damage recovery must detect, and whether the ensemble can tolerate it.
+//! Determines which disk damage recovery must detect, and whether the ensemble can tolerate it. Part of a log is
+//! *proven* if later data on the disk shows that it was durable, so that its loss cannot pass for a torn write.
 
 use super::Durability;
 use crate::evidence::DurableDisk;
@@ -30,7 +31,7 @@ impl Durability {
         disk: &impl DurableDisk,
     ) -> Result<bool, Violation> {
         self.check_disk(server, disk)?;
-        let is_damaged = self.is_corrupt(server) || self.lost[server] || self.forgot[server];
+        let is_damaged = self.is_corrupt(server) || self.lost[server] || self.lost_promise[server];
         Ok(self.is_member(server) && self.images[server].promise_is_whole && !is_damaged)
     }
 

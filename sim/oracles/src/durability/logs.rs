@@ -112,14 +112,13 @@ impl Durability {
         if image.proven() >= durable || durable <= image.base.0 {
             return Ok(());
         }
-        let seen = format!(
-            "{} wrote {} when its disk held {}, and the log states only {} as durable",
-            server_name(server),
+        let what = format!(
+            "wrote {} when its disk held {}, and the log states only {} as durable",
             zxid_name(*first),
             zxid_name(durable),
             zxid_name(image.proven())
         );
-        Err(Rule::NoUnderclaim.violated(seen).server(server).at(*first))
+        Err(Rule::NoUnderclaim.violated_by(server, &what).at(*first))
     }
 
     /// A snapshot that a log begins with is of committed state, and of the right history.
@@ -129,16 +128,12 @@ impl Durability {
         if is_committed && self.chains.get(zxid).is_none_or(|known| known == chain) {
             return Ok(());
         }
-        let seen = format!(
-            "{} has a snapshot of {}, and {} is committed",
-            server_name(server),
+        let what = format!(
+            "has a snapshot of {}, and {} is committed",
             zxid_name(zxid),
             zxid_name(self.last_committed())
         );
-        Err(Rule::CommittedSnapshot
-            .violated(seen)
-            .server(server)
-            .at(zxid))
+        Err(Rule::CommittedSnapshot.violated_by(server, &what).at(zxid))
     }
 
     /// The newest snapshot may be corrupt, and an older one is useful only with all later records.
@@ -146,12 +141,11 @@ impl Durability {
         let Some(zxid) = change.left else {
             return Ok(());
         };
-        let seen = format!(
-            "{} keeps a snapshot of {}, and its log begins after it",
-            server_name(server),
+        let what = format!(
+            "keeps a snapshot of {}, and its log begins after it",
             zxid_name(zxid)
         );
-        Err(Rule::LogRetention.violated(seen).server(server).at(zxid))
+        Err(Rule::LogRetention.violated_by(server, &what).at(zxid))
     }
 
     /// From its announcement to the end of its term a leader's history only grows.
@@ -162,15 +156,8 @@ impl Durability {
         let Some((zxid, _)) = removed.first().filter(|_| self.logs[server].leads) else {
             return Ok(());
         };
-        let seen = format!(
-            "{} leads and truncated {}",
-            server_name(server),
-            zxid_name(*zxid)
-        );
-        Err(Rule::LeaderAppendOnly
-            .violated(seen)
-            .server(server)
-            .at(*zxid))
+        let what = format!("leads and truncated {}", zxid_name(*zxid));
+        Err(Rule::LeaderAppendOnly.violated_by(server, &what).at(*zxid))
     }
 
     fn check_removed_records(&self, server: usize, removed: &[LogPoint]) -> Result<(), Violation> {
@@ -181,12 +168,11 @@ impl Durability {
         let Some((zxid, _)) = unordered else {
             return Ok(());
         };
-        let seen = format!(
-            "{} held {} durably, and no leader ordered its truncation",
-            server_name(server),
+        let what = format!(
+            "held {} durably, and no leader ordered its truncation",
             zxid_name(*zxid)
         );
-        Err(Rule::LogDurability.violated(seen).server(server).at(*zxid))
+        Err(Rule::LogDurability.violated_by(server, &what).at(*zxid))
     }
 
     fn check_added_records(&self, server: usize, added: &[LogPoint]) -> Result<(), Violation> {
@@ -197,15 +183,11 @@ impl Durability {
         let Some((zxid, _)) = added.iter().find(|(zxid, _)| removed.contains(zxid)) else {
             return Ok(());
         };
-        let seen = format!(
-            "{} holds {} again, which was truncated and not sent again",
-            server_name(server),
+        let what = format!(
+            "holds {} again, which was truncated and not sent again",
             zxid_name(*zxid)
         );
-        Err(Rule::TruncationIsFinal
-            .violated(seen)
-            .server(server)
-            .at(*zxid))
+        Err(Rule::TruncationIsFinal.violated_by(server, &what).at(*zxid))
     }
 
     /// A leader sends a server a record.
@@ -216,8 +198,8 @@ impl Durability {
     /// A leader orders a server to keep `last` as its last record at most; 0 for a snapshot, which
     /// replaces the log.
     pub(crate) fn allow_truncation(&mut self, server: usize, last: u64) {
-        if let Some(provable) = &mut self.provable[server] {
-            *provable = last.min(*provable);
+        if let Some(detectable_upto) = &mut self.detectable_upto[server] {
+            *detectable_upto = last.min(*detectable_upto);
         }
         let keeps = &mut self.logs[server].keeps;
         *keeps = Some(keeps.map_or(last, |keeps| keeps.min(last)));
@@ -228,13 +210,13 @@ impl Durability {
         self.logs[server].keeps = None;
         self.refilling &= !bit(server);
         // The leader's history may end before records that were lost to corruption.
-        if let Some(provable) = &mut self.provable[server] {
-            *provable = self.images[server].last().min(*provable);
+        if let Some(detectable_upto) = &mut self.detectable_upto[server] {
+            *detectable_upto = self.images[server].last().min(*detectable_upto);
         }
     }
 
     /// A server announces itself as the leader, or leads no more.
-    pub(crate) fn leads(&mut self, server: usize, leads: bool) {
+    pub(crate) fn set_leading(&mut self, server: usize, leads: bool) {
         self.logs[server].leads = leads;
     }
 
@@ -259,8 +241,8 @@ impl Durability {
         let (was_applied, was_committed) = (rules.applied, rules.committed);
         (rules.applied, rules.committed) = (applied, zab.committed.0);
         let violation = |rule: Rule, seen: String, zxid| {
-            let seen = format!("{} {seen}", server_name(server));
-            Err(rule.violated(seen).server(server).at(zxid))
+            let what = format!("{seen}");
+            Err(rule.violated_by(server, &what).at(zxid))
         };
         Rule::CommitPoint.checked();
         if applied < was_applied || zab.committed.0 < was_committed {

@@ -1,13 +1,14 @@
-//! The promise on a disk: how it may change, and what it must cover.
+//! Checks the *promise* on each disk: the highest epoch that the server has accepted (`acceptedEpoch`). An *amnesiac*
+//! server knows that it has lost its promise, and is exempt.
 
 use super::Durability;
 use crate::image::{DurablePromise, VoterState};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_script::names::{server_name, zxid_name};
+use sim_script::names::zxid_name;
 
 impl Durability {
-    pub(super) fn promise_changed(
+    pub(super) fn check_promise_change(
         &mut self,
         server: usize,
         before: Option<DurablePromise>,
@@ -36,12 +37,11 @@ impl Durability {
         let (storage, accepted) = self.promised[server];
         let remembers = promise.standing != VoterState::Amnesiac;
         if storage == storage_id && promise.accepted < accepted && remembers {
-            let seen = format!(
-                "{} had promised epoch {accepted} and remembers {}",
-                server_name(server),
+            let what = format!(
+                "had promised epoch {accepted} and remembers {}",
                 promise.accepted
             );
-            return Err(Rule::PromiseKept.violated(seen).server(server));
+            return Err(Rule::PromiseKept.violated_by(server, &what));
         }
         let highest = if storage == storage_id {
             accepted.max(promise.accepted)
@@ -52,7 +52,7 @@ impl Durability {
         Ok(())
     }
 
-    /// No record is of an epoch above the promise. Epochs rise along a log, so the last record is enough.
+    /// No record may have a later epoch than the promise. Epochs rise along a log, so only the last record is checked.
     pub(super) fn check_epoch_promised(
         &self,
         server: usize,
@@ -64,13 +64,12 @@ impl Durability {
             && self.disk(server).can_verify(Rule::EpochPromised)
             && last >> 32 > u64::from(promise.accepted)
         {
-            let seen = format!(
-                "{} holds {} and promised {}",
-                server_name(server),
+            let what = format!(
+                "holds {} and promised {}",
                 zxid_name(last),
                 promise.accepted
             );
-            return Err(Rule::EpochPromised.violated(seen).server(server).at(last));
+            return Err(Rule::EpochPromised.violated_by(server, &what).at(last));
         }
         Ok(())
     }

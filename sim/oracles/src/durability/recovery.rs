@@ -1,4 +1,5 @@
-//! Recovery finds exactly what is on the disk, and distinguishes damage from the results of a crash.
+//! Checks that a starting server recovers exactly what is on its disk, and tells damage from the effects of a crash.
+//! Its *promise* is its `acceptedEpoch`; its *standing* records whether it has lost log records or that promise.
 
 use super::{DAMAGED, Damage, Durability, Expected, promise_of};
 use crate::evidence::DurableDisk;
@@ -22,7 +23,7 @@ impl Durability {
         self.on_start(server, 0);
         self.recovered &= !bit(server);
         self.emptying &= !bit(server);
-        self.stated[server] = 0;
+        self.logged_commit[server] = 0;
         self.check_disk(server, disk)?;
         let mut image = Image::default();
         let _change = image.refresh(cached);
@@ -46,7 +47,7 @@ impl Durability {
         self.on_start(server, zab.delivered.0);
         self.recovered |= bit(server);
         let name = server_name(server);
-        if std::mem::take(&mut self.forgot[server]) {
+        if std::mem::take(&mut self.lost_promise[server]) {
             self.check_amnesia_detected(server, zab)?;
         }
         if self.damage[server] == Damage::Hidden {
@@ -119,17 +120,18 @@ impl Durability {
         if zab.standing == Standing::Amnesiac {
             return Ok(());
         }
-        let seen = format!(
-            "{} lost its promise, and starts as {}",
-            server_name(server),
+        let what = format!(
+            "lost its promise, and starts as {}",
             promise_of(zab).standing
         );
-        Err(Rule::AmnesiaDetected.violated(seen).server(server))
+        Err(Rule::AmnesiaDetected.violated_by(server, &what))
     }
 
     /// A corrupt record is not a torn write if a later record states that it was durable.
     fn check_corruption_detected(&mut self, server: usize, zab: &Summary) -> Result<(), Violation> {
-        let Some(provable) = self.provable[server].filter(|provable| zab.last.0 < *provable) else {
+        let Some(detectable_upto) =
+            self.detectable_upto[server].filter(|detectable_upto| zab.last.0 < *detectable_upto)
+        else {
             return Ok(());
         };
         match zab.standing {
@@ -138,17 +140,15 @@ impl Durability {
                 Ok(())
             }
             Standing::Fresh | Standing::Member => {
-                let seen = format!(
-                    "{} recovered {:?} as {}, and {} had been durable",
-                    server_name(server),
+                let what = format!(
+                    "recovered {:?} as {}, and {} had been durable",
                     zab.last,
                     promise_of(zab).standing,
-                    zxid_name(provable)
+                    zxid_name(detectable_upto)
                 );
                 Err(Rule::CorruptionDetected
-                    .violated(seen)
-                    .server(server)
-                    .at(provable))
+                    .violated_by(server, &what)
+                    .at(detectable_upto))
             }
         }
     }

@@ -174,7 +174,7 @@ fn a_leader_that_cuts_its_log_is_detected() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
     disks.allow_truncation(0, 0);
-    disks.leads(0, true);
+    disks.set_leading(0, true);
     assert_eq!(short(cut(&mut disks, 0, 0)), "S13 leader append-only");
 }
 

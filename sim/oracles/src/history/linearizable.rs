@@ -1,4 +1,4 @@
-//! Reads in runs that switch on `vivarium.linearizableReads`.
+//! Checks reads under `vivarium.linearizableReads`. A [`Tap`] is the recorded traffic of one client connection.
 
 use crate::history::past::in_order;
 use crate::model::code;
@@ -8,27 +8,27 @@ use crate::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 use std::collections::VecDeque;
 
-/// A read shows a state at least as new as any that a client was shown before the read was sent. H4 checks that the
-/// reply matches the state of its zxid. States before `first` belong to the old ensemble of a migration.
+/// A read's zxid must be at least as high as any that a client had received before the read was sent. Zxids below
+/// `first` belong to the old ensemble of a migration.
 pub(crate) fn reads_are_linearizable(taps: &[Tap], first: u64) -> Result<(), Violation> {
     let mut unanswered = vec![VecDeque::new(); taps.len()];
     // Frames with the same place in the order of events are concurrent.
-    let (mut now, mut shown, mut shown_before) = (0, 0, 0);
-    for (number, place) in in_order(taps) {
+    let (mut now, mut newest_seen, mut seen_earlier) = (0, 0, 0);
+    for (number, index) in in_order(taps) {
         let (tap, unanswered) = (&taps[number], &mut unanswered[number]);
-        let frame = &tap.frames[place];
+        let frame = &tap.frames[index];
         if frame.order != now {
-            (now, shown_before) = (frame.order, shown);
+            (now, seen_earlier) = (frame.order, newest_seen);
         }
         if let Some((_, request)) = frame.what.request() {
-            unanswered.push_back((request, shown_before));
+            unanswered.push_back((request, seen_earlier));
         }
         if let FrameKind::Reply { zxid, error, .. } = frame.what
-            && let Some((request, floor)) = unanswered.pop_front()
+            && let Some((request, seen_when_sent)) = unanswered.pop_front()
             && zxid > 0
         {
             let zxid = zxid.cast_unsigned();
-            shown = shown.max(zxid);
+            newest_seen = newest_seen.max(zxid);
             if !is_read(request) || error == code::THROTTLED {
                 continue;
             }
@@ -38,15 +38,15 @@ pub(crate) fn reads_are_linearizable(taps: &[Tap], first: u64) -> Result<(), Vio
                 continue;
             }
             Rule::LinearizableReads.checked();
-            if zxid < floor {
+            if zxid < seen_when_sent {
                 let seen = format!(
                     "{} showed {}, but a client had seen {} before it was sent",
                     request.words(),
                     zxid_name(zxid),
-                    zxid_name(floor)
+                    zxid_name(seen_when_sent)
                 );
                 let violation = Rule::LinearizableReads.violated(seen).client(tap.client);
-                return Err(violation.server(tap.server).at(zxid).at(floor));
+                return Err(violation.server(tap.server).at(zxid).at(seen_when_sent));
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Ordering rules: for writes, and for the states that a session sees.
+//! Checks the order of writes, and of the states that a session sees, on the recorded client connections (*taps*).
 
 use super::Writes;
 use crate::collections;

@@ -1,4 +1,5 @@
-//! The parts of a log whose loss recovery must detect, because a later record or the manifest states that they were durable.
+//! Finds the parts of a log whose loss recovery must detect, as targets for injected damage. A record is *proven* if a
+//! later record or the manifest states that it was durable, so that its loss cannot pass for a torn write.
 
 use super::{Image, Position, segment};
 use wal::File;
@@ -42,22 +43,23 @@ impl Image {
             .positions
             .iter()
             .take_while(|position| position.zxid <= self.stated_durable());
-        let mut here = proven.filter(|position| segment(position.generation) == *file);
-        here.any(|position| (position.offset..position.offset + position.length).contains(&offset))
+        let mut in_file = proven.filter(|position| segment(position.generation) == *file);
+        in_file
+            .any(|position| (position.offset..position.offset + position.length).contains(&offset))
     }
 
     /// Positions in sectors whose loss recovery must notice. The record that reveals the loss is in another sector.
     pub fn proven_sectors(&self) -> Vec<(File, usize)> {
         let count = self.proven_count();
-        let Some(witness) = self.positions.get(count) else {
+        let Some(revealing_record) = self.positions.get(count) else {
             return Vec::new();
         };
-        let first = witness.offset / SECTOR_BYTES;
-        let is_safe = |position: &&Position| {
+        let first = revealing_record.offset / SECTOR_BYTES;
+        let is_in_other_sector = |position: &&Position| {
             let last = (position.offset + position.length - 1) / SECTOR_BYTES;
-            position.generation != witness.generation || last < first
+            position.generation != revealing_record.generation || last < first
         };
-        let positions = self.positions[..count].iter().filter(is_safe);
+        let positions = self.positions[..count].iter().filter(is_in_other_sector);
         positions
             .map(|position| (segment(position.generation), position.offset))
             .collect()
@@ -79,10 +81,10 @@ impl Image {
     /// The last segment before the segment of the record that would reveal its loss.
     fn inner_segment(&self) -> Option<File> {
         let count = self.proven_count();
-        let witness = self.positions.get(count)?;
+        let revealing_record = self.positions.get(count)?;
         let position = self.positions[..count]
             .iter()
-            .rfind(|position| position.generation != witness.generation)?;
+            .rfind(|position| position.generation != revealing_record.generation)?;
         (position.zxid > self.base.0).then(|| segment(position.generation))
     }
 

@@ -1,4 +1,5 @@
-//! The limits on memory, transfers and retries. Source: `zab.md` §8.2 and §18.
+//! Checks a server's limits on memory, snapshot transfers and connection attempts (`docs/zab.md` §8.2 and §18). The
+//! *backlog* is the records that a learner has not acknowledged; the *window* is the recent log kept in memory.
 
 use super::link::Stage;
 use super::{Link, Links};
@@ -47,16 +48,13 @@ impl Links {
         if !observes(link) {
             return Ok(());
         }
-        self.require(
-            Rule::SnapshotTransfers,
-            others < self.limits.observer_snapshots,
-            || {
-                format!(
-                    "sends {} a snapshot while {others} other observers receive one",
-                    link.name()
-                )
-            },
-        )
+        let has_slot = others < self.limits.observer_snapshots;
+        self.require(Rule::SnapshotTransfers, has_slot, || {
+            format!(
+                "sends {} a snapshot while {others} other observers receive one",
+                link.name()
+            )
+        })
     }
 
     pub(super) fn check_window(&mut self, zab: &Summary) -> Result<(), Violation> {

@@ -1,4 +1,5 @@
-//! A server does at once whatever it can do. Otherwise a later write, a ping or an election would hide the omission.
+//! Checks that a server proposes, acknowledges, commits and pings as soon as it can. This runs after each batch of
+//! events, because a later write, ping or election would hide an omission. A *marker* is an epoch's first record.
 
 use super::link::Stage;
 use super::{Link, Links};
@@ -14,11 +15,8 @@ impl Links {
         zab: &Summary,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        for link in self
-            .links
-            .iter()
-            .filter(|link| link.is_open() && link.stage == Stage::Serving)
-        {
+        let open_links = self.links.iter().filter(|link| link.is_open());
+        for link in open_links.filter(|link| link.stage == Stage::Serving) {
             if !link.is_learner {
                 self.check_replies(link, zab)?;
             } else if self.leads() {
@@ -43,18 +41,16 @@ impl Links {
             known.up_to(next)
         };
         let acked = self.acknowledgers(next, zab, Link::is_open);
-        self.require(
-            Rule::PromptCommit,
-            !quorums.is_quorum(deciding, acked),
-            || {
-                format!(
-                    "has not committed {}, which a quorum has acknowledged",
-                    zxid_name(next)
-                )
-            },
-        )
+        let could_commit = quorums.is_quorum(deciding, acked);
+        self.require(Rule::PromptCommit, !could_commit, || {
+            format!(
+                "has not committed {}, which a quorum has acknowledged",
+                zxid_name(next)
+            )
+        })
     }
 
+    /// After committing a reconfiguration, a leader must append another record, so that the log shows the commit.
     fn check_logged_commit(&self, zab: &Summary, quorums: &QuorumModel) -> Result<(), Violation> {
         let version = quorums.known(self.server).current;
         let may_propose = self.leads()
@@ -80,15 +76,16 @@ impl Links {
         let votes = quorums
             .rule(quorums.known(self.server).current)
             .votes(link.peer);
-        let due = if votes { zab.last.0 } else { zab.committed.0 };
-        let has_records = link.sent >= due || link.unacked_bytes >= self.limits.backlog_bytes;
+        let must_send_upto = if votes { zab.last.0 } else { zab.committed.0 };
+        let has_records =
+            link.sent >= must_send_upto || link.unacked_bytes >= self.limits.backlog_bytes;
         let has_commit = link.committed >= zab.committed.0.min(link.sent);
         self.require(Rule::PromptBroadcast, has_records && has_commit, || {
             format!(
                 "has sent {} records up to {} of {}, and the commit point {} of {}",
                 link.name(),
                 zxid_name(link.sent),
-                zxid_name(due),
+                zxid_name(must_send_upto),
                 zxid_name(link.committed),
                 zxid_name(zab.committed.0)
             )
@@ -96,7 +93,7 @@ impl Links {
     }
 
     fn check_pings(&self, link: &Link) -> Result<(), Violation> {
-        let has_ping = self.now - link.last_ping.time.max(link.stage_since) <= self.round();
+        let has_ping = self.now - link.last_ping.time.max(link.stage_since) <= self.ping_interval();
         let has_heartbeat = self.limits.failover_timeout.is_none_or(|timeout| {
             link.heartbeat_at
                 .is_some_and(|time| self.now - time <= timeout / 4)

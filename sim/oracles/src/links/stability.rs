@@ -1,4 +1,4 @@
-//! No timeout fires early: a server ends a term or closes a link only for a documented cause. Source: `zab.md` §4, §10.
+//! Checks that a leader steps down, or a server closes a quorum link, only for a cause in `docs/zab.md` §4 and §10.
 
 use super::link::{ClosedBy, Stage};
 use super::{Link, Links};
@@ -24,11 +24,12 @@ impl Links {
         let is_dropped = |link: &&Link| {
             link.closed_by == Some(ClosedBy::Server) && link.stage > Stage::Discovery
         };
-        for link in self.links.iter().filter(is_dropped) {
+        let open_links = self.links.iter().filter(|link| link.is_open());
+        for link in open_links.filter(is_dropped) {
             let has_cause = if link.is_learner {
-                !still_serves || self.may_drop(link, zab)
+                !still_serves || self.may_drop_learner(link, zab)
             } else {
-                self.may_leave(link, zab)
+                self.may_leave_leader(link, zab)
             };
             if !has_cause && quorums.has_changed_in_step(self.server) {
                 Rule::StableLink.excused("because the server's members changed in this step");
@@ -51,8 +52,9 @@ impl Links {
         zab: &Summary,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        let is_linked =
-            |link: &Link| link.closed_by != Some(ClosedBy::Peer) && !self.may_drop(link, zab);
+        let is_linked = |link: &Link| {
+            link.closed_by != Some(ClosedBy::Peer) && !self.may_drop_learner(link, zab)
+        };
         let following = self.with_learners(|link| link.counts() && is_linked(link));
         let lacks_quorum = quorums
             .known_in_step(self.server)
@@ -70,6 +72,7 @@ impl Links {
             });
             in_force.is_quorum(!active) && in_force.is_quorum(!active_before)
         });
+        // A learner that has accepted a later epoch cannot join until this leader steps down.
         let ends_lockout =
             !self.locked_out.is_empty() && self.now >= term_since + self.limits.sync_timeout;
         if lacks_quorum {
@@ -95,7 +98,7 @@ impl Links {
         })
     }
 
-    fn may_drop(&self, link: &Link, zab: &Summary) -> bool {
+    fn may_drop_learner(&self, link: &Link, zab: &Summary) -> bool {
         let (init, sync) = (self.limits.init_timeout, self.limits.sync_timeout);
         let is_slow = if link.is_synchronised() {
             link.unacked
@@ -107,6 +110,7 @@ impl Links {
         let is_replaced = self
             .learners()
             .any(|other| other.peer == link.peer && other.conn != link.conn);
+        // The learner needs records that the leader no longer has in memory.
         let left_window = link.stage != Stage::Transfer && link.sent < zab.window_start.0;
         is_slow
             || is_replaced
@@ -114,7 +118,7 @@ impl Links {
             || self.now - link.message_at > self.silence_limit(link)
     }
 
-    fn may_leave(&self, link: &Link, zab: &Summary) -> bool {
+    fn may_leave_leader(&self, link: &Link, zab: &Summary) -> bool {
         // The timer keeps its length until the next message arrives.
         let limit = if link.stage == Stage::Synchronised {
             self.limits.init_timeout.min(self.limits.sync_timeout)

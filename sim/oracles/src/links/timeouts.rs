@@ -1,4 +1,4 @@
-//! No timeout fires late. Source: `zab.md` §10.
+//! Checks that no server waits for a peer, a quorum or its own disk for longer than `docs/zab.md` §10 allows.
 
 use super::link::Stage;
 use super::{Link, Links};
@@ -26,11 +26,8 @@ impl Links {
         zab: &Summary,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        for link in self
-            .links
-            .iter()
-            .filter(|link| link.is_open() && link.has_epoch)
-        {
+        let open_links = self.links.iter().filter(|link| link.is_open());
+        for link in open_links.filter(|link| link.has_epoch) {
             if !link.is_learner {
                 self.check_silent_leader(link)?;
             } else if zab.phase == Phase::Broadcast {
@@ -77,10 +74,10 @@ impl Links {
 
     fn check_silent_learner(&self, link: &Link) -> Result<(), Violation> {
         // A limit that has just begun to apply is not enforced before the next round.
-        if self.now - link.stage_since.max(self.role_since) <= self.round() {
+        if self.now - link.stage_since.max(self.role_since) <= self.ping_interval() {
             return Ok(());
         }
-        let limit = self.silence_limit(link) + self.round();
+        let limit = self.silence_limit(link) + self.ping_interval();
         self.check_wait(Rule::SilentLearner, link.read_at, limit, || {
             format!("a message from {}", link.name())
         })?;
@@ -114,9 +111,12 @@ impl Links {
             (self.no_joint_quorum_since, sync),
         ] {
             if let Some(since) = since {
-                self.check_wait(Rule::CheckQuorum, since, limit + self.round(), || {
-                    "a quorum of followers".to_owned()
-                })?;
+                self.check_wait(
+                    Rule::CheckQuorum,
+                    since,
+                    limit + self.ping_interval(),
+                    || "a quorum of followers".to_owned(),
+                )?;
             }
         }
         if self.locked_out.is_empty() {
@@ -127,12 +127,13 @@ impl Links {
         })
     }
 
+    /// A leader must step down if its disk stalls for `syncLimit` while the followers commit without it.
     fn check_stalled_disk(&mut self, zab: &Summary) -> Result<(), Violation> {
         self.stall.take_if(|stall| stall.durable != zab.durable);
         if zab.durable == zab.last {
             return Ok(());
         }
-        let (now, round) = (self.now, self.round());
+        let (now, round) = (self.now, self.ping_interval());
         let stall = self.stall.get_or_insert(Stall {
             durable: zab.durable,
             since: now,
@@ -154,7 +155,7 @@ impl Links {
         })
     }
 
-    /// A wait counts as a check once half of its limit has passed.
+    /// Checks that a wait is within `limit`. Waits below half the limit are left out of the rule's statistics.
     fn check_wait(
         &self,
         rule: Rule,
@@ -185,7 +186,7 @@ impl Links {
     }
 
     /// The interval at which a server pings and checks its learners.
-    pub(super) fn round(&self) -> Micros {
+    pub(super) fn ping_interval(&self) -> Micros {
         self.limits.tick / 2
     }
 }

@@ -1,4 +1,4 @@
-//! The transaction and the reply that a write must get in a state.
+//! Predicts the transaction and the reply that a write request must produce in a given state of the model.
 
 use super::{Answer, FIRST, Model, Node, code, fresh, is_valid_path, next_version, quota, split};
 use crate::acl::{Acl, Caller, perms};

@@ -1,4 +1,4 @@
-//! The history of paths: the node at a path, by zxid.
+//! Stores every version of the node at each path, so that the model can be read at any zxid.
 
 use super::Node;
 use crate::collections;

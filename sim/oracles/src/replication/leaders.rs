@@ -1,4 +1,5 @@
-//! Rules for leaders: which server may lead, and when the leader may propose.
+//! Checks which server may announce itself as leader, and when it may propose. A server *promises* an epoch by storing
+//! it as its `acceptedEpoch`. An epoch's *marker* is its first record, with counter 0.
 
 use super::{Sending, name, violation};
 use crate::collections::{SortedMap, SortedSet};
@@ -16,7 +17,7 @@ pub(super) struct Leaders {
     supporters: SortedMap<(usize, u32), SortedSet<usize>>,
     /// The servers that acknowledged NEWLEADER.
     followers: SortedMap<(usize, u32), SortedSet<usize>>,
-    /// By epoch: the server that announced itself as leader, and the number of its start.
+    /// By epoch: the server that announced itself as leader, and how often it had started by then.
     announced: SortedMap<u32, (usize, usize)>,
     /// The last epoch in which each leader was seen to be allowed to propose.
     proposing: SortedMap<usize, u32>,
@@ -30,7 +31,7 @@ impl Leaders {
             .insert(by);
     }
 
-    pub(super) fn acknowledged(&mut self, leader: usize, epoch: Option<u32>, by: usize) {
+    pub(super) fn on_new_leader_ack(&mut self, leader: usize, epoch: Option<u32>, by: usize) {
         if let Some(epoch) = epoch {
             self.followers
                 .entry((leader, epoch))

@@ -200,7 +200,7 @@ fn a_proposal_before_earlier_epochs_are_applied_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     disks.image_mut(0).records.push((E2, 6));
     for follower in [1, 2] {
-        peers.leaders.acknowledged(0, Some(2), follower);
+        peers.leaders.on_new_leader_ack(0, Some(2), follower);
     }
     let link = peers.links.entry(9).or_default();
     (link.epoch, link.sent) = (Some(2), E2);

@@ -1,6 +1,6 @@
 //! One client connection at its server. Only the headers of frames are decoded, so any input is acceptable.
 
-use super::deadlines::Loss;
+use super::deadlines::LeaderLoss;
 use crate::bytes::{Bytes, Malformed};
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -41,7 +41,7 @@ pub(super) struct Connection {
     pub unread: usize,
     pub is_paused: bool,
     /// The leaders lost since the connection was last served.
-    pub losses: Vec<Loss>,
+    pub losses: Vec<LeaderLoss>,
     /// Whether its unanswered requests contributed to exceeding a limit on bytes.
     pub is_over_byte_limit: bool,
     /// Whether it was closed at a time when its server could not give it a session.
@@ -338,6 +338,6 @@ impl Connection {
             self.ip,
             self.accepted / 1_000
         );
-        super::violation(rule, self.server, &what)
+        rule.violated_by(self.server, &what)
     }
 }

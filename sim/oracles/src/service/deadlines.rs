@@ -1,4 +1,5 @@
-//! What a server must do by the clock: handshake timeouts, held connections and read-only mode.
+//! Checks the time limits on client connections: for handshakes, for entering read-only mode, and for *holding* a
+//! connection, which means keeping it open without replies while the server has no leader.
 
 use super::connection::Connection;
 use super::{ClientPort, Process, RoleChange};
@@ -14,15 +15,14 @@ pub(super) const SLOT_WAIT: Micros = 100_000;
 pub(super) const LEADER_WAIT: Micros = 500_000;
 pub(super) const MIGRATING: &str = "because the connection began while its server followed Apache";
 
-/// A server lost its leader.
 #[derive(Clone, Copy)]
-pub(super) struct Loss {
+pub(super) struct LeaderLoss {
     pub time: Micros,
     pub epoch: u32,
     unconfirmed: Micros,
 }
 
-impl Loss {
+impl LeaderLoss {
     /// For how long a connection with this session timeout may be held.
     pub(super) fn hold_limit(self, timeout: Micros) -> Micros {
         (timeout / 3).min((timeout * 2 / 3).saturating_sub(self.unconfirmed))
@@ -34,7 +34,7 @@ fn read_only_delay(settings: &Settings) -> Micros {
 }
 
 impl Connection {
-    /// The server has sent something.
+    /// Called when the server sends a frame. Without a leader, it must send nothing to a read-write session.
     pub(super) fn check_silence(&self, has_leader: bool) -> Result<(), Violation> {
         if has_leader || self.grant.is_none() || self.is_read_only() {
             return Ok(());
@@ -51,11 +51,11 @@ impl Connection {
 }
 
 impl ClientPort {
-    pub(super) fn lose_leader(&mut self, now: Micros, change: RoleChange) {
+    pub(super) fn on_leader_lost(&mut self, now: Micros, change: RoleChange) {
         self.leaderless_since = now;
         self.expects_leader = true;
         let epoch = u32::try_from(change.applied >> 32).expect("an epoch has 32 bits");
-        let loss = Loss {
+        let loss = LeaderLoss {
             time: now,
             epoch,
             unconfirmed: change.unconfirmed,
@@ -93,7 +93,7 @@ impl ClientPort {
         self.must_serve_readers = self.read_only_since.is_some_and(is_due);
     }
 
-    /// The server has answered a handshake.
+    /// After the reply to a handshake, checks that any read-only session was both requested and allowed.
     pub(super) fn check_read_only(
         &self,
         settings: &Settings,

@@ -1,7 +1,8 @@
-//! Both bounds on a session's expiry. At an idle moment, everything that servers have reported has reached the leader.
+//! Checks that sessions expire neither early nor late. The checks use *idle moments*, when the leader and a quorum have
+//! no work left, so that every report of session activity has reached the leader.
 
 use super::idle::IdleMoment;
-use super::{Process, Service, violation};
+use super::{Process, Service};
 use crate::collections::SortedSet;
 use crate::quorum_model::bit;
 use crate::rule::Rule;
@@ -50,11 +51,8 @@ impl Service {
                 port.clock
                     .has_passed(self.settings.tick / 2, answered, moment.time)
             };
-            for connection in port
-                .open
-                .values()
-                .filter(|it| moment.servers & bit(it.server) != 0)
-            {
+            let connections = port.open.values();
+            for connection in connections.filter(|it| moment.servers & bit(it.server) != 0) {
                 if let Some(exchange) = connection.renewals().find(|it| is_reported(it.answered))
                     && exchange.request.arrived > port.role_since
                     && let Some(id) = connection.session().filter(|id| open.contains(id))
@@ -122,14 +120,12 @@ impl Service {
             if slowest.has_passed(session.longest_timeout + tick, reported_at, now)
                 && slowest.has_passed(term.grace, term.since, now)
             {
-                let (timeout, silence) = (
-                    session.longest_timeout / 1_000,
-                    (now - session.active_at) / 1_000,
-                );
+                let timeout = session.longest_timeout / 1_000;
+                let silence = (now - session.active_at) / 1_000;
                 let what = format!(
                     "leads, and session {id:#x} with a timeout of {timeout} ms is open after {silence} ms of silence"
                 );
-                return Err(violation(Rule::SilentSession, moment.leader, &what));
+                return Err(Rule::SilentSession.violated_by(moment.leader, &what));
             }
         }
         Ok(())
@@ -152,7 +148,7 @@ impl Service {
                     "expired session {id:#x} {waited} ms after {event}, but had to wait {} ms",
                     wait / 1_000
                 );
-                Err(violation(rule, term.server, &what).at(expiry.zxid))
+                Err(rule.violated_by(term.server, &what).at(expiry.zxid))
             };
             let Some(session) = self.sessions.get(&expiry.session) else {
                 continue;

@@ -1,7 +1,7 @@
-//! The limits of `docs/configuration.md` on connections, sessions and requests.
+//! Checks that servers enforce the limits of `docs/configuration.md` on connections, sessions and requests.
 
 use super::connection::{Connection, Request};
-use super::{ClientPort, Clock, Service, violation};
+use super::{ClientPort, Clock, Service};
 use crate::collections::{self, SortedSet};
 use crate::model::code;
 use crate::rule::Rule;
@@ -247,8 +247,7 @@ impl ClientPort {
             Rule::MemoryShare.checked();
         }
         if bytes > share {
-            return Err(violation(
-                Rule::MemoryShare,
+            return Err(Rule::MemoryShare.violated_by(
                 server,
                 &format!("buffers {bytes} bytes of incomplete requests; their share is {share}"),
             ));
@@ -337,8 +336,7 @@ impl Service {
                 Rule::RequestLimit.checked();
                 if used > limit {
                     let time = writes[writes.len() - 1].proposed / 1_000;
-                    return Err(violation(
-                        Rule::RequestLimit,
+                    return Err(Rule::RequestLimit.violated_by(
                         server,
                         &format!(
                             "had {used} {what} in progress at {time} ms; the limit is {limit}"

@@ -1,6 +1,7 @@
-//! The leader deletes emptied containers and expired TTL znodes at its next scan.
+//! Checks that the leader's periodic scan deletes emptied containers and expired TTL znodes. The tree is sampled at
+//! *idle moments*, when the leader and a quorum have no work left.
 
-use super::{Service, violation};
+use super::Service;
 use crate::collections::SortedSet;
 use crate::model::EffectKind;
 use crate::rule::Rule;
@@ -17,15 +18,10 @@ impl Service {
     pub(crate) fn check_reaping(&self, timeline: &Timeline) -> Result<(), Violation> {
         let mut paths = SortedSet::new();
         for moment in &timeline.moments {
-            for effect in moment
-                .effects
-                .iter()
-                .filter(|it| it.kind == EffectKind::Created)
-            {
-                if timeline
-                    .node_at(&effect.path, moment.zxid)
-                    .is_some_and(|node| node.mortality != Mortality::Never)
-                {
+            let effects = moment.effects.iter();
+            for effect in effects.filter(|it| it.kind == EffectKind::Created) {
+                let node = timeline.node_at(&effect.path, moment.zxid);
+                if node.is_some_and(|node| node.mortality != Mortality::Never) {
                     paths.insert(effect.path.as_str());
                 }
             }
@@ -55,9 +51,9 @@ impl Service {
                         "has not deleted {path}, which has been due for {} ms",
                         (moment.time - since) / 1_000
                     );
-                    return Err(
-                        violation(Rule::ContainerDeleted, moment.leader, &what).at(moment.applied)
-                    );
+                    return Err(Rule::ContainerDeleted
+                        .violated_by(moment.leader, &what)
+                        .at(moment.applied));
                 }
             }
         }

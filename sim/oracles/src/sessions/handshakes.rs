@@ -1,4 +1,4 @@
-//! The answers of servers to clients that open or resume a session.
+//! Checks the replies to connect requests. A [`Tap`] is the recorded traffic of one client connection.
 
 use crate::collections::SortedMap;
 use crate::rule::Rule;
@@ -12,25 +12,27 @@ use std::ops::RangeInclusive;
 /// A connect request and its reply.
 struct Handshake<'t> {
     tap: &'t Tap,
-    asked_at: Micros,
+    requested_at: Micros,
     session: i64,
     password: u64,
-    wanted_ms: i32,
+    requested_ms: i32,
     answered_at: Micros,
-    granted: (i64, i32),
+    /// 0 if the server rejected the request.
+    granted_session: i64,
+    granted_ms: i32,
 }
 
 fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
     taps.iter().filter_map(|tap| {
-        let [asked, answered, ..] = tap.frames.as_slice() else {
+        let [request, reply, ..] = tap.frames.as_slice() else {
             return None;
         };
         let FrameKind::Connect {
             session,
             password,
-            timeout_ms: wanted_ms,
+            timeout_ms: requested_ms,
             ..
-        } = asked.what
+        } = request.what
         else {
             return None;
         };
@@ -38,18 +40,19 @@ fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
             session: granted,
             timeout_ms,
             ..
-        } = answered.what
+        } = reply.what
         else {
             return None;
         };
         Some(Handshake {
             tap,
-            asked_at: asked.time,
+            requested_at: request.time,
             session,
             password,
-            wanted_ms,
-            answered_at: answered.time,
-            granted: (granted, timeout_ms),
+            requested_ms,
+            answered_at: reply.time,
+            granted_session: granted,
+            granted_ms: timeout_ms,
         })
     })
 }
@@ -58,7 +61,7 @@ fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
 pub(crate) fn check_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Result<(), Violation> {
     let passwords = passwords(taps);
     for handshake in handshakes(taps) {
-        let (session, timeout_ms) = handshake.granted;
+        let (session, timeout_ms) = (handshake.granted_session, handshake.granted_ms);
         if passwords
             .get(&handshake.session)
             .is_some_and(|right| handshake.session != 0 && *right != handshake.password)
@@ -69,14 +72,14 @@ pub(crate) fn check_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Res
             continue;
         }
         let name = server_name(handshake.tap.server);
-        let right_ms = handshake
-            .wanted_ms
+        let expected_ms = handshake
+            .requested_ms
             .clamp(*bounds_ms.start(), *bounds_ms.end());
         Rule::SessionTimeout.checked();
-        if timeout_ms != right_ms {
+        if timeout_ms != expected_ms {
             let seen = format!(
                 "{name} granted {timeout_ms} ms to a client that asked for {}",
-                handshake.wanted_ms
+                handshake.requested_ms
             );
             return handshake.violation(Rule::SessionTimeout, seen);
         }
@@ -99,7 +102,7 @@ pub(crate) fn check_rejections(
     for handshake in handshakes(taps) {
         let session = handshake.session;
         let opened = lifetimes.opened_at(session).and_then(&applied_at);
-        if opened.is_none_or(|time| time > handshake.asked_at)
+        if opened.is_none_or(|time| time > handshake.requested_at)
             || passwords.get(&session) != Some(&handshake.password)
         {
             continue;
@@ -109,7 +112,8 @@ pub(crate) fn check_rejections(
             continue;
         }
         Rule::SessionResumed.checked();
-        if handshake.granted.0 == 0 && !lifetimes.has_ended_by(session, handshake.answered_at) {
+        if handshake.granted_session == 0 && !lifetimes.has_ended_by(session, handshake.answered_at)
+        {
             let seen = format!(
                 "{} rejected session {session:#x}, which is open",
                 server_name(handshake.tap.server)

@@ -1,4 +1,4 @@
-//! When each session was opened and ended according to the log, and the errors that depend on that.
+//! Derives from the log when each session began and ended, and checks replies such as `SessionExpired` against that.
 
 use crate::collections::{SortedMap, SortedSet};
 use crate::history::{Writes, failure};
