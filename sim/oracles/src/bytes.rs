@@ -58,6 +58,7 @@ impl<'a> Bytes<'a> {
         }
     }
 
+    /// A length-prefixed UTF-8 string, borrowed. [`Bytes::text`] returns an owned one.
     pub fn word(&mut self) -> Result<&'a str, Malformed> {
         let bytes = self.buffer()?.ok_or(Malformed)?;
         str::from_utf8(bytes).map_err(|_| Malformed)

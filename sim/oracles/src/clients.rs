@@ -46,13 +46,13 @@ struct Watch {
     path: String,
     kind: Kind,
     /// The zxid at which the watch was set.
-    armed: u64,
+    set_at: u64,
     /// The watch's place in the order of events.
     order: u64,
     fired: Option<Fired>,
-    over: bool,
+    has_ended: bool,
     /// Whether the connection it was set on was replaced before it fired.
-    moved: bool,
+    has_reconnected: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -92,7 +92,7 @@ impl Watches {
 
     pub fn connected(&mut self) {
         for watch in self.watches.values_mut() {
-            watch.moved |= watch.fired.is_none();
+            watch.has_reconnected |= watch.fired.is_none();
         }
     }
 
@@ -102,7 +102,7 @@ impl Watches {
             watch.end();
         }
         for watch in self.watches.values_mut() {
-            watch.over = true;
+            watch.has_ended = true;
         }
     }
 
@@ -150,9 +150,9 @@ impl Watches {
                 },
                 Ok(_),
             ) => (path, Kind::Children),
-            _ => return self.error(record),
+            _ => return self.check_result_source(record),
         };
-        let Some(armed) = record.zxid else {
+        let Some(set_at) = record.zxid else {
             let seen = format!("a read of {path} succeeded without a reply");
             return Err(Rule::FaithfulResult.violated(seen).client(self.client));
         };
@@ -161,11 +161,11 @@ impl Watches {
             Watch {
                 path: absolute(self.chroot, path),
                 kind,
-                armed: armed.0,
+                set_at: set_at.0,
                 order: record.order,
                 fired: None,
-                over: false,
-                moved: false,
+                has_ended: false,
+                has_reconnected: false,
             },
         );
         Ok(())
@@ -188,7 +188,7 @@ impl Watches {
         }
     }
 
-    fn error(&self, record: &Record<'_>) -> Result<(), Violation> {
+    fn check_result_source(&self, record: &Record<'_>) -> Result<(), Violation> {
         let from_server = matches!(
             record.result,
             Ok(_) | Err(ClientError::Server(_) | ClientError::UnknownCode(_))
@@ -237,7 +237,7 @@ impl Watches {
             return violation(Rule::NoSpuriousEvent, seen);
         };
         Rule::NoSpuriousEvent.checked();
-        if watch.over || watch.path != absolute(self.chroot, &event.path) {
+        if watch.has_ended || watch.path != absolute(self.chroot, &event.path) {
             let seen = format!(
                 "an event on {} went to a watch on {}, which does not expect it",
                 event.path, watch.path
@@ -260,7 +260,7 @@ impl Watches {
             watch.end();
         }
         if let Some(watch) = self.watches.get_mut(&ticket) {
-            watch.over = true;
+            watch.has_ended = true;
         }
     }
 
@@ -289,7 +289,7 @@ impl Watches {
             Kind::Data | Kind::Missing => timeline.last.changes_of(&watch.path),
             Kind::Children => timeline.last.changes_below(&watch.path),
         };
-        let since = all.partition_point(|zxid| *zxid <= watch.armed);
+        let since = all.partition_point(|zxid| *zxid <= watch.set_at);
         let mut changes = all[since..].iter().copied();
         let first = changes.next();
         if first.is_some_and(|zxid| timeline.is_hidden(&watch.path, zxid)) {
@@ -305,13 +305,13 @@ impl Watches {
                     "data"
                 },
                 watch.path,
-                zxid_name(watch.armed)
+                zxid_name(watch.set_at)
             );
             let violation = rule.violated(what).client(self.client);
             Err(first.map_or(violation.clone(), |zxid| violation.at(zxid)))
         };
         // While its client was away, a node that did not exist may have come and gone unseen.
-        let may_miss_changes = watch.kind == Kind::Missing && watch.moved;
+        let may_miss_changes = watch.kind == Kind::Missing && watch.has_reconnected;
         match (watch.fired, first) {
             (Some(_), None) => violation(
                 Rule::NoSpuriousEvent,
@@ -321,7 +321,7 @@ impl Watches {
                 let stated = fired.zxid.map(|zxid| zxid.0);
                 // After a gap, the first replayed event can be of a later change; W11 checks those.
                 let right = stated.is_none_or(|zxid| {
-                    zxid == first || (watch.moved && changes.any(|change| change == zxid))
+                    zxid == first || (watch.has_reconnected && changes.any(|change| change == zxid))
                 });
                 if stated.is_some() {
                     Rule::EventOrder.checked();
@@ -351,7 +351,7 @@ impl Watches {
                     None => Ok(()),
                 }
             }
-            (None, Some(first)) if settled && !watch.over => {
+            (None, Some(first)) if settled && !watch.has_ended => {
                 if may_miss_changes && timeline.node_at(&watch.path, last).is_none() {
                     Rule::WatchFires.excused(
                         "because the znode came and went while the client was disconnected",
@@ -360,7 +360,9 @@ impl Watches {
                 }
                 // A reconnected client gets no event for a znode that it may no longer read; W5 checks that.
                 let mut later = timeline.moments.iter().filter(|moment| moment.zxid > first);
-                if watch.moved && later.any(|moment| timeline.is_hidden(&watch.path, moment.zxid)) {
+                if watch.has_reconnected
+                    && later.any(|moment| timeline.is_hidden(&watch.path, moment.zxid))
+                {
                     Rule::WatchFires.excused(UNREADABLE);
                     return Ok(());
                 }

@@ -179,7 +179,7 @@ impl Durability {
     fn expect_detection(&mut self, server: usize, through: Option<u64>) {
         let is_first = !self.is_corrupt(server);
         // A truncation that a leader has ordered may still complete.
-        let kept = self.logs[server].keeps.unwrap_or(u64::MAX);
+        let kept = self.logs[server].may_truncate_to.unwrap_or(u64::MAX);
         self.detectable_upto[server] = through.filter(|_| is_first).map(|zxid| zxid.min(kept));
     }
 
@@ -341,7 +341,7 @@ impl Durability {
             excuse_log_rules();
             self.logs[server] = LogState::unknown();
         } else {
-            self.log_changed(server, &change)?;
+            self.check_log_change(server, &change)?;
         }
         self.check_promise_change(server, before)?;
         self.check_survival()

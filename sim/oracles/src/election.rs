@@ -32,8 +32,8 @@ struct Inbox {
     votes: SortedMap<(u64, usize), Vec<Vote>>,
     /// By sender: its decided vote, or `None` if it is looking again. The latest comes last. Earlier ones are kept
     /// until the step ends, because the server may have acted on them.
-    settled: SortedMap<usize, Vec<Option<(Vote, PeerState)>>>,
-    /// Whether the adversary suggested the server's leader, without an election.
+    decisions: SortedMap<usize, Vec<Option<(Vote, PeerState)>>>,
+    /// Whether the simulator chose the server's leader, without an election.
     was_suggested: bool,
     /// Whether the server belonged to an ensemble after its previous step. It then ignores fresh servers.
     has_joined: bool,
@@ -52,7 +52,6 @@ impl Votes {
         self.inboxes[server] = Inbox::default();
     }
 
-    /// The simulator suggests a leader to this server.
     pub(crate) fn on_leader_suggested(&mut self, server: usize) {
         self.inboxes[server].was_suggested = true;
     }
@@ -79,7 +78,7 @@ impl Votes {
     /// Checks the election that a server's step has ended, if any.
     pub(crate) fn check_step(
         &mut self,
-        was: Option<Role>,
+        previous_role: Option<Role>,
         zab: &Summary,
         links: &Links,
         quorums: &QuorumModel,
@@ -87,7 +86,7 @@ impl Votes {
         let inbox = &mut self.inboxes[index_of(zab.me)];
         let was_suggested = std::mem::take(&mut inbox.was_suggested);
         inbox.votes.retain(|(round, _), _| *round >= zab.round);
-        let has_decided = matches!(was, None | Some(Role::Looking))
+        let has_decided = matches!(previous_role, None | Some(Role::Looking))
             && matches!(
                 zab.role,
                 Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. }
@@ -105,15 +104,15 @@ impl Votes {
 
 impl Inbox {
     fn on_read(&mut self, from: usize, notification: &Notification) {
-        let looks = notification.state == PeerState::Looking;
+        let is_looking = notification.state == PeerState::Looking;
         let counts = notification.standing == VoterState::Member
             || notification.standing == VoterState::Fresh && !self.has_joined;
         let vote = notification.vote.filter(|_| counts);
         let decided = vote
-            .filter(|_| !looks)
+            .filter(|_| !is_looking)
             .map(|vote| (vote, notification.state));
-        if looks || decided.is_some() {
-            self.settled.entry(from).or_default().push(decided);
+        if is_looking || decided.is_some() {
+            self.decisions.entry(from).or_default().push(decided);
         }
         let Some(vote) = vote else {
             return;
@@ -158,7 +157,7 @@ impl Inbox {
             return Err(Rule::ElectionQuorum.violated_by(server, &what));
         }
         let is_followed = self
-            .settled
+            .decisions
             .values()
             .flatten()
             .flatten()
@@ -179,14 +178,14 @@ impl Inbox {
     /// A server that cannot reach a quorum may follow any server that reports that it leads.
     fn reports_leading(&self, vote: Vote) -> bool {
         let notification =
-            |server: usize| self.settled.get(&server).into_iter().flatten().flatten();
+            |server: usize| self.decisions.get(&server).into_iter().flatten().flatten();
         let server = usize::try_from(vote.2).expect("a few servers") - 1;
         notification(server).any(|notification| *notification == (vote, PeerState::Leading))
     }
 
     /// Keeps only the latest notification of each sender.
     fn end_step(&mut self) {
-        for notification in self.settled.values_mut() {
+        for notification in self.decisions.values_mut() {
             notification.drain(..notification.len().saturating_sub(1));
         }
     }

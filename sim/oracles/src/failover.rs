@@ -1,4 +1,5 @@
-//! A silent leader is replaced in time, and only if a quorum has lost it. The evidence is what each server has read.
+//! Checks fast failover, from the messages that each server has read. A follower that misses its leader's heartbeats
+//! must ask the other voters, and must leave the leader if, and only if, a quorum has lost it too.
 
 use crate::collections::SortedMap;
 use crate::image::VoterState;
@@ -15,14 +16,14 @@ pub(crate) struct Failover {
     /// By link: the timeout in its heartbeats, or 0 once that was withdrawn.
     timeouts: SortedMap<ConnNumber, Micros>,
     /// By learner.
-    watches: SortedMap<usize, Watch>,
+    leader_links: SortedMap<usize, LeaderLink>,
     /// By leader: the timeout in its last heartbeat, and how long it has been isolated.
     leaders: SortedMap<usize, (Micros, Intervals)>,
 }
 
 /// A learner's link to its leader.
 #[derive(Clone, Debug)]
-struct Watch {
+struct LeaderLink {
     conn: ConnNumber,
     leader: usize,
     epoch: u32,
@@ -34,6 +35,7 @@ struct Watch {
 struct Silence {
     since: Micros,
     intervals: Intervals,
+    /// Whether the learner has asked the other voters about the leader.
     has_asked: bool,
     /// The members that reported at any time that they lack this leader.
     ever_agreed: Servers,
@@ -49,7 +51,7 @@ struct Intervals {
 }
 
 impl Intervals {
-    fn step(&mut self, now: Micros, timeout: Micros) -> u32 {
+    fn advance(&mut self, now: Micros, timeout: Micros) -> u32 {
         // Clocks may be off by a few percent.
         if now >= self.last + timeout / 4 - timeout / 100 {
             (self.count, self.last) = (self.count + 1, now);
@@ -77,69 +79,71 @@ impl Failover {
 
     /// A learner acknowledges NEWLEADER. It reads all earlier heartbeats before it serves.
     pub(crate) fn follows(&mut self, learner: usize, conn: ConnNumber, leader: usize, epoch: u32) {
-        self.watches.remove(&learner);
+        self.leader_links.remove(&learner);
         if self.timeouts.contains_key(&conn) {
             let silence = Silence::default();
-            let watch = Watch {
+            let link = LeaderLink {
                 conn,
                 leader,
                 epoch,
                 silence,
             };
-            self.watches.insert(learner, watch);
+            self.leader_links.insert(learner, link);
         }
     }
 
-    /// A server reads bytes from a peer.
     pub(crate) fn on_read(&mut self, server: usize, conn: ConnNumber, now: Micros) {
-        if let Some(watch) = self.watches.get_mut(&server).filter(|it| it.conn == conn) {
-            watch.silence = Silence {
+        if let Some(link) = self
+            .leader_links
+            .get_mut(&server)
+            .filter(|it| it.conn == conn)
+        {
+            link.silence = Silence {
                 since: now,
                 ..Silence::default()
             };
         }
     }
 
-    /// A server reads a notification.
     pub(crate) fn on_notification(
         &mut self,
         server: usize,
         from: usize,
         notification: &Notification,
     ) {
-        let Some(watch) = self.watches.get_mut(&server) else {
+        let Some(link) = self.leader_links.get_mut(&server) else {
             return;
         };
-        let silence = &mut watch.silence;
-        let looks = notification.state == PeerState::Looking;
-        let leader = u64::try_from(watch.leader + 1).expect("few servers");
+        let silence = &mut link.silence;
+        let is_looking = notification.state == PeerState::Looking;
+        let leader = u64::try_from(link.leader + 1).expect("few servers");
         match notification.vote {
             // A quorum has established a later epoch.
-            Some((epoch, _, _)) if !looks && epoch > u64::from(watch.epoch) => {
+            Some((epoch, _, _)) if !is_looking && epoch > u64::from(link.epoch) => {
                 silence.ever_agreed = Servers::MAX;
             }
             _ if notification.standing != VoterState::Member => {}
             Some((_, _, theirs)) if theirs != leader => silence.ever_agreed |= bit(from),
-            _ if looks => silence.ever_agreed |= bit(from),
+            _ if is_looking => silence.ever_agreed |= bit(from),
             _ => {}
         }
         silence.agreed &= !bit(from);
-        if silence.has_asked && looks && notification.standing == VoterState::Member {
+        if silence.has_asked && is_looking && notification.standing == VoterState::Member {
             silence.agreed |= bit(from);
         }
     }
 
     /// A server rejects a peer, so the notifications that it has read may not count.
     pub(crate) fn on_peer_rejected(&mut self, server: usize) {
-        if let Some(watch) = self.watches.get_mut(&server) {
-            watch.silence.agreed = 0;
+        if let Some(link) = self.leader_links.get_mut(&server) {
+            link.silence.agreed = 0;
         }
     }
 
     /// A follower reports that it asks the others about its leader.
     pub(crate) fn on_suspicion(&mut self, server: usize) {
-        if let Some(watch) = self.watches.get_mut(&server) {
-            watch.silence.has_asked = true;
+        if let Some(link) = self.leader_links.get_mut(&server) {
+            link.silence.has_asked = true;
         }
     }
 
@@ -151,11 +155,11 @@ impl Failover {
         rules: &[&QuorumRule],
         now: Micros,
     ) -> Result<(), Violation> {
-        let Some(watch) = self.watches.get(&server) else {
+        let Some(link) = self.leader_links.get(&server) else {
             return Ok(());
         };
-        let (timeout, silent) = (self.timeouts[&watch.conn], now - watch.silence.since);
-        let agreed = watch.silence.ever_agreed | if is_member { bit(server) } else { 0 };
+        let (timeout, silent) = (self.timeouts[&link.conn], now - link.silence.since);
+        let agreed = link.silence.ever_agreed | if is_member { bit(server) } else { 0 };
         Rule::PreVote.checked();
         Rule::Failover.checked();
         let may_leave = rules.iter().all(|rule| !rule.votes(server)) || all_agree(rules, agreed);
@@ -165,7 +169,7 @@ impl Failover {
         let seen = format!(
             "{} leaves {} after {} ms of silence, and {} other voters have lost it",
             server_name(server),
-            server_name(watch.leader),
+            server_name(link.leader),
             silent / 1_000,
             (agreed & !bit(server)).count_ones()
         );
@@ -173,7 +177,7 @@ impl Failover {
         Err(rule.violated(seen).server(server))
     }
 
-    /// A running learner has taken a step, and still serves.
+    /// Checks that a learner which still follows is not overdue to ask about its leader, or to leave it.
     pub(crate) fn check_follower(
         &mut self,
         server: usize,
@@ -181,10 +185,10 @@ impl Failover {
         rules: &[&QuorumRule],
         now: Micros,
     ) -> Result<(), Violation> {
-        let Some(watch) = self.watches.get_mut(&server) else {
+        let Some(link) = self.leader_links.get_mut(&server) else {
             return Ok(());
         };
-        let (timeout, silence) = (self.timeouts[&watch.conn], &mut watch.silence);
+        let (timeout, silence) = (self.timeouts[&link.conn], &mut link.silence);
         if timeout == 0 {
             return Ok(());
         }
@@ -194,20 +198,20 @@ impl Failover {
         }
         let why = if silence.has_asked && all_agree(rules, agreed) {
             "a quorum has lost it"
-        } else if !silence.has_asked && silence.intervals.step(now, timeout) > INTERVALS_MAX {
+        } else if !silence.has_asked && silence.intervals.advance(now, timeout) > INTERVALS_MAX {
             "has asked nobody"
         } else {
             return Ok(());
         };
         let what = format!(
             "still follows {} after {} ms of silence, and {why}",
-            server_name(watch.leader),
+            server_name(link.leader),
             (now - silence.since) / 1_000
         );
         Err(Rule::Failover.violated_by(server, &what))
     }
 
-    /// A running leader has taken a step. `silent` gives the other servers from which it has read nothing for so long.
+    /// Checks that an isolated leader steps down. `silent(span)` returns the servers that sent it nothing for `span`.
     pub(crate) fn check_leader(
         &mut self,
         leader: usize,
@@ -223,7 +227,7 @@ impl Failover {
             return Ok(());
         }
         Rule::IsolatedLeader.checked();
-        if isolated.step(now, *timeout) <= ISOLATED_INTERVALS_MAX {
+        if isolated.advance(now, *timeout) <= ISOLATED_INTERVALS_MAX {
             return Ok(());
         }
         let name = server_name(leader);

@@ -9,7 +9,7 @@ pub mod search;
 pub(crate) use self::answers::failure;
 use self::answers::{Stamps, answer_matches};
 use self::past::{
-    Past, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen,
+    SeenZxids, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen,
     writes_keep_their_order,
 };
 use crate::acl::Caller;
@@ -115,7 +115,7 @@ fn check_replies(
     replay: &mut Replay<'_>,
     taps: &[Tap],
 ) -> Result<Result<(), Violation>, Violation> {
-    let mut past = Past::default();
+    let mut past = SeenZxids::default();
     let fresh = |tap| Replies {
         tap,
         waiting: VecDeque::new(),
@@ -128,7 +128,7 @@ fn check_replies(
             replay.reach(zxid.max(0).cast_unsigned())?;
         }
         past.reach(frame.order);
-        if let Err(violation) = all[tap].take(&replay.timeline, place, &mut past) {
+        if let Err(violation) = all[tap].check_frame(&replay.timeline, place, &mut past) {
             return Ok(Err(violation));
         }
     }
@@ -156,11 +156,11 @@ struct Replies<'t> {
 
 impl<'t> Replies<'t> {
     /// Checks the next frame. Replies must keep the order of requests, and match the state at their zxid.
-    fn take(
+    fn check_frame(
         &mut self,
         timeline: &Timeline,
         place: usize,
-        past: &mut Past,
+        past: &mut SeenZxids,
     ) -> Result<(), Violation> {
         match &self.tap.frames[place].what {
             FrameKind::Request { xid, request } => {
@@ -189,9 +189,9 @@ impl<'t> Replies<'t> {
                     return Err(self.violation(Rule::SessionOrder, seen));
                 }
                 past.remember(self.tap, *xid, *zxid);
-                self.reply(timeline, &front, *zxid, *error, body)?;
-                self.real_time(timeline, &front, *zxid, *error, past)?;
-                past.session_time(self.tap, front.request, *zxid)
+                self.check_reply(timeline, &front, *zxid, *error, body)?;
+                self.check_real_time_order(timeline, &front, *zxid, *error, past)?;
+                past.check_session_order(self.tap, front.request, *zxid)
             }
             FrameKind::Connect {
                 last_seen, session, ..
@@ -202,13 +202,13 @@ impl<'t> Replies<'t> {
 
     /// Writes that do not overlap take effect in their order, and a sync sees the writes that were finished before the
     /// sync began.
-    fn real_time(
+    fn check_real_time_order(
         &mut self,
         timeline: &Timeline,
         waiting: &Waiting<'_>,
         stamp: i64,
         error: i32,
-        past: &mut Past,
+        past: &mut SeenZxids,
     ) -> Result<(), Violation> {
         let zxid = stamp.max(0).cast_unsigned();
         let Waiting {
@@ -258,7 +258,7 @@ impl<'t> Replies<'t> {
             .at(self.synced))
     }
 
-    fn reply(
+    fn check_reply(
         &self,
         timeline: &Timeline,
         waiting: &Waiting<'_>,
@@ -306,7 +306,7 @@ impl<'t> Replies<'t> {
             return Err(self.violation(Rule::ReadOnlyMode, seen));
         }
         if let Some(index) = index.filter(|_| request.is_write()) {
-            return self.write(timeline, waiting, index, error, body);
+            return self.check_write(timeline, waiting, index, error, body);
         }
         let reader = Reader {
             timeline,
@@ -369,7 +369,7 @@ impl<'t> Replies<'t> {
     }
 
     /// A write that was answered is in the ledger, with this answer.
-    fn write(
+    fn check_write(
         &self,
         timeline: &Timeline,
         waiting: &Waiting<'_>,
@@ -397,7 +397,7 @@ impl<'t> Replies<'t> {
         };
         if !own {
             if error != 0 || matches!(waiting.request, Request::Multi(_)) {
-                return self.refusal(timeline, waiting, moment.zxid, error, body);
+                return self.check_refusal(timeline, waiting, moment.zxid, error, body);
             }
             return Err(self
                 .violation(Rule::WriteResult, described())
@@ -416,7 +416,7 @@ impl<'t> Replies<'t> {
 
     /// A write that was refused without a transaction: a state between the sending of the write and the zxid of its
     /// answer must refuse the write. Older states do not count.
-    fn refusal(
+    fn check_refusal(
         &self,
         timeline: &Timeline,
         waiting: &Waiting<'_>,

@@ -42,11 +42,11 @@ pub enum Expected {
 }
 
 #[derive(Clone, Debug, Default)]
-enum Exchange {
+enum DigestStage {
     #[default]
     Fresh,
     Challenged,
-    Over,
+    Finished,
 }
 
 /// The authentication of one connection. Requests are named by their index among the connection's frames.
@@ -56,7 +56,7 @@ pub struct Logins {
     /// Earlier callers, each with the first frame that it does not apply to.
     before: Vec<(usize, Caller)>,
     expected: SortedMap<usize, Expected>,
-    exchange: Exchange,
+    exchange: DigestStage,
     /// The nonce of the challenge, once the client has received it.
     nonce: Option<String>,
     is_in_kerberos: bool,
@@ -107,7 +107,7 @@ impl Logins {
         let expected = if let Request::Login(login) = request {
             self.before.push((frame + 1, self.caller.clone()));
             match &**login {
-                Login::Packet { scheme, auth } => self.packet(scheme, auth),
+                Login::Packet { scheme, auth } => self.on_auth_packet(scheme, auth),
                 Login::Sasl(token) => self.sasl(token),
             }
         } else if required.peek().is_some() && !required.any(|it| self.caller.has_scheme(it)) {
@@ -131,7 +131,7 @@ impl Logins {
         }
     }
 
-    fn packet(&mut self, scheme: &str, auth: &[u8]) -> Expected {
+    fn on_auth_packet(&mut self, scheme: &str, auth: &[u8]) -> Expected {
         let is_accepted = match scheme {
             "digest" => {
                 let login = String::from_utf8_lossy(auth);
@@ -161,7 +161,7 @@ impl Logins {
     fn sasl(&mut self, token: &[u8]) -> Expected {
         let policy = self.caller.policy;
         if !policy.has_sasl {
-            return self.overlook_once();
+            return self.tolerate_first_failure();
         }
         let is_in_kerberos = std::mem::take(&mut self.is_in_kerberos);
         let accepted = if policy.has_kerberos && (is_in_kerberos || token.first() == Some(&0x60)) {
@@ -172,7 +172,7 @@ impl Logins {
         match accepted {
             Some(expected) => expected,
             None if policy.required.sasl => Expected::Rejected(code::AUTH_REQUIRED),
-            None if policy.keeps_failed_sasl => self.overlook_once(),
+            None if policy.keeps_failed_sasl => self.tolerate_first_failure(),
             None => Expected::Rejected(code::AUTH_FAILED),
         }
     }
@@ -197,13 +197,13 @@ impl Logins {
     }
 
     fn digest_md5(&mut self, token: &[u8]) -> Option<Expected> {
-        let nonce = match std::mem::replace(&mut self.exchange, Exchange::Over) {
-            Exchange::Fresh => {
-                self.exchange = Exchange::Challenged;
+        let nonce = match std::mem::replace(&mut self.exchange, DigestStage::Finished) {
+            DigestStage::Fresh => {
+                self.exchange = DigestStage::Challenged;
                 return Some(Expected::Challenge);
             }
-            Exchange::Challenged => self.nonce.as_deref()?,
-            Exchange::Over => return None,
+            DigestStage::Challenged => self.nonce.as_deref()?,
+            DigestStage::Finished => return None,
         };
         let (response, hash) = Response::read(token)?;
         let mut users = SASL_USERS.into_iter();
@@ -216,7 +216,7 @@ impl Logins {
         Some(Expected::Token(Some(token.into_bytes())))
     }
 
-    fn overlook_once(&mut self) -> Expected {
+    fn tolerate_first_failure(&mut self) -> Expected {
         if std::mem::replace(&mut self.has_failed, true) {
             Expected::Rejected(code::AUTH_FAILED)
         } else {

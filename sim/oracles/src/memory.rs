@@ -17,10 +17,10 @@ const SESSION_BYTES: usize = 128;
 /// A watch on a path of this length is never among the few that may use the reserve.
 const LONG_PATH_BYTES: usize = 64 << 10;
 
-/// At most what the data of the nodes comes to that servers write by themselves.
+/// An upper bound on the znode data that servers write themselves: the configuration and the quota statistics.
 const SELF_WRITTEN_BYTES_MAX: usize = 768;
 
-/// The data limits of a run's servers. A leader applies its own, or a smaller one that it has heard of.
+/// The range of the servers' data limits. A leader applies its own, or a smaller one that another server reported.
 #[derive(Clone, Copy, Debug)]
 pub struct DataLimits {
     pub smallest: usize,
@@ -40,7 +40,7 @@ impl DataLimits {
         })
     }
 
-    /// A transaction has changed what the tree counts as from `before` to `after`, and the model has applied it.
+    /// Checks a transaction that changed the tree's accounted size from `before` to `after`. The model has applied it.
     pub(crate) fn check_growth(
         self,
         model: &Model,
@@ -52,7 +52,7 @@ impl DataLimits {
         if after > before {
             Rule::MemoryLimit.checked();
         }
-        // A leader takes a session as gone that is being closed a second time.
+        // One session of slack: the leader subtracts a session again if it is closed a second time.
         if after <= before || used <= self.largest + SESSION_BYTES {
             return Ok(());
         }
@@ -92,7 +92,7 @@ impl DataLimits {
     }
 }
 
-/// What the tree counts as after everything through `state`, without data that servers write by themselves.
+/// The tree's accounted size at the zxid `state`, without the data that servers write themselves.
 pub(crate) fn bytes_at(model: &Model, state: u64) -> usize {
     tree_bytes(model.within(String::new(), state))
 }

@@ -9,9 +9,9 @@ use crate::evidence::{FEATURES, KEEPER_FLAGS};
 use crate::model::{CONFIG, Node, code, is_valid_path};
 use crate::query::Query;
 use crate::timeline::Timeline;
-use crate::wire::{Request, stat};
+use crate::wire::{Request, opcode, stat};
 
-/// Who reads, and in which state.
+/// A client that reads the tree as it was at the zxid `stamp`.
 #[derive(Clone, Copy)]
 pub(crate) struct Reader<'t> {
     pub timeline: &'t Timeline,
@@ -20,7 +20,7 @@ pub(crate) struct Reader<'t> {
     pub stamp: u64,
 }
 
-/// The data of a path that announces extensions, and is no node.
+/// The fixed reply to a read of a virtual path that lists the server's extensions.
 pub(crate) fn announcement(request: &Request) -> Option<&'static [u8]> {
     let Request::GetData { path, .. } = request else {
         return None;
@@ -49,7 +49,7 @@ impl<'t> Reader<'t> {
         match self.outcome(request) {
             _ if is_checked_elsewhere => Ok(true),
             Err(code) => Ok(error == code),
-            Ok(()) => Ok(error == 0 && self.shows(request, bytes)?),
+            Ok(()) => Ok(error == 0 && self.body_matches(request, bytes)?),
         }
     }
 
@@ -59,17 +59,17 @@ impl<'t> Reader<'t> {
         match request {
             Request::Exists { path, .. }
             | Request::GetData { path, .. }
-            | Request::GetChildren { path, .. } => self.may(perms::READ, path),
+            | Request::GetChildren { path, .. } => self.check_permission(perms::READ, path),
             Request::AddWatch { path, .. } if !is_valid_path(path) => Err(code::BAD_ARGUMENTS),
             Request::Query(query) => match &**query {
-                Query::Acl { path } => self.may(perms::READ | perms::ADMIN, path),
+                Query::Acl { path } => self.check_permission(perms::READ | perms::ADMIN, path),
                 Query::Descendants { path }
                 | Query::Page { path, .. }
-                | Query::Subtree { path, .. } => self.may(perms::READ, path),
+                | Query::Subtree { path, .. } => self.check_permission(perms::READ, path),
                 Query::Guard(guard) => guard.check(self.node(&guard.path), self.caller),
                 Query::List(list) => self.may_list(list),
                 Query::Many(parts)
-                    if !self.caller.knows_keeper && !parts.iter().all(is_apaches) =>
+                    if !self.caller.knows_keeper && !parts.iter().all(is_supported_by_apache) =>
                 {
                     Err(code::MARSHALLING)
                 }
@@ -87,14 +87,14 @@ impl<'t> Reader<'t> {
         self.node(path).expect("a read of a missing node fails")
     }
 
-    fn may(&self, perms: i32, path: &str) -> Result<(), i32> {
+    fn check_permission(&self, perms: i32, path: &str) -> Result<(), i32> {
         let node = self.node(path).ok_or(code::NO_NODE)?;
         node.allows(perms, self.caller)
     }
 
     /// Checks the body of a read that succeeds.
     #[expect(clippy::wildcard_enum_match_arm, reason = "other reads show nothing")]
-    fn shows(&self, request: &Request, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
+    fn body_matches(&self, request: &Request, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
         Ok(match request {
             Request::Exists { path, .. } => stat(bytes)? == self.existing(path).stat(),
             Request::GetData { path, .. } if path == CONFIG => self.members_are_right(bytes)?,
@@ -109,12 +109,12 @@ impl<'t> Reader<'t> {
                 self.names_are_right(path, bytes)?
                     && (!with_stat || stat(bytes)? == self.existing(path).stat())
             }
-            Request::Query(query) => self.shows_query(query, bytes)?,
+            Request::Query(query) => self.query_body_matches(query, bytes)?,
             _ => true,
         })
     }
 
-    fn shows_query(&self, query: &Query, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
+    fn query_body_matches(&self, query: &Query, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
         Ok(match query {
             Query::Acl { path } => {
                 let node = self.existing(path);
@@ -156,10 +156,19 @@ impl<'t> Reader<'t> {
             let header = (bytes.int()?, bytes.byte()?, bytes.int()?);
             let opcode = result_opcode(part);
             let is_right = match self.outcome(part) {
-                Ok(()) => header == (opcode, 0, 0) && self.shows(part, bytes)?,
+                Ok(()) => header == (opcode, 0, 0) && self.body_matches(part, bytes)?,
                 Err(code) if self.caller.knows_keeper => {
-                    let is_recursive = opcode == 8 && part.is_keeper_only();
-                    header == (if is_recursive { 507 } else { opcode }, 0, code)
+                    let is_recursive = opcode == opcode::GET_CHILDREN && part.is_keeper_only();
+                    header
+                        == (
+                            if is_recursive {
+                                opcode::LIST_RECURSIVE
+                            } else {
+                                opcode
+                            },
+                            0,
+                            code,
+                        )
                 }
                 Err(code) => header == (-1, 0, code) && bytes.int()? == code,
             };
@@ -182,21 +191,23 @@ impl<'t> Reader<'t> {
 }
 
 /// Whether Apache accepts this part in a multi-read.
-fn is_apaches(part: &Request) -> bool {
-    matches!(result_opcode(part), 4 | 8) && !part.is_keeper_only()
+fn is_supported_by_apache(part: &Request) -> bool {
+    matches!(result_opcode(part), opcode::GET_DATA | opcode::GET_CHILDREN) && !part.is_keeper_only()
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "others are no parts")]
 fn result_opcode(part: &Request) -> i32 {
     match part {
-        Request::Exists { .. } => 3,
-        Request::GetData { .. } => 4,
-        Request::GetChildren { with_stat, .. } if *with_stat => 12,
+        Request::Exists { .. } => opcode::EXISTS,
+        Request::GetData { .. } => opcode::GET_DATA,
+        Request::GetChildren { with_stat, .. } if *with_stat => opcode::GET_CHILDREN2,
         Request::Query(query) => match &**query {
-            Query::List(list) => list.details.map_or(12, |_| 506),
-            _ => 8,
+            Query::List(list) => list.details.map_or(opcode::GET_CHILDREN2, |_| {
+                opcode::FILTERED_LIST_WITH_DETAILS
+            }),
+            _ => opcode::GET_CHILDREN,
         },
-        _ => 8,
+        _ => opcode::GET_CHILDREN,
     }
 }
 

@@ -1,5 +1,6 @@
-//! Watches the client ports from the servers' side. What a server read and wrote, and when, is exact there, so neither
-//! the network nor a client that reconnects can hide a hang or a violated limit.
+//! Checks client connections from the servers' side, where the time of each read and write is exact. Neither the
+//! network nor a reconnecting client can hide a hang there. A *step* is one turn of a server's event loop, and at an
+//! *idle moment* the leader and a quorum have no work left.
 
 mod closes;
 mod connection;
@@ -25,7 +26,7 @@ use zab_core::Role;
 /// Tolerance for rounding between true time and a server's clock.
 const ROUNDING: Micros = 1_000;
 
-/// A server's process, as its shell sees it.
+/// A server's process, as the simulation engine sees it.
 pub trait Process {
     /// `None` while the server is down.
     fn status(&self, now: Micros) -> Option<Status>;
@@ -118,7 +119,7 @@ struct ClientPort {
     /// Connections closed in the current step. A server may report the reason afterwards.
     closing: Vec<Connection>,
     /// Whether the current step gave a reason to close all connections.
-    is_dismissing: bool,
+    may_close_all: bool,
     attempts: Vec<Attempt>,
     may_have_run_out_of_tokens: bool,
     /// The lowest reading of the wall clock since the last idle moment.
@@ -200,13 +201,13 @@ impl Service {
         port.role_since = now;
         port.read_only_since = None;
         port.must_serve_readers = false;
-        port.is_dismissing |= was_read_only;
+        port.may_close_all |= was_read_only;
         self.all_idle_at = None;
         if port.has_leader() {
             port.history_start.get_or_insert(change.applied);
         } else if had_leader {
             port.on_leader_lost(now, change);
-            port.is_dismissing |= !self.settings.holding.is_on_at(server);
+            port.may_close_all |= !self.settings.holding.is_on_at(server);
         }
         if let Role::Leading { epoch } = change.role {
             let sync_timeout = self.settings.tick * u64::from(change.sync_limit);
@@ -225,7 +226,7 @@ impl Service {
 
     /// A server reports that it was removed, has a stalled disk or a wrong tree, or installs a snapshot.
     pub fn dismisses_clients(&mut self, server: usize) {
-        self.ports[server].is_dismissing = true;
+        self.ports[server].may_close_all = true;
     }
 
     pub fn traffic(
@@ -252,10 +253,10 @@ impl Service {
         match traffic {
             Traffic::Accepted(_) | Traffic::ClosedByClient => {}
             Traffic::Received(bytes) => {
-                connection.receive(settings, now, port.status.applied, bytes);
+                connection.on_received(settings, now, port.status.applied, bytes);
             }
             Traffic::Sent(bytes) => {
-                connection.send(now, bytes).map_err(|_| {
+                connection.on_sent(now, bytes).map_err(|_| {
                     connection.violation(Rule::ServerFrames, "sent bytes that are not a reply")
                 })?;
                 connection.check_silence(has_leader)?;
@@ -264,12 +265,14 @@ impl Service {
                     connection.history_start = port.history_start;
                 }
             }
-            Traffic::Flushed(bytes) => connection.unread = connection.unread.saturating_sub(bytes),
+            Traffic::Flushed(bytes) => {
+                connection.unflushed_bytes = connection.unflushed_bytes.saturating_sub(bytes)
+            }
             Traffic::Paused => connection.is_paused = true,
             Traffic::Resumed => connection.is_paused = false,
             Traffic::ClosedByServer => {
-                connection.closed_without_leader =
-                    !(has_leader || port.must_serve_readers && connection.is_new_reader());
+                connection.closed_without_leader = !(has_leader
+                    || port.must_serve_readers && connection.is_new_read_only_client());
             }
         }
         let is_granted = !had_grant && connection.grant.is_some();
@@ -321,7 +324,7 @@ impl Service {
         };
         let port = &mut self.ports[server];
         if !status.is_member || !port.status.is_member {
-            port.is_dismissing = true;
+            port.may_close_all = true;
             port.expects_leader = false;
         }
         if status.is_member != port.status.is_member {
@@ -336,7 +339,7 @@ impl Service {
         self.check_closes_of_step(server, now)?;
         let port = &mut self.ports[server];
         port.track_read_only(&self.settings, now, process);
-        port.is_dismissing = false;
+        port.may_close_all = false;
         port.check_input_share(&self.settings, server)?;
         port.check_deadlines(&self.settings, now, process)
     }

@@ -168,8 +168,11 @@ pub(crate) struct LocalServers<'h> {
 }
 
 impl LocalServers<'_> {
-    fn took_snapshot(&self, server: usize, during: RangeInclusive<Micros>) -> bool {
-        let mut own = self.snapshots.iter().filter(|(taker, _)| *taker == server);
+    fn received_snapshot(&self, server: usize, during: RangeInclusive<Micros>) -> bool {
+        let mut own = self
+            .snapshots
+            .iter()
+            .filter(|(receiver, _)| *receiver == server);
         own.any(|(_, time)| during.contains(time))
     }
 }
@@ -180,7 +183,7 @@ impl LocalServers<'_> {
 pub(crate) fn check_local_sessions(
     timeline: &Timeline,
     taps: &[Tap],
-    homes: &LocalServers<'_>,
+    servers: &LocalServers<'_>,
 ) -> Result<(), Violation> {
     let is_global = |session: i64| {
         let moments = timeline.moments.iter();
@@ -226,7 +229,7 @@ pub(crate) fn check_local_sessions(
             return violation(Rule::LocalSession, seen);
         }
         let may_have_ended =
-            upgraded_at.is_some_and(|at| homes.took_snapshot(tap.server, at..=answered.time));
+            upgraded_at.is_some_and(|at| servers.received_snapshot(tap.server, at..=answered.time));
         if *granted == 0 && is_at_home && may_have_ended {
             Rule::NoEarlyExpiry
                 .excused("because a snapshot hid the outcome of the local session's upgrade");
@@ -234,7 +237,7 @@ pub(crate) fn check_local_sessions(
         if *granted == 0
             && is_at_home
             && !may_have_ended
-            && let Some(left_ms) = remaining_ms(*session, answered.time, taps, homes)
+            && let Some(left_ms) = remaining_ms(*session, answered.time, taps, servers)
         {
             let seen = format!("{name} refused session {session:#x} {left_ms} ms too early");
             return violation(Rule::NoEarlyExpiry, seen);
@@ -285,7 +288,12 @@ fn opens_or_closes(change: &Change) -> bool {
 }
 
 /// How many milliseconds of its timeout a session has left at `now`, if it should still be there.
-fn remaining_ms(session: i64, now: Micros, taps: &[Tap], homes: &LocalServers<'_>) -> Option<u64> {
+fn remaining_ms(
+    session: i64,
+    now: Micros,
+    taps: &[Tap],
+    servers: &LocalServers<'_>,
+) -> Option<u64> {
     let own: Vec<&Tap> = taps
         .iter()
         .filter(|tap| tap.session == Some(session))
@@ -305,14 +313,14 @@ fn remaining_ms(session: i64, now: Micros, taps: &[Tap], homes: &LocalServers<'_
         let always = Term {
             server: tap.server,
             since: 0,
-            clock_rate: homes.clock_rates[tap.server],
+            clock_rate: servers.clock_rates[tap.server],
         };
         last_renewal(tap, &always, now).map(|renewed| (always, renewed))
     });
     let (home, (renewed, timeout_ms)) = last?;
     let opened = own.first()?.frames.first()?.time;
     let is_new = |start: &Micros| (opened..=now).contains(start);
-    if homes.starts[home.server].iter().any(is_new) {
+    if servers.starts[home.server].iter().any(is_new) {
         return None;
     }
     let passed = now.saturating_sub(renewed) * home.clock_rate / 1_000_000;

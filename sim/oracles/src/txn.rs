@@ -1,8 +1,9 @@
-//! The oracles' own parser of transactions. A record's payload is 16 bytes of origin, then a transaction in Apache's
-//! format.
+//! The oracles' own parser of transactions. A record's payload starts with 16 bytes that identify the server and the
+//! request that it came from (its *origin*). A transaction in Apache's format follows.
 
 use crate::acl::Acl;
 use crate::bytes::{Bytes, Malformed};
+use crate::wire::opcode;
 use smol_str::SmolStr;
 use std::rc::Rc;
 
@@ -148,21 +149,21 @@ fn entry(bytes: &mut Bytes<'_>) -> Result<Entry, Malformed> {
 
 fn change(session: i64, kind: i32, bytes: &mut Bytes<'_>) -> Result<Change, Malformed> {
     Ok(match kind {
-        -10 => Change::CreateSession {
+        opcode::CREATE_SESSION => Change::CreateSession {
             timeout_ms: bytes.int()?,
         },
-        -11 => Change::CloseSession {
+        opcode::CLOSE_SESSION => Change::CloseSession {
             paths: bytes.texts()?,
         },
-        1 | 15 | 19 | 21 => {
+        opcode::CREATE | opcode::CREATE2 | opcode::CREATE_CONTAINER | opcode::CREATE_TTL => {
             let path = bytes.text()?;
             let data = bytes.buffer()?.map(Rc::from);
             let acl = Acl::read(bytes)?;
-            let ephemeral = if kind < 16 { bytes.byte()? != 0 } else { false };
+            let ephemeral = matches!(kind, opcode::CREATE | opcode::CREATE2) && bytes.byte()? != 0;
             let parent_cversion = bytes.int()?;
             let mortality = match kind {
-                19 => Mortality::Emptied,
-                21 => Mortality::After(bytes.long()?),
+                opcode::CREATE_CONTAINER => Mortality::Emptied,
+                opcode::CREATE_TTL => Mortality::After(bytes.long()?),
                 _ => Mortality::Never,
             };
             let owner = if ephemeral { session } else { 0 };
@@ -175,38 +176,40 @@ fn change(session: i64, kind: i32, bytes: &mut Bytes<'_>) -> Result<Change, Malf
                 mortality,
             })
         }
-        2 => Change::Delete {
+        opcode::DELETE => Change::Delete {
             path: bytes.text()?,
         },
-        20 => Change::Reap {
+        opcode::DELETE_CONTAINER => Change::Reap {
             path: bytes.text()?,
         },
-        5 | 16 => Change::SetData {
+        opcode::SET_DATA | opcode::RECONFIG => Change::SetData {
             path: bytes.text()?,
             data: bytes.buffer()?.map(Rc::from),
             version: bytes.int()?,
         },
-        7 => Change::SetAcl {
+        opcode::SET_ACL => Change::SetAcl {
             path: bytes.text()?,
             acl: Acl::read(bytes)?,
             version: bytes.int()?,
         },
-        13 | 501 | 504 => {
+        opcode::CHECK | opcode::CHECK_NOT_EXISTS | opcode::CHECK_STAT => {
             bytes.text()?;
             bytes.int()?;
             Change::Check
         }
-        14 => Change::Multi(bytes.list(|part| {
+        opcode::MULTI => Change::Multi(bytes.list(|part| {
             let kind = part.int()?;
             let record = part.buffer()?.ok_or(Malformed)?;
             change(session, kind, &mut Bytes(record))
         })?),
-        502 => match bytes.int()? {
+        opcode::CREATE_IF_NOT_EXISTS => match bytes.int()? {
             0 => bytes.text().map(|_| Change::Check)?,
             kind => change(session, kind, bytes)?,
         },
-        503 => Change::Multi(bytes.list(|paths| change(session, 2, paths))?),
-        505 => match (bytes.text()?, bytes.byte()?) {
+        opcode::REMOVE_RECURSIVE => {
+            Change::Multi(bytes.list(|paths| change(session, opcode::DELETE, paths))?)
+        }
+        opcode::TRY_REMOVE => match (bytes.text()?, bytes.byte()?) {
             (_, 0) => Change::Check,
             (path, _) => Change::Delete { path },
         },

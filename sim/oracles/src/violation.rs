@@ -12,7 +12,7 @@ pub struct Violation {
     pub rule: Rule,
     /// The behaviour that violates the rule.
     pub seen: String,
-    /// The servers and clients concerned, as the story names them: `s1`, `c2`.
+    /// The servers and clients concerned, as the failure report names them: `s1`, `c2`.
     pub who: Vec<String>,
     /// The roles of those servers in the protocol at that time, as far as known.
     pub roles: Vec<&'static str>,

@@ -51,12 +51,12 @@ pub fn check(
                 };
                 connection.caller = tap.logins.caller(sent);
                 if *zxid > 0 {
-                    connection.reply(request, zxid.cast_unsigned(), *error)?;
+                    connection.on_reply(request, zxid.cast_unsigned(), *error)?;
                 }
             }
             FrameKind::Event { kind, path, zxid } => {
                 let may_replay = matches!(waiting.front(), Some((_, Request::SetWatches(_))));
-                connection.event(*kind, path, *zxid, may_replay)?;
+                connection.on_event(*kind, path, *zxid, may_replay)?;
             }
             FrameKind::Connect { .. } | FrameKind::Connected { .. } => {}
         }
@@ -119,9 +119,10 @@ struct Connection<'t> {
     watches: SortedMap<String, WatchKinds>,
     /// The last zxid whose changes have been turned into events.
     position: u64,
+    /// The events that the server must send next, in order.
     owed: VecDeque<ExpectedEvent>,
     /// Events without a zxid, which `setWatches` fires for one-time watches.
-    caught_up: Vec<(i32, SmolStr)>,
+    fired_on_restore: Vec<(i32, SmolStr)>,
     /// Past events that came before the reply to a `setWatches`.
     replayed: Vec<ExpectedEvent>,
     history: Option<History>,
@@ -136,13 +137,13 @@ impl<'t> Connection<'t> {
             watches: SortedMap::new(),
             position: 0,
             owed: VecDeque::new(),
-            caught_up: Vec::new(),
+            fired_on_restore: Vec::new(),
             replayed: Vec::new(),
             history: None,
         }
     }
 
-    fn event(
+    fn on_event(
         &mut self,
         kind: i32,
         path: &str,
@@ -150,7 +151,7 @@ impl<'t> Connection<'t> {
         may_replay: bool,
     ) -> Result<(), Violation> {
         if zxid == -1 {
-            self.caught_up.push((kind, path.into()));
+            self.fired_on_restore.push((kind, path.into()));
             return Ok(());
         }
         let zxid = zxid.cast_unsigned();
@@ -177,7 +178,7 @@ impl<'t> Connection<'t> {
         }
     }
 
-    fn reply(&mut self, request: &Request, zxid: u64, error: i32) -> Result<(), Violation> {
+    fn on_reply(&mut self, request: &Request, zxid: u64, error: i32) -> Result<(), Violation> {
         self.advance(zxid);
         if !self.watches.is_empty() {
             Rule::EventBeforeReply.checked();
@@ -193,7 +194,7 @@ impl<'t> Connection<'t> {
         if error != code::THROTTLED {
             self.register(request, zxid, error)?;
         }
-        if let Some((kind, path)) = self.caught_up.first() {
+        if let Some((kind, path)) = self.fired_on_restore.first() {
             let seen = format!("event {kind} on {path} belongs to no setWatches");
             return Err(self.violation(Rule::NoSpuriousEvent, seen, zxid));
         }
@@ -205,18 +206,18 @@ impl<'t> Connection<'t> {
     fn register(&mut self, request: &Request, zxid: u64, error: i32) -> Result<(), Violation> {
         match request {
             Request::Exists { path, watch: true } if error == 0 || error == code::NO_NODE => {
-                self.wait(path, zxid)?.data = true;
+                self.watches_to_set(path, zxid)?.data = true;
             }
             Request::GetData { path, watch: true } if error == 0 => {
-                self.wait(path, zxid)?.data = true;
+                self.watches_to_set(path, zxid)?.data = true;
             }
             Request::GetChildren {
                 path, watch: true, ..
             } if error == 0 => {
-                self.wait(path, zxid)?.child = true;
+                self.watches_to_set(path, zxid)?.child = true;
             }
             Request::AddWatch { path, recursive } if error == 0 => {
-                let kinds = self.wait(path, zxid)?;
+                let kinds = self.watches_to_set(path, zxid)?;
                 kinds.recursive |= recursive;
                 kinds.persistent |= !recursive;
             }
@@ -227,7 +228,7 @@ impl<'t> Connection<'t> {
                     is_removal,
                 } => self.check_or_remove(path, *kind, *is_removal, error, zxid)?,
                 Query::List(list) if list.watch && error == 0 => {
-                    self.wait(&list.path, zxid)?.child = true;
+                    self.watches_to_set(&list.path, zxid)?.child = true;
                 }
                 Query::Many(parts) if self.caller.knows_keeper && error == 0 => {
                     let reader = Reader {
@@ -279,7 +280,7 @@ impl<'t> Connection<'t> {
         Ok(())
     }
 
-    fn wait(&mut self, path: &str, zxid: u64) -> Result<&mut WatchKinds, Violation> {
+    fn watches_to_set(&mut self, path: &str, zxid: u64) -> Result<&mut WatchKinds, Violation> {
         Rule::AtomicWatch.checked();
         if zxid < self.position {
             let seen = format!(
@@ -325,22 +326,22 @@ impl<'t> Connection<'t> {
             EffectKind::Created => CREATED,
             EffectKind::Deleted => DELETED,
         };
-        let mut is_notified = self.data_trigger(path);
+        let mut is_notified = self.fire_data_watches(path);
         if kind == DELETED {
-            is_notified |= self.child_trigger(path);
+            is_notified |= self.fire_child_watches(path);
         }
         if is_notified {
-            self.owe(path, acl, kind, zxid);
+            self.expect_event(path, acl, kind, zxid);
         }
         if let (Some((parent, _)), Some(acl)) = (split(path), &effect.parent_acl)
-            && self.child_trigger(parent)
+            && self.fire_child_watches(parent)
         {
-            self.owe(parent, acl, CHILDREN, zxid);
+            self.expect_event(parent, acl, CHILDREN, zxid);
         }
     }
 
     /// Uses up the data watch on a path, and says whether any watch fires.
-    fn data_trigger(&mut self, path: &str) -> bool {
+    fn fire_data_watches(&mut self, path: &str) -> bool {
         let here = self.watches.get(path).copied().unwrap_or_default();
         let fires = here.data || here.persistent || here.recursive || self.is_watched_above(path);
         if let Some(kinds) = self.watches.get_mut(path) {
@@ -350,7 +351,7 @@ impl<'t> Connection<'t> {
     }
 
     /// The same for the child watch.
-    fn child_trigger(&mut self, path: &str) -> bool {
+    fn fire_child_watches(&mut self, path: &str) -> bool {
         let kinds = self.watches.get_mut(path);
         kinds.is_some_and(|kinds| std::mem::take(&mut kinds.child) || kinds.persistent)
     }
@@ -371,7 +372,7 @@ impl<'t> Connection<'t> {
     }
 
     /// A client that may not read the znode gets no event, but loses the watch all the same.
-    fn owe(&mut self, path: &str, acl: &Acl, kind: i32, zxid: u64) {
+    fn expect_event(&mut self, path: &str, acl: &Acl, kind: i32, zxid: u64) {
         if !acl.allows(perms::READ, self.caller) {
             return;
         }

@@ -1,4 +1,5 @@
-//! A persistent watch passes each change to its caller once and in order, across all connections of its session.
+//! Checks that the client library delivers each change to a persistent watch once and in order, across reconnections.
+//! The exception is a *gap*: a period for which the library reports that it may have missed events.
 
 use crate::model::{EffectKind, split};
 use crate::rule::Rule;

@@ -1,4 +1,5 @@
-//! Tracks each record from the first evidence that it is committed, and checks that enough disks hold it.
+//! Tracks each record from the first evidence that it is committed, and checks that enough disks hold it. A
+//! [`LogPoint`] is a zxid and the hash (*chain*) of the log up to it. An epoch's *marker* is its first record.
 
 use super::Durability;
 use crate::collections::SortedMap;
@@ -133,7 +134,7 @@ impl Durability {
             .at(version))
     }
 
-    /// Each reconfiguration up to `mark` needs a quorum of the old and of the new members. Later records need only the
+    /// Each reconfiguration up to `point` needs a quorum of the old and of the new members. Later records need only the
     /// new.
     fn check_commit_quorums(&mut self, before: u64, point: LogPoint) -> Result<(), Violation> {
         let holder = self
@@ -168,15 +169,15 @@ impl Durability {
             let what = format!("uses the members of {known}, and its log names those of {written}");
             return Err(Rule::LoggedMembership.violated_by(server, &what));
         }
-        let open = self.quorums.changes(image, image.committed(), image.last());
-        if !open.is_empty() {
+        let uncommitted = self.quorums.changes(image, image.committed(), image.last());
+        if !uncommitted.is_empty() {
             Rule::SingleReconfiguration.checked();
         }
-        if open.len() > 1 {
+        if uncommitted.len() > 1 {
             let seen = format!(
                 "the log of {} has {} uncommitted reconfigurations",
                 server_name(server),
-                open.len()
+                uncommitted.len()
             );
             return Err(Rule::SingleReconfiguration.violated(seen).server(server));
         }
@@ -261,7 +262,7 @@ impl Durability {
         servers.fold(0, |set, server| set | bit(server))
     }
 
-    /// Whether a disk holds the committed history up to `mark`.
+    /// Whether a disk holds the committed history up to `point`.
     pub(super) fn holds(&self, server: usize, point: LogPoint) -> bool {
         let last = self.commits.last.0.max(point.0);
         self.images[server].holds(point, |zxid| {
@@ -300,7 +301,6 @@ impl Durability {
             .at(point.0))
     }
 
-    /// A server's process is over.
     pub(super) fn cancel_leader_check(&mut self, server: usize) {
         self.commits.unchecked_leaders.remove(&server);
     }

@@ -1,5 +1,5 @@
-//! A log grows without gaps, and is truncated only on a leader's order. A truncated record returns only if a leader
-//! sends it again.
+//! Checks that a log grows without gaps, and is truncated only on a leader's order. A log's *base* is the snapshot that
+//! it starts from. A *plan* is the truncation, snapshot and records with which a leader synchronises a learner.
 
 use super::{DAMAGED, Durability};
 use crate::collections::SortedSet;
@@ -18,7 +18,7 @@ pub(super) struct LogState {
     removed: SortedSet<u64>,
     /// The lowest record to which a leader ordered the server to truncate its log, since the server last acknowledged a
     /// whole plan; `None` without a truncation.
-    pub(super) keeps: Option<u64>,
+    pub(super) may_truncate_to: Option<u64>,
     /// The last record that the server's process applied.
     applied: u64,
     /// The highest commit point that the server's process knew.
@@ -31,7 +31,7 @@ impl LogState {
     /// For a damaged log, which may lose any record until the server is synchronised again.
     pub(super) fn unknown() -> Self {
         LogState {
-            keeps: Some(0),
+            may_truncate_to: Some(0),
             ..LogState::default()
         }
     }
@@ -50,7 +50,11 @@ pub(super) fn excuse_log_rules() {
 }
 
 impl Durability {
-    pub(super) fn log_changed(&mut self, server: usize, change: &Change) -> Result<(), Violation> {
+    pub(super) fn check_log_change(
+        &mut self,
+        server: usize,
+        change: &Change,
+    ) -> Result<(), Violation> {
         if self.is_excused(server) {
             excuse_log_rules();
             return Ok(());
@@ -72,9 +76,9 @@ impl Durability {
         if !change.removed.is_empty() {
             Rule::LogDurability.checked();
         }
-        let rules = &mut self.logs[server];
+        let log = &mut self.logs[server];
         let removed = change.removed.iter().map(|(zxid, _)| *zxid);
-        rules.removed.extend(removed);
+        log.removed.extend(removed);
         self.check_leader_completeness(server)
     }
 
@@ -161,11 +165,11 @@ impl Durability {
     }
 
     fn check_removed_records(&self, server: usize, removed: &[LogPoint]) -> Result<(), Violation> {
-        let keeps = self.logs[server].keeps;
-        let unordered = removed
-            .iter()
-            .find(|(zxid, _)| keeps.is_none_or(|keeps| *zxid <= keeps));
-        let Some((zxid, _)) = unordered else {
+        let may_truncate_to = self.logs[server].may_truncate_to;
+        let unauthorised = removed.iter().find(|(zxid, _)| {
+            may_truncate_to.is_none_or(|may_truncate_to| *zxid <= may_truncate_to)
+        });
+        let Some((zxid, _)) = unauthorised else {
             return Ok(());
         };
         let what = format!(
@@ -175,6 +179,7 @@ impl Durability {
         Err(Rule::LogDurability.violated_by(server, &what).at(*zxid))
     }
 
+    /// A truncated record may return only if a leader has sent it again.
     fn check_added_records(&self, server: usize, added: &[LogPoint]) -> Result<(), Violation> {
         let removed = &self.logs[server].removed;
         if !removed.is_empty() {
@@ -190,7 +195,6 @@ impl Durability {
         Err(Rule::TruncationIsFinal.violated_by(server, &what).at(*zxid))
     }
 
-    /// A leader sends a server a record.
     pub(crate) fn on_record_sent(&mut self, server: usize, zxid: u64) {
         self.logs[server].removed.remove(&zxid);
     }
@@ -201,13 +205,14 @@ impl Durability {
         if let Some(detectable_upto) = &mut self.detectable_upto[server] {
             *detectable_upto = last.min(*detectable_upto);
         }
-        let keeps = &mut self.logs[server].keeps;
-        *keeps = Some(keeps.map_or(last, |keeps| keeps.min(last)));
+        let may_truncate_to = &mut self.logs[server].may_truncate_to;
+        *may_truncate_to =
+            Some(may_truncate_to.map_or(last, |may_truncate_to| may_truncate_to.min(last)));
     }
 
     /// A server acknowledged the whole plan of a leader.
     pub(crate) fn on_synchronised(&mut self, server: usize) {
-        self.logs[server].keeps = None;
+        self.logs[server].may_truncate_to = None;
         self.refilling &= !bit(server);
         // The leader's history may end before records that were lost to corruption.
         if let Some(detectable_upto) = &mut self.detectable_upto[server] {
@@ -223,10 +228,10 @@ impl Durability {
     /// A server's process begins with its state at `applied`.
     pub(crate) fn on_start(&mut self, server: usize, applied: u64) {
         self.cancel_leader_check(server);
-        let rules = &mut self.logs[server];
-        rules.applied = applied;
-        rules.committed = 0;
-        rules.leads = false;
+        let log = &mut self.logs[server];
+        log.applied = applied;
+        log.committed = 0;
+        log.leads = false;
     }
 
     /// Records that a server applied are committed, and on its own disk unless it applies ahead. Records that a server
@@ -237,13 +242,11 @@ impl Durability {
         zab: &Summary,
         applied: u64,
     ) -> Result<(), Violation> {
-        let rules = &mut self.logs[server];
-        let (was_applied, was_committed) = (rules.applied, rules.committed);
-        (rules.applied, rules.committed) = (applied, zab.committed.0);
-        let violation = |rule: Rule, seen: String, zxid| {
-            let what = format!("{seen}");
-            Err(rule.violated_by(server, &what).at(zxid))
-        };
+        let log = &mut self.logs[server];
+        let (was_applied, was_committed) = (log.applied, log.committed);
+        (log.applied, log.committed) = (applied, zab.committed.0);
+        let violation =
+            |rule: Rule, seen: String, zxid| Err(rule.violated_by(server, &seen).at(zxid));
         Rule::CommitPoint.checked();
         if applied < was_applied || zab.committed.0 < was_committed {
             let (applied, committed) = (zxid_name(applied), zxid_name(zab.committed.0));

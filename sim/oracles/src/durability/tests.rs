@@ -24,7 +24,7 @@ fn hold(disks: &mut Durability, server: usize, zxid: u64) -> Result<(), Violatio
         added: vec![point],
         ..Change::default()
     };
-    disks.log_changed(server, &change)?;
+    disks.check_log_change(server, &change)?;
     disks.check_survival()
 }
 
@@ -37,7 +37,7 @@ fn cut(disks: &mut Durability, server: usize, last: u64) -> Result<(), Violation
         removed,
         ..Change::default()
     };
-    disks.log_changed(server, &change)?;
+    disks.check_log_change(server, &change)?;
     disks.check_survival()
 }
 
@@ -129,7 +129,7 @@ fn holes_and_other_histories_are_detected() {
         ..Change::default()
     };
     disks.images[1].records.push((E1, 8));
-    assert_eq!(short(disks.log_changed(1, &other)), "S11 log matching");
+    assert_eq!(short(disks.check_log_change(1, &other)), "S11 log matching");
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn a_snapshot_of_what_is_not_committed_is_detected() {
         ..Change::default()
     };
     assert_eq!(
-        short(disks.log_changed(2, &change)),
+        short(disks.check_log_change(2, &change)),
         "S24 committed snapshot"
     );
 }

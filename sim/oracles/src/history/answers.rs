@@ -4,7 +4,7 @@ use crate::acl::{Caller, perms};
 use crate::bytes::{Bytes, Malformed};
 use crate::model::{Answer, Node};
 use crate::reads::announcement;
-use crate::wire::{Request, WireStat, stat};
+use crate::wire::{Request, WireStat, opcode, stat};
 
 /// Whether the zxids and times in a `Stat` are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,8 +14,8 @@ pub(super) enum Stamps {
 }
 
 impl Stamps {
-    fn allow(self, shown: &WireStat, right: &WireStat) -> bool {
-        let without = |stat: &WireStat| WireStat {
+    fn stats_match(self, shown: &WireStat, right: &WireStat) -> bool {
+        let without_stamps = |stat: &WireStat| WireStat {
             czxid: 0,
             mzxid: 0,
             pzxid: 0,
@@ -25,7 +25,7 @@ impl Stamps {
         };
         match self {
             Stamps::Compared => shown == right,
-            Stamps::Ignored => without(shown) == without(right),
+            Stamps::Ignored => without_stamps(shown) == without_stamps(right),
         }
     }
 }
@@ -64,11 +64,11 @@ fn one_matches(
         Answer::Created { path, stat: shown } => {
             let path_is_right = bytes.word()? == path;
             match shown {
-                Some(shown) => Ok(path_is_right && stamps.allow(&stat(bytes)?, shown)),
+                Some(shown) => Ok(path_is_right && stamps.stats_match(&stat(bytes)?, shown)),
                 None => Ok(path_is_right),
             }
         }
-        Answer::Stat(shown) => Ok(stamps.allow(&stat(bytes)?, shown)),
+        Answer::Stat(shown) => Ok(stamps.stats_match(&stat(bytes)?, shown)),
         Answer::Void => Ok(true),
         Answer::Multi(_) | Answer::Error(_) => Ok(false),
     }
@@ -86,7 +86,9 @@ fn multi_matches(
         let header_error = bytes.int()?;
         let right = match result {
             Ok(answer) => {
-                kind == kind_of(part) && header_error == 0 && one_matches(answer, bytes, stamps)?
+                kind == result_opcode(part)
+                    && header_error == 0
+                    && one_matches(answer, bytes, stamps)?
             }
             Err(code) => kind == -1 && header_error == *code && bytes.int()? == *code,
         };
@@ -113,19 +115,19 @@ pub(crate) fn failure(request: &Request, error: i32, body: &[u8]) -> i32 {
     0
 }
 
-fn kind_of(part: &Request) -> i32 {
+fn result_opcode(part: &Request) -> i32 {
     match part {
         Request::Create {
             with_stat: true, ..
-        } => 15,
+        } => opcode::CREATE2,
         Request::Create {
             may_exist: true, ..
-        } => 502,
-        Request::Create { .. } => 1,
+        } => opcode::CREATE_IF_NOT_EXISTS,
+        Request::Create { .. } => opcode::CREATE,
         Request::Keeper(write) => write.opcode(),
-        Request::Delete { .. } => 2,
-        Request::SetData { .. } => 5,
-        Request::Check { .. } => 13,
+        Request::Delete { .. } => opcode::DELETE,
+        Request::SetData { .. } => opcode::SET_DATA,
+        Request::Check { .. } => opcode::CHECK,
         Request::Multi(_)
         | Request::Exists { .. }
         | Request::GetData { .. }
@@ -155,7 +157,7 @@ pub(super) fn read_matches(
     }
     let mut bytes = Bytes(body);
     let Some(node) = node else {
-        return Ok(error == -101);
+        return Ok(error == crate::model::code::NO_NODE);
     };
     if let Err(refusal) = node.allows(perms::READ, caller) {
         return Ok(error == refusal);
@@ -171,5 +173,5 @@ pub(super) fn read_matches(
             return Ok(data_is_right);
         }
     }
-    Ok(data_is_right && Stamps::Ignored.allow(&stat(&mut bytes)?, &node.stat()))
+    Ok(data_is_right && Stamps::Ignored.stats_match(&stat(&mut bytes)?, &node.stat()))
 }

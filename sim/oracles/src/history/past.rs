@@ -18,19 +18,19 @@ use std::iter;
 /// All frames in the order of events, as the index of the connection and of the frame.
 pub(super) fn in_order(taps: &[Tap]) -> impl Iterator<Item = (usize, usize)> {
     // The frames of a connection are in order, so the next frame of all is the next frame of one connection.
-    let order = |tap: usize, place: usize| taps[tap].frames.get(place).map(|frame| frame.order);
+    let order = |tap: usize, index: usize| taps[tap].frames.get(index).map(|frame| frame.order);
     let firsts = (0..taps.len()).filter_map(|tap| Some(Reverse((order(tap, 0)?, tap, 0))));
     let mut next: BinaryHeap<Reverse<(u64, usize, usize)>> = firsts.collect();
     iter::from_fn(move || {
         let mut first = next.peek_mut()?;
-        let Reverse((_, tap, place)) = *first;
-        match order(tap, place + 1) {
-            Some(then) => *first = Reverse((then, tap, place + 1)),
+        let Reverse((_, tap, index)) = *first;
+        match order(tap, index + 1) {
+            Some(then) => *first = Reverse((then, tap, index + 1)),
             None => {
                 PeekMut::pop(first);
             }
         }
-        Some((tap, place))
+        Some((tap, index))
     })
 }
 
@@ -74,7 +74,7 @@ pub(super) fn writes_keep_their_order(
 ) -> Result<(), Violation> {
     let changes = timeline.moments.iter().filter(|it| !it.effects.is_empty());
     let entries = changes.filter_map(|moment| moment.entry.as_ref());
-    let done: SortedMap<_, _> = entries
+    let committed: SortedMap<_, _> = entries
         .map(|entry| ((entry.session, entry.cxid), entry.zxid))
         .collect();
     let mut ordered: Vec<&Tap> = taps.iter().collect();
@@ -91,7 +91,7 @@ pub(super) fn writes_keep_their_order(
         }
         for (_, (xid, request)) in tap.requests() {
             let is_unique = || request.is_write() && writes.of(session, xid).len() == 1;
-            let Some(&zxid) = done.get(&(session, xid)).filter(|_| is_unique()) else {
+            let Some(&zxid) = committed.get(&(session, xid)).filter(|_| is_unique()) else {
                 continue;
             };
             if *latest > 0 {
@@ -131,9 +131,9 @@ pub(super) fn failed_writes_change_nothing(
     }
     let entries = timeline.moments.iter().filter(|it| !it.effects.is_empty());
     for entry in entries.filter_map(|moment| moment.entry.as_ref()) {
-        let is_the_end = matches!(entry.change, Change::CloseSession { .. });
+        let closes_session = matches!(entry.change, Change::CloseSession { .. });
         if let Some((tap, request, error)) = failed.get(&(entry.session, entry.cxid))
-            && !is_the_end
+            && !closes_session
         {
             let (request, zxid) = (request.words(), zxid_name(entry.zxid));
             let seen = format!("{request} failed with error {error}, and took effect at {zxid}");
@@ -146,9 +146,9 @@ pub(super) fn failed_writes_change_nothing(
 
 /// A client that lost a connection looks for the outcome of its writes, and must find the writes that took effect.
 pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
-    let mut done: SortedMap<i64, SortedMap<i32, u64>> = SortedMap::new();
+    let mut committed: SortedMap<i64, SortedMap<i32, u64>> = SortedMap::new();
     for entry in timeline.entries() {
-        let of_session = done.entry(entry.session).or_default();
+        let of_session = committed.entry(entry.session).or_default();
         of_session.insert(entry.cxid, entry.zxid);
     }
     let mut ordered: Vec<&Tap> = taps.iter().filter(|tap| tap.is_well_behaved).collect();
@@ -156,36 +156,36 @@ pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(
         tap.frames.first().map(|frame| frame.order)
     });
     // By session: the zxid of the last write that it sent on an earlier connection.
-    let mut asked: SortedMap<i64, u64> = SortedMap::new();
+    let mut last_write: SortedMap<i64, u64> = SortedMap::new();
     for tap in ordered {
         let Some(session) = tap.session.filter(|_| !tap.read_only) else {
             continue;
         };
-        let asked = asked.entry(session).or_default();
+        let last_write = last_write.entry(session).or_default();
         if let Some((xid, shown)) = first_read(tap)
-            .filter(|_| *asked > 0)
+            .filter(|_| *last_write > 0)
             .inspect(|_| Rule::ReadYourWrites.checked())
-            && shown < *asked
+            && shown < *last_write
         {
             let seen = format!(
                 "request {xid} of session {session:#x} showed {}, but a write that it had sent over \
                  an earlier connection took effect at {}",
                 zxid_name(shown),
-                zxid_name(*asked)
+                zxid_name(*last_write)
             );
             return Err(Rule::ReadYourWrites
                 .violated(seen)
                 .client(tap.client)
                 .server(tap.server)
                 .at(shown)
-                .at(*asked));
+                .at(*last_write));
         }
         let writes = tap.frames.iter().filter_map(|frame| {
             let request = frame.what.request()?;
             request.1.is_write().then_some(request.0)
         });
-        let effects = writes.filter_map(|xid| done.get(&session)?.get(&xid).copied());
-        *asked = effects.fold(*asked, u64::max);
+        let effects = writes.filter_map(|xid| committed.get(&session)?.get(&xid).copied());
+        *last_write = effects.fold(*last_write, u64::max);
     }
     Ok(())
 }
@@ -216,7 +216,7 @@ fn first_read(tap: &Tap) -> Option<(i32, u64)> {
 
 /// The zxids of the replies so far.
 #[derive(Debug, Default)]
-pub(super) struct Past {
+pub(super) struct SeenZxids {
     now: u64,
     /// The last zxid of a write that was answered.
     pub(super) finished: u64,
@@ -228,7 +228,7 @@ pub(super) struct Past {
     remembered: SortedMap<i64, u64>,
 }
 
-impl Past {
+impl SeenZxids {
     /// Advances to a position in the order of events.
     pub(super) fn reach(&mut self, order: u64) {
         if order != self.now {
@@ -279,7 +279,7 @@ impl Past {
     }
 
     /// Within a session time never goes back, and writes keep their order, also across servers.
-    pub(super) fn session_time(
+    pub(super) fn check_session_order(
         &mut self,
         tap: &Tap,
         request: &Request,

@@ -1,4 +1,5 @@
-//! The bytes of the files in a data directory, as `wal` documents them.
+//! Parses the files of a data directory, as `docs/formats` describes them. A log segment is numbered by its
+//! *generation*. A [`LogPoint`] is a zxid and the hash (*chain*) of the log up to it.
 
 use super::{DurablePromise, LogPoint, VoterState};
 use crate::bytes::{Bytes, Malformed};
@@ -28,6 +29,7 @@ pub(super) struct SegmentHeader {
     pub(super) previous: LogPoint,
 }
 
+/// The payload of the newest valid copy, in a file that stores two checksummed copies (*slots*).
 pub fn newest_slot(bytes: &[u8], magic: &[u8; 8], storage_id: u64) -> Result<Vec<u8>, Malformed> {
     let copy = |block: Option<&[u8]>| -> Result<(u64, Vec<u8>), Malformed> {
         let block = block.ok_or(Malformed)?;
@@ -119,8 +121,8 @@ pub(super) fn segment_header(
     }
 }
 
-/// The record at the beginning of `bytes`, if the record continues `last`; what the record states to be durable and
-/// committed, and the record's length.
+/// Parses the first record in `bytes`, which must follow `last`. Returns its position, the zxids that it states to be
+/// durable and committed, and its length. `seed` is the storage id and the generation, which the checksum covers.
 pub(super) fn frame(
     bytes: &[u8],
     last: LogPoint,

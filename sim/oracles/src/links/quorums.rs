@@ -1,5 +1,5 @@
-//! Each decision of a leader needs a quorum of servers that may vote: synchronised voters with weight that remember
-//! their promises. Source: `zab.md` §9, §13, §14 and §17.
+//! Checks that each decision of a leader has a quorum (`docs/zab.md` §9, §13, §14 and §17). A learner *counts* if it is
+//! synchronised and not *amnesiac*. An amnesiac voter has lost its accepted epoch, and must be *readmitted*.
 
 use super::{Link, Links};
 use crate::quorum_model::{Known, QuorumModel, Servers, bit, index_of, names};
@@ -47,17 +47,14 @@ impl Links {
         }
         let acked = self.acknowledgers(zxid, zab, |_| true);
         let suffices = |known: Known| quorums.is_quorum(known.up_to(zxid), acked);
-        self.require(
-            Rule::CommitQuorum,
-            quorums.known_in_step(self.server).any(suffices),
-            || {
-                format!(
-                    "commits {} with countable acknowledgements from [{}]",
-                    zxid_name(zxid),
-                    names(acked)
-                )
-            },
-        )
+        let has_quorum = quorums.known_in_step(self.server).any(suffices);
+        self.require(Rule::CommitQuorum, has_quorum, || {
+            format!(
+                "commits {} with countable acknowledgements from [{}]",
+                zxid_name(zxid),
+                names(acked)
+            )
+        })
     }
 
     /// An observer master only relays its leader's answer, so it needs no quorum of its own.
@@ -96,7 +93,7 @@ impl Links {
         pings.chain([order]).filter(is_confirmed).max()
     }
 
-    /// ADR 0005. No candidate counts an observer's promise, so an observer need not wait.
+    /// A voter is readmitted only after all other voters have answered a new ping (ADR 0005). Observers need not wait.
     pub(super) fn check_readmission(
         &self,
         learner: &Link,
@@ -114,17 +111,14 @@ impl Links {
             link.is_synchronised() && link.answered_ping.round > learner.round_at_sync
         });
         let all_answered = voters().any(|voters| voters & !(answered | bit(learner.peer)) == 0);
-        self.require(
-            Rule::Readmission,
-            learner.is_synchronised() && all_answered,
-            || {
-                format!(
-                    "readmits {}, and only [{}] have answered a ping since it was synchronised",
-                    learner.name(),
-                    names(answered)
-                )
-            },
-        )
+        let may_readmit = learner.is_synchronised() && all_answered;
+        self.require(Rule::Readmission, may_readmit, || {
+            format!(
+                "readmits {}, and only [{}] have answered a ping since it was synchronised",
+                learner.name(),
+                names(answered)
+            )
+        })
     }
 
     pub(super) fn check_counted(
@@ -205,20 +199,17 @@ impl Links {
             return Ok(());
         }
         let waited = self.now - self.looking_since;
-        self.require(
-            Rule::FinalizeWait,
-            waited >= FINALIZE_WAIT.min(self.limits.tick),
-            || {
-                format!(
-                    "wins an election after {} ms, without the votes of [{}]",
-                    waited / 1_000,
-                    names(missing)
-                )
-            },
-        )
+        let has_waited = waited >= FINALIZE_WAIT.min(self.limits.tick);
+        self.require(Rule::FinalizeWait, has_waited, || {
+            format!(
+                "wins an election after {} ms, without the votes of [{}]",
+                waited / 1_000,
+                names(missing)
+            )
+        })
     }
 
-    /// The server votes, or has just won an election.
+    /// A server that votes or wins an election must have a vote and all its data.
     pub(super) fn check_eligibility(
         &self,
         zab: &Summary,
@@ -244,7 +235,7 @@ impl Links {
         })
     }
 
-    /// The server has just chosen an epoch.
+    /// Before it chooses an ensemble's first epoch, a leader must wait half of `initLimit` for missing voters.
     pub(super) fn check_bootstrap_wait(
         &self,
         zab: &Summary,
@@ -255,16 +246,13 @@ impl Links {
             return Ok(());
         }
         let waited = self.now - self.role_since;
-        self.require(
-            Rule::BootstrapWait,
-            waited >= self.limits.init_timeout / 2,
-            || {
-                format!(
-                    "bootstraps without [{}] after {} ms",
-                    names(missing),
-                    waited / 1_000
-                )
-            },
-        )
+        let has_waited = waited >= self.limits.init_timeout / 2;
+        self.require(Rule::BootstrapWait, has_waited, || {
+            format!(
+                "bootstraps without [{}] after {} ms",
+                names(missing),
+                waited / 1_000
+            )
+        })
     }
 }

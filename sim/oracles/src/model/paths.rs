@@ -16,11 +16,11 @@ struct PathHistory {
     /// The zxids of changes, ascending, with the index in `past` of the node before the change.
     since: Vec<(u64, usize)>,
     /// The index in `since` of the last lookup. The next one is usually close to it.
-    asked: Cell<usize>,
+    last_lookup: Cell<usize>,
     /// When it was created, deleted or changed.
     changes: Vec<u64>,
     /// The zxids at which children came or went, or the node itself went.
-    below: Vec<u64>,
+    child_changes: Vec<u64>,
 }
 
 impl PathHistory {
@@ -30,9 +30,9 @@ impl PathHistory {
             last: None,
             changed: 0,
             since: Vec::new(),
-            asked: Cell::new(0),
+            last_lookup: Cell::new(0),
             changes: Vec::new(),
-            below: Vec::new(),
+            child_changes: Vec::new(),
         }
     }
 
@@ -42,7 +42,7 @@ impl PathHistory {
             return self.last.as_ref();
         }
         let is_through = |(since, _): &(u64, usize)| *since <= zxid;
-        let mut low = self.asked.get();
+        let mut low = self.last_lookup.get();
         if !self.since.get(low).is_some_and(is_through) {
             low = 0;
         }
@@ -53,9 +53,9 @@ impl PathHistory {
         }
         let high = self.since.len().min(low + step);
         let count = low + self.since[low..high].partition_point(is_through);
-        self.asked.set(count.saturating_sub(1));
-        let (_, place) = self.since.get(count)?;
-        past[*place].as_ref()
+        self.last_lookup.set(count.saturating_sub(1));
+        let (_, index) = self.since.get(count)?;
+        past[*index].as_ref()
     }
 }
 
@@ -70,7 +70,7 @@ pub(super) enum Touched {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Paths {
     /// Indices into `histories`, by path.
-    places: HashTable<u32>,
+    indices: HashTable<u32>,
     histories: Vec<PathHistory>,
     /// Former nodes, in the order in which they were replaced; `None` for a node that did not exist.
     past: Vec<Option<Node>>,
@@ -79,9 +79,9 @@ pub(super) struct Paths {
 
 impl Paths {
     fn history(&self, path: &str) -> Option<&PathHistory> {
-        let is_it = |place: &u32| self.histories[*place as usize].path == path;
-        let place = self.places.find(hash(path), is_it)?;
-        Some(&self.histories[*place as usize])
+        let has_path = |index: &u32| self.histories[*index as usize].path == path;
+        let index = self.indices.find(hash(path), has_path)?;
+        Some(&self.histories[*index as usize])
     }
 
     pub(super) fn last(&self, path: &str) -> Option<&Node> {
@@ -110,18 +110,18 @@ impl Paths {
         change: impl FnOnce(Option<&Node>) -> Result<Option<Node>, E>,
     ) -> Result<(), E> {
         let histories = &mut self.histories;
-        let is_it = |place: &u32| histories[*place as usize].path == path;
-        let hash_of = |place: &u32| hash(&histories[*place as usize].path);
-        let fresh = u32::try_from(histories.len()).expect("a run is not so long");
-        let place = *self
-            .places
-            .entry(hash(path), is_it, hash_of)
-            .or_insert(fresh)
+        let has_path = |index: &u32| histories[*index as usize].path == path;
+        let hash_of = |index: &u32| hash(&histories[*index as usize].path);
+        let new_index = u32::try_from(histories.len()).expect("a run is not so long");
+        let index = *self
+            .indices
+            .entry(hash(path), has_path, hash_of)
+            .or_insert(new_index)
             .get();
-        if place == fresh {
+        if index == new_index {
             histories.push(PathHistory::of(path));
         }
-        let history = &mut histories[place as usize];
+        let history = &mut histories[index as usize];
         let node = change(history.last.as_ref())?;
         self.count = self.count + usize::from(node.is_some()) - usize::from(history.last.is_some());
         let last = std::mem::replace(&mut history.last, node);
@@ -134,7 +134,7 @@ impl Paths {
         for touched in to {
             match touched {
                 Touched::Itself => push_once(&mut history.changes, zxid),
-                Touched::Below => push_once(&mut history.below, zxid),
+                Touched::Below => push_once(&mut history.child_changes, zxid),
             }
         }
         Ok(())
@@ -145,7 +145,8 @@ impl Paths {
     }
 
     pub(super) fn changes_below(&self, path: &str) -> &[u64] {
-        self.history(path).map_or(&[], |history| &history.below)
+        self.history(path)
+            .map_or(&[], |history| &history.child_changes)
     }
 
     pub(super) fn count(&self) -> usize {
@@ -171,16 +172,16 @@ fn push_once(zxids: &mut Vec<u64>, zxid: u64) {
 /// A fast hash. The paths are not adversarial.
 fn hash(path: &str) -> u64 {
     let mut hash = 0_u64;
-    let mut take = |word: [u8; 8]| {
+    let mut mix = |word: [u8; 8]| {
         let mixed = (hash ^ u64::from_be_bytes(word)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         hash = mixed ^ (mixed >> 32);
     };
     let (words, rest) = path.as_bytes().as_chunks::<8>();
-    words.iter().copied().for_each(&mut take);
+    words.iter().copied().for_each(&mut mix);
     if !rest.is_empty() {
         let mut word = [0; 8];
         word[..rest.len()].copy_from_slice(rest);
-        take(word);
+        mix(word);
     }
     hash.wrapping_mul(0xff51_afd7_ed55_8ccd).rotate_left(26)
 }

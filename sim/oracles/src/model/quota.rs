@@ -9,8 +9,8 @@ pub const QUOTAS: &str = "/zookeeper/quota";
 /// A number of nodes, and of bytes.
 pub(super) type Usage = [i64; 2];
 
-pub(super) fn limits_path(top: &str) -> String {
-    format!("{QUOTAS}{top}/zookeeper_limits")
+pub(super) fn limits_path(root: &str) -> String {
+    format!("{QUOTAS}{root}/zookeeper_limits")
 }
 
 pub(super) fn length(data: Option<&Rc<[u8]>>) -> i64 {
@@ -45,11 +45,11 @@ pub(super) fn check(limits: &Node, used: impl Fn() -> Usage, change: Usage) -> R
 impl Model {
     /// The node at `path` with the usage that servers write into it, if it belongs to a quota.
     pub(crate) fn usage_node(&self, path: &str, zxid: u64) -> Option<Node> {
-        let top = path.strip_prefix(QUOTAS)?;
-        let top = top.strip_suffix("/zookeeper_stats")?;
-        self.node_at(&limits_path(top), zxid)?;
-        let below = self.within(format!("{top}/"), zxid).map(|(_, node)| node);
-        let [count, bytes] = usage(below.chain(self.node_at(top, zxid)));
+        let root = path.strip_prefix(QUOTAS)?;
+        let root = root.strip_suffix("/zookeeper_stats")?;
+        self.node_at(&limits_path(root), zxid)?;
+        let below = self.within(format!("{root}/"), zxid).map(|(_, node)| node);
+        let [count, bytes] = usage(below.chain(self.node_at(root, zxid)));
         Some(Node {
             data: Some(format!("count={count},bytes={bytes}").as_bytes().into()),
             ..self.node_at(path, zxid)?.clone()

@@ -1,4 +1,4 @@
-//! Reads that list children or descendants.
+//! Checks the replies that list children or descendants against the model's tree at the reply's zxid (`stamp`).
 
 use super::{Reader, is_same_set};
 use crate::acl::perms;
@@ -64,7 +64,7 @@ impl<'t> Reader<'t> {
 
     /// Anything beyond a child's name needs READ on that child.
     pub(super) fn may_list(&self, list: &List) -> Result<(), i32> {
-        self.may(perms::READ, &list.path)?;
+        self.check_permission(perms::READ, &list.path)?;
         if list.filter == 0 && list.details.unwrap_or_default() == (false, false) {
             return Ok(());
         }
@@ -96,16 +96,16 @@ impl<'t> Reader<'t> {
     /// A recursive list has the shallowest descendants that the caller can reach through readable nodes.
     pub(super) fn subtree_is_right(
         &self,
-        top: &str,
+        root: &str,
         paths_max: i32,
         bytes: &mut Bytes<'_>,
     ) -> Result<bool, Malformed> {
         let is_visible = |path: &&str| {
             let ancestors = std::iter::successors(Some(*path), |path| Some(split(path)?.0));
-            let mut below_top = ancestors.take_while(|path| *path != top);
-            below_top.all(|path| self.may(perms::READ, path).is_ok())
+            let mut below_root = ancestors.take_while(|path| *path != root);
+            below_root.all(|path| self.check_permission(perms::READ, path).is_ok())
         };
-        let below = self.timeline.below(top, self.stamp).map(|(path, _)| path);
+        let below = self.timeline.below(root, self.stamp).map(|(path, _)| path);
         let mut visible: SortedSet<&str> = below.filter(is_visible).collect();
         let count = visible.len().min(paths_max.cast_unsigned() as usize);
         let shown = bytes.words()?;

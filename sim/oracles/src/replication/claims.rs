@@ -1,4 +1,5 @@
-//! Checks each kind of message against its sender's disk.
+//! Checks each message between servers against its sender's disk. The disk's *promise* is its `acceptedEpoch`. Its
+//! *standing*, or [`VoterState`], says whether the server is new, is a full member, or has lost data.
 
 use super::{DiskState, Link, Sending, name, violation};
 use crate::durability::{Commit, DAMAGED, Durability};
@@ -233,15 +234,15 @@ pub(super) fn check_vote(
     sending: &Sending<'_>,
     disk: &DiskState<'_>,
 ) -> Result<(), Violation> {
-    let forgot = matches!(
+    let has_lost_data = matches!(
         notification.standing,
         VoterState::Damaged | VoterState::Amnesiac
     );
-    if forgot {
+    if has_lost_data {
         Rule::Abstention.checked();
     }
     let is_looking = notification.state == PeerState::Looking;
-    if forgot && is_looking && notification.vote.is_some() {
+    if has_lost_data && is_looking && notification.vote.is_some() {
         let seen = format!(
             "{} votes although it is {}",
             name(sending),

@@ -1,4 +1,5 @@
-//! A server closes a connection only for one of the reasons in `docs/configuration.md` and `docs/zab.md` §14.1.
+//! Checks that a server closes a client connection only for a reason in `docs/configuration.md` or `docs/zab.md` §14.1.
+//! A connection is *held* if it stays open during an election. Its *grant* is the reply to its handshake.
 
 use super::connection::{Connection, OtherInput};
 use super::deadlines::{LEADER_WAIT, MIGRATING, SLOT_WAIT};
@@ -100,7 +101,7 @@ impl Service {
                 Rule::CloseCause.checked();
             } else if connection.is_migrating {
                 Rule::CloseCause.excused(MIGRATING);
-            } else if port.is_dismissing {
+            } else if port.may_close_all {
                 Rule::CloseCause.excused("because the server stopped serving in that step, and could not hold connections");
             } else if connection.grant.is_some() {
                 self.unexplained.push(Close {
@@ -108,7 +109,7 @@ impl Service {
                     time: now,
                     applied: port.status.applied,
                 });
-            } else if !connection.losses.is_empty() {
+            } else if !connection.leader_losses.is_empty() {
                 Rule::CloseCause.excused("because an election interrupted the handshake");
             } else if may_be_upgrading {
                 Rule::CloseCause
@@ -132,7 +133,7 @@ impl Service {
     ) -> Result<(), Violation> {
         for close in &self.unexplained {
             let connection = &self.past[close.connection];
-            let was_held = !connection.losses.is_empty();
+            let was_held = !connection.leader_losses.is_empty();
             let rule = if was_held {
                 Rule::ConnectionSurvives
             } else {
@@ -206,14 +207,14 @@ impl Service {
             .map_or(connection.accepted, |last| last.request.arrived);
         has_waited(timeout, active)
             || connection
-                .losses
+                .leader_losses
                 .iter()
                 .any(|loss| has_waited(loss.hold_limit(timeout), loss.time))
     }
 
     fn why_outcome_is_unknown(&self, close: &Close, timeline: &Timeline) -> Option<&'static str> {
         let connection = &self.past[close.connection];
-        let epoch = connection.losses.first()?.epoch;
+        let epoch = connection.leader_losses.first()?.epoch;
         let mut leaders = self
             .terms
             .range(epoch..)

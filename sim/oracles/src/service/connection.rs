@@ -1,4 +1,4 @@
-//! One client connection at its server. Only the headers of frames are decoded, so any input is acceptable.
+//! Tracks one client connection as its server sees it. Only frame headers are decoded, so any input is acceptable.
 
 use super::deadlines::LeaderLoss;
 use crate::bytes::{Bytes, Malformed};
@@ -37,15 +37,17 @@ pub(super) struct Connection {
     /// The client sent something other than valid frames. The rest of its input is ignored.
     pub other_input: Option<OtherInput>,
     /// The bytes received of an incomplete frame.
-    pub partial: usize,
-    pub unread: usize,
+    pub partial_frame_bytes: usize,
+    /// The bytes that the server has sent and the socket has not taken yet.
+    pub unflushed_bytes: usize,
     pub is_paused: bool,
     /// The leaders lost since the connection was last served.
-    pub losses: Vec<LeaderLoss>,
+    pub leader_losses: Vec<LeaderLoss>,
     /// Whether its unanswered requests contributed to exceeding a limit on bytes.
     pub is_over_byte_limit: bool,
     /// Whether it was closed at a time when its server could not give it a session.
     pub closed_without_leader: bool,
+    /// The zxid since which the server has recorded changes for persistent watches.
     pub history_start: Option<u64>,
     /// Whether the client has read ClickHouse Keeper's features, which allows longer frames.
     knows_keeper: bool,
@@ -96,6 +98,7 @@ pub(super) struct Exchange {
     pub answered: Micros,
     pub zxid: i64,
     pub error: i32,
+    /// Whether the connection was kept open through an election before this reply.
     pub was_held: bool,
 }
 
@@ -126,10 +129,10 @@ impl Connection {
             pending: VecDeque::new(),
             exchanges: Vec::new(),
             other_input: None,
-            partial: 0,
-            unread: 0,
+            partial_frame_bytes: 0,
+            unflushed_bytes: 0,
             is_paused: false,
-            losses: Vec::new(),
+            leader_losses: Vec::new(),
             is_over_byte_limit: false,
             closed_without_leader: false,
             history_start: None,
@@ -155,7 +158,7 @@ impl Connection {
         self.handshake.filter(|_| self.grant.is_none())
     }
 
-    pub(super) fn is_new_reader(&self) -> bool {
+    pub(super) fn is_new_read_only_client(&self) -> bool {
         self.handshake
             .is_some_and(|it| it.session == 0 && it.accepts_read_only)
     }
@@ -210,7 +213,7 @@ impl Connection {
         Some(u32::from_be_bytes(*self.head.first_chunk()?) as usize)
     }
 
-    pub(super) fn receive(
+    pub(super) fn on_received(
         &mut self,
         settings: &Settings,
         now: Micros,
@@ -218,10 +221,10 @@ impl Connection {
         mut bytes: &[u8],
     ) {
         while !bytes.is_empty() && self.other_input.is_none() {
-            let missing = 4 + self.next_length().unwrap_or(0) - self.partial;
+            let missing = 4 + self.next_length().unwrap_or(0) - self.partial_frame_bytes;
             let (part, rest) = bytes.split_at(missing.min(bytes.len()));
             bytes = rest;
-            self.partial += part.len();
+            self.partial_frame_bytes += part.len();
             self.head
                 .extend_from_slice(&part[..part.len().min(HEAD_BYTES - self.head.len())]);
             let Some(length) = self.next_length() else {
@@ -231,14 +234,14 @@ impl Connection {
                 self.other_input = Some(OtherInput::Command);
             } else if length > settings.frame_bytes_max && !self.knows_keeper {
                 self.other_input = Some(OtherInput::InvalidLength);
-            } else if self.partial == 4 + length {
+            } else if self.partial_frame_bytes == 4 + length {
                 if self.handshake.is_none() {
                     self.read_handshake(settings, now, applied);
                 } else if self.read_request(now, length).is_err() {
                     self.other_input = Some(OtherInput::InvalidLength);
                 }
                 self.head.clear();
-                self.partial = 0;
+                self.partial_frame_bytes = 0;
             }
         }
     }
@@ -287,8 +290,8 @@ impl Connection {
     }
 
     /// Servers send whole frames.
-    pub(super) fn send(&mut self, now: Micros, bytes: &[u8]) -> Result<(), Malformed> {
-        self.unread += bytes.len();
+    pub(super) fn on_sent(&mut self, now: Micros, bytes: &[u8]) -> Result<(), Malformed> {
+        self.unflushed_bytes += bytes.len();
         let mut frames = Bytes(bytes);
         while !frames.is_empty() && self.other_input != Some(OtherInput::Command) {
             let frame = frames.buffer()?.ok_or(Malformed)?;
@@ -320,12 +323,12 @@ impl Connection {
                     answered: now,
                     zxid,
                     error,
-                    was_held: !self.losses.is_empty(),
+                    was_held: !self.leader_losses.is_empty(),
                 });
             }
         }
-        self.losses.clear();
-        self.is_over_byte_limit &= !self.pending.is_empty() || self.partial > 0;
+        self.leader_losses.clear();
+        self.is_over_byte_limit &= !self.pending.is_empty() || self.partial_frame_bytes > 0;
         Ok(())
     }
 

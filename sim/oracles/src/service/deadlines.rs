@@ -62,7 +62,7 @@ impl ClientPort {
         };
         for connection in self.open.values_mut().chain(&mut self.closing) {
             if connection.handshake.is_some() {
-                connection.losses.push(loss);
+                connection.leader_losses.push(loss);
             }
         }
     }
@@ -83,7 +83,7 @@ impl ClientPort {
     ) {
         let is_eligible = settings.read_only == ReadOnly::On
             && self.role == Some(Role::Looking)
-            && !self.is_dismissing
+            && !self.may_close_all
             && process.has_its_data();
         self.read_only_since = is_eligible.then(|| self.read_only_since.unwrap_or(now));
         let is_due = |since| {
@@ -156,7 +156,7 @@ impl ClientPort {
         if self.has_leader() || connection.is_migrating {
             return None;
         }
-        let loss = connection.losses.last();
+        let loss = connection.leader_losses.last();
         let hold_limit = loss.map_or(0, |loss| loss.hold_limit(handshake.timeout));
         if connection.grant.is_none() {
             let since = self.leaderless_since.max(handshake.arrived).max(admitted);

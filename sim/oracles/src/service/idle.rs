@@ -106,7 +106,7 @@ impl Service {
             }
         }
         for connection in port.open.values_mut() {
-            connection.losses.clear();
+            connection.leader_losses.clear();
         }
         Ok(())
     }

@@ -21,7 +21,7 @@ const UNREAD_BYTES: usize = 32 << 10;
 const BULKY_BYTES: usize = 4 << 10;
 const HEADER_BYTES: usize = 8;
 
-/// A handshake that may have taken a token at some time between its arrival and its end.
+/// A handshake that may have taken a token from the rate limiter, at some time between its arrival and its end.
 #[derive(Clone, Copy)]
 pub(super) struct Attempt {
     arrived: Micros,
@@ -242,7 +242,9 @@ impl ClientPort {
             return Ok(());
         };
         let admitted = self.open.values().filter(|it| it.admitted.is_some());
-        let bytes: usize = admitted.map(|it| it.partial.saturating_sub(4)).sum();
+        let bytes: usize = admitted
+            .map(|it| it.partial_frame_bytes.saturating_sub(4))
+            .sum();
         if bytes > share / 2 {
             Rule::MemoryShare.checked();
         }
@@ -261,7 +263,7 @@ impl ClientPort {
         settings: &Settings,
         connection: &Connection,
     ) -> Option<&'static str> {
-        if connection.unread >= UNREAD_BYTES {
+        if connection.unflushed_bytes >= UNREAD_BYTES {
             return Some("because the client has not read its replies");
         }
         let input: usize = self.open.values().map(Connection::input_bytes).sum();

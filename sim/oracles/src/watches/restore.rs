@@ -1,4 +1,4 @@
-//! The watches that a client restores with `setWatches` after it has reconnected.
+//! Checks the watches that a client restores with `setWatches` after it has reconnected.
 
 use super::{
     CHANGED, CHILDREN, CREATED, Connection, DELETED, ExpectedEvent, WatchKinds, event_name, words,
@@ -54,28 +54,29 @@ impl Connection<'_> {
         set: &SetWatches,
         zxid: u64,
     ) -> Result<(Vec<ExpectedEvent>, bool), Violation> {
-        let mut stayed = Connection::new(self.timeline, self.tap, self.caller);
-        stayed.position = set.relative;
+        // Models a connection that never broke, to find the events that the client missed.
+        let mut uninterrupted = Connection::new(self.timeline, self.tap, self.caller);
+        uninterrupted.position = set.relative;
         for path in &set.persistent {
-            stayed.wait(path, set.relative)?.persistent = true;
+            uninterrupted.watches_to_set(path, set.relative)?.persistent = true;
         }
         for path in &set.recursive {
-            stayed.wait(path, set.relative)?.recursive = true;
+            uninterrupted.watches_to_set(path, set.relative)?.recursive = true;
         }
-        stayed.advance(zxid);
-        let missed = Vec::from(stayed.owed);
+        uninterrupted.advance(zxid);
+        let missed = Vec::from(uninterrupted.owed);
         let replayed = std::mem::take(&mut self.replayed);
-        let is_complete = !stayed.watches.is_empty()
+        let is_complete = !uninterrupted.watches.is_empty()
             && set.data.iter().any(|path| path == GAP_PATH)
-            && !self.caught_up.contains(&(DELETED, GAP_PATH.into()));
-        if !stayed.watches.is_empty() {
+            && !self.fired_on_restore.contains(&(DELETED, GAP_PATH.into()));
+        if !uninterrupted.watches.is_empty() {
             Rule::WatchReplay.checked();
         }
-        let is_kept = !stayed.watches.is_empty()
+        let is_kept = !uninterrupted.watches.is_empty()
             && self
                 .history
                 .is_some_and(|history| history.must_cover(self.timeline, set.relative, zxid));
-        if is_kept && self.caught_up.contains(&(DELETED, GAP_PATH.into())) {
+        if is_kept && self.fired_on_restore.contains(&(DELETED, GAP_PATH.into())) {
             let seen = format!(
                 "setWatches reported a gap since {}, although the history must reach back that far",
                 zxid_name(set.relative)
@@ -107,6 +108,12 @@ impl Connection<'_> {
         };
         let data_waits = |path: &&SmolStr| !has_fired(path, &[CREATED, DELETED, CHANGED]);
         let child_waits = |path: &&SmolStr| !has_fired(path, &[DELETED, CHILDREN]);
+        let none = WatchKinds::default();
+        let data = WatchKinds { data: true, ..none };
+        let child = WatchKinds {
+            child: true,
+            ..none
+        };
         let mut expected = Vec::new();
         let mut waiting = Vec::new();
         for path in set.data.iter().filter(data_waits) {
@@ -115,25 +122,13 @@ impl Connection<'_> {
                 Some(node) if node.mzxid > set.relative => {
                     expected.push((CHANGED, path.clone()));
                 }
-                Some(_) => waiting.push((
-                    path,
-                    WatchKinds {
-                        data: true,
-                        ..WatchKinds::default()
-                    },
-                )),
+                Some(_) => waiting.push((path, data)),
             }
         }
         for path in set.exist.iter().filter(data_waits) {
             match self.timeline.node_at(path, zxid) {
                 Some(_) => expected.push((CREATED, path.clone())),
-                None => waiting.push((
-                    path,
-                    WatchKinds {
-                        data: true,
-                        ..WatchKinds::default()
-                    },
-                )),
+                None => waiting.push((path, data)),
             }
         }
         for path in set.child.iter().filter(child_waits) {
@@ -142,22 +137,16 @@ impl Connection<'_> {
                 Some(node) if node.pzxid > set.relative => {
                     expected.push((CHILDREN, path.clone()));
                 }
-                Some(_) => waiting.push((
-                    path,
-                    WatchKinds {
-                        child: true,
-                        ..WatchKinds::default()
-                    },
-                )),
+                Some(_) => waiting.push((path, child)),
             }
         }
         let persistent = WatchKinds {
             persistent: true,
-            ..WatchKinds::default()
+            ..none
         };
         let recursive = WatchKinds {
             recursive: true,
-            ..WatchKinds::default()
+            ..none
         };
         waiting.extend(set.persistent.iter().map(|path| (path, persistent)));
         waiting.extend(set.recursive.iter().map(|path| (path, recursive)));
@@ -167,7 +156,7 @@ impl Connection<'_> {
         };
         expected.retain(may_read);
         Rule::RestoredWatch.checked();
-        if self.caught_up != expected {
+        if self.fired_on_restore != expected {
             let list = |events: &[(i32, SmolStr)]| {
                 events
                     .iter()
@@ -179,14 +168,14 @@ impl Connection<'_> {
                 "setWatches since {} at {} fired [{}], but had to fire [{}]",
                 zxid_name(set.relative),
                 zxid_name(zxid),
-                list(&self.caught_up),
+                list(&self.fired_on_restore),
                 list(&expected)
             );
             return Err(self.violation(Rule::RestoredWatch, seen, zxid));
         }
-        self.caught_up.clear();
+        self.fired_on_restore.clear();
         for (path, added) in waiting {
-            let kinds = self.wait(path, zxid)?;
+            let kinds = self.watches_to_set(path, zxid)?;
             kinds.data |= added.data;
             kinds.child |= added.child;
             kinds.persistent |= added.persistent;

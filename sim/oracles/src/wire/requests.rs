@@ -6,6 +6,7 @@ use crate::keeper::KeeperWrite;
 use crate::login::Login;
 use crate::model::CONFIG;
 use crate::query::Query;
+use crate::wire::opcode;
 use smol_str::SmolStr;
 use std::rc::Rc;
 
@@ -146,7 +147,7 @@ impl Request {
         }
     }
 
-    /// The kind of the request and its path, for a story.
+    /// The kind of the request and its path, for a failure report.
     pub fn words(&self) -> String {
         match self {
             Request::Create { path, flags, .. } => format!("create {path} flags {flags}"),
@@ -185,62 +186,70 @@ fn watching(watch: bool) -> &'static str {
 
 pub fn request(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
     Ok(match code {
-        1 | 15 | 19 | 21 | 502 => Request::Create {
+        opcode::CREATE
+        | opcode::CREATE2
+        | opcode::CREATE_CONTAINER
+        | opcode::CREATE_TTL
+        | opcode::CREATE_IF_NOT_EXISTS => Request::Create {
             path: bytes.text()?,
             data: bytes.buffer()?.map(Rc::from),
             acl: Acl::read(bytes)?,
             flags: bytes.int()?,
-            with_stat: code != 1 && code != 502,
-            may_exist: code == 502,
-            ttl_ms: if code == 21 { bytes.long()? } else { -1 },
+            with_stat: code != opcode::CREATE && code != opcode::CREATE_IF_NOT_EXISTS,
+            may_exist: code == opcode::CREATE_IF_NOT_EXISTS,
+            ttl_ms: if code == opcode::CREATE_TTL {
+                bytes.long()?
+            } else {
+                -1
+            },
         },
-        2 => Request::Delete {
+        opcode::DELETE => Request::Delete {
             path: bytes.text()?,
             version: bytes.int()?,
         },
-        3 => Request::Exists {
+        opcode::EXISTS => Request::Exists {
             path: bytes.text()?,
             watch: bytes.byte()? != 0,
         },
-        4 => Request::GetData {
+        opcode::GET_DATA => Request::GetData {
             path: bytes.text()?,
             watch: bytes.byte()? != 0,
         },
-        5 => Request::SetData {
+        opcode::SET_DATA => Request::SetData {
             path: bytes.text()?,
             data: bytes.buffer()?.map(Rc::from),
             version: bytes.int()?,
         },
-        7 => Request::SetAcl {
+        opcode::SET_ACL => Request::SetAcl {
             path: bytes.text()?,
             acl: Acl::read(bytes)?,
             version: bytes.int()?,
         },
-        8 | 12 => Request::GetChildren {
+        opcode::GET_CHILDREN | opcode::GET_CHILDREN2 => Request::GetChildren {
             path: bytes.text()?,
             watch: bytes.byte()? != 0,
-            with_stat: code == 12,
+            with_stat: code == opcode::GET_CHILDREN2,
         },
-        9 => Request::Sync,
-        11 => Request::Ping,
-        13 => Request::Check {
+        opcode::SYNC => Request::Sync,
+        opcode::PING => Request::Ping,
+        opcode::CHECK => Request::Check {
             path: bytes.text()?,
             version: bytes.int()?,
         },
-        14 => Request::Multi(parts(bytes, write)?),
-        100 => {
+        opcode::MULTI => Request::Multi(parts(bytes, write)?),
+        opcode::AUTH => {
             bytes.int()?;
             Request::Login(Box::new(Login::Packet {
                 scheme: bytes.text()?,
                 auth: bytes.buffer()?.unwrap_or_default().to_vec(),
             }))
         }
-        102 => {
+        opcode::SASL => {
             let token = bytes.buffer()?.ok_or(Malformed)?;
             Request::Login(Box::new(Login::Sasl(token.to_vec())))
         }
-        503 | 505 => write(code, bytes)?,
-        101 | 105 => {
+        opcode::REMOVE_RECURSIVE | opcode::TRY_REMOVE => write(code, bytes)?,
+        opcode::SET_WATCHES | opcode::SET_WATCHES2 => {
             let relative = bytes.long()?.cast_unsigned();
             let mut list = |wanted: bool| {
                 if wanted {
@@ -254,15 +263,15 @@ pub fn request(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
                 data: list(true)?,
                 exist: list(true)?,
                 child: list(true)?,
-                persistent: list(code == 105)?,
-                recursive: list(code == 105)?,
+                persistent: list(code == opcode::SET_WATCHES2)?,
+                recursive: list(code == opcode::SET_WATCHES2)?,
             }))
         }
-        106 => Request::AddWatch {
+        opcode::ADD_WATCH => Request::AddWatch {
             path: bytes.text()?,
             recursive: bytes.int()? == 1,
         },
-        -11 => Request::CloseSession,
+        opcode::CLOSE_SESSION => Request::CloseSession,
         _ => match Query::read(code, bytes)? {
             Some(query) => Request::Query(Box::new(query)),
             None => Request::Other(code),
@@ -273,7 +282,10 @@ pub fn request(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
 /// Reads a part of a multi.
 fn write(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
     match code {
-        501 | 503..=505 => Ok(Request::Keeper(Box::new(KeeperWrite::read(code, bytes)?))),
+        opcode::CHECK_NOT_EXISTS
+        | opcode::REMOVE_RECURSIVE
+        | opcode::CHECK_STAT
+        | opcode::TRY_REMOVE => Ok(Request::Keeper(Box::new(KeeperWrite::read(code, bytes)?))),
         _ => request(code, bytes),
     }
 }
