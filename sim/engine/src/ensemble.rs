@@ -1,4 +1,4 @@
-//! The servers of one ensemble, with their addresses and the oracles that check them.
+//! Starts, steps and crashes the servers of one ensemble. After each step, the oracles check their invariants.
 
 mod addresses;
 mod budget;
@@ -112,10 +112,10 @@ impl Ensemble {
             return Ok(());
         }
         self.step(server, env, |host, cx| match event {
-            HostEvent::Run => host.run(cx),
-            HostEvent::Timer if host.is_timer_current(cx.queue.now()) => host.timer(cx),
+            HostEvent::Run => host.run_batch(cx),
+            HostEvent::Timer if host.is_timer_current(cx.queue.now()) => host.on_timer(cx),
             HostEvent::Timer | HostEvent::Start => Ok(Step::Alive),
-            HostEvent::Disk(lane) => host.disk_done(lane, cx),
+            HostEvent::Disk(lane) => host.on_disk_done(lane, cx),
             HostEvent::Resume => {
                 host.resume(cx);
                 Ok(Step::Alive)

@@ -87,7 +87,7 @@ impl Environment {
         *self.counters.entry(counter).or_default() += 1;
     }
 
-    /// Adds a line to the run's story.
+    /// Adds a line to the event log that a failed run prints.
     pub(crate) fn note(&mut self, who: &str, text: String) {
         self.notes.add(self.queue.now(), who.to_owned(), text);
     }

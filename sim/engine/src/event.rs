@@ -8,7 +8,7 @@ use zk_types::Epoch;
 pub(crate) enum Event {
     /// An event of the network, with the name of the connection or machine concerned.
     Net(NetEvent, u64),
-    /// An event of a server; void if the server has started again since.
+    /// The server's index, its process number and the event, which is ignored if the server has restarted since.
     Host(usize, u64, HostEvent),
     Client(usize, ClientEvent),
     /// A misbehaving client's pause is over.
@@ -17,8 +17,7 @@ pub(crate) enum Event {
     Probe(ConnNumber),
     /// New probes connect.
     SendProbes,
-    /// A client draws its next operation.
-    Think(usize),
+    DrawRequests(usize),
     ScriptedOp,
     ScriptedFault,
     DrawFault,
@@ -30,8 +29,7 @@ pub(crate) enum Event {
     ChangeAddresses,
     /// The active fault with this number ends.
     Heal(usize),
-    /// The run checks whether its current phase is over.
-    Look,
+    CheckPhase,
     Migration(MigrationEvent),
     /// A timer of the operator may be due.
     Operator,
@@ -39,7 +37,8 @@ pub(crate) enum Event {
 }
 
 impl Named for Event {
-    /// Faults come first and operations second, so that a script has the same order as the run that recorded it.
+    /// A stable key that orders simultaneous events. Faults come first and operations second, so that a script has the
+    /// same order as the run that recorded it.
     fn name(&self) -> u64 {
         let number = |index: &usize| u64::try_from(*index).expect("few of them");
         match self {
@@ -49,9 +48,9 @@ impl Named for Event {
             | Event::Suggest
             | Event::SendProbes
             | Event::ScriptedFault => 0,
-            Event::Think(_) | Event::ScriptedOp => 1,
+            Event::DrawRequests(_) | Event::ScriptedOp => 1,
             Event::Heal(_) => 2,
-            Event::Look => 3,
+            Event::CheckPhase => 3,
             Event::Operator => 20,
             Event::Console => 25,
             Event::Host(index, _, event) => {

@@ -1,4 +1,4 @@
-//! An actor's access to a run.
+//! The parts of a run that an actor (the workload, the fault injector or an operator) may use.
 
 use crate::ensemble::Ensemble;
 use crate::environment::Environment;

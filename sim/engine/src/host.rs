@@ -1,4 +1,6 @@
-//! One server with its process, its disk and its clocks, driven as by a real shell.
+//! A simulated machine that runs one server. It drives the real [`Replica`] state machine as the production I/O layer
+//! (the shell) does, but with a simulated disk, network and clock. Timing comes from `Noise`, a pure function of the
+//! run's seed and a key. The oracles check everything that the server does.
 
 mod admin;
 mod client_port;
@@ -96,13 +98,14 @@ pub(crate) enum Refusal {
     Lost,
 }
 
-/// The outcome of a step.
+/// Whether the server survived an event. The caller carries out the crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     Alive,
     Crashes(Crash),
 }
 
+/// An input that is queued in the server's inbox.
 #[derive(Clone)]
 enum Waiting {
     Socket(SocketEvent),
@@ -114,9 +117,9 @@ enum Waiting {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Purpose {
+enum ConnKind {
     Client(ConnId),
-    Link(LinkId),
+    Peer(LinkId),
 }
 
 #[derive(Clone)]
@@ -131,7 +134,7 @@ pub(crate) struct Host {
     reported: Membership,
     pub(crate) has_initialize_file: bool,
     replica: Option<Replica>,
-    /// Counts starts.
+    /// The number of the current process, which increases with every start.
     pub(crate) process: u64,
     pub(crate) disk: SimDisk,
     pub(crate) unmounted: Option<Unmounted>,
@@ -141,19 +144,19 @@ pub(crate) struct Host {
     tokens: Vec<PeerKerberosToken>,
     /// The full directory because of which the server asked to be stopped.
     out_of_space: Option<Directory>,
-    run_due: bool,
+    is_batch_scheduled: bool,
     busy_until: Micros,
     timer_due: Option<Micros>,
     clock: Clock,
     paused: bool,
     cpu_slowdown: u64,
-    purposes: SortedMap<ConnNumber, Purpose>,
+    conn_kinds: SortedMap<ConnNumber, ConnKind>,
     conns: SortedMap<ConnId, ConnNumber>,
     /// The network forgets a connection before the server has read its last bytes.
     peer_links: SortedMap<ConnNumber, sim_oracles::observation::PeerLink>,
     links: SortedMap<LinkId, (ConnNumber, Side)>,
-    accepted: u64,
-    clients: u64,
+    accepted_peers: u64,
+    accepted_clients: u64,
     crash_at_output: Option<(u64, Crash)>,
     /// A file prefix, and the operations on such files that remain before the crash.
     crash_at_file: Option<(String, u64, Crash)>,
@@ -198,7 +201,7 @@ impl Host {
             inbox: VecDeque::new(),
             tokens: Vec::new(),
             out_of_space: None,
-            run_due: false,
+            is_batch_scheduled: false,
             busy_until: 0,
             timer_due: None,
             clock: Clock {
@@ -209,12 +212,12 @@ impl Host {
             },
             paused: false,
             cpu_slowdown: 1,
-            purposes: SortedMap::new(),
+            conn_kinds: SortedMap::new(),
             conns: SortedMap::new(),
             peer_links: SortedMap::new(),
             links: SortedMap::new(),
-            accepted: 0,
-            clients: 0,
+            accepted_peers: 0,
+            accepted_clients: 0,
             crash_at_output: None,
             crash_at_file: None,
             crashes_after_start: VecDeque::new(),
@@ -258,7 +261,7 @@ impl Host {
         self.replica.is_some() && !self.paused
     }
 
-    /// Recovers from the disk and runs.
+    /// Starts a process, which recovers from the disk. A failed start is a violation unless a fault explains it.
     pub(crate) fn start(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         assert!(self.replica.is_none(), "a host runs one process");
         let now = cx.queue.now();
@@ -280,8 +283,8 @@ impl Host {
         cx.oracles
             .on_configured(self.index, observation::limits(&server), self.clock);
         let disk = &mut self.disk;
-        self.accepted = 0;
-        self.clients = 0;
+        self.accepted_peers = 0;
+        self.accepted_clients = 0;
         let started = panics::catch(|| self.records.start(server, disk, local, wall));
         self.disk.crash_after(None);
         let name = server_name(self.index);
@@ -316,8 +319,8 @@ impl Host {
             {
                 Rule::Restart
                     .excused("because the disk fails, is foreign, or is damaged beyond the budget");
-                let words = format!("refuses to start: {error}");
-                cx.notes.add(now, name, words);
+                let text = format!("refuses to start: {error}");
+                cx.notes.add(now, name, text);
                 let crash = self.disk_crash(CrashKind::Refusal, cx.settings);
                 return Ok(Step::Crashes(crash));
             }
@@ -326,8 +329,8 @@ impl Host {
                     && !cx.oracles.names_another_voter(self.index, &self.disk)? =>
             {
                 Rule::Restart.excused("because the damaged server knows no other voter");
-                let words = format!("refuses to start, and is told who votes: {error}");
-                cx.notes.add(now, name, words);
+                let text = format!("refuses to start, and is told who votes: {error}");
+                cx.notes.add(now, name, text);
                 if let Some(members) = cx.oracles.write_file(self.index) {
                     let members = with_others(members, cx.settings.servers);
                     self.members = self.files.as_configured_at(self.index, &members);
@@ -361,7 +364,7 @@ impl Host {
         if step == Step::Alive {
             step = self.handle(Input::BatchEnd, cx)?;
         }
-        self.finish_step(step, cx)
+        self.schedule_next_step(step, cx)
     }
 
     pub(crate) fn is_standalone(&self) -> bool {
@@ -403,10 +406,10 @@ impl Host {
         self.restores = admin::Restores::default();
         self.tokens.clear();
         self.out_of_space = None;
-        self.run_due = false;
+        self.is_batch_scheduled = false;
         self.timer_due = None;
         self.paused = false;
-        self.purposes.clear();
+        self.conn_kinds.clear();
         self.conns.clear();
         self.links.clear();
         self.peer_links.clear();
@@ -456,7 +459,7 @@ impl Host {
         if self.paused {
             self.paused = false;
             let start = self.process_key();
-            let place = |waiting: &Waiting| match waiting {
+            let wakeup_order = |waiting: &Waiting| match waiting {
                 Waiting::Socket(event) => {
                     let conn = u64::try_from(event.conn).expect("a count fits");
                     let key = (start, conn);
@@ -468,14 +471,15 @@ impl Host {
                 | Waiting::Kerberos(..)
                 | Waiting::ClientKerberos(..) => 0,
             };
-            self.inbox.make_contiguous().sort_by_key(place);
+            self.inbox.make_contiguous().sort_by_key(wakeup_order);
             self.wake(cx);
         }
     }
 
+    /// Schedules a batch for the moment when the CPU is free.
     fn wake(&mut self, cx: &mut Context<'_>) {
-        if !self.run_due && self.is_active() {
-            self.run_due = true;
+        if !self.is_batch_scheduled && self.is_active() {
+            self.is_batch_scheduled = true;
             let due = self.busy_until.max(cx.queue.now());
             cx.queue
                 .at(due, Event::Host(self.index, self.process, HostEvent::Run));
@@ -507,4 +511,12 @@ impl Host {
     fn process_key(&self) -> u64 {
         self.noise_key() << 32 | self.process
     }
+}
+
+/// Calls into a server's code, and reports a panic as a violation.
+fn catch_panic<T>(server: usize, call: impl FnOnce() -> T) -> Result<T, Violation> {
+    panics::catch(call).map_err(|panic| {
+        let seen = format!("{} panicked: {panic}", server_name(server));
+        Rule::NoServerPanic.violated(seen).server(server)
+    })
 }

@@ -105,7 +105,7 @@ impl Nemesis {
     }
 
     /// Postpones the first fault until a leader serves, for at most half of the time for faults.
-    pub(crate) fn postpones(&mut self, cx: &mut Handle<'_>) -> bool {
+    pub(crate) fn try_postpone(&mut self, cx: &mut Handle<'_>) -> bool {
         if !self.awaits_service {
             return false;
         }

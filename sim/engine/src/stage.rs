@@ -1,4 +1,5 @@
-//! Lets a test drive a run step by step.
+//! [`Stage`] lets a test drive a simulated ensemble step by step: send a request, crash a server, wait for a leader.
+//! Simulated time passes only inside its methods, while the oracles check their invariants as in any other run.
 
 use crate::ensemble::Ensemble;
 use crate::report::Report;
@@ -15,7 +16,7 @@ use sim_script::script::Ask;
 use sim_script::settings::{Locality, ReadOnly, Rollout, Settings};
 use sim_trace::story;
 
-/// How long a step may wait for what it asks for, in simulated milliseconds.
+/// The timeout of every wait, in simulated milliseconds.
 const TIMEOUT_MS: u64 = 120_000;
 
 /// A run that a test drives, with all oracles enabled.
@@ -39,16 +40,16 @@ pub struct StageOptions {
     pub clients: usize,
     /// Transactions between snapshots.
     pub snapshot_txns: u32,
-    /// Bytes of a segment of the log; as drawn if `None`.
+    /// Bytes of a segment of the log; chosen by the seed if `None`.
     pub segment_bytes: Option<u64>,
     pub volume: Volume,
     /// Bytes of log that a leader keeps in memory for learners.
     pub window_bytes_max: usize,
     pub locality: Locality,
     pub read_only: ReadOnly,
-    /// Whether faults have no budget.
+    /// Whether faults may exceed the fault budget, which is the data loss that an ensemble must survive.
     pub beyond: bool,
-    /// `syncLimit`, in ticks of 200 ms; as drawn if `None`.
+    /// `syncLimit`, in ticks of 200 ms; chosen by the seed if `None`.
     pub sync_limit: Option<u32>,
     /// The failover timeout; `None` without heartbeats.
     pub failover_ms: Option<u64>,
@@ -103,7 +104,6 @@ impl Stage {
             locality: setup.locality,
             read_only: setup.read_only,
             beyond: setup.beyond,
-
             segment_bytes: setup.segment_bytes.unwrap_or(drawn.segment_bytes),
             sync_limit: setup.sync_limit.unwrap_or(drawn.sync_limit),
             failover_timeout: setup.failover_ms.map(|ms| ms * 1_000),
@@ -118,9 +118,9 @@ impl Stage {
             ..Settings::default()
         };
         settings.disk.volume = setup.volume;
-        // The latency was drawn for another tick.
+        // The random latency may be too high for the default tick, which is used here.
         settings.net.latency_max = settings.net.latency_max.min(4_000);
-        // Tests count sessions and compare versions.
+        // Tests count sessions and compare versions, so disable the random operations that would disturb them.
         (settings.work.close, settings.work.root_age) = (0, 0);
         let mut world = World::with(seed, settings, Tracing::Off);
         for client in &mut world.workload.clients {
@@ -130,50 +130,49 @@ impl Stage {
         let options = Options::seed(seed);
         let mut stage = Stage { world, options };
         let begun = stage.world.begin();
-        stage.expect(begun);
-        stage.until("everybody is served", |world| {
-            world.ensemble.leader().is_some()
-                && world
-                    .workload
-                    .clients
-                    .iter()
-                    .all(|c| c.open_tap().is_some())
+        stage.or_panic(begun);
+        stage.run_until("all clients are connected", |world| {
+            let mut clients = world.workload.clients.iter();
+            world.ensemble.leader().is_some() && clients.all(|client| client.open_tap().is_some())
         });
         stage
     }
 
+    /// Advances the simulation by `ms` milliseconds.
     pub fn pass_ms(&mut self, ms: u64) {
         let end = self.world.env.queue.now() + ms * 1_000;
         while self.world.env.queue.now() < end {
             let step = self.world.step();
-            self.expect(step);
+            self.or_panic(step);
         }
     }
 
-    /// The time since the run began.
+    /// The simulated time since the run began, in microseconds.
     pub fn now(&self) -> u64 {
         self.world.env.queue.now()
     }
 
     /// Runs the random workload for this long.
     pub fn work_ms(&mut self, ms: u64) {
-        self.aim(ClientMode::Work);
+        self.set_client_mode(ClientMode::Work);
         self.pass_ms(ms);
-        self.aim(ClientMode::Rest);
+        self.set_client_mode(ClientMode::Rest);
     }
 
-    /// The server that leads.
+    /// Waits for a leader, and returns its index.
     ///
     /// # Panics
-    /// As every method, and when there is no leader for long.
+    /// If no leader is elected in time.
     pub fn leader(&mut self) -> usize {
-        self.until("somebody leads", |world| world.ensemble.leader().is_some());
-        self.world.ensemble.leader().expect("that was waited for")
+        self.run_until("a leader is elected", |world| {
+            world.ensemble.leader().is_some()
+        });
+        self.world.ensemble.leader().expect("the wait succeeded")
     }
 
-    /// Waits until another server than `old` leads.
+    /// Waits until a server other than `old` leads.
     pub fn until_led_by_another(&mut self, old: usize) {
-        self.until("somebody else leads", |world| {
+        self.run_until("the leader changes", |world| {
             world.ensemble.leader().is_some_and(|leader| leader != old)
         });
     }
@@ -187,18 +186,18 @@ impl Stage {
     /// # Errors
     /// The error that the client received.
     pub fn ask(&mut self, client: usize, request: ClientRequest) -> Result<Response, ClientError> {
-        self.until("the client can ask", |world| {
-            world.workload.clients[client].can_ask()
+        self.run_until("the client is ready", |world| {
+            world.workload.clients[client].can_submit()
         });
         let ticket = self.world.workload.clients[client].next_ticket();
         let asked = self.world.submit(client, Ask::Request(request));
-        self.expect(asked);
-        self.until("an answer comes", |world| {
+        self.or_panic(asked);
+        self.run_until("an answer comes", |world| {
             world.workload.clients[client].has_answer(ticket)
         });
         self.world.workload.clients[client]
             .take_answer(ticket)
-            .expect("that was waited for")
+            .expect("the wait succeeded")
     }
 
     /// Which server a client is connected to.
@@ -212,16 +211,10 @@ impl Stage {
     /// # Panics
     /// When a server is down.
     pub fn sessions(&self) -> (usize, usize) {
-        let replicas: Vec<_> = self
-            .world
-            .ensemble
-            .hosts
-            .iter()
-            .map(|host| host.replica())
-            .collect();
-        let each = || replicas.iter().map(|replica| replica.expect("it runs"));
-        let global = each().map(|replica| replica.sessions().len()).max();
-        let local = each().map(replica::Replica::local_sessions_open).sum();
+        let hosts = &self.world.ensemble.hosts;
+        let replicas = || hosts.iter().map(|host| host.replica().expect("it is up"));
+        let global = replicas().map(|replica| replica.sessions().len()).max();
+        let local = replicas().map(replica::Replica::local_sessions_open).sum();
         (global.unwrap_or(0), local)
     }
 
@@ -258,7 +251,7 @@ impl Stage {
         self.inject(Fault::Crash { server, crash });
     }
 
-    /// Cuts the power after this many more outputs.
+    /// Cuts the power once the server has produced this many more outputs, such as messages and disk operations.
     pub fn cut_power_after(&mut self, server: usize, outputs: u64) {
         let crash = Crash::lost();
         self.inject(Fault::CrashAtOutput {
@@ -271,24 +264,24 @@ impl Stage {
     /// Returns false if the fault has no target now, or exceeds the fault budget.
     pub fn inject(&mut self, fault: Fault) -> bool {
         let injected = self.world.inject(fault, None);
-        self.expect(injected)
+        self.or_panic(injected)
     }
 
-    /// Lets the nemesis draw faults of this kind. Returns whether any was injected.
+    /// Injects faults of this kind with random targets. Returns whether any was injected.
     pub fn inject_kind(&mut self, kind: FaultKind) -> bool {
         let injected = self.world.inject_kind(kind);
-        self.expect(injected)
+        self.or_panic(injected)
     }
 
-    /// File and offset of an old record in a server's log, in a sector whose loss is noticed.
+    /// File and offset of an old record in a server's log, in a sector whose loss recovery must detect.
     ///
     /// # Panics
-    /// As every method, and when there is none.
+    /// If the log is too short to have such a record.
     pub fn old_sector(&mut self, server: usize) -> (String, usize) {
         let Ensemble { oracles, hosts, .. } = &mut self.world.ensemble;
-        let places = oracles.proven_sectors(server, &hosts[server]);
-        let place = self.expect(places).into_iter().next_back();
-        let (file, offset) = place.expect("the log is long enough");
+        let sectors = oracles.proven_sectors(server, &hosts[server]);
+        let sector = self.or_panic(sectors).into_iter().next_back();
+        let (file, offset) = sector.expect("the log is long enough");
         (file.name, offset)
     }
 
@@ -321,27 +314,18 @@ impl Stage {
 
     /// Waits until every server serves and has applied everything that was committed.
     pub fn settle(&mut self) {
-        self.until("servers agree", |world| {
-            world
-                .ensemble
-                .hosts
-                .iter()
-                .all(|host| host.replica().is_some())
+        self.run_until("servers agree", |world| {
+            let Ensemble { oracles, hosts, .. } = &world.ensemble;
+            hosts.iter().all(|host| host.replica().is_some())
                 && world.ensemble.leader().is_some()
-                && world
-                    .ensemble
-                    .oracles
-                    .disagreement(&world.ensemble.hosts)
-                    .is_none()
+                && oracles.disagreement(hosts).is_none()
         });
     }
 
-    /// The number of lines in the story that contain `word`.
+    /// Counts the lines of the run's event log that contain `word`.
     pub fn noted(&self, word: &str) -> usize {
-        self.world
-            .env
-            .notes
-            .kept()
+        let notes = self.world.env.notes.kept();
+        notes
             .iter()
             .filter(|note| note.what.contains(word))
             .count()
@@ -350,29 +334,30 @@ impl Stage {
     /// Heals all faults, waits until every client is served, and runs the final checks.
     pub fn finish(mut self) -> Report {
         let ended = self.world.end();
-        self.expect(ended);
+        self.or_panic(ended);
         run::report(&self.options, &mut self.world, &Ok(()))
     }
 
-    fn aim(&mut self, aim: ClientMode) {
+    fn set_client_mode(&mut self, mode: ClientMode) {
         for client in &mut self.world.workload.clients {
-            client.mode = aim;
+            client.mode = mode;
         }
     }
 
-    fn until(&mut self, what: &str, done: impl Fn(&World) -> bool) {
+    fn run_until(&mut self, condition: &str, done: impl Fn(&World) -> bool) {
         let end = self.world.env.queue.now() + TIMEOUT_MS * 1_000;
         while !done(&self.world) {
             let step = self.world.step();
-            self.expect(step);
+            self.or_panic(step);
             assert!(
                 self.world.env.queue.now() < end,
-                "waited in vain until {what}"
+                "timed out waiting until {condition}"
             );
         }
     }
 
-    fn expect<T>(&self, outcome: Result<T, Violation>) -> T {
+    /// Panics on a violation, and prints the events that led to it.
+    fn or_panic<T>(&self, outcome: Result<T, Violation>) -> T {
         match outcome {
             Ok(value) => value,
             Err(violation) => {

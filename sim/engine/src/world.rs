@@ -1,4 +1,5 @@
-//! The event loop. It owns the environment, the ensemble and the actors, and passes each event to the one it is for.
+//! The event loop of a simulated run. It dispatches each event to the servers or to an actor: the workload (clients),
+//! the nemesis (which draws faults) or the operator. The verdict is the oracles' final check of the whole history.
 
 pub mod checkpoint;
 mod director;
@@ -49,7 +50,7 @@ pub(crate) struct World {
     ops: Log<Op>,
     /// Whether the clients have sent the burst of requests that precedes the next fault.
     pub(crate) has_burst: bool,
-    /// The times from healing to the first serving leader, and to full recovery.
+    /// The time from the end of the faults to full recovery.
     pub(crate) recovery: Option<Micros>,
     pub(crate) stages: Recovery,
     ending: ending::Ending,
@@ -133,7 +134,7 @@ impl World {
 
     /// Ends the time of faults now, and runs to the verdict.
     pub(crate) fn end(&mut self) -> Result<(), Violation> {
-        self.look()?;
+        self.check_phase()?;
         self.finish()
     }
 
@@ -161,33 +162,31 @@ impl World {
         for index in 0..self.workload.clients.len() {
             self.workload.clients[index].start(&mut self.env.taps, context!(self))?;
         }
-        self.direct();
+        self.schedule_first_actions();
         if self.env.settings.has_console {
             self.env.queue.at(self.env.settings.tick, Event::Console);
         }
-        self.env.queue.at(self.env.settings.faults_end, Event::Look);
+        self.env
+            .queue
+            .at(self.env.settings.faults_end, Event::CheckPhase);
         self.flush()
     }
 
     /// Handles the next event.
     pub(crate) fn step(&mut self) -> Result<(), Violation> {
-        let event = self
-            .env
-            .queue
-            .pop()
-            .expect("somebody always waits for something");
+        let event = self.env.queue.pop().expect("a timer is always pending");
         let now = self.env.queue.now();
         self.env.notes.record(|recorder| recorder.step(now));
-        let ordinary = matches!(
+        let is_local = matches!(
             event,
-            Event::Net(..) | Event::Host(..) | Event::Client(..) | Event::Think(_)
+            Event::Net(..) | Event::Host(..) | Event::Client(..) | Event::DrawRequests(_)
         );
-        let done = self.happen(&event, now);
-        self.show(!ordinary);
+        let done = self.dispatch(&event, now);
+        self.sample_states(!is_local);
         done
     }
 
-    fn happen(&mut self, event: &Event, now: Micros) -> Result<(), Violation> {
+    fn dispatch(&mut self, event: &Event, now: Micros) -> Result<(), Violation> {
         self.env.net.set_now(now);
         match *event {
             Event::Net(event, _) => self.env.net.handle(event),
@@ -196,21 +195,21 @@ impl World {
                     .handle_event(index, process, event, &mut self.env)?;
             }
             Event::Client(index, event) => {
-                self.workload.clients[index].event(event, &mut self.env.taps, context!(self))?;
+                self.workload.clients[index].on_event(event, &mut self.env.taps, context!(self))?;
             }
             Event::Misbehaving(conn) => {
                 self.workload
                     .misbehaving
-                    .due(conn, &mut self.env.taps, context!(self));
+                    .on_pause_end(conn, &mut self.env.taps, context!(self));
             }
             Event::Probe(conn) => {
                 self.workload
                     .probes
-                    .due(conn, &mut self.env.taps, context!(self));
+                    .on_pause_end(conn, &mut self.env.taps, context!(self));
             }
-            Event::Think(index) => self.think(index)?,
+            Event::DrawRequests(index) => self.draw_requests(index)?,
             Event::Heal(number) => self.injector.heal(number, lend!(self)),
-            Event::Look => self.look()?,
+            Event::CheckPhase => self.check_phase()?,
             Event::Migration(event) => {
                 let migration = self.migration.as_mut().expect("it scheduled the event");
                 migration.handle_event(event, lend!(self))?;
@@ -218,8 +217,8 @@ impl World {
             Event::Operator => {}
             // The remaining events only happen while faults last.
             _ if !self.env.injects_faults() => {}
-            Event::ScriptedOp => self.scripted_op()?,
-            Event::ScriptedFault => self.scripted_fault()?,
+            Event::ScriptedOp => self.play_scripted_op()?,
+            Event::ScriptedFault => self.play_scripted_fault()?,
             Event::DrawFault => self.draw_fault()?,
             Event::FollowUp(ref fault) => {
                 self.inject(Fault::clone(fault), None)?;

@@ -61,8 +61,8 @@ impl Host {
     fn administer(&mut self, input: Input<'_>, cx: &mut Context<'_>) -> Result<Step, Violation> {
         let mut step = self.handle(input, cx)?;
         if step == Step::Alive {
-            step = self.drain(cx)?;
+            step = self.end_batch(cx)?;
         }
-        self.finish_step(step, cx)
+        self.schedule_next_step(step, cx)
     }
 }

@@ -1,4 +1,4 @@
-//! Shows a server's inputs and outputs to the oracle of the client ports.
+//! Reports a server's client traffic and role changes to `oracles.service`, which checks how clients are served.
 
 use super::{Context, Host};
 use replica::io::{Input, Output};
@@ -64,20 +64,20 @@ impl Process for Host {
     reason = "the others do not concern clients"
 )]
 impl Host {
-    pub(super) fn show_input(
+    pub(super) fn observe_input(
         &self,
         input: &Input<'_>,
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         match *input {
             Input::ClientConnected { conn, ip, .. } => {
-                self.show_traffic(conn, Traffic::Accepted(ip), cx)
+                self.observe_traffic(conn, Traffic::Accepted(ip), cx)
             }
             Input::ClientBytes { conn, bytes } => {
-                self.show_traffic(conn, Traffic::Received(bytes), cx)
+                self.observe_traffic(conn, Traffic::Received(bytes), cx)
             }
             Input::ClientSent { conn, bytes } => {
-                self.show_traffic(conn, Traffic::Flushed(bytes), cx)
+                self.observe_traffic(conn, Traffic::Flushed(bytes), cx)
             }
             Input::PeerBytes { link, bytes } => {
                 if let Some((conn, _)) = self.links.get(&link) {
@@ -89,23 +89,25 @@ impl Host {
         }
     }
 
-    pub(super) fn show_output(
+    pub(super) fn observe_output(
         &mut self,
         output: &Output,
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         match output {
             Output::ClientSend { conn, bytes } => {
-                self.show_traffic(*conn, Traffic::Sent(bytes), cx)?;
+                self.observe_traffic(*conn, Traffic::Sent(bytes), cx)?;
             }
             Output::ClientClose { conn } | Output::ClientCut { conn } => {
-                self.show_traffic(*conn, Traffic::ClosedByServer, cx)?;
+                self.observe_traffic(*conn, Traffic::ClosedByServer, cx)?;
             }
             Output::ClientReading {
                 conn,
                 reading: Reading::Paused,
-            } => self.show_traffic(*conn, Traffic::Paused, cx)?,
-            Output::ClientReading { conn, .. } => self.show_traffic(*conn, Traffic::Resumed, cx)?,
+            } => self.observe_traffic(*conn, Traffic::Paused, cx)?,
+            Output::ClientReading { conn, .. } => {
+                self.observe_traffic(*conn, Traffic::Resumed, cx)?
+            }
             Output::PeerSend { link, bytes } => {
                 if let Some(&(conn, side)) = self.links.get(link) {
                     match cx.net.ends(conn) {
@@ -159,7 +161,7 @@ impl Host {
         Ok(())
     }
 
-    pub(super) fn show_traffic(
+    pub(super) fn observe_traffic(
         &self,
         conn: ConnId,
         traffic: Traffic<'_>,

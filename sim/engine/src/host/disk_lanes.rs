@@ -1,4 +1,5 @@
-//! A disk's queues (lanes). The operations of one lane run in order.
+//! Runs a server's disk operations with simulated latency and failures. A lane is a queue whose operations run in
+//! order; different lanes run concurrently.
 
 use super::{Context, Host, HostEvent, Step, Waiting};
 use crate::event::Event;
@@ -14,6 +15,7 @@ use wal::{DiskOp, DiskTask};
 
 /// The number of lanes: the log's, and a background lane for each directory.
 pub(crate) const LANES: usize = 3;
+const LOG_LANE: usize = 0;
 
 /// The interval at which an operation that lacks space is retried.
 const SPACE_RETRY: Micros = 250_000;
@@ -21,13 +23,13 @@ const SPACE_RETRY: Micros = 250_000;
 /// After this many retries, an idle server must have deleted its obsolete files.
 const IDLE_TRIES_MAX: u32 = 8;
 
-/// In a planned crash, selects the segments that a truncation removes.
+/// A special file prefix for planned crashes. It matches the log segments that a truncation removes.
 pub(crate) const CUT: &str = "cut";
 
-/// Chunks of a leader's snapshot that may wait, short chunks included.
+/// The most chunks of a snapshot from the leader that may be queued for the disk.
 const STAGED_MAX: usize = 40;
 
-/// The length of one copy of the promise or the manifest.
+/// The files `promise` (the accepted epoch) and `manifest` each hold two copies of this length.
 const COPY_BYTES: usize = 4096;
 
 #[derive(Clone, Default)]
@@ -36,14 +38,14 @@ pub(super) struct LaneState {
     pub(super) running: Option<Running>,
     /// Operations that began since the server started.
     begun: u64,
-    /// The buffer of the last write, which is returned for reuse as in the shells.
+    /// The buffer of the last write, which is returned for reuse as in production.
     buffer: Vec<u8>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Running {
     task: DiskTask,
-    /// The last write it may cover.
+    /// The number of the disk's latest write when this operation began. A sync covers no later write.
     last_write: u64,
     since: Micros,
     failure: Option<DiskError>,
@@ -62,8 +64,7 @@ impl Running {
 }
 
 impl Host {
-    /// The operation in progress in a lane is done.
-    pub(crate) fn disk_done(
+    pub(crate) fn on_disk_done(
         &mut self,
         lane: usize,
         cx: &mut Context<'_>,
@@ -72,15 +73,15 @@ impl Host {
             .running
             .take()
             .expect("an operation is done once");
-        // As in the shells, a failed read of the scrub returns nothing.
+        // As in production, a failed read of the scrub returns nothing.
         let is_unreadable = running.failure.is_some() && running.task.is_scrub();
         if let Some(failure) = running.failure.filter(|_| !is_unreadable) {
             if self.waits_for_space(failure, &running) {
                 self.retry(lane, running, cx)?;
                 return Ok(Step::Alive);
             }
-            let words = format!("cannot {}: {failure}", op_text(&running.task.op));
-            cx.notes.add(cx.queue.now(), server_name(self.index), words);
+            let text = format!("cannot {}: {failure}", op_text(&running.task.op));
+            cx.notes.add(cx.queue.now(), server_name(self.index), text);
             self.lanes[lane].running = Some(running);
             let crash = self.disk_crash(CrashKind::Disk, cx.settings);
             return Ok(Step::Crashes(crash));
@@ -144,11 +145,11 @@ impl Host {
         } else {
             settings.other
         };
-        let lane_name = u64::try_from(lane).expect("a few lanes");
-        let key = (self.process_key() << 2 | lane_name, self.lanes[lane].begun);
+        let lane_key = u64::try_from(lane).expect("a few lanes");
+        let key = (self.process_key() << 2 | lane_key, self.lanes[lane].begun);
         self.lanes[lane].begun += 1;
-        let takes = cx.noise.range(Domain::Disk, key, low, high) * self.disk_slowdown;
-        let done = (now + takes).max(self.disk_stalled_until[lane]);
+        let latency = cx.noise.range(Domain::Disk, key, low, high) * self.disk_slowdown;
+        let done = (now + latency).max(self.disk_stalled_until[lane]);
         self.lanes[lane].running = Some(Running {
             task,
             last_write: self.disk.last_write(),
@@ -162,7 +163,7 @@ impl Host {
         Ok(())
     }
 
-    /// As in the shells, a write waits for space until the server asks to be stopped.
+    /// As in production, a write waits for space until the server asks to be stopped.
     fn waits_for_space(&self, failure: DiskError, running: &Running) -> bool {
         let op = &running.task.op;
         let writes = matches!(op, DiskOp::Write { .. } | DiskOp::Allocate { .. });
@@ -180,7 +181,7 @@ impl Host {
         self.check_space_reclaimed(lane, &mut running, cx)?;
         let directory = running.task.op.directory();
         let free = self.disk.free_space_while_full(directory);
-        let free = if lane == 0 {
+        let free = if lane == LOG_LANE {
             free.while_log_waits()
         } else {
             free
@@ -201,11 +202,11 @@ impl Host {
     fn run_removals(
         &mut self,
         lane: usize,
-        stopped: &DiskOp,
+        blocked: &DiskOp,
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         while let Some(task) =
-            DiskTask::take_one_that_may_pass(stopped, &mut self.lanes[lane].waiting)
+            DiskTask::take_one_that_may_pass(blocked, &mut self.lanes[lane].waiting)
         {
             if let DiskOp::Rename { from: file, .. } | DiskOp::Remove { file } = &task.op {
                 cx.oracles.check_removal(self.index, &self.disk, file)?;
@@ -239,7 +240,7 @@ impl Host {
         running.idle_tries = if is_idle { running.idle_tries + 1 } else { 0 };
         // A server plans its space only if the volume has reported a limit from the start.
         let has_limit = cx.settings.disk.volume.bytes.is_some();
-        if running.idle_tries < IDLE_TRIES_MAX || !has_limit || lane == 0 {
+        if running.idle_tries < IDLE_TRIES_MAX || !has_limit || lane == LOG_LANE {
             return Ok(());
         }
         cx.oracles.check_full_disk(self.index, &self.disk)
@@ -261,10 +262,10 @@ impl Host {
 
     /// The crash that is planned after this operation, if any.
     fn planned_crash(&mut self, lane: usize, op: &DiskOp) -> Option<Crash> {
-        let cuts = match op {
+        let truncates_log = match op {
             DiskOp::Rename { from: file, .. }
             | DiskOp::Recycle { from: file, .. }
-            | DiskOp::Remove { file } => lane == 0 && file.name.starts_with("log."),
+            | DiskOp::Remove { file } => lane == LOG_LANE && file.name.starts_with("log."),
             DiskOp::Write { .. }
             | DiskOp::Sync { .. }
             | DiskOp::Truncate { .. }
@@ -283,11 +284,11 @@ impl Host {
             // These match only a plan without a file prefix.
             DiskOp::SyncDirectory { .. } | DiskOp::Read { .. } => "",
         };
-        let (kind, left, crash) = self.crash_at_file.as_mut()?;
-        let is_match = if kind == CUT {
-            cuts
+        let (prefix, left, crash) = self.crash_at_file.as_mut()?;
+        let is_match = if prefix == CUT {
+            truncates_log
         } else {
-            name.starts_with(kind.as_str())
+            name.starts_with(prefix.as_str())
         };
         if !is_match {
             return None;

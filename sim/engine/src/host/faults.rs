@@ -16,7 +16,7 @@ impl Host {
         self.crash_at_file = Some((kind.to_owned(), times, crash));
     }
 
-    /// Counts the outputs from the next start that has no such crash planned.
+    /// Plans a crash `outputs` outputs after a restart. Each restart uses up one such plan.
     pub(crate) fn crash_after_start(&mut self, outputs: u64, crash: Crash) {
         self.crashes_after_start.push_back((outputs, crash));
     }

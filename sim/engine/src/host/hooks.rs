@@ -1,8 +1,6 @@
 //! Inputs that only tests can give a server: a suggested leader, and reconfigurations without a client.
 
-use super::{Context, Host, Step};
-use crate::panics;
-use sim_oracles::rule::Rule;
+use super::{Context, Host, Step, catch_panic};
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use zk_types::ServerId;
@@ -21,12 +19,9 @@ impl Host {
         self.records.end();
         cx.oracles.on_leader_suggested(self.index);
         let leader = ServerId(u64::try_from(leader + 1).expect("few servers"));
-        if let Err(panic) = panics::catch(|| replica.hooks().suggest_leader(local, leader)) {
-            let seen = format!("{} panicked: {panic}", server_name(self.index));
-            return Err(Rule::NoServerPanic.violated(seen).server(self.index));
-        }
-        let step = self.drain(cx)?;
-        self.finish_step(step, cx)
+        catch_panic(self.index, || replica.hooks().suggest_leader(local, leader))?;
+        let step = self.end_batch(cx)?;
+        self.schedule_next_step(step, cx)
     }
 
     /// Asks a leader to reconfigure to this member list.
@@ -41,19 +36,12 @@ impl Host {
             return Ok(Step::Alive);
         };
         self.records.end();
-        let asked = panics::catch(|| replica.hooks().suggest_members(local, wall, lines));
-        match asked {
-            Ok(Ok(())) => {}
-            Ok(Err(code)) => {
-                let words = format!("refuses other members: {code}");
-                cx.notes.add(now, server_name(self.index), words);
-            }
-            Err(panic) => {
-                let seen = format!("{} panicked: {panic}", server_name(self.index));
-                return Err(Rule::NoServerPanic.violated(seen).server(self.index));
-            }
+        let propose = || replica.hooks().suggest_members(local, wall, lines);
+        if let Err(code) = catch_panic(self.index, propose)? {
+            let text = format!("refuses other members: {code}");
+            cx.notes.add(now, server_name(self.index), text);
         }
-        let step = self.drain(cx)?;
-        self.finish_step(step, cx)
+        let step = self.end_batch(cx)?;
+        self.schedule_next_step(step, cx)
     }
 }

@@ -1,18 +1,21 @@
-//! A server's inputs: bytes, connections, completed disk operations and timers.
+//! Feeds socket events, disk completions and timers to a server's state machine.
+//!
+//! Inputs wait in the host's inbox until `run_batch` delivers them. Any input can trigger a planned crash, so these
+//! methods return a [`Step`] that says whether the server is still alive. The `cx.notes.record` calls only link causes
+//! to effects in the debugging trace.
 
-use super::{Context, Host, Purpose, Step, Waiting, origin};
-use crate::panics;
+use super::{ConnKind, Context, Host, Step, Waiting, catch_panic, origin};
 use replica::io::Input;
 use replica::{ConnId, PeerPort, Replica, accepted_link};
 use sim_core::internal::{ConnNumber, Domain, Port, Side, SocketEvent, SocketIo};
 use sim_oracles::rule::Rule;
 use sim_oracles::service::Traffic;
 use sim_oracles::violation::Violation;
-use sim_script::names::server_name;
 use sim_trace::trace::Recorder;
 use wal::FreeSpace;
 
 impl Host {
+    /// Queues an event, unless it is addressed to a process that has crashed.
     pub(crate) fn on_socket_event(&mut self, event: SocketEvent, cx: &mut Context<'_>) {
         if event.process == self.process && self.replica.is_some() {
             if let SocketIo::Accepted(Port::Election | Port::Quorum) = event.io {
@@ -23,27 +26,26 @@ impl Host {
         }
     }
 
-    /// The replica's deadline may have come.
-    pub(crate) fn timer(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+    pub(crate) fn on_timer(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         self.timer_due = None;
-        self.run(cx)
+        self.run_batch(cx)
     }
 
-    /// Handles one batch of waiting inputs, then the due timers.
-    pub(crate) fn run(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
-        self.run_due = false;
+    /// Delivers one batch of inputs, and charges simulated CPU time for it.
+    pub(crate) fn run_batch(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        self.is_batch_scheduled = false;
         if !self.is_active() {
             return Ok(Step::Alive);
         }
         let now = cx.queue.now();
-        let batch = cx.settings.batch_max.max(1);
-        let mut taken = 0;
-        while taken < batch {
+        let batch_max = cx.settings.batch_max.max(1);
+        let mut delivered = 0;
+        while delivered < batch_max {
             let Some(waiting) = self.inbox.pop_front() else {
                 break;
             };
-            taken += 1;
-            if let Step::Crashes(crash) = self.take(waiting, cx)? {
+            delivered += 1;
+            if let Step::Crashes(crash) = self.deliver_or_defer(waiting, cx)? {
                 return Ok(Step::Crashes(crash));
             }
         }
@@ -51,12 +53,13 @@ impl Host {
         self.batches += 1;
         let (low, high) = cx.settings.input_cost;
         let cost = cx.noise.range(Domain::Cost, key, low, high);
-        self.busy_until = now + cost * (taken + 1) * self.cpu_slowdown;
-        let step = self.drain(cx)?;
-        self.finish_step(step, cx)
+        self.busy_until = now + cost * (delivered + 1) * self.cpu_slowdown;
+        let step = self.end_batch(cx)?;
+        self.schedule_next_step(step, cx)
     }
 
-    pub(super) fn take_now(
+    /// Translates an inbox entry into an [`Input`], and passes it to `handle`.
+    pub(super) fn deliver(
         &mut self,
         waiting: Waiting,
         cx: &mut Context<'_>,
@@ -86,69 +89,62 @@ impl Host {
                     .record(|recorder| recorder.disk_completion_received(self.index, id));
                 self.handle(Input::DiskDone { id, bytes }, cx)
             }
-            Waiting::Socket(SocketEvent { conn, side, io, .. }) => {
-                let purpose = self.purposes.get(&conn).copied();
-                cx.notes.record(|recorder| match &io {
-                    SocketIo::Bytes(bytes) => {
-                        recorder.received(self.index, conn, side.other(), bytes.len());
-                    }
-                    SocketIo::Closed if purpose.is_some() => recorder.lost(self.index, conn),
-                    SocketIo::Closed
-                    | SocketIo::Accepted(_)
-                    | SocketIo::Connected
-                    | SocketIo::Sent(_) => {
-                        recorder.handles_nothing();
-                    }
-                });
-                match (io, purpose) {
-                    (SocketIo::Accepted(port), None) => self.accept(conn, side, port, cx),
-                    (SocketIo::Connected, Some(Purpose::Link(link))) => {
-                        self.records.connected(link);
-                        self.handle(Input::PeerConnected { link }, cx)
-                    }
-                    (SocketIo::Bytes(bytes), Some(Purpose::Link(link))) => {
-                        let bytes = &bytes;
-                        if let Some(end) = self.peer_links.get(&conn).copied() {
-                            cx.oracles
-                                .on_peer_read(self.index, cx.queue.now(), end, bytes);
-                        }
-                        self.handle(Input::PeerBytes { link, bytes }, cx)
-                    }
-                    (SocketIo::Bytes(bytes), Some(Purpose::Client(conn))) => self.handle(
-                        Input::ClientBytes {
-                            conn,
-                            bytes: &bytes,
-                        },
-                        cx,
-                    ),
-                    (SocketIo::Sent(bytes), Some(Purpose::Client(conn))) => {
-                        self.handle(Input::ClientSent { conn, bytes }, cx)
-                    }
-                    (SocketIo::Closed, Some(Purpose::Link(link))) => {
-                        self.purposes.remove(&conn);
-                        self.links.remove(&link);
-                        self.peer_links.remove(&conn);
-                        cx.oracles.on_peer_lost(self.index, cx.queue.now(), conn);
-                        self.handle(Input::PeerClosed { link }, cx)
-                    }
-                    (SocketIo::Closed, Some(Purpose::Client(id))) => {
-                        self.purposes.remove(&conn);
-                        self.show_traffic(id, Traffic::ClosedByClient, cx)?;
-                        self.conns.remove(&id);
-                        self.handle(Input::ClientClosed { conn: id }, cx)
-                    }
-                    // Late events of a closed connection, and send progress on peer links, which the server does not
-                    // use.
-                    (
-                        SocketIo::Accepted(_)
-                        | SocketIo::Connected
-                        | SocketIo::Bytes(_)
-                        | SocketIo::Sent(_)
-                        | SocketIo::Closed,
-                        _,
-                    ) => Ok(Step::Alive),
-                }
+            Waiting::Socket(event) => self.deliver_socket_event(event, cx),
+        }
+    }
+
+    fn deliver_socket_event(
+        &mut self,
+        event: SocketEvent,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        let SocketEvent { conn, side, io, .. } = event;
+        let kind = self.conn_kinds.get(&conn).copied();
+        cx.notes.record(|recorder| match &io {
+            SocketIo::Bytes(bytes) => {
+                recorder.received(self.index, conn, side.other(), bytes.len());
             }
+            SocketIo::Closed if kind.is_some() => recorder.lost(self.index, conn),
+            SocketIo::Closed | SocketIo::Accepted(_) | SocketIo::Connected | SocketIo::Sent(_) => {
+                recorder.handles_nothing();
+            }
+        });
+        match (io, kind) {
+            (SocketIo::Accepted(port), None) => self.accept(conn, side, port, cx),
+            (SocketIo::Connected, Some(ConnKind::Peer(link))) => {
+                self.records.connected(link);
+                self.handle(Input::PeerConnected { link }, cx)
+            }
+            (SocketIo::Bytes(bytes), Some(ConnKind::Peer(link))) => {
+                let bytes = &bytes;
+                if let Some(end) = self.peer_links.get(&conn).copied() {
+                    cx.oracles
+                        .on_peer_read(self.index, cx.queue.now(), end, bytes);
+                }
+                self.handle(Input::PeerBytes { link, bytes }, cx)
+            }
+            (SocketIo::Bytes(bytes), Some(ConnKind::Client(conn))) => {
+                let bytes = &bytes;
+                self.handle(Input::ClientBytes { conn, bytes }, cx)
+            }
+            (SocketIo::Sent(bytes), Some(ConnKind::Client(conn))) => {
+                self.handle(Input::ClientSent { conn, bytes }, cx)
+            }
+            (SocketIo::Closed, Some(ConnKind::Peer(link))) => {
+                self.conn_kinds.remove(&conn);
+                self.links.remove(&link);
+                self.peer_links.remove(&conn);
+                cx.oracles.on_peer_lost(self.index, cx.queue.now(), conn);
+                self.handle(Input::PeerClosed { link }, cx)
+            }
+            (SocketIo::Closed, Some(ConnKind::Client(id))) => {
+                self.conn_kinds.remove(&conn);
+                self.observe_traffic(id, Traffic::ClosedByClient, cx)?;
+                self.conns.remove(&id);
+                self.handle(Input::ClientClosed { conn: id }, cx)
+            }
+            // Ignore late events of closed connections, and send progress on peer links.
+            _ => Ok(Step::Alive),
         }
     }
 
@@ -160,18 +156,19 @@ impl Host {
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
         cx.net.accepted(self.index, port);
-        let peer_port = match port {
+        let port = match port {
             Port::Election => PeerPort::Election,
             Port::Quorum => PeerPort::Quorum,
             Port::Client => {
-                self.clients += 1;
-                let id = ConnId(self.clients);
-                self.purposes.insert(conn, Purpose::Client(id));
+                self.accepted_clients += 1;
+                let id = ConnId(self.accepted_clients);
+                self.conn_kinds.insert(conn, ConnKind::Client(id));
                 self.conns.insert(id, conn);
                 let origin = origin(cx.net, conn);
                 let port = 1024 + u16::try_from(conn % 60_000).expect("below 60 000");
                 let (conn, ip) = (id, origin.ip);
                 let step = self.handle(Input::ClientConnected { conn, ip, port }, cx)?;
+                // Client certificates are simulated only in runs with probes, the clients that test authentication.
                 let has_certificates = step == Step::Alive && cx.settings.probes.is_some();
                 return match origin.subject.filter(|_| has_certificates) {
                     Some(subject) => self.handle(Input::ClientCertificate { conn, subject }, cx),
@@ -179,25 +176,18 @@ impl Host {
                 };
             }
         };
-        let link = accepted_link(self.accepted);
-        self.accepted += 1;
+        let link = accepted_link(self.accepted_peers);
+        self.accepted_peers += 1;
         self.records.connected(link);
-        self.purposes.insert(conn, Purpose::Link(link));
+        self.conn_kinds.insert(conn, ConnKind::Peer(link));
         self.links.insert(link, (conn, side));
-        self.handle(
-            Input::PeerAccepted {
-                link,
-                port: peer_port,
-                ip: cx
-                    .net
-                    .ends(conn)
-                    .map(|(from, _, _)| cx.net.location(from).ip()),
-            },
-            cx,
-        )
+        let ends = cx.net.ends(conn);
+        let ip = ends.map(|(dialler, _, _)| cx.net.location(dialler).ip());
+        self.handle(Input::PeerAccepted { link, port, ip }, cx)
     }
 
-    pub(super) fn drain(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+    /// Fires the server's timer if it is due, and sends `BatchEnd`.
+    pub(super) fn end_batch(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         let now = cx.queue.now();
         cx.notes.record(Recorder::handles_all);
         let step = self.apply_outputs(cx)?;
@@ -212,10 +202,10 @@ impl Host {
             }
         }
         let step = self.handle(Input::BatchEnd, cx)?;
-        self.after_batch(step, cx)
+        self.deliver_deferred(step, cx)
     }
 
-    pub(super) fn finish_step(
+    pub(super) fn schedule_next_step(
         &mut self,
         step: Step,
         cx: &mut Context<'_>,
@@ -231,6 +221,7 @@ impl Host {
         Ok(step)
     }
 
+    /// Steps the state machine with one input, and carries out its outputs.
     pub(super) fn handle(
         &mut self,
         input: Input<'_>,
@@ -238,16 +229,13 @@ impl Host {
     ) -> Result<Step, Violation> {
         let now = cx.queue.now();
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
-        self.show_input(&input, cx)?;
+        self.observe_input(&input, cx)?;
         let Some(replica) = self.replica.as_mut() else {
             return Ok(Step::Alive);
         };
         self.records.input(local, wall, &input);
         Rule::NoServerPanic.checked();
-        if let Err(panic) = panics::catch(|| replica.step(local, wall, input)) {
-            let seen = format!("{} panicked: {panic}", server_name(self.index));
-            return Err(Rule::NoServerPanic.violated(seen).server(self.index));
-        }
+        catch_panic(self.index, || replica.step(local, wall, input))?;
         self.apply_outputs(cx)
     }
 }

@@ -1,8 +1,8 @@
-//! Carries out the outputs of a server, in order.
+//! Carries out a server's outputs on the simulated network and disk. Most also enter the trace hash, the fingerprint
+//! that shows whether two runs are identical; the numbers 30 to 35 tag their kinds there.
 
-use super::{Context, Host, Purpose, Step};
+use super::{ConnKind, Context, Host, Step, catch_panic};
 use crate::host::notices::notice_text;
-use crate::panics;
 use replica::io::Output;
 use replica::{Notice, PeerPort, Reading};
 use sim_core::internal::{ConnNumber, Port, Side};
@@ -25,13 +25,8 @@ impl Host {
             let Some(replica) = self.replica.as_mut() else {
                 return Ok(Step::Alive);
             };
-            let output = match panics::catch(|| replica.poll()) {
-                Ok(Some(output)) => output,
-                Ok(None) => return Ok(Step::Alive),
-                Err(panic) => {
-                    let seen = format!("{} panicked: {panic}", server_name(self.index));
-                    return Err(Rule::NoServerPanic.violated(seen).server(self.index));
-                }
+            let Some(output) = catch_panic(self.index, || replica.poll())? else {
+                return Ok(Step::Alive);
             };
             self.records.output(&output);
             if is_crash_point(&output) {
@@ -42,19 +37,19 @@ impl Host {
                 }
                 self.effects += 1;
             }
-            self.show_output(&output, cx)?;
+            self.observe_output(&output, cx)?;
             self.apply_output(output, cx)?;
         }
     }
 
     /// Logs a notice that is not part of the trace hash.
-    fn notice(&mut self, notice: Notice, cx: &mut Context<'_>) {
+    fn log_notice(&mut self, notice: Notice, cx: &mut Context<'_>) {
         if matches!(notice, Notice::Audit(_) | Notice::SessionsExpired { .. }) {
             return;
         }
         let (now, name) = (cx.queue.now(), server_name(self.index));
-        let words = notice_text(&notice);
-        cx.notes.add(now, name, words);
+        let text = notice_text(&notice);
+        cx.notes.add(now, name, text);
         if let Notice::Members(members) = notice {
             self.reported = members;
         }
@@ -62,19 +57,19 @@ impl Host {
 
     fn apply_output(&mut self, output: Output, cx: &mut Context<'_>) -> Result<(), Violation> {
         let now = cx.queue.now();
-        let name = self.noise_key();
+        let entity = self.noise_key();
         match output {
             Output::ClientSend { conn, bytes } => {
-                cx.trace_hash.push(now, 30, name, &bytes);
+                cx.trace_hash.push(now, 30, entity, &bytes);
                 if let Some(conn) = self.conns.get(&conn) {
                     self.record_sending(*conn, Side::Accepter, &bytes, cx);
                     cx.net.send(*conn, Side::Accepter, bytes);
                 }
             }
             Output::ClientClose { conn } | Output::ClientCut { conn } => {
-                cx.trace_hash.push(now, 31, name, &conn.0.to_be_bytes());
+                cx.trace_hash.push(now, 31, entity, &conn.0.to_be_bytes());
                 if let Some(number) = self.conns.remove(&conn) {
-                    self.purposes.remove(&number);
+                    self.conn_kinds.remove(&number);
                     cx.net.close(number, Side::Accepter);
                 }
             }
@@ -90,14 +85,14 @@ impl Host {
                 port,
                 address,
             } => {
-                cx.trace_hash.push(now, 32, name, &to.0.to_be_bytes());
+                cx.trace_hash.push(now, 32, entity, &to.0.to_be_bytes());
                 let port = match port {
                     PeerPort::Election => Port::Election,
                     PeerPort::Quorum => Port::Quorum,
                 };
 
                 let conn = self.dial(to, port, &address, cx)?;
-                self.purposes.insert(conn, Purpose::Link(link));
+                self.conn_kinds.insert(conn, ConnKind::Peer(link));
                 self.add_peer_link(conn, Side::Dialler, cx);
                 if let Some(peer) = self.peer_links.get(&conn).and_then(|end| end.peer) {
                     cx.oracles.on_peer_dial(self.index, now, peer, port)?;
@@ -105,7 +100,7 @@ impl Host {
                 self.links.insert(link, (conn, Side::Dialler));
             }
             Output::PeerSend { link, bytes } => {
-                cx.trace_hash.push(now, 33, name, &bytes);
+                cx.trace_hash.push(now, 33, entity, &bytes);
                 Rule::ClosedLink.checked();
                 let Some((conn, side)) = self.links.get(&link).copied() else {
                     let seen = format!("{} sends on a closed link", server_name(self.index));
@@ -116,9 +111,9 @@ impl Host {
                 cx.net.send(conn, side, bytes);
             }
             Output::PeerClose { link } => {
-                cx.trace_hash.push(now, 34, name, &link.0.to_be_bytes());
+                cx.trace_hash.push(now, 34, entity, &link.0.to_be_bytes());
                 if let Some((conn, side)) = self.links.remove(&link) {
-                    self.purposes.remove(&conn);
+                    self.conn_kinds.remove(&conn);
                     self.peer_links.remove(&conn);
                     cx.oracles.on_peer_close(self.index, now, conn);
                     cx.net.close(conn, side);
@@ -152,7 +147,7 @@ impl Host {
             }
             Output::Restored(outcome) => self.restores.answered(outcome),
             Output::Evicted { session, outcome } => {
-                let replica = self.replica.as_ref().expect("it answers");
+                let replica = self.replica.as_ref().expect("the server is running");
                 if outcome.is_ok() {
                     check_evicted(self.index, session, replica.sessions().contains(session))?;
                 }
@@ -160,10 +155,10 @@ impl Host {
             Output::OutOfSpace(directory) => self.out_of_space = Some(directory),
             Output::Notice(notice) => {
                 self.check_notice(&notice, cx)?;
-                if is_traced(&notice) {
-                    self.event(&notice, notice_text(&notice), cx);
+                if is_hashed(&notice) {
+                    self.log_and_hash_notice(&notice, notice_text(&notice), cx);
                 } else {
-                    self.notice(notice, cx);
+                    self.log_notice(notice, cx);
                 }
             }
             Output::ClientsWaiting(_) | _ => {}
@@ -189,12 +184,12 @@ impl Host {
             return Ok(());
         };
         let applied = || {
-            let replica = self.replica.as_ref().expect("it sends");
+            let replica = self.replica.as_ref().expect("the server is running");
             replica.observe().applied.0
         };
         let now = cx.queue.now();
         let unwritten = || {
-            let replica = self.replica.as_ref().expect("it sends");
+            let replica = self.replica.as_ref().expect("the server is running");
             let summary = replica.summary();
             (summary.durable != summary.last).then_some(summary.last.0)
         };
@@ -213,21 +208,21 @@ impl Host {
             .on_peer_send(link, &sending, cx.trace_hash.events(), &self.disk)
     }
 
-    fn event(&mut self, notice: &Notice, words: String, cx: &mut Context<'_>) {
+    fn log_and_hash_notice(&mut self, notice: &Notice, text: String, cx: &mut Context<'_>) {
         let now = cx.queue.now();
         cx.trace_hash
-            .push(now, 35, self.noise_key(), words.as_bytes());
+            .push(now, 35, self.noise_key(), text.as_bytes());
         let kind = if matches!(notice, Notice::Role(_)) {
             Kind::Became
         } else {
             Kind::Note
         };
-        cx.notes.add_as(kind, now, server_name(self.index), words);
+        cx.notes.add_as(kind, now, server_name(self.index), text);
     }
 }
 
-/// Whether a planned crash can happen just before this output. Scenarios count these outputs, so a new kind of output
-/// does not change them.
+/// Whether a planned crash can happen just before this output. Saved scenarios locate a crash by counting these
+/// outputs, so new kinds of output must not be added here.
 #[expect(clippy::wildcard_enum_match_arm, reason = "no new output counts")]
 fn is_crash_point(output: &Output) -> bool {
     match output {
@@ -239,13 +234,13 @@ fn is_crash_point(output: &Output) -> bool {
         | Output::PeerSend { .. }
         | Output::PeerClose { .. }
         | Output::Disk(_) => true,
-        Output::Notice(notice) => is_traced(notice),
+        Output::Notice(notice) => is_hashed(notice),
         _ => false,
     }
 }
 
 /// Whether a notice is part of the trace hash. A new kind of notice is not, so it changes no run.
-fn is_traced(notice: &Notice) -> bool {
+fn is_hashed(notice: &Notice) -> bool {
     matches!(
         notice,
         Notice::Role(_)

@@ -1,6 +1,7 @@
-//! Records a server's inputs, in the order in which the tokio shell would deliver them.
+//! Writes a simulated server's inputs to a recording that can be replayed. The production I/O layer (the tokio shell)
+//! delivers some socket events only after a batch, so a recorded host defers those events too.
 
-use super::{Context, Host, Purpose, Step, Waiting};
+use super::{ConnKind, Context, Host, Step, Waiting};
 use recording::{RecordTo, Recorder, record};
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
@@ -18,8 +19,8 @@ use zk_types::{Instant, WallTime};
 pub(super) struct Records {
     directory: Option<PathBuf>,
     recorder: Option<Recorder>,
-    up: SortedSet<LinkId>,
-    late: Vec<SocketEvent>,
+    connected_links: SortedSet<LinkId>,
+    deferred: Vec<SocketEvent>,
 }
 
 impl Clone for Records {
@@ -55,7 +56,7 @@ impl Records {
             });
             recorder.expect("a directory for recordings can be written")
         });
-        // The audit log must not change what a server does, and its requests must all end.
+        // Enable the audit log for a quarter of all starts: it must not change behaviour or leak requests.
         server.audits = server.config.seed[0].is_multiple_of(4);
         match &mut self.recorder {
             None => Replica::start(server, disk, now, wall),
@@ -81,66 +82,66 @@ impl Records {
     /// Ends the recording, because the process has stopped or a test hook has changed its state.
     pub(super) fn end(&mut self) {
         self.recorder = None;
-        self.up.clear();
-        self.late.clear();
+        self.connected_links.clear();
+        self.deferred.clear();
     }
 
     pub(super) fn connected(&mut self, link: LinkId) {
-        self.up.insert(link);
+        self.connected_links.insert(link);
     }
 
     /// Defers the events that a shell delivers after a batch: sent bytes and closed connections.
-    pub(super) fn defers(&mut self, event: &SocketEvent, purpose: Option<Purpose>) -> bool {
-        let waits = match (&event.io, purpose) {
-            (SocketIo::Sent(_), _) | (SocketIo::Closed, Some(Purpose::Client(_))) => true,
-            (SocketIo::Closed, Some(Purpose::Link(link))) => self.up.contains(&link),
+    pub(super) fn try_defer(&mut self, event: &SocketEvent, kind: Option<ConnKind>) -> bool {
+        let follows_batch = match (&event.io, kind) {
+            (SocketIo::Sent(_), _) | (SocketIo::Closed, Some(ConnKind::Client(_))) => true,
+            (SocketIo::Closed, Some(ConnKind::Peer(link))) => self.connected_links.contains(&link),
             (SocketIo::Closed, None)
             | (SocketIo::Accepted(_) | SocketIo::Connected | SocketIo::Bytes(_), _) => false,
         };
-        let keeps = waits && self.directory.is_some();
-        if keeps {
-            self.late.push(event.clone());
+        let is_deferred = follows_batch && self.directory.is_some();
+        if is_deferred {
+            self.deferred.push(event.clone());
         }
-        keeps
+        is_deferred
     }
 
     /// The deferred events, with the closes last.
-    pub(super) fn take_late(&mut self) -> Vec<SocketEvent> {
-        let mut late = std::mem::take(&mut self.late);
-        late.sort_by_key(|event| event.io == SocketIo::Closed);
-        late
+    pub(super) fn take_deferred(&mut self) -> Vec<SocketEvent> {
+        let mut deferred = std::mem::take(&mut self.deferred);
+        deferred.sort_by_key(|event| event.io == SocketIo::Closed);
+        deferred
     }
 }
 
 impl Host {
-    pub(super) fn take(
+    pub(super) fn deliver_or_defer(
         &mut self,
         waiting: Waiting,
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
         if let Waiting::Socket(event) = &waiting {
-            let purpose = self.purposes.get(&event.conn).copied();
-            if self.records.defers(event, purpose) {
+            let kind = self.conn_kinds.get(&event.conn).copied();
+            if self.records.try_defer(event, kind) {
                 return Ok(Step::Alive);
             }
         }
-        self.take_now(waiting, cx)
+        self.deliver(waiting, cx)
     }
 
     /// Delivers the deferred events as a separate batch.
-    pub(super) fn after_batch(
+    pub(super) fn deliver_deferred(
         &mut self,
         mut step: Step,
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
-        let late = self.records.take_late();
-        let any = !late.is_empty();
-        for event in late {
+        let deferred = self.records.take_deferred();
+        let has_deferred = !deferred.is_empty();
+        for event in deferred {
             if step == Step::Alive {
-                step = self.take_now(Waiting::Socket(event), cx)?;
+                step = self.deliver(Waiting::Socket(event), cx)?;
             }
         }
-        if any && step == Step::Alive {
+        if has_deferred && step == Step::Alive {
             step = self.handle(Input::BatchEnd, cx)?;
         }
         Ok(step)

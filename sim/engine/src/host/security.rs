@@ -131,7 +131,7 @@ fn auth_rules(policy: Policy) -> AuthRules {
 impl Host {
     /// Whether the server still reads from a connection.
     pub(crate) fn is_reading(&self, conn: ConnNumber) -> bool {
-        self.purposes.contains_key(&conn)
+        self.conn_kinds.contains_key(&conn)
     }
 }
 

@@ -1,4 +1,4 @@
-//! All clients of a run, as one actor.
+//! Owns all clients of a run, and routes socket events to them.
 
 use super::client::SimClient;
 use super::hostile::Hostile;

@@ -1,4 +1,5 @@
-//! An ordinary client: the real `client-core` state machine, driven by the workload.
+//! An ordinary client: the real `client-core` state machine on the simulated network, with random or scripted requests.
+//! A `Ticket` identifies a request. A [`Tap`] decodes the traffic of one connection for the oracles.
 
 mod health_check;
 mod outputs;
@@ -58,11 +59,11 @@ pub(crate) struct SimClient {
     /// The number of earlier sessions.
     generation: u64,
     conn: Option<ConnNumber>,
-    is_up: bool,
-    is_over: bool,
+    is_connected: bool,
+    has_session_ended: bool,
     /// Whether the client's list of servers may be incomplete.
     roams: bool,
-    /// Whether that was ever so during the current session.
+    /// Whether `roams` was ever set during the current session.
     has_roamed: bool,
     /// The server that the client dialled last.
     dialled: usize,
@@ -73,11 +74,11 @@ pub(crate) struct SimClient {
     is_closing: bool,
     timer_due: Option<Micros>,
     paused: bool,
-    held: Vec<SocketEvent>,
+    events_while_paused: Vec<SocketEvent>,
     next_ticket: u64,
     pending: SortedMap<Ticket, ClientRequest>,
     known: Known,
-    count: u64,
+    draws: u64,
     pub(crate) mode: ClientMode,
     health_check: HealthCheck,
     pub(crate) healthy_rounds: u32,
@@ -106,8 +107,8 @@ impl SimClient {
             machine,
             generation: 0,
             conn: None,
-            is_up: false,
-            is_over: false,
+            is_connected: false,
+            has_session_ended: false,
             roams: false,
             has_roamed: false,
             dialled: 0,
@@ -116,11 +117,11 @@ impl SimClient {
             is_closing: false,
             timer_due: None,
             paused: false,
-            held: Vec::new(),
+            events_while_paused: Vec::new(),
             next_ticket: 0,
             pending: SortedMap::new(),
             known: Known::default(),
-            count: 0,
+            draws: 0,
             mode: ClientMode::Work,
             health_check: HealthCheck::Ready,
             healthy_rounds: 0,
@@ -139,7 +140,7 @@ impl SimClient {
         self.machine.session_id()
     }
 
-    /// The end of its session lease.
+    /// The time before which the session cannot expire.
     pub(crate) fn certain_until(&self) -> Option<Instant> {
         self.machine.certain_until()
     }
@@ -164,14 +165,13 @@ impl SimClient {
             .and_then(|answers| answers.remove(&ticket))
     }
 
-    /// The ticket of the client's next request.
     pub(crate) fn next_ticket(&self) -> Ticket {
         Ticket(self.next_ticket)
     }
 
     /// Whether it is running, and has or will get a session.
-    pub(crate) fn can_ask(&self) -> bool {
-        !self.paused && !self.is_over
+    pub(crate) fn can_submit(&self) -> bool {
+        !self.paused && !self.has_session_ended
     }
 
     /// Draws the pause before the next request. A client that was not served for a while hurries afterwards.
@@ -182,8 +182,8 @@ impl SimClient {
             return think - now % think;
         }
         let pause = 1 + self.rng.below(think * 2);
-        let is_late = self.is_late(now, think);
-        if is_late {
+        let is_behind = self.is_behind(now, think);
+        if is_behind {
             pause / CATCH_UP_SPEED + 1
         } else {
             pause
@@ -200,13 +200,13 @@ impl SimClient {
     }
 
     /// Whether it has had fewer replies than its schedule allows.
-    fn is_late(&self, now: Micros, think: Micros) -> bool {
+    fn is_behind(&self, now: Micros, think: Micros) -> bool {
         self.answered < now / think
     }
 
     /// Draws the client's requests for this moment.
     pub(crate) fn draw(&mut self, now: Micros, settings: &Settings) -> Vec<Ask> {
-        let hurry = self.is_late(now, settings.think_time) && self.is_up;
+        let hurry = self.is_behind(now, settings.think_time) && self.is_connected;
         let depth = if hurry {
             settings.pipeline_depth * CATCH_UP_DEPTH
         } else {
@@ -224,16 +224,16 @@ impl SimClient {
     /// Draws requests, unless `depth` of them are under way.
     fn draw_below(&mut self, depth: usize, settings: &Settings) -> Vec<Ask> {
         let is_busy = self.pending.len() >= depth;
-        if !self.can_ask() || self.mode != ClientMode::Work || is_busy {
+        if !self.can_submit() || self.mode != ClientMode::Work || is_busy {
             return Vec::new();
         }
-        self.count += 1;
+        self.draws += 1;
         let (rng, known) = (&mut self.rng, &self.known);
-        workload::next(rng, &settings.work, known, self.index, self.count)
+        workload::next(rng, &settings.work, known, self.index, self.draws)
     }
 
     /// Sends a drawn or scripted request.
-    pub(crate) fn obey(
+    pub(crate) fn submit(
         &mut self,
         ask: &Ask,
         taps: &mut [Tap],
@@ -250,15 +250,15 @@ impl SimClient {
 
     /// The tap of the client's connection, if a server serves the client over it.
     pub(crate) fn open_tap(&self) -> Option<usize> {
-        self.tap.filter(|_| self.is_up && !self.is_over)
+        self.tap
+            .filter(|_| self.is_connected && !self.has_session_ended)
     }
 
     pub(crate) fn is_idle(&self) -> bool {
         self.pending.is_empty()
     }
 
-    /// Whether the client has completed its health check.
-    pub(crate) fn is_satisfied(&self) -> bool {
+    pub(crate) fn has_passed_health_check(&self) -> bool {
         // Clients that follow a recipe finish the recipe instead.
         self.recipe.is_some() || self.healthy_rounds >= HEALTH_CHECK_ROUNDS
     }
@@ -279,16 +279,22 @@ impl SimClient {
     pub(crate) fn schedule_health_check(&mut self, cx: &mut Context<'_>) {
         let key = (self.entity(), self.health_check_steps);
         self.health_check_steps += 1;
-        self.think(Domain::Probe, key, ClientEvent::HealthCheck, cx);
+        self.schedule_after_pause(Domain::Probe, key, ClientEvent::HealthCheck, cx);
     }
 
-    fn think(&self, domain: Domain, key: Key, event: ClientEvent, cx: &mut Context<'_>) {
+    fn schedule_after_pause(
+        &self,
+        domain: Domain,
+        key: Key,
+        event: ClientEvent,
+        cx: &mut Context<'_>,
+    ) {
         let think = self.think_time(cx.settings.think_time);
         let pause = cx.noise.range_or(domain, key, 1, think * 2, think);
         cx.queue.after(pause, Event::Client(self.index, event));
     }
 
-    pub(crate) fn event(
+    pub(crate) fn on_event(
         &mut self,
         event: ClientEvent,
         taps: &mut Vec<Tap>,
@@ -308,7 +314,7 @@ impl SimClient {
             ClientEvent::HealthCheck => {
                 if self.mode == ClientMode::HealthCheck {
                     self.schedule_health_check(cx);
-                    if self.can_ask() {
+                    if self.can_submit() {
                         self.use_all_servers(taps, cx)?;
                         return self.step_health_check(taps, cx);
                     }
@@ -323,7 +329,7 @@ impl SimClient {
             ClientEvent::NewSession => self.begin_new_session(taps, cx),
             ClientEvent::Resume => {
                 self.paused = false;
-                for socket_event in std::mem::take(&mut self.held) {
+                for socket_event in std::mem::take(&mut self.events_while_paused) {
                     self.receive(socket_event, taps, cx)?;
                 }
                 self.handle(Input::Timeout, taps, cx)
@@ -338,7 +344,7 @@ impl SimClient {
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         if self.paused {
-            self.held.push(socket_event);
+            self.events_while_paused.push(socket_event);
             return Ok(());
         }
         if self.conn != Some(socket_event.conn) {
@@ -346,7 +352,7 @@ impl SimClient {
         }
         match socket_event.io {
             SocketIo::Connected => {
-                self.is_up = true;
+                self.is_connected = true;
                 let server = cx.net.ends(socket_event.conn).map_or(0, |(_, to, _)| to);
                 self.tap = Some(taps.len());
                 let mut tap = Tap::new(self.index, server);
@@ -370,13 +376,13 @@ impl SimClient {
                     recorder.received(self.node, socket_event.conn, Side::Accepter, bytes.len());
                 });
                 self.handle(Input::Bytes(&bytes), taps, cx)?;
-                self.nothing_is_withheld(tap.map(|tap| &taps[tap]))
+                self.check_nothing_withheld(tap.map(|tap| &taps[tap]))
             }
             SocketIo::Closed => {
-                let was_up = self.is_up;
+                let was_connected = self.is_connected;
                 cx.notes.record(|r| r.lost(self.node, socket_event.conn));
                 self.disconnected();
-                let input = if was_up {
+                let input = if was_connected {
                     Input::Closed
                 } else {
                     Input::ConnectFailed
@@ -406,7 +412,7 @@ impl SimClient {
 
     fn disconnected(&mut self) {
         self.conn = None;
-        self.is_up = false;
+        self.is_connected = false;
         self.tap = None;
         self.known.disconnected();
     }
@@ -446,7 +452,7 @@ impl SimClient {
         self.roster = roaming::whole_roster(cx.settings);
         self.members_read = None;
         self.has_roamed = false;
-        self.is_over = false;
+        self.has_session_ended = false;
         self.is_closing = false;
         self.timer_due = None;
         self.pending.clear();
@@ -473,8 +479,7 @@ impl SimClient {
         }
     }
 
-    /// The client's state at this moment.
-    pub(crate) fn glance(&self) -> ClientState {
+    pub(crate) fn trace_state(&self) -> ClientState {
         ClientState {
             connection: format!("{:?}", self.machine.state()).to_lowercase(),
             server: self.machine.server(),

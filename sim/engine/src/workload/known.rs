@@ -1,4 +1,4 @@
-//! A client's knowledge of the tree, from answers.
+//! What a client has learned about the tree from replies. The workload uses it to draw requests that can succeed.
 
 use client_core::{ClientRequest, PageEnd, Response};
 use sim_oracles::collections;
@@ -9,18 +9,18 @@ use sim_oracles::evidence::FEATURES;
 const CHILDREN_MAX: usize = 32;
 
 /// How many of the client's own sequential znodes are kept.
-const MADE_MAX: usize = 16;
+const CREATED_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Known {
     versions: SortedMap<String, i32>,
     children: SortedMap<String, Vec<String>>,
-    /// Where the last page of a node ended.
+    /// The cursor of each unfinished paged listing of children.
     pages: SortedMap<String, PageEnd>,
-    /// Whether the connected server has announced that it knows pages.
-    speaks_pages: bool,
-    /// Numbered nodes that the client created, the oldest first.
-    made: Vec<String>,
+    /// Whether the connected server has announced the `children-pages` extension.
+    supports_paging: bool,
+    /// The sequential znodes that the client created, oldest first.
+    created: Vec<String>,
 }
 
 impl Known {
@@ -34,25 +34,23 @@ impl Known {
         self.children.get(path)?.first().map(String::as_str)
     }
 
-    /// Where the last page of a node ended.
     pub(super) fn page_end(&self, path: &str) -> Option<PageEnd> {
         self.pages.get(path).cloned()
     }
 
-    /// Whether pages may be asked for.
-    pub(super) fn speaks_pages(&self) -> bool {
-        self.speaks_pages
+    pub(super) fn supports_paging(&self) -> bool {
+        self.supports_paging
     }
 
     /// The next server has to announce its features again.
     pub(crate) fn disconnected(&mut self) {
-        self.speaks_pages = false;
+        self.supports_paging = false;
     }
 
     /// One of the client's own sequential znodes below `path`.
-    pub(super) fn made_below(&self, path: &str) -> Option<&str> {
-        let is_below = |made: &&String| made.starts_with(path);
-        self.made.iter().find(is_below).map(String::as_str)
+    pub(super) fn own_sequential_below(&self, path: &str) -> Option<&str> {
+        let is_below = |created: &&String| created.starts_with(path);
+        self.created.iter().find(is_below).map(String::as_str)
     }
 
     pub(crate) fn learn(&mut self, request: &ClientRequest, response: &Response) {
@@ -60,7 +58,7 @@ impl Known {
             (ClientRequest::GetData { path, .. }, Response::Data { data, .. })
                 if path == FEATURES =>
             {
-                self.speaks_pages = data.as_deref() == Some(b"children-pages\n");
+                self.supports_paging = data.as_deref() == Some(b"children-pages\n");
             }
             (ClientRequest::Exists { path, .. }, Response::Exists(Some(stat)))
             | (ClientRequest::GetData { path, .. }, Response::Data { stat, .. })
@@ -86,12 +84,14 @@ impl Known {
             (ClientRequest::Create(create), Response::Created { path, .. })
                 if create.mode.is_sequential() =>
             {
-                if self.made.len() == MADE_MAX {
-                    self.made.remove(0);
+                if self.created.len() == CREATED_MAX {
+                    self.created.remove(0);
                 }
-                self.made.push(path.clone());
+                self.created.push(path.clone());
             }
-            (ClientRequest::Delete { path, .. }, _) => self.made.retain(|made| made != path),
+            (ClientRequest::Delete { path, .. }, _) => {
+                self.created.retain(|created| created != path)
+            }
             _ => {}
         }
     }

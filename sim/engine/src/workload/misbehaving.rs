@@ -182,7 +182,12 @@ impl MisbehavingClients {
     }
 
     /// Sends a delayed write.
-    pub(crate) fn due(&mut self, conn: ConnNumber, taps: &mut [Tap], cx: &mut Context<'_>) {
+    pub(crate) fn on_pause_end(
+        &mut self,
+        conn: ConnNumber,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) {
         if let Some(Client {
             behaviour,
             connection: Some(connection),

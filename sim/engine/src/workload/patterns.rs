@@ -88,7 +88,7 @@ impl Draw<'_> {
             path: lock.clone(),
             watch: self.rng.percent(50).then_some(Watcher::Own),
         };
-        match self.known.made_below(&lock) {
+        match self.known.own_sequential_below(&lock) {
             Some(own) if self.rng.percent(70) => vec![delete(own, None), watched],
             Some(_) | None => {
                 let data = self.data();
@@ -209,7 +209,7 @@ impl Draw<'_> {
                     watch: None,
                 }],
             },
-            _ if !self.known.speaks_pages() => vec![ClientRequest::GetData {
+            _ if !self.known.supports_paging() => vec![ClientRequest::GetData {
                 path: FEATURES.to_owned(),
                 watch: None,
             }],

@@ -1,11 +1,14 @@
 //! Probes: short-lived clients that write the wire protocol by hand, to send what `client-core` cannot or would not.
 //! They present right and wrong credentials, set and test ACLs and quotas, and use ClickHouse Keeper's requests. The
-//! oracles check their connections like any other, so a probe expects nothing itself.
+//! oracles check their connections like any other, so a probe asserts nothing itself.
+//!
+//! A probe authenticates, sends bursts of random requests with pauses between them, and disconnects. A [`Tap`] is
+//! the decoded traffic of one connection.
 
 mod credentials;
 mod requests;
 
-use self::credentials::Step;
+use self::credentials::SetupStep;
 use self::requests::Requests;
 use super::raw::{Message, RawConnection, Session};
 use crate::environment::Environment;
@@ -15,7 +18,7 @@ use crate::net::Net;
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::collections::SortedMap;
 use sim_oracles::violation::Violation;
-use sim_oracles::wire::Tap;
+use sim_oracles::wire::{Tap, opcode};
 use sim_script::draws::Stream;
 use sim_script::fault::Fault;
 use sim_script::settings::{ReadOnly, Settings};
@@ -25,7 +28,7 @@ use std::collections::VecDeque;
 #[derive(Clone, Debug)]
 pub(crate) struct Probes {
     node: Node,
-    /// Decides when probes come.
+    /// Draws the launch times and the seeds of probes.
     rng: Rng,
     open: SortedMap<ConnNumber, Probe>,
 }
@@ -34,16 +37,13 @@ pub(crate) struct Probes {
 #[derive(Clone, Debug)]
 struct Probe {
     rng: Rng,
-    /// The subtree that it works on.
-    top: String,
-    /// The longest pause between two steps.
-    pace: Micros,
-    /// The session to ask for.
+    subtree: String,
+    pause_max: Micros,
+    /// The session to create or resume.
     session: Session,
     connection: Option<RawConnection>,
-    steps: VecDeque<Step>,
-    /// Bursts of requests after the steps.
-    bursts: u64,
+    setup_steps: VecDeque<SetupStep>,
+    bursts_left: u64,
     is_pausing: bool,
 }
 
@@ -56,7 +56,7 @@ impl Probes {
         }
     }
 
-    /// Asks for the next probes, and schedules the ones after them.
+    /// Launches a group of probes, and schedules the next. A launch is injected as a fault so that scripts replay it.
     pub(crate) fn schedule(&mut self, env: &mut Environment) {
         if let Some(interval) = env.settings.probes {
             env.queue
@@ -67,11 +67,11 @@ impl Probes {
         }
     }
 
-    /// A few probes connect at once, and compete for one subtree.
-    pub(crate) fn launch(&mut self, key: u64, settings: &Settings, net: &mut Net) {
-        let rng = &mut Rng::new(key, Stream::Action, 3);
-        let top = rng.pick(&["/acl0", "/acl0", "/acl1", "/acl2", "/k0"]);
-        let pace = rng.log_uniform(200, settings.tick / 2);
+    /// Connects a few probes that compete for one subtree.
+    pub(crate) fn launch(&mut self, seed: u64, settings: &Settings, net: &mut Net) {
+        let rng = &mut Rng::new(seed, Stream::Action, 3);
+        let subtree = rng.pick(&["/acl0", "/acl0", "/acl1", "/acl2", "/k0"]);
+        let pause_max = rng.log_uniform(200, settings.tick / 2);
         for _ in 0..rng.range(1, 4) {
             let session = Session {
                 timeout_ms: 4_000,
@@ -80,14 +80,14 @@ impl Probes {
                 ..Session::default()
             };
             let rng = Rng::new(rng.next_u64(), Stream::Action, 3);
-            self.dial(top.to_owned(), pace, session, rng, settings, net);
+            self.dial(subtree.to_owned(), pause_max, session, rng, settings, net);
         }
     }
 
     fn dial(
         &mut self,
-        top: String,
-        pace: Micros,
+        subtree: String,
+        pause_max: Micros,
         session: Session,
         mut rng: Rng,
         settings: &Settings,
@@ -95,12 +95,12 @@ impl Probes {
     ) {
         let conn = net.dial(self.node, rng.index(settings.servers), Port::Client);
         let probe = Probe {
-            top,
-            pace,
+            subtree,
+            pause_max,
             session,
             connection: None,
-            steps: credentials::draw(&mut rng, settings.policy()),
-            bursts: rng.range(2, 14),
+            setup_steps: credentials::draw(&mut rng, settings.policy()),
+            bursts_left: rng.range(2, 14),
             is_pausing: false,
             rng,
         };
@@ -118,7 +118,7 @@ impl Probes {
         }
     }
 
-    /// Something came from the network, for a connection that a probe owns.
+    /// Handles a socket event. Once all its requests are answered, a probe pauses before its next burst.
     pub(crate) fn receive(
         &mut self,
         socket_event: SocketEvent,
@@ -136,7 +136,7 @@ impl Probes {
                 if connection.receive(&bytes, taps, cx)? && !probe.is_pausing {
                     probe.is_pausing = true;
                     cx.queue
-                        .after(probe.rng.range(1, probe.pace), Event::Probe(conn));
+                        .after(probe.rng.range(1, probe.pause_max), Event::Probe(conn));
                 }
             }
             SocketIo::Closed => {
@@ -147,8 +147,13 @@ impl Probes {
         Ok(())
     }
 
-    /// The pause of a probe is over.
-    pub(crate) fn due(&mut self, conn: ConnNumber, taps: &mut [Tap], cx: &mut Context<'_>) {
+    /// Sends the probe's next burst, or closes its connection if it has finished.
+    pub(crate) fn on_pause_end(
+        &mut self,
+        conn: ConnNumber,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) {
         let Some(probe) = self.open.get_mut(&conn) else {
             return;
         };
@@ -165,11 +170,11 @@ impl Probes {
         }
         let mut probe = self.open.remove(&conn).expect("it was just found");
         cx.net.close(conn, Side::Dialler);
-        // Identities belong to a connection: the session must not take them along.
+        // Resume the session on a new connection, which must not inherit the old connection's identities.
         if probe.rng.percent(60) {
             self.dial(
-                probe.top,
-                probe.pace,
+                probe.subtree,
+                probe.pause_max,
                 connection.session,
                 probe.rng,
                 cx.settings,
@@ -180,25 +185,26 @@ impl Probes {
 }
 
 impl Probe {
-    /// What to send without waiting; nothing when the probe is done.
+    /// Draws the next burst of pipelined requests. An empty burst means that the probe has finished.
     fn next_messages(&mut self, tap: &Tap) -> Vec<Message> {
         let mut messages = Vec::new();
-        let mut count = self.rng.range(1, 6);
-        if let Some(step) = self.steps.pop_front() {
+        let mut request_count = self.rng.range(1, 6);
+        if let Some(step) = self.setup_steps.pop_front() {
             // Requests right before and after credentials show when an identity takes effect.
-            let is_alone = step.needs_its_reply() || self.rng.percent(60);
-            count = if is_alone { 0 } else { 2 };
+            let is_sent_alone = step.must_await_reply() || self.rng.percent(60);
+            request_count = if is_sent_alone { 0 } else { 2 };
             messages.push(step.message(tap));
-        } else if self.bursts > 0 {
-            self.bursts -= 1;
+        } else if self.bursts_left > 0 {
+            self.bursts_left -= 1;
         } else {
             let closes = self.rng.percent(60);
-            return Vec::from_iter(closes.then(|| Message::new(-11)));
+            return Vec::from_iter(closes.then(|| Message::new(opcode::CLOSE_SESSION)));
         }
-        let may_watch = messages.is_empty();
-        let mut requests = Requests::new(&mut self.rng, &self.top, tap, may_watch);
-        messages.extend((0..count).map(|_| requests.next()));
-        if !may_watch && self.rng.percent(30) {
+        let is_set_up = messages.is_empty();
+        let mut requests = Requests::new(&mut self.rng, &self.subtree, tap, is_set_up);
+        messages.extend((0..request_count).map(|_| requests.next()));
+        if !is_set_up && self.rng.percent(30) {
+            // Move one request ahead of the credentials.
             messages.rotate_right(1);
         }
         messages

@@ -1,4 +1,5 @@
-//! Connections that write the client protocol by hand, to send what `client-core` cannot or would not.
+//! Connections that encode the client protocol by hand, to send what `client-core` cannot or would not. All bytes also
+//! pass through a [`Tap`], which decodes them for the oracles: `up` to the server, `down` to the client.
 
 mod message;
 
@@ -82,7 +83,7 @@ impl RawConnection {
         cx: &Context<'_>,
     ) -> Result<bool, Violation> {
         let tap = &mut taps[self.tap];
-        let known = tap.frames.len();
+        let old_frames = tap.frames.len();
         if tap
             .down((cx.trace_hash.events(), cx.queue.now()), bytes)
             .is_err()
@@ -94,7 +95,7 @@ impl RawConnection {
         if self.first_bytes.len() < PASSWORD.end {
             self.first_bytes.extend_from_slice(bytes);
         }
-        for frame in &tap.frames[known..] {
+        for frame in &tap.frames[old_frames..] {
             if let FrameKind::Reply { zxid, .. } = frame.what {
                 self.session.last_seen = self.session.last_seen.max(zxid);
             } else if let FrameKind::Connected {

@@ -1,4 +1,6 @@
-//! A client that follows a recipe: it drives the machines of the crate `recipes`, and reports their outcomes.
+//! Runs a recipe (a lock, queue, barrier and so on) in a simulated client, using the state machines of the `recipes`
+//! crate. It reports what has happened ([`Outcome`]) and what the client thinks it holds ([`Holding`]) to the checks in
+//! `recipe_workload`. A machine identifies a request by an `Ask`, and the client by a `Ticket`.
 
 mod last_item;
 mod mirror;
@@ -30,7 +32,7 @@ enum Machine {
     Consumer(Consumer),
     Presence(Presence),
     /// A barrier, and whether the client wants it up.
-    Bar(Presence, bool),
+    BarrierOwner(Presence, bool),
     Cache(Cache),
     Gate(Gate),
     Participant(Participant),
@@ -45,7 +47,7 @@ impl Machine {
             Machine::Lease(machine) => &mut **machine,
             Machine::Producer(machine, _) => machine,
             Machine::Consumer(machine) => machine,
-            Machine::Presence(machine) | Machine::Bar(machine, _) => machine,
+            Machine::Presence(machine) | Machine::BarrierOwner(machine, _) => machine,
             Machine::Cache(machine) => machine,
             Machine::Gate(machine) => machine,
             Machine::Participant(machine) => machine,
@@ -55,20 +57,21 @@ impl Machine {
     }
 }
 
-/// The index of one of a client's concurrent machines: two recipes and a single request.
+/// A client runs up to three machines at once: the main recipe, a reader (cache or consumer) and a single request.
 type Slot = usize;
+const MAIN: Slot = 0;
+const READER: Slot = 1;
 const SINGLE_REQUEST: Slot = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// The queue has an item with this data for certain.
+    /// The server confirmed that an item with this data was enqueued.
     Put(String),
-    /// The item is gone, as its consumer wanted.
+    /// The consumer removed the item with this data.
     Acknowledged(String),
     /// The session ended before the answer to an acknowledgement.
     MaybeAcknowledged(String),
-    /// The client waited for the removal of a barrier, and went on.
-    Passed,
+    PassedBarrier,
     /// The client added one to the counter; the number is the counter's value after the addition.
     Counted(i64),
     /// The client asks the contender with this node for the lock.
@@ -76,31 +79,30 @@ pub(crate) enum Outcome {
     /// The holder with this node was notified of a revocation.
     WasRevoked(String),
     /// The client takes the lock by force: it deletes this node of the holder.
-    Breaks(String),
+    DeletesHolder(String),
     /// The client keeps seeing that another node is first in the queue, and still thinks that it holds the lock.
-    MissedTheLoss,
-    /// The client's cache shows the node at this path as this transaction left it, after it showed a later one.
-    WentBack(String, Zxid),
+    MissedLockLoss,
+    /// The cache shows this path with this `mzxid`, although it has already shown a later one.
+    CacheWentBack(String, Zxid),
 }
 
-/// What a client believes during its session lease.
+/// What a client thinks it holds, while its session cannot have expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Belief {
-    /// The client has held the lock since a transaction with this number.
-    Holds(Claim, Zxid),
-    HasLease,
-    WorksOn(String),
+pub(crate) enum Holding {
+    /// The kind of lock, and its fencing token.
+    Lock(Claim, Zxid),
+    SemaphoreLease,
+    QueueItem(String),
     /// The client keeps a barrier up.
-    Bars,
+    Barrier,
     /// All participants of a double barrier have entered.
-    IsInside,
+    InsideDoubleBarrier,
 }
 
-/// What decides a client's beliefs, apart from its machines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Condition {
+pub(crate) enum SessionState {
     /// The client is paused, or its session is over.
-    Absent,
+    Inactive,
     /// The session may be over.
     Uncertain,
     /// The session lease is valid.
@@ -118,25 +120,24 @@ pub(crate) struct RecipeClient {
     outgoing: VecDeque<(Slot, Ask, ClientRequest)>,
     /// The number of machines so far, which is part of the machines' names.
     started: u64,
-    /// Free items behind the last consumer's item.
+    /// Unclaimed items that the previous consumer saw, which the next one tries first.
     free: VecDeque<String>,
-    /// The data of the item that the client wants gone.
+    /// The data of the item whose removal is in flight.
     acknowledging: Option<String>,
     last_item: LastItem,
-    /// The client's news for the other members of the group.
-    news: String,
+    /// The data of the client's znode in the group.
+    member_data: String,
     /// The node of the last holder whom the client has asked for the lock.
     revoked: Option<String>,
     /// How many listings in a row contradicted that this client holds the lock.
     contradictions: u32,
     /// The latest change of each node that the client's cache has shown.
-    shown: SortedMap<String, Zxid>,
+    cached_mzxids: SortedMap<String, Zxid>,
     /// The client's condition at the last check; `None` if a machine has changed since.
-    last_checked: Option<Condition>,
-    /// How often the client did its part since everything healed.
-    finished: u64,
-    /// How many sessions ended.
-    sessions: u64,
+    last_checked: Option<SessionState>,
+    /// How often the client has completed its recipe. Reset when the faults end.
+    rounds_done: u64,
+    sessions_ended: u64,
     pub(crate) outcomes: Vec<Outcome>,
     /// An event that should not have woken a contender.
     pub(crate) needless_wakeup: Option<String>,
@@ -155,13 +156,13 @@ impl RecipeClient {
             free: VecDeque::new(),
             acknowledging: None,
             last_item: LastItem::Due(0),
-            news: String::new(),
+            member_data: String::new(),
             revoked: None,
             contradictions: 0,
-            shown: SortedMap::new(),
+            cached_mzxids: SortedMap::new(),
             last_checked: None,
-            finished: 0,
-            sessions: 0,
+            rounds_done: 0,
+            sessions_ended: 0,
             outcomes: Vec::new(),
             needless_wakeup: None,
         }
@@ -173,19 +174,19 @@ impl RecipeClient {
         Some(request)
     }
 
-    pub(crate) fn answered(&mut self, ticket: Ticket, result: &Result<Response, ClientError>) {
+    pub(crate) fn on_reply(&mut self, ticket: Ticket, result: &Result<Response, ClientError>) {
         let result = result.clone();
         self.deliver(ticket, |ask| Input::Answer { ask, result });
     }
 
-    pub(crate) fn woken(&mut self, ticket: Ticket, event: &WatchedEvent) {
-        if matches!(self.machines[0], Some(Machine::Contender(..))) {
+    pub(crate) fn on_watch_event(&mut self, ticket: Ticket, event: &WatchedEvent) {
+        if matches!(self.machines[MAIN], Some(Machine::Contender(..))) {
             Rule::NoHerdEffect.checked();
         }
         // Once a holder's first node is deleted, a revocation goes to its second node, which the next contender watches.
         let is_revocation =
             self.kind == RecipeKind::Revocation && event.kind == EventKind::NodeDataChanged;
-        if let Some(Machine::Contender(contender, _)) = &self.machines[0]
+        if let Some(Machine::Contender(contender, _)) = &self.machines[MAIN]
             && !is_revocation
             && event.kind != EventKind::NodeDeleted
             && contender.node() != Some(&event.path)
@@ -196,7 +197,7 @@ impl RecipeClient {
         self.deliver(ticket, |ask| Input::Event { ask, event });
     }
 
-    pub(crate) fn unwatched(&mut self, ticket: Ticket) {
+    pub(crate) fn on_watch_end(&mut self, ticket: Ticket) {
         self.deliver(ticket, |ask| Input::WatchEnded { ask });
     }
 
@@ -211,26 +212,26 @@ impl RecipeClient {
     }
 
     /// The session is over, and with it the machines that depend on the session.
-    pub(crate) fn session_over(&mut self) {
-        self.settle();
+    pub(crate) fn on_session_end(&mut self) {
+        self.reap_finished();
         if let Some(data) = self.acknowledging.take() {
             self.outcomes.push(Outcome::MaybeAcknowledged(data));
         }
         self.machines = [None, None, None];
-        self.shown.clear();
+        self.cached_mzxids.clear();
         self.last_checked = None;
         self.pending.clear();
         self.outgoing.clear();
-        self.sessions += 1;
+        self.sessions_ended += 1;
     }
 
     /// Whether anything may have changed since the last check.
-    pub(crate) fn has_changed(&mut self, condition: Condition) -> bool {
-        self.last_checked.replace(condition) != Some(condition)
+    pub(crate) fn take_changed(&mut self, state: SessionState) -> bool {
+        self.last_checked.replace(state) != Some(state)
     }
 
     /// What the client believes at `now`, if its session lives for certain.
-    pub(crate) fn belief(&self, now: Instant, certain_until: Option<Instant>) -> Option<Belief> {
+    pub(crate) fn holding(&self, now: Instant, certain_until: Option<Instant>) -> Option<Holding> {
         let is_certain = certain_until.is_some_and(|until| now < until);
         let mut machines = self.machines.iter().flatten();
         machines.find_map(|machine| match machine {
@@ -239,22 +240,24 @@ impl RecipeClient {
                     return None;
                 };
                 let holds = contender.holds(now, certain_until);
-                holds.then_some(Belief::Holds(*claim, fence))
+                holds.then_some(Holding::Lock(*claim, fence))
             }
-            Machine::Lease(lease) => lease.holds(now, certain_until).then_some(Belief::HasLease),
+            Machine::Lease(lease) => lease
+                .holds(now, certain_until)
+                .then_some(Holding::SemaphoreLease),
             Machine::Consumer(consumer) => {
                 let Delivery::Taken(item) = consumer.delivery() else {
                     return None;
                 };
-                is_certain.then_some(Belief::WorksOn(item.name))
+                is_certain.then_some(Holding::QueueItem(item.name))
             }
-            Machine::Bar(presence, is_wanted) => {
+            Machine::BarrierOwner(presence, is_wanted) => {
                 let is_up = presence.seat() == Seat::Present && *is_wanted;
-                (is_up && is_certain).then_some(Belief::Bars)
+                (is_up && is_certain).then_some(Holding::Barrier)
             }
             Machine::Participant(participant) => {
                 let is_inside = participant.attendance() == Attendance::Inside;
-                (is_inside && is_certain).then_some(Belief::IsInside)
+                (is_inside && is_certain).then_some(Holding::InsideDoubleBarrier)
             }
             Machine::Presence(_)
             | Machine::Producer(..)
@@ -265,9 +268,9 @@ impl RecipeClient {
         })
     }
 
-    /// The number of the machine that waits at a barrier.
-    pub(crate) fn waits_at_gate(&self) -> Option<u64> {
-        match &self.machines[0] {
+    /// Identifies the client's current wait at the barrier, if it is waiting.
+    pub(crate) fn barrier_attempt(&self) -> Option<u64> {
+        match &self.machines[MAIN] {
             Some(Machine::Gate(gate)) if gate.outcome().is_none() => Some(self.started),
             _ => None,
         }
@@ -275,7 +278,7 @@ impl RecipeClient {
 
     /// Whether the client left a double barrier in order, or has not come to it.
     pub(crate) fn is_outside(&self) -> bool {
-        match &self.machines[0] {
+        match &self.machines[MAIN] {
             Some(Machine::Participant(participant)) => participant.attendance() == Attendance::Left,
             _ => true,
         }
@@ -286,9 +289,8 @@ impl RecipeClient {
         self.started
     }
 
-    /// How many sessions of the client have ended.
-    pub(crate) fn sessions(&self) -> u64 {
-        self.sessions
+    pub(crate) fn sessions_ended(&self) -> u64 {
+        self.sessions_ended
     }
 
     pub(crate) fn kind(&self) -> RecipeKind {
@@ -297,28 +299,27 @@ impl RecipeClient {
 
     /// The faults are healed: work that is finished from now on counts.
     pub(crate) fn heal(&mut self) {
-        self.finished = 0;
+        self.rounds_done = 0;
     }
 
-    /// Whether the client has done its part since everything healed.
+    /// Whether the client has completed its recipe since the faults ended.
     pub(crate) fn has_finished(&self) -> bool {
-        self.finished > 0
+        self.rounds_done > 0
     }
 
     /// Notes the outcomes of finished machines, and removes the machines.
-    fn settle(&mut self) {
+    fn reap_finished(&mut self) {
         for slot in 0..self.machines.len() {
             let is_over = |machine: &mut Machine| machine.recipe().is_over();
             if let Some(machine) = self.machines[slot].take_if(is_over) {
                 self.pending.retain(|_, (of, _)| *of != slot);
                 self.outgoing.retain(|(of, _, _)| *of != slot);
-                self.note(machine);
+                self.record_outcome(machine);
             }
         }
     }
 
-    /// Notes the outcome of a machine.
-    fn note(&mut self, machine: Machine) {
+    fn record_outcome(&mut self, machine: Machine) {
         match machine {
             Machine::Producer(producer, data) if matches!(producer.outcome(), Some(Ok(_))) => {
                 self.outcomes.push(Outcome::Put(data));
@@ -335,12 +336,12 @@ impl RecipeClient {
                 }
             }
             Machine::Gate(gate) if gate.outcome() == Some(Ok(())) => {
-                self.finished += 1;
-                self.outcomes.push(Outcome::Passed);
+                self.rounds_done += 1;
+                self.outcomes.push(Outcome::PassedBarrier);
             }
             Machine::Addition(addition) => {
                 if let Some(Sum::Is(number)) = addition.sum() {
-                    self.finished += 1;
+                    self.rounds_done += 1;
                     self.outcomes.push(Outcome::Counted(number));
                 }
             }
@@ -352,7 +353,7 @@ impl RecipeClient {
             | Machine::Lease(_)
             | Machine::Producer(..)
             | Machine::Presence(_)
-            | Machine::Bar(..)
+            | Machine::BarrierOwner(..)
             | Machine::Cache(_)
             | Machine::Gate(_)
             | Machine::Participant(_) => {}

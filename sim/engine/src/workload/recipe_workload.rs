@@ -1,4 +1,9 @@
-//! The rules for clients that run recipes.
+//! Drives the clients that run a recipe (a lock, queue, barrier and so on), and checks the recipe's guarantees across
+//! all of them, such as mutual exclusion.
+//!
+//! Each client reports what has happened ([`Outcome`]) and what it thinks it holds now ([`Holding`]). A holding counts
+//! only during the client's session lease: the time until `certain_until`, in which its session cannot expire.
+//! `Rule::checked` and `Rule::excused` only count how often a rule was applied or skipped.
 
 mod outcome;
 
@@ -7,12 +12,11 @@ use crate::environment::Phase;
 use crate::host::Host;
 use crate::workload::Workload;
 use crate::workload::recipe_client::{
-    Belief, Condition, DOUBLE_BARRIER, GROUP, Outcome, RecipeClient, RecipeKind, WorkPhase,
+    DOUBLE_BARRIER, GROUP, Holding, Outcome, RecipeClient, RecipeKind, SessionState, WorkPhase,
 };
 use recipes::Claim;
 use replica::Replica;
-use sim_core::internal::Micros;
-use sim_core::internal::Rng;
+use sim_core::internal::{Micros, Rng};
 use sim_oracles::collections::{SortedMap, SortedSet};
 use sim_oracles::rule::Rule;
 use sim_oracles::txn::{Change, Entry};
@@ -23,32 +27,43 @@ use sim_script::names::client_name;
 use sim_script::script::Ask;
 use zk_types::{Instant, RecordBody, Zxid};
 
+/// The history that the checks need.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecipeWorkload {
-    /// The highest fencing number of a holder so far, and the highest number of a holder with an exclusive lock.
-    fence: Zxid,
-    fence_alone: Zxid,
-    /// The data of items that the queue had for certain.
-    put: SortedSet<String>,
+    /// The highest fencing token of any lock holder so far.
+    fence_max: Zxid,
+    exclusive_fence_max: Zxid,
+    /// The data of the queue items whose creation was confirmed.
+    enqueued: SortedSet<String>,
     /// The data of items that were acknowledged, or may have been.
-    gone: SortedSet<String>,
-    /// The clients that wait at the barrier, with the number of the attempt, and whether the barrier was up all the
-    /// time.
-    barred: SortedMap<usize, (u64, bool)>,
-    /// The numbers that the counter had after additions.
-    counted: SortedSet<i64>,
-    /// The nodes of contenders that were asked for the lock.
+    consumed: SortedSet<String>,
+    /// By client. An entry stays until the client reports that it has passed, or tries again.
+    barrier_waits: SortedMap<usize, BarrierWait>,
+    /// The results of all additions to the counter.
+    counter_values: SortedSet<i64>,
+    /// The lock znodes whose owners were asked to release the lock.
     revoked: SortedSet<String>,
-    /// The nodes of contenders that other clients delete.
+    /// The lock znodes that a client other than their owner tried to delete.
     deleted: SortedSet<String>,
     /// How many sessions had ended when the double barrier was last unused.
-    sessions_cleared: u64,
+    ended_sessions_at_reset: u64,
     /// How many committed records were searched for expiries.
     records_seen: usize,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct BarrierWait {
+    attempt: u64,
+    /// Whether the barrier has been up during the whole attempt, so that the client must not pass.
+    is_blocked: bool,
+}
+
 impl Workload {
-    /// Gives each client its part in the recipe of a seed.
+    fn recipe_clients(&self) -> impl Iterator<Item = &RecipeClient> {
+        self.clients.iter().flat_map(|client| &client.recipe)
+    }
+
+    /// Draws one recipe from the seed, and makes all clients run it.
     pub(crate) fn assign_recipes(&mut self, seed: u64) {
         let rng = |entity| Rng::new(seed, Stream::Workload, RECIPE_ENTITIES + entity);
         let kind = RecipeKind::draw(&mut rng(0));
@@ -60,21 +75,22 @@ impl Workload {
 
     /// Advances a client's recipe. Returns false if it has none.
     pub(crate) fn advance_recipe(&mut self, index: usize, phase: Phase) -> bool {
-        let mut recipe_clients = self.clients.iter().flat_map(|client| &client.recipe);
-        let is_awaited = recipe_clients.any(|recipe| !recipe.has_finished());
+        let is_any_unfinished = self.recipe_clients().any(|recipe| !recipe.has_finished());
         let work_phase = match phase {
             Phase::Faults => WorkPhase::Busy,
             // A session that was lost before everything healed may end only now.
-            Phase::Healed { .. } | Phase::Quiet { .. } => WorkPhase::Finishing { is_awaited },
+            Phase::Healed { .. } | Phase::Quiet { .. } => {
+                WorkPhase::Finishing { is_any_unfinished }
+            }
             Phase::Over => return self.clients[index].recipe.is_some(),
         };
         let clients = self.clients.len();
         let client = &mut self.clients[index];
-        let (can_ask, session) = (client.can_ask(), client.session());
+        let (can_submit, session) = (client.can_submit(), client.session());
         let Some(recipe) = &mut client.recipe else {
             return false;
         };
-        if can_ask {
+        if can_submit {
             recipe.act(work_phase, session, clients);
         }
         true
@@ -83,12 +99,12 @@ impl Workload {
     /// The next request that a client's recipe wants to send.
     pub(crate) fn next_recipe_request(&mut self, index: usize) -> Option<Ask> {
         let client = &mut self.clients[index];
-        let (can_ask, ticket) = (client.can_ask(), client.next_ticket());
-        let recipe = client.recipe.as_mut().filter(|_| can_ask)?;
+        let (can_submit, ticket) = (client.can_submit(), client.next_ticket());
+        let recipe = client.recipe.as_mut().filter(|_| can_submit)?;
         recipe.next_request(ticket).map(Ask::Request)
     }
 
-    /// Checks the outcomes and beliefs of all clients that are not paused.
+    /// Checks the outcomes and holdings of all active clients. Runs after every event.
     pub(crate) fn check_recipes(
         &mut self,
         now: Micros,
@@ -96,17 +112,15 @@ impl Workload {
     ) -> Result<(), Violation> {
         let now = Instant::from_micros(now);
         self.check_session_leases(now, ensemble)?;
-        if !self.has_any_client_changed(now) {
+        if !self.take_client_changes(now) {
             return Ok(());
         }
-        let mut recipe_clients = self.clients.iter().flat_map(|client| &client.recipe);
-        let Some(kind) = recipe_clients.next().map(RecipeClient::kind) else {
+        let Some(kind) = self.recipe_clients().next().map(RecipeClient::kind) else {
             return Ok(());
         };
-        let started = self.clients.iter().flat_map(|client| &client.recipe);
-        let started = started.map(RecipeClient::started).sum();
-        let mut beliefs = Vec::new();
-        for client in self.clients.iter_mut().filter(|client| client.can_ask()) {
+        let additions = self.recipe_clients().map(RecipeClient::started).sum();
+        let mut holdings = Vec::new();
+        for client in self.clients.iter_mut().filter(|client| client.can_submit()) {
             let certain_until = client.certain_until();
             let index = client.index;
             let Some(recipe) = &mut client.recipe else {
@@ -117,18 +131,17 @@ impl Workload {
                 return Err(Rule::NoHerdEffect.violated(seen).client(index));
             }
             for outcome in recipe.outcomes.drain(..) {
-                self.recipe_workload.check(index, outcome, started)?;
+                self.recipe_workload
+                    .check_outcome(index, outcome, additions)?;
             }
-            beliefs.extend(
-                recipe
-                    .belief(now, certain_until)
-                    .map(|belief| (index, belief)),
-            );
+            if let Some(holding) = recipe.holding(now, certain_until) {
+                holdings.push((index, holding));
+            }
         }
         match kind {
             RecipeKind::Lock(_) | RecipeKind::Revocation | RecipeKind::ReadWrite => {
                 // A holder cannot know at once that its node was deleted.
-                beliefs.retain(|(index, _)| {
+                holdings.retain(|(index, _)| {
                     let recipe = self.clients[*index].recipe.as_ref();
                     let node = recipe.and_then(RecipeClient::held_node);
                     let is_deleted =
@@ -139,20 +152,20 @@ impl Workload {
                     }
                     !is_deleted
                 });
-                self.recipe_workload.check_holders(&beliefs)
+                self.recipe_workload.check_lock_holders(&holdings)
             }
-            RecipeKind::Semaphore(size, _) => check_leases(&beliefs, size),
-            RecipeKind::Queue => check_items(&beliefs),
+            RecipeKind::Semaphore(size, _) => check_semaphore(&holdings, size),
+            RecipeKind::Queue => check_single_consumer(&holdings),
             RecipeKind::Barrier => {
-                self.watch_barrier(!beliefs.is_empty());
+                self.track_barrier_waits(!holdings.is_empty());
                 Ok(())
             }
-            RecipeKind::DoubleBarrier => self.check_double_barrier(&beliefs, ensemble),
+            RecipeKind::DoubleBarrier => self.check_double_barrier(&holdings, ensemble),
             RecipeKind::Group | RecipeKind::Mirror(_) | RecipeKind::Counter(_) => Ok(()),
         }
     }
 
-    /// Compares each newly committed expiry with its client's lease, even if the client is paused.
+    /// Checks that no session expires during its client's lease, even if the client is paused.
     fn check_session_leases(&mut self, now: Instant, ensemble: &Ensemble) -> Result<(), Violation> {
         let entries = ensemble.oracles.ledger.entries();
         let seen = std::mem::replace(&mut self.recipe_workload.records_seen, entries.len());
@@ -160,11 +173,11 @@ impl Workload {
             let RecordBody::Txn(payload) = &committed.record.body else {
                 continue;
             };
-            // A client that closes its session gives the request a number.
-            let expires = |entry: &Entry| {
+            // An expiry has no cxid, unlike a close that the client requested.
+            let is_expiry = |entry: &Entry| {
                 entry.cxid == 0 && matches!(entry.change, Change::CloseSession { .. })
             };
-            let Some(expiry) = txn::read(payload).ok().filter(expires) else {
+            let Some(expiry) = txn::read(payload).ok().filter(is_expiry) else {
                 continue;
             };
             let mut clients = self.clients.iter();
@@ -185,51 +198,57 @@ impl Workload {
     }
 
     /// Whether there is anything new to check. Most events concern only servers.
-    fn has_any_client_changed(&mut self, now: Instant) -> bool {
+    fn take_client_changes(&mut self, now: Instant) -> bool {
         let mut has_changed = false;
         for client in &mut self.clients {
-            let condition = if !client.can_ask() {
-                Condition::Absent
+            let state = if !client.can_submit() {
+                SessionState::Inactive
             } else if client.certain_until().is_some_and(|until| now < until) {
-                Condition::Certain
+                SessionState::Certain
             } else {
-                Condition::Uncertain
+                SessionState::Uncertain
             };
             if let Some(recipe) = &mut client.recipe {
-                has_changed |= recipe.has_changed(condition);
+                has_changed |= recipe.take_changed(state);
             }
         }
         has_changed
     }
 
-    /// Notes for each client at the barrier whether the barrier was up for certain since the client came.
-    fn watch_barrier(&mut self, is_up: bool) {
-        let waiting = self.clients.iter().filter_map(|client| {
-            let attempt = client.recipe.as_ref()?.waits_at_gate()?;
-            let was_up = match self.recipe_workload.barred.get(&client.index) {
-                Some((before, was_up)) if *before == attempt => *was_up,
-                _ => true,
-            };
-            Some((client.index, (attempt, was_up && is_up)))
-        });
-        let waiting = waiting.collect();
-        // A client that has just passed is checked when it reports that.
-        let before = std::mem::replace(&mut self.recipe_workload.barred, waiting);
-        for (client, state) in before {
-            self.recipe_workload.barred.entry(client).or_insert(state);
+    fn track_barrier_waits(&mut self, is_up: bool) {
+        let waits = &mut self.recipe_workload.barrier_waits;
+        for client in &self.clients {
+            if let Some(attempt) = client
+                .recipe
+                .as_ref()
+                .and_then(RecipeClient::barrier_attempt)
+            {
+                let earlier = waits.get(&client.index).filter(|it| it.attempt == attempt);
+                let is_blocked = is_up && earlier.is_none_or(|wait| wait.is_blocked);
+                waits.insert(
+                    client.index,
+                    BarrierWait {
+                        attempt,
+                        is_blocked,
+                    },
+                );
+            }
         }
     }
 
-    /// The znode of an ended session may be counted along with that of its client's next session. The rule applies again once
-    /// those sessions and their znodes are gone.
+    /// Checks that no client is inside the double barrier while another is outside. A client whose session ended can be
+    /// counted twice, by its old and its new znode. The check is then suspended until the barrier is reset: all clients
+    /// are outside, and the old sessions and znodes are gone.
     fn check_double_barrier(
         &mut self,
-        beliefs: &[(usize, Belief)],
+        holdings: &[(usize, Holding)],
         ensemble: &Ensemble,
     ) -> Result<(), Violation> {
-        let recipe_clients = || self.clients.iter().flat_map(|client| &client.recipe);
-        let ended = recipe_clients().map(RecipeClient::sessions).sum();
-        let is_cleared = |replica: &Replica| {
+        let ended = self
+            .recipe_clients()
+            .map(RecipeClient::sessions_ended)
+            .sum();
+        let is_reset = |replica: &Replica| {
             replica.applied() == ensemble.oracles.ledger.last()
                 && replica
                     .tree()
@@ -238,29 +257,24 @@ impl Workload {
                 && replica.sessions().iter().all(|(id, _)| {
                     self.clients
                         .iter()
-                        .any(|client| client.can_ask() && client.session() == id)
+                        .any(|client| client.can_submit() && client.session() == id)
                 })
         };
-        if recipe_clients().all(RecipeClient::is_outside)
-            && ensemble
-                .hosts
-                .iter()
-                .filter_map(Host::replica)
-                .any(is_cleared)
-        {
-            self.recipe_workload.sessions_cleared = ended;
+        let mut replicas = ensemble.hosts.iter().filter_map(Host::replica);
+        if self.recipe_clients().all(RecipeClient::is_outside) && replicas.any(is_reset) {
+            self.recipe_workload.ended_sessions_at_reset = ended;
         }
-        let Some((inside, _)) = beliefs.first() else {
+        let Some((inside, _)) = holdings.first() else {
             return Ok(());
         };
-        if ended > self.recipe_workload.sessions_cleared {
+        if ended > self.recipe_workload.ended_sessions_at_reset {
             Rule::DoubleBarrier.excused(
                 "because a participant's session has ended since the barrier was last unused",
             );
             return Ok(());
         }
         Rule::DoubleBarrier.checked();
-        let Some(outside) = recipe_clients().position(RecipeClient::is_outside) else {
+        let Some(outside) = self.recipe_clients().position(RecipeClient::is_outside) else {
             return Ok(());
         };
         let seen = format!(
@@ -271,12 +285,12 @@ impl Workload {
         Err(Rule::DoubleBarrier.violated(seen).client(outside))
     }
 
-    /// What clients still wait for after everything has healed.
-    pub(crate) fn recipes_missing(&self, ensemble: &Ensemble) -> Option<Violation> {
+    /// Returns a violation if any recipe has not completed its work since the faults ended.
+    pub(crate) fn unfinished_recipe(&self, ensemble: &Ensemble) -> Option<Violation> {
         for client in &self.clients {
             let recipe = client.recipe.as_ref()?;
             Rule::RecipeProgress.checked();
-            if let Some(what) = recipe.missing() {
+            if let Some(what) = recipe.unfinished_work() {
                 return Some(
                     Rule::RecipeProgress.violated(format!("{} {what}", client_name(client.index))),
                 );
@@ -284,8 +298,8 @@ impl Workload {
             if recipe.kind() == RecipeKind::Group {
                 let expected = self.clients.iter().filter_map(|member| {
                     let path = format!("{GROUP}/member-{}", member.index);
-                    let news = member.recipe.as_ref()?.news().to_owned();
-                    Some((path, member.session(), news))
+                    let member_data = member.recipe.as_ref()?.member_data().to_owned();
+                    Some((path, member.session(), member_data))
                 });
                 let mut expected: Vec<_> = expected.collect();
                 collections::sort(&mut expected);
@@ -298,37 +312,40 @@ impl Workload {
                 }
             }
         }
-        let lost = self
-            .recipe_workload
-            .put
-            .difference(&self.recipe_workload.gone)
-            .next();
+        let state = &self.recipe_workload;
+        let lost = state.enqueued.difference(&state.consumed).next();
         let lost = lost.map(|item| {
             Rule::RecipeProgress.violated(format!("no consumer received the item {item}"))
         });
-        lost.or_else(|| self.difference_from_the_tree(ensemble))
+        lost.or_else(|| self.final_mismatch(ensemble))
     }
 }
 
 impl RecipeWorkload {
-    /// Checks what a client did. All clients together have begun `started` additions.
-    fn check(&mut self, client: usize, outcome: Outcome, started: u64) -> Result<(), Violation> {
+    /// `additions` is the number of counter increments that all clients together have started.
+    fn check_outcome(
+        &mut self,
+        client: usize,
+        outcome: Outcome,
+        additions: u64,
+    ) -> Result<(), Violation> {
         let violation = |rule: Rule, seen| Err(rule.violated(seen).client(client));
         let who = client_name(client);
         match outcome {
-            Outcome::Put(data) => drop(self.put.insert(data)),
+            Outcome::Put(data) => drop(self.enqueued.insert(data)),
             Outcome::Acknowledged(data) | Outcome::MaybeAcknowledged(data) => {
-                self.gone.insert(data);
+                self.consumed.insert(data);
             }
-            Outcome::Passed => {
+            Outcome::PassedBarrier => {
                 Rule::Barrier.checked();
-                if let Some((_, true)) = self.barred.remove(&client) {
+                let wait = self.barrier_waits.remove(&client);
+                if wait.is_some_and(|wait| wait.is_blocked) {
                     return violation(Rule::Barrier, format!("{who} passed"));
                 }
             }
             Outcome::Revokes(node) => drop(self.revoked.insert(node)),
-            Outcome::Breaks(node) => drop(self.deleted.insert(node)),
-            Outcome::MissedTheLoss => {
+            Outcome::DeletesHolder(node) => drop(self.deleted.insert(node)),
+            Outcome::MissedLockLoss => {
                 return violation(
                     Rule::LossNoticed,
                     format!("{who} holds a lock that another client has"),
@@ -340,7 +357,7 @@ impl RecipeWorkload {
                     return violation(Rule::Revocation, format!("nobody asked {who} for {node}"));
                 }
             }
-            Outcome::WentBack(path, zxid) => {
+            Outcome::CacheWentBack(path, zxid) => {
                 return violation(
                     Rule::MonotonicCache,
                     format!("{who} sees {path} of {:#x} again", zxid.0),
@@ -348,13 +365,13 @@ impl RecipeWorkload {
             }
             Outcome::Counted(number) => {
                 Rule::CountedOnce.checked();
-                if !self.counted.insert(number) {
+                if !self.counter_values.insert(number) {
                     return violation(Rule::CountedOnce, format!("two additions made {number}"));
                 }
-                if number.cast_unsigned() > started {
+                if number.cast_unsigned() > additions {
                     return violation(
                         Rule::CountedOnce,
-                        format!("{started} additions made {number}"),
+                        format!("{additions} additions made {number}"),
                     );
                 }
             }
@@ -362,19 +379,19 @@ impl RecipeWorkload {
         Ok(())
     }
 
-    fn check_holders(&mut self, beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
-        let holders = beliefs.iter().filter_map(|(client, belief)| {
-            let Belief::Holds(claim, fence) = belief else {
+    fn check_lock_holders(&mut self, holdings: &[(usize, Holding)]) -> Result<(), Violation> {
+        let holders = holdings.iter().filter_map(|(client, holding)| {
+            let Holding::Lock(claim, fence) = holding else {
                 return None;
             };
             Some((*client, *claim, *fence))
         });
         let holders: Vec<(usize, Claim, Zxid)> = holders.collect();
-        let alone = holders.iter().find(|(_, claim, _)| *claim != Claim::Read);
-        if alone.is_some() {
+        let exclusive = holders.iter().find(|(_, claim, _)| *claim != Claim::Read);
+        if exclusive.is_some() {
             Rule::MutualExclusion.checked();
         }
-        if let Some((one, _, _)) = alone
+        if let Some((one, _, _)) = exclusive
             && let Some((other, _, _)) = holders.iter().find(|(other, _, _)| other != one)
         {
             let seen = format!("{} and {} hold it", client_name(*one), client_name(*other));
@@ -383,40 +400,41 @@ impl RecipeWorkload {
         for (client, claim, fence) in holders {
             Rule::Fencing.checked();
             let is_reader = claim == Claim::Read;
+            // Readers share the lock, so their tokens are ordered only relative to exclusive holders.
             let before = if is_reader {
-                self.fence_alone
+                self.exclusive_fence_max
             } else {
-                self.fence
+                self.fence_max
             };
             if fence < before {
                 let seen = format!("{:#x} after {:#x}", fence.0, before.0);
                 return Err(Rule::Fencing.violated(seen).client(client));
             }
-            self.fence = self.fence.max(fence);
+            self.fence_max = self.fence_max.max(fence);
             if !is_reader {
-                self.fence_alone = fence;
+                self.exclusive_fence_max = fence;
             }
         }
         Ok(())
     }
 }
 
-fn check_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Violation> {
-    if beliefs.len() >= size {
+fn check_semaphore(holdings: &[(usize, Holding)], size: usize) -> Result<(), Violation> {
+    if holdings.len() >= size {
         Rule::SemaphoreLimit.checked();
     }
-    if let Some((client, _)) = beliefs.get(size) {
-        let seen = format!("{} clients have one of {size}", beliefs.len());
+    if let Some((client, _)) = holdings.get(size) {
+        let seen = format!("{} clients have one of {size}", holdings.len());
         return Err(Rule::SemaphoreLimit.violated(seen).client(*client));
     }
     Ok(())
 }
 
-fn check_items(beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
+fn check_single_consumer(holdings: &[(usize, Holding)]) -> Result<(), Violation> {
     let mut items = SortedMap::new();
-    for (client, belief) in beliefs {
+    for (client, holding) in holdings {
         Rule::SingleConsumer.checked();
-        if let Belief::WorksOn(item) = belief
+        if let Holding::QueueItem(item) = holding
             && let Some(other) = items.insert(item, *client)
         {
             let (one, other) = (client_name(*client), client_name(other));
@@ -427,5 +445,5 @@ fn check_items(beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
     Ok(())
 }
 
-/// The first entity of the draws for recipes. Lower entities are the clients' other work.
+/// Offsets the ids of the recipes' random streams, to keep them apart from the clients' other streams.
 const RECIPE_ENTITIES: u64 = 1 << 32;

@@ -19,20 +19,20 @@ pub struct Checkpoint {
 impl Checkpoint {
     /// Runs a seed for this many events, or to its end.
     pub fn of(options: &Options, events: u64) -> Self {
-        let mut snapshot = Checkpoint {
+        let mut checkpoint = Checkpoint {
             options: options.clone(),
             rules: Tally::default(),
             world: World::new(options),
             violation: None,
         };
-        let begun = snapshot.world.begin();
-        snapshot.violation = begun.err();
-        snapshot.go_to(events);
-        snapshot.rules = Tally::take();
-        snapshot
+        let begun = checkpoint.world.begin();
+        checkpoint.violation = begun.err();
+        checkpoint.go_to(events);
+        checkpoint.rules = Tally::take();
+        checkpoint
     }
 
-    /// Goes on to that many events.
+    /// Continues until the run has had `events` events in total, or has ended.
     pub fn go_to(&mut self, events: u64) {
         let is_over = |world: &World| world.env.phase == Phase::Over;
         while self.violation.is_none()
@@ -43,7 +43,7 @@ impl Checkpoint {
         }
     }
 
-    /// Runs to the verdict.
+    /// Runs to the end, including the final checks.
     pub fn finish(mut self) -> Report {
         self.rules.resume();
         let outcome = match self.violation.take() {

@@ -1,4 +1,5 @@
-//! Takes operations and faults from the seed or from a script.
+//! Decides where a run's client operations and faults come from: they are drawn from the seed, or replayed from a
+//! script.
 
 use super::{Event, Handle, World, lend};
 use crate::host::context;
@@ -31,14 +32,13 @@ impl Director {
 }
 
 impl World {
-    /// Schedules the first operations and faults.
-    pub(crate) fn direct(&mut self) {
+    pub(crate) fn schedule_first_actions(&mut self) {
         match &self.director {
             Director::Seed => {
                 for index in 0..self.workload.clients.len() {
                     let pause =
                         self.workload.clients[index].draw_pause(0, self.env.settings.think_time);
-                    self.env.queue.after(pause, Event::Think(index));
+                    self.env.queue.after(pause, Event::DrawRequests(index));
                 }
                 self.nemesis.begin(&mut self.env);
                 if let Some(every) = self.env.settings.probes {
@@ -46,21 +46,20 @@ impl World {
                 }
             }
             Director::Script { .. } => {
-                self.await_op();
-                self.await_fault();
+                self.schedule_scripted_op();
+                self.schedule_scripted_fault();
             }
         }
     }
 
-    /// Draws a client's next operations.
-    pub(crate) fn think(&mut self, index: usize) -> Result<(), Violation> {
+    pub(crate) fn draw_requests(&mut self, index: usize) -> Result<(), Violation> {
         let now = self.env.queue.now();
         if self.workload.advance_recipe(index, self.env.phase) {
             while let Some(ask) = self.workload.next_recipe_request(index) {
                 self.submit(index, ask)?;
             }
             let pause = self.workload.clients[index].draw_pause(now, self.env.settings.think_time);
-            self.env.queue.after(pause, Event::Think(index));
+            self.env.queue.after(pause, Event::DrawRequests(index));
             return Ok(());
         }
         if !self.env.injects_faults() {
@@ -68,16 +67,17 @@ impl World {
         }
         let client = &mut self.workload.clients[index];
         let pause = client.draw_pause(now, self.env.settings.think_time);
-        self.env.queue.after(pause, Event::Think(index));
+        self.env.queue.after(pause, Event::DrawRequests(index));
         for ask in client.draw(now, &self.env.settings) {
             self.submit(index, ask)?;
         }
         Ok(())
     }
 
-    /// Injects the next fault. After a burst of requests, it waits until they are in flight.
+    /// Injects the next fault. In a run with bursts, one call sends a burst of requests, and the next injects the fault
+    /// while they are in flight.
     pub(crate) fn draw_fault(&mut self) -> Result<(), Violation> {
-        if self.nemesis.postpones(lend!(self)) {
+        if self.nemesis.try_postpone(lend!(self)) {
             return Ok(());
         }
         let has_burst = std::mem::take(&mut self.has_burst);
@@ -93,8 +93,8 @@ impl World {
                 self.submit(client, ask)?;
             }
         }
-        let commit = 4 * self.env.settings.net.latency_max + self.env.settings.disk.sync.1;
-        let pause = Rng::new(self.env.noise.seed(), Stream::Burst, at).below(commit);
+        let commit_latency = 4 * self.env.settings.net.latency_max + self.env.settings.disk.sync.1;
+        let pause = Rng::new(self.env.noise.seed(), Stream::Burst, at).below(commit_latency);
         self.has_burst = true;
         self.env.queue.after(1 + pause, Event::DrawFault);
         Ok(())
@@ -122,15 +122,15 @@ impl World {
             return Ok(());
         }
         let client = self.workload.clients.get_mut(op.client);
-        let Some(client) = client.filter(|client| client.can_ask()) else {
+        let Some(client) = client.filter(|client| client.can_submit()) else {
             return Ok(());
         };
-        client.obey(&op.ask, &mut self.env.taps, context!(self))?;
+        client.submit(&op.ask, &mut self.env.taps, context!(self))?;
         self.ops.push(op);
         self.flush()
     }
 
-    fn await_op(&mut self) {
+    fn schedule_scripted_op(&mut self) {
         if let Director::Script { script, ops, .. } = &self.director
             && let Some(op) = script.ops.get(*ops)
         {
@@ -138,7 +138,7 @@ impl World {
         }
     }
 
-    fn await_fault(&mut self) {
+    fn schedule_scripted_fault(&mut self) {
         if let Director::Script { script, faults, .. } = &self.director
             && let Some(injection) = script.faults.get(*faults)
         {
@@ -146,23 +146,23 @@ impl World {
         }
     }
 
-    pub(crate) fn scripted_op(&mut self) -> Result<(), Violation> {
+    pub(crate) fn play_scripted_op(&mut self) -> Result<(), Violation> {
         let Director::Script { script, ops, .. } = &mut self.director else {
             return Ok(());
         };
         let op = script.ops[*ops].clone();
         *ops += 1;
-        self.await_op();
+        self.schedule_scripted_op();
         self.submit(op.client, op.ask)
     }
 
-    pub(crate) fn scripted_fault(&mut self) -> Result<(), Violation> {
+    pub(crate) fn play_scripted_fault(&mut self) -> Result<(), Violation> {
         let Director::Script { script, faults, .. } = &mut self.director else {
             return Ok(());
         };
         let injection = script.faults[*faults].clone();
         *faults += 1;
-        self.await_fault();
+        self.schedule_scripted_fault();
         self.inject(injection.fault, injection.kind)?;
         Ok(())
     }

@@ -26,7 +26,7 @@ pub(super) struct Ending {
 
 impl World {
     /// Starts the next phase of the run as soon as the current one is complete.
-    pub(super) fn look(&mut self) -> Result<(), Violation> {
+    pub(super) fn check_phase(&mut self) -> Result<(), Violation> {
         self.ensemble.restore_name_if_needed(&self.env);
         match self.env.phase {
             Phase::Faults => self.end_faults(),
@@ -36,7 +36,7 @@ impl World {
         }
         self.env
             .queue
-            .after(self.env.settings.tick / CHECKS_PER_TICK, Event::Look);
+            .after(self.env.settings.tick / CHECKS_PER_TICK, Event::CheckPhase);
         Ok(())
     }
 
@@ -85,7 +85,9 @@ impl World {
                 }
             }
             Err(violation) if self.env.settings.beyond => {
-                if now > deadline || elapsed > self.limits() && self.lacks_quorum_of_disks()? {
+                if now > deadline
+                    || elapsed > self.init_and_sync_timeout() && self.lacks_quorum_of_disks()?
+                {
                     self.ensemble.check_outage(&mut self.env)?;
                     violation
                         .rule
@@ -167,8 +169,7 @@ impl World {
         self.stages.note(seen, elapsed, self.env.settings.tick);
     }
 
-    /// `initLimit` and `syncLimit` together.
-    fn limits(&self) -> Micros {
+    fn init_and_sync_timeout(&self) -> Micros {
         let settings = &self.env.settings;
         settings.tick * u64::from(settings.init_limit + settings.sync_limit)
     }
@@ -176,7 +177,9 @@ impl World {
     /// Only a failing run lasts this long. The seconds cover back-offs that do not scale with the tick.
     fn recovery_timeout(&self) -> Micros {
         let settings = &self.env.settings;
-        4 * (self.limits() + settings.session_timeout.1) + 40 * settings.tick + 30 * SECOND
+        4 * (self.init_and_sync_timeout() + settings.session_timeout.1)
+            + 40 * settings.tick
+            + 30 * SECOND
     }
 
     /// Returns the first liveness rule that does not hold yet.
@@ -204,7 +207,7 @@ impl World {
             .workload
             .clients
             .iter()
-            .find(|client| !client.is_satisfied() || !client.is_idle())
+            .find(|client| !client.has_passed_health_check() || !client.is_idle())
         {
             let seen = format!(
                 "{} still waits, after {} rounds of requests",
@@ -220,7 +223,7 @@ impl World {
             check(Rule::ScrubRepair, oracles.unrepaired(hosts))?;
         }
         self.workload
-            .recipes_missing(&self.ensemble)
+            .unfinished_recipe(&self.ensemble)
             .map_or(Ok(()), Err)
     }
 }

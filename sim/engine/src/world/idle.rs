@@ -45,7 +45,7 @@ pub(super) fn check(
         ensemble.oracles.check_idle_snapshots(server, host)?;
     }
     let all_share = (0..settings.servers).all(|server| settings.shares_status(server));
-    // Figures take seconds to arrive, so only runs with a console wait for them.
+    // Other servers' statistics take seconds to arrive, so only runs that simulate `top` wait for them.
     check_complete_views(&ensemble.hosts, all_share, settings.has_console)?;
     check_data_limit(ensemble, settings)
 }
@@ -60,10 +60,10 @@ fn check_data_limit(ensemble: &Ensemble, settings: &Settings) -> Result<(), Viol
     let replica = ensemble.hosts[leader].replica().expect("a leader runs");
     let voters = replica.known_members().0.voters();
     let voters = voters.filter_map(|(id, _)| usize::try_from(id.0 - 1).ok());
-    let stating = voters
+    let reporting = voters
         .filter(|voter| settings.shares_status(*voter))
         .chain([leader]);
-    let smallest = stating
+    let smallest = reporting
         .filter_map(|voter| settings.data_limit(voter))
         .min()
         .unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Samples the state of servers and clients for the trace.
+//! Samples the state of servers and clients for the debugging trace, which has one lane (timeline) for each of them.
 
 use crate::host::Host;
 use crate::workload::client::SimClient;
@@ -9,8 +9,8 @@ use sim_trace::trace::{LaneId, Recorder, ServerState, State, Trace};
 use zab_core::{LearnerSummary, Role};
 
 impl World {
-    /// Shows the results of a step to the recorder; `all` if the step may have changed any lane.
-    pub(crate) fn show(&mut self, all: bool) {
+    /// Samples the lanes that the last event touched, or every lane if `all` is set.
+    pub(crate) fn sample_states(&mut self, all: bool) {
         let Some(mut recorder) = self.env.notes.recorder.take() else {
             return;
         };
@@ -25,26 +25,26 @@ impl World {
             recorder.touched()
         };
         for lane in lanes {
-            self.show_lane(lane, &mut recorder);
+            self.sample_lane(lane, &mut recorder);
         }
         self.env.notes.recorder = Some(recorder);
     }
 
-    fn show_lane(&self, lane: LaneId, recorder: &mut Recorder) {
+    fn sample_lane(&self, lane: LaneId, recorder: &mut Recorder) {
         let index = usize::from(lane);
         let servers = self.ensemble.hosts.len();
         if let Some(host) = self.ensemble.hosts.get(index) {
             recorder.disk_seen(index, &host.disk);
             let on_disk = recorder.on_disk(index);
-            recorder.state(lane, State::Server(Box::new(glance(host, on_disk))));
+            recorder.state(lane, State::Server(Box::new(trace_state(host, on_disk))));
         } else if let Some(client) = self.workload.clients.get(index - servers) {
-            recorder.state(lane, State::Client(SimClient::glance(client)));
+            recorder.state(lane, State::Client(SimClient::trace_state(client)));
         }
     }
 
     /// Ends the recording, and returns it if the run was recorded.
     pub(crate) fn take_trace(&mut self, violation: Option<&Violation>) -> Option<Box<Trace>> {
-        self.show(true);
+        self.sample_states(true);
         let mut recorder = self.env.notes.recorder.take()?;
         Some(Box::new(
             recorder.finish(violation, &self.ensemble.oracles.ledger),
@@ -52,7 +52,7 @@ impl World {
     }
 }
 
-fn glance(host: &Host, on_disk: u64) -> ServerState {
+fn trace_state(host: &Host, on_disk: u64) -> ServerState {
     let (inputs, disk_operations) = host.queues();
     let state = ServerState {
         process: host.process,
@@ -62,12 +62,12 @@ fn glance(host: &Host, on_disk: u64) -> ServerState {
         ..ServerState::default()
     };
     match host.replica() {
-        Some(replica) => running(replica, !host.is_active(), &state),
+        Some(replica) => running_state(replica, !host.is_active(), &state),
         None => state,
     }
 }
 
-fn running(replica: &Replica, is_paused: bool, state: &ServerState) -> ServerState {
+fn running_state(replica: &Replica, is_paused: bool, state: &ServerState) -> ServerState {
     let observed = replica.observe();
     let zab = &observed.zab;
     let (role, leader) = match zab.role {
@@ -95,14 +95,14 @@ fn running(replica: &Replica, is_paused: bool, state: &ServerState) -> ServerSta
             .vote
             .map(|vote| (vote.epoch.0, vote.zxid.0, vote.leader.0)),
         round: zab.round,
-        learners: zab.learners.iter().map(learner_words).collect(),
+        learners: zab.learners.iter().map(describe_learner).collect(),
         sessions: observed.sessions.len(),
         nodes: observed.tree.node_count(),
         ..state.clone()
     }
 }
 
-fn learner_words(learner: &LearnerSummary) -> String {
+fn describe_learner(learner: &LearnerSummary) -> String {
     format!(
         "s{} {}: sent {:?}, acked {:?}{}",
         learner.server.0,

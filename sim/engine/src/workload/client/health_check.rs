@@ -36,7 +36,7 @@ impl SimClient {
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         if self.health_check == HealthCheck::Ready
-            && !self.is_satisfied()
+            && !self.has_passed_health_check()
             && self.pending.is_empty()
         {
             let request = ClientRequest::Exists {
@@ -121,10 +121,10 @@ impl SimClient {
             }
             HealthCheck::Ready | HealthCheck::Reading(_) | HealthCheck::Changed { .. } => {}
         }
-        self.conclude();
+        self.finish_round_if_complete();
     }
 
-    /// The memory is full, so that this write changes nothing and fires no watch.
+    /// Stops waiting for the watch event of a write that was rejected at the server's memory limit.
     pub(super) fn excuse_event(&mut self, ticket: Ticket) {
         if let HealthCheck::Changed { change, fired, .. } = &mut self.health_check
             && *change == ticket
@@ -133,16 +133,16 @@ impl SimClient {
         }
     }
 
-    pub(super) fn watched(&mut self, ticket: Ticket) {
+    pub(super) fn on_health_check_event(&mut self, ticket: Ticket) {
         if let HealthCheck::Changed { watch, fired, .. } = &mut self.health_check
             && *watch == ticket
         {
             *fired = true;
         }
-        self.conclude();
+        self.finish_round_if_complete();
     }
 
-    fn conclude(&mut self) {
+    fn finish_round_if_complete(&mut self) {
         if let HealthCheck::Changed {
             answered: true,
             fired: true,

@@ -34,7 +34,7 @@ impl SimClient {
                     );
                     self.conn = Some(cx.net.dial(self.node, server, Port::Client));
                     self.dialled = server;
-                    self.is_up = false;
+                    self.is_connected = false;
                 }
                 Output::Send(bytes) => {
                     cx.trace_hash.push(now, 41, self.entity(), &bytes);
@@ -76,7 +76,7 @@ impl SimClient {
                     Rule::SingleCompletion.checked();
                     if let Err(ClientError::ConnectionLoss) = result {
                         Rule::LossCause.checked();
-                        if self.is_up {
+                        if self.is_connected {
                             let seen = format!(
                                 "{} reported ConnectionLoss, but is still connected",
                                 self.name()
@@ -105,7 +105,7 @@ impl SimClient {
                     }
                     self.learn(&request, &result);
                     if let Some(recipe) = &mut self.recipe {
-                        recipe.answered(ticket, &result);
+                        recipe.on_reply(ticket, &result);
                     }
                     let is_refused = matches!(
                         result,
@@ -129,7 +129,7 @@ impl SimClient {
                     });
                     if let Some(recipe) = &mut self.recipe {
                         for ticket in &watchers {
-                            recipe.woken(*ticket, &event);
+                            recipe.on_watch_event(*ticket, &event);
                         }
                     }
                     let is_of_a_node = event.kind != client_core::EventKind::None;
@@ -142,13 +142,13 @@ impl SimClient {
                             ticket,
                             event: &event,
                         })?;
-                        self.watched(ticket);
+                        self.on_health_check_event(ticket);
                     }
                 }
                 Output::WatchEnded { ticket } => {
                     self.watches.ended(ticket);
                     if let Some(recipe) = &mut self.recipe {
-                        recipe.unwatched(ticket);
+                        recipe.on_watch_end(ticket);
                     }
                 }
                 Output::State(state) => self.state(state, cx)?,
@@ -213,7 +213,7 @@ impl SimClient {
     }
 
     /// Every reply that the client received must reach its caller.
-    pub(super) fn nothing_is_withheld(&self, tap: Option<&Tap>) -> Result<(), Violation> {
+    pub(super) fn check_nothing_withheld(&self, tap: Option<&Tap>) -> Result<(), Violation> {
         match tap {
             Some(tap) if !tap.unclaimed.is_empty() => {
                 let seen = format!(
@@ -259,12 +259,12 @@ impl SimClient {
             }
             ConnectionState::Connecting | ConnectionState::ConnectedReadOnly => {}
             ConnectionState::Over(end) => {
-                self.is_over = true;
+                self.has_session_ended = true;
                 if let Some(recipe) = &mut self.recipe {
-                    recipe.session_over();
+                    recipe.on_session_end();
                 }
                 let key = (self.entity(), self.generation);
-                self.think(Domain::Reconnect, key, ClientEvent::NewSession, cx);
+                self.schedule_after_pause(Domain::Reconnect, key, ClientEvent::NewSession, cx);
                 if end != End::Expired || !cx.settings.is_fault_free() {
                     return Ok(());
                 }

@@ -1,10 +1,10 @@
-//! How a probe authenticates, or fails to.
+//! Draws the valid and invalid credentials that a probe (see the parent module) sends at the start of a connection.
 
 use crate::workload::raw::Message;
 use sim_core::internal::Rng;
 use sim_oracles::evidence::KEEPER_FLAGS;
 use sim_oracles::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response};
-use sim_oracles::wire::Tap;
+use sim_oracles::wire::{Tap, opcode};
 use sim_script::policy::{ENSEMBLE, Policy, SASL_SUPER, SASL_USERS, SUPER_LOGIN, TICKET};
 use std::collections::VecDeque;
 
@@ -19,7 +19,7 @@ pub(super) const LOGINS: [&str; 7] = [
     SUPER_LOGIN,
 ];
 
-/// What a Kerberos library may say of a client.
+/// Tokens that tell the simulated Kerberos library which principal to report, or to fail.
 const PRINCIPALS: [&[u8]; 9] = [
     b"as alice@SIM",
     b"as bob/host@SIM",
@@ -32,19 +32,20 @@ const PRINCIPALS: [&[u8]; 9] = [
     b"no context",
 ];
 
-/// One request before a probe's work.
+/// A request that a probe sends before its ordinary requests.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Step {
-    Packet(&'static str, &'static str),
-    /// A token of DIGEST-MD5 that does not depend on the server's.
+pub(super) enum SetupStep {
+    /// An auth packet with a scheme and credentials.
+    AddAuth(&'static str, &'static str),
+    /// A fixed DIGEST-MD5 token.
     Sasl(&'static [u8]),
-    /// The response of a user to the server's challenge.
+    /// The response to the server's challenge, computed from a user name and a password.
     Respond(&'static str, &'static str, Flaw),
     Kerberos(&'static [u8]),
     ReadKeeperFlags,
 }
 
-/// What is special about a response to a challenge.
+/// A deliberate defect in a DIGEST-MD5 response.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Flaw {
     None,
@@ -57,66 +58,70 @@ pub(super) enum Flaw {
 }
 
 /// Draws the steps of one connection. Most succeed, because a rejected probe tests nothing else.
-pub(super) fn draw(rng: &mut Rng, policy: Policy) -> VecDeque<Step> {
+pub(super) fn draw(rng: &mut Rng, policy: Policy) -> VecDeque<SetupStep> {
     let mut steps = VecDeque::new();
     if policy.required.sasl && rng.percent(50) {
         steps.extend(digest_md5(rng));
     } else if policy.required.digest && rng.percent(70) {
-        steps.push_back(Step::Packet("digest", rng.pick(&LOGINS)));
+        steps.push_back(SetupStep::AddAuth("digest", rng.pick(&LOGINS)));
     }
     for _ in 0..rng.pick(&[0, 1, 1, 1, 2, 3]) {
         match rng.below(10) {
-            0..4 => steps.push_back(Step::Packet("digest", rng.pick(&LOGINS))),
+            0..4 => steps.push_back(SetupStep::AddAuth("digest", rng.pick(&LOGINS))),
             4..7 => steps.extend(digest_md5(rng)),
-            7 | 8 if rng.percent(15) => steps.push_back(Step::Kerberos(b"\x60forged")),
-            7 | 8 => steps.extend([TICKET, rng.pick(&PRINCIPALS)].map(Step::Kerberos)),
+            7 | 8 if rng.percent(15) => steps.push_back(SetupStep::Kerberos(b"\x60forged")),
+            7 | 8 => steps.extend([TICKET, rng.pick(&PRINCIPALS)].map(SetupStep::Kerberos)),
             _ => steps.push_back(rng.pick(&[
-                Step::Packet("ip", "10.0.1.1"),
-                Step::Packet("x509", "CN=root"),
-                Step::Packet("ensemble", ENSEMBLE),
-                Step::Packet("ensemble", ""),
-                Step::Packet("ensemble", "another"),
-                Step::Packet("sasl", "root"),
-                Step::Packet("super", ""),
+                SetupStep::AddAuth("ip", "10.0.1.1"),
+                SetupStep::AddAuth("x509", "CN=root"),
+                SetupStep::AddAuth("ensemble", ENSEMBLE),
+                SetupStep::AddAuth("ensemble", ""),
+                SetupStep::AddAuth("ensemble", "another"),
+                SetupStep::AddAuth("sasl", "root"),
+                SetupStep::AddAuth("super", ""),
             ])),
         }
     }
     if rng.percent(60) {
-        steps.push_back(Step::ReadKeeperFlags);
+        steps.push_back(SetupStep::ReadKeeperFlags);
     }
     steps
 }
 
-fn digest_md5(rng: &mut Rng) -> Vec<Step> {
+fn digest_md5(rng: &mut Rng) -> Vec<SetupStep> {
     let (user, password) = rng.pick(&SASL_USERS);
-    let right = Step::Respond(user, password, Flaw::None);
+    let correct = SetupStep::Respond(user, password, Flaw::None);
     let response = match rng.below(16) {
-        0 => Step::Respond(user, "guess", Flaw::None),
-        1 => Step::Respond("nobody", "", Flaw::None),
-        2 => Step::Respond(user, password, Flaw::Replayed),
-        3 => Step::Respond(user, password, Flaw::SecondUse),
-        4 => Step::Respond(user, password, Flaw::OtherService),
-        5 => Step::Sasl(b"username=\"root\""),
-        6 | 7 => Step::Respond(user, password, Flaw::Impersonates),
-        _ => right,
+        0 => SetupStep::Respond(user, "guess", Flaw::None),
+        1 => SetupStep::Respond("nobody", "", Flaw::None),
+        2 => SetupStep::Respond(user, password, Flaw::Replayed),
+        3 => SetupStep::Respond(user, password, Flaw::SecondUse),
+        4 => SetupStep::Respond(user, password, Flaw::OtherService),
+        5 => SetupStep::Sasl(b"username=\"root\""),
+        6 | 7 => SetupStep::Respond(user, password, Flaw::Impersonates),
+        _ => correct,
     };
-    let mut steps = vec![Step::Sasl(b""), response];
+    let mut steps = vec![SetupStep::Sasl(b""), response];
     // A challenge allows one attempt.
-    steps.extend(rng.percent(15).then_some(right));
+    steps.extend(rng.percent(15).then_some(correct));
     steps
 }
 
-impl Step {
+impl SetupStep {
     /// Whether the protocol forbids other requests until the reply has come.
-    pub(super) fn needs_its_reply(self) -> bool {
-        matches!(self, Step::Kerberos(_) | Step::ReadKeeperFlags)
+    pub(super) fn must_await_reply(self) -> bool {
+        matches!(self, SetupStep::Kerberos(_) | SetupStep::ReadKeeperFlags)
     }
 
     pub(super) fn message(self, tap: &Tap) -> Message {
         match self {
-            Step::Packet(scheme, auth) => Message::new(100).int(0).text(scheme).text(auth),
-            Step::Sasl(token) | Step::Kerberos(token) => Message::new(102).buffer(token),
-            Step::Respond(user, password, flaw) => {
+            SetupStep::AddAuth(scheme, auth) => {
+                Message::new(opcode::AUTH).int(0).text(scheme).text(auth)
+            }
+            SetupStep::Sasl(token) | SetupStep::Kerberos(token) => {
+                Message::new(opcode::SASL).buffer(token)
+            }
+            SetupStep::Respond(user, password, flaw) => {
                 let nonce = tap.logins.nonce().unwrap_or_default();
                 let mut response = Response::new(FOR_CLIENTS, user, nonce);
                 match flaw {
@@ -126,9 +131,11 @@ impl Step {
                     Flaw::OtherService => response.uri = FOR_PEERS.1,
                     Flaw::Impersonates => response.authzid = Some(SASL_SUPER),
                 }
-                Message::new(102).buffer(&response.token(password))
+                Message::new(opcode::SASL).buffer(&response.token(password))
             }
-            Step::ReadKeeperFlags => Message::new(4).text(KEEPER_FLAGS).flag(false),
+            SetupStep::ReadKeeperFlags => Message::new(opcode::GET_DATA)
+                .text(KEEPER_FLAGS)
+                .flag(false),
         }
     }
 }

@@ -1,12 +1,12 @@
-//! The last item of a queue, which only a watch can tell consumers of.
+//! Checks that idle consumers of a queue are woken by their watches.
 //!
 //! A busy queue hides a lost watch, because consumers list the items again and again. So the first client puts one more
 //! item when the consumers wait. If it gets the item itself, it returns the item when the others wait again, and retires.
 
-use super::{Machine, RecipeClient};
+use super::{MAIN, Machine, READER, RecipeClient};
 use recipes::Delivery;
 
-/// How the first client stands with the last item.
+/// The first client's progress with that last item. A turn is one call of `RecipeClient::act`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LastItem {
     /// The client's consumer has had no item for this number of turns.
@@ -17,10 +17,10 @@ pub(super) enum LastItem {
 }
 
 impl RecipeClient {
-    /// Goes on with the last item. Returns whether the client's consumer is to be left alone.
-    pub(super) fn is_busy_with_the_last_item(&mut self) -> bool {
-        let can_put = self.machines[0].is_none();
-        let Some(Machine::Consumer(consumer)) = &mut self.machines[1] else {
+    /// Returns true if the caller must not drive the client's consumer on this turn.
+    pub(super) fn advance_last_item(&mut self) -> bool {
+        let can_put = self.machines[MAIN].is_none();
+        let Some(Machine::Consumer(consumer)) = &mut self.machines[READER] else {
             return self.last_item == LastItem::Returned;
         };
         match (self.last_item, consumer.delivery()) {
@@ -45,5 +45,5 @@ impl RecipeClient {
 }
 
 const LAST: &str = "last";
-/// Turns in which a consumer without work comes to wait for its watches.
+/// Enough turns for an idle consumer to finish listing the queue and wait for its watches.
 const TURNS: u32 = 12;

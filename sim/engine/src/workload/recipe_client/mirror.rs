@@ -1,6 +1,6 @@
 //! A small tree that all clients change, and that each client follows with a cache.
 
-use super::{Machine, Outcome, RecipeClient, WorkPhase};
+use super::{Machine, Outcome, READER, RecipeClient, WorkPhase};
 use crate::workload::recipe_client::single_request::deletion;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use recipes::Cache;
@@ -23,11 +23,11 @@ impl RecipeClient {
     /// Follows the tree down to `depth`, and changes a node now and then.
     pub(super) fn mirror(&mut self, depth: usize, work_phase: WorkPhase) {
         // Most caches start late, so that they also have to read a tree that exists already.
-        if self.machines[1].is_none()
+        if self.machines[READER].is_none()
             && (work_phase != WorkPhase::Busy
                 || self.rng.percent(if self.index == 0 { 100 } else { 3 }))
         {
-            self.start(1, Machine::Cache(Cache::new(TREE[0].0, depth)));
+            self.start(READER, Machine::Cache(Cache::new(TREE[0].0, depth)));
         }
         self.check_cache();
         if work_phase != WorkPhase::Busy || !self.rng.percent(80) {
@@ -55,9 +55,9 @@ impl RecipeClient {
         self.send(request);
     }
 
-    /// The client's cache, unless it has something to read.
+    /// The client's cache, unless it is still loading.
     pub(crate) fn complete_cache(&self) -> Option<&Cache> {
-        match &self.machines[1] {
+        match &self.machines[READER] {
             Some(Machine::Cache(cache)) if cache.is_complete() => Some(cache),
             _ => None,
         }
@@ -65,20 +65,21 @@ impl RecipeClient {
 
     /// Compares the nodes of the cache with what it has shown before.
     fn check_cache(&mut self) {
-        let Some(Machine::Cache(cache)) = &self.machines[1] else {
+        let Some(Machine::Cache(cache)) = &self.machines[READER] else {
             return;
         };
         for (path, node) in cache.nodes() {
             let zxid = node.stat.mzxid;
-            match self.shown.get_mut(path) {
-                Some(shown) if zxid < *shown => {
-                    self.outcomes.push(Outcome::WentBack(path.to_owned(), zxid));
+            match self.cached_mzxids.get_mut(path) {
+                Some(latest) if zxid < *latest => {
+                    self.outcomes
+                        .push(Outcome::CacheWentBack(path.to_owned(), zxid));
                 }
-                Some(shown) => {
+                Some(latest) => {
                     Rule::MonotonicCache.checked();
-                    *shown = zxid;
+                    *latest = zxid;
                 }
-                None => drop(self.shown.insert(path.to_owned(), zxid)),
+                None => drop(self.cached_mzxids.insert(path.to_owned(), zxid)),
             }
         }
     }

@@ -1,6 +1,6 @@
 //! A lock that a holder releases only after a revocation, unless another client deletes its node.
 
-use super::{Machine, Outcome, RecipeClient, WorkPhase};
+use super::{MAIN, Machine, Outcome, RecipeClient, WorkPhase};
 use crate::workload::recipe_client::single_request::SingleRequest;
 use crate::workload::recipe_client::usage::LOCK;
 use client_core::{ClientRequest, Response};
@@ -13,7 +13,7 @@ const CONTRADICTIONS_MAX: u32 = 4;
 impl RecipeClient {
     /// The node of the lock that this client holds.
     pub(crate) fn held_node(&self) -> Option<&str> {
-        let Some(Machine::Contender(contender, _)) = &self.machines[0] else {
+        let Some(Machine::Contender(contender, _)) = &self.machines[MAIN] else {
             return None;
         };
         let is_held = matches!(contender.standing(), Standing::Held { .. });
@@ -22,17 +22,22 @@ impl RecipeClient {
 
     /// Holds the lock until another client asks for it, or asks the holder.
     pub(super) fn hold_until_revoked(&mut self, work_phase: WorkPhase) {
-        let Some(Machine::Contender(contender, _)) = &mut self.machines[0] else {
+        let Some(Machine::Contender(contender, _)) = &mut self.machines[MAIN] else {
             return self.contend(Claim::Lock, work_phase);
         };
         let standing = contender.standing();
         if let Standing::Held { is_revoked, .. } = standing {
-            self.finished += 1;
+            self.rounds_done += 1;
             if is_revoked {
                 let node = contender.node().expect("it holds the lock");
                 self.outcomes.push(Outcome::WasRevoked(node.to_owned()));
             }
-            if is_revoked || work_phase == (WorkPhase::Finishing { is_awaited: false }) {
+            if is_revoked
+                || work_phase
+                    == (WorkPhase::Finishing {
+                        is_any_unfinished: false,
+                    })
+            {
                 contender.release();
                 return;
             }
@@ -56,14 +61,14 @@ impl RecipeClient {
                     let is_first = holder.as_deref() == Some(own);
                     self.contradictions = if is_first { 0 } else { self.contradictions + 1 };
                     if self.contradictions > CONTRADICTIONS_MAX {
-                        self.outcomes.push(Outcome::MissedTheLoss);
+                        self.outcomes.push(Outcome::MissedLockLoss);
                     }
                     return;
                 }
                 self.contradictions = 0;
                 if let Some(path) = holder.filter(|path| self.revoked.as_ref() != Some(path)) {
                     if self.rng.percent(20) {
-                        self.outcomes.push(Outcome::Breaks(path.clone()));
+                        self.outcomes.push(Outcome::DeletesHolder(path.clone()));
                         let version = None;
                         self.send(ClientRequest::Delete { path, version });
                         return;

@@ -1,6 +1,7 @@
-//! How clients use each recipe.
+//! The simulated application of each recipe. On every turn, `act` randomly starts, keeps or releases the client's lock,
+//! lease or other resource. A round is one complete use, such as acquiring and releasing a lock.
 
-use super::{Machine, RecipeClient, SINGLE_REQUEST};
+use super::{MAIN, Machine, READER, RecipeClient, SINGLE_REQUEST};
 use crate::workload::recipe_client::last_item::LastItem;
 use crate::workload::recipe_client::single_request::deletion;
 use recipes::{
@@ -82,30 +83,30 @@ pub(crate) enum WorkPhase {
     /// round since the faults ended.
     Finishing {
         /// Whether any client has yet to complete a round.
-        is_awaited: bool,
+        is_any_unfinished: bool,
     },
 }
 
 impl RecipeClient {
-    /// Decides what to do next. `clients` follow the same recipe.
+    /// Takes one turn. `clients` is the number of clients that run the recipe.
     pub(crate) fn act(&mut self, work_phase: WorkPhase, session: SessionId, clients: usize) {
         self.last_checked = None;
-        self.settle();
+        self.reap_finished();
         match self.kind {
-            RecipeKind::Lock(claim) => self.take_turns(claim, work_phase),
+            RecipeKind::Lock(claim) => self.use_lock(claim, work_phase),
             RecipeKind::ReadWrite => {
                 let claim = self.rng.pick(&[Claim::Read, Claim::Read, Claim::Write]);
-                self.take_turns(claim, work_phase);
+                self.use_lock(claim, work_phase);
             }
             RecipeKind::Revocation => self.hold_until_revoked(work_phase),
-            RecipeKind::Semaphore(size, layout) => self.share(size, layout, work_phase),
-            RecipeKind::Queue => self.work(work_phase),
-            RecipeKind::Group => self.belong(work_phase, session, clients),
+            RecipeKind::Semaphore(size, layout) => self.use_semaphore(size, layout, work_phase),
+            RecipeKind::Queue => self.use_queue(work_phase),
+            RecipeKind::Group => self.use_group(work_phase, session, clients),
             RecipeKind::Mirror(depth) => self.mirror(depth, work_phase),
-            RecipeKind::Barrier if self.index == 0 => self.bar(work_phase, session),
-            RecipeKind::Barrier => self.pass(work_phase),
-            RecipeKind::DoubleBarrier => self.meet(work_phase, clients),
-            RecipeKind::Counter(form) => self.count(form, work_phase),
+            RecipeKind::Barrier if self.index == 0 => self.toggle_barrier(work_phase, session),
+            RecipeKind::Barrier => self.wait_at_barrier(work_phase),
+            RecipeKind::DoubleBarrier => self.use_double_barrier(work_phase, clients),
+            RecipeKind::Counter(form) => self.use_counter(form, work_phase),
         }
         for slot in 0..self.machines.len() {
             self.collect_requests(slot);
@@ -113,30 +114,30 @@ impl RecipeClient {
     }
 
     /// What the client waits for after everything has healed, apart from items and members.
-    pub(crate) fn missing(&self) -> Option<&'static str> {
-        let is_busy = self.machines[0].is_some();
+    pub(crate) fn unfinished_work(&self) -> Option<&'static str> {
+        let is_busy = self.machines[MAIN].is_some();
         match self.kind {
             _ if self.machines[SINGLE_REQUEST].is_some() => Some("waits for an answer"),
             RecipeKind::Lock(_) | RecipeKind::Revocation | RecipeKind::ReadWrite
-                if self.finished == 0 =>
+                if self.rounds_done == 0 =>
             {
                 Some("never had the lock")
             }
             RecipeKind::Lock(_) | RecipeKind::Revocation | RecipeKind::ReadWrite if is_busy => {
                 Some("has not given the lock back")
             }
-            RecipeKind::Semaphore(..) if self.finished == 0 => Some("never had a lease"),
+            RecipeKind::Semaphore(..) if self.rounds_done == 0 => Some("never had a lease"),
             RecipeKind::Semaphore(..) if is_busy => Some("has not returned the lease"),
             RecipeKind::Queue if is_busy => Some("still puts an item"),
             RecipeKind::Queue if self.index == 0 && matches!(self.last_item, LastItem::Due(_)) => {
                 Some("has not put the last item")
             }
-            RecipeKind::Barrier if self.index > 0 && self.finished == 0 => {
+            RecipeKind::Barrier if self.index > 0 && self.rounds_done == 0 => {
                 Some("waits at the barrier")
             }
-            RecipeKind::DoubleBarrier if self.finished == 0 => Some("waits for the others"),
+            RecipeKind::DoubleBarrier if self.rounds_done == 0 => Some("waits for the others"),
             RecipeKind::DoubleBarrier if self.is_leaving() => Some("waits for others to leave"),
-            RecipeKind::Counter(_) if self.finished == 0 => Some("has not counted"),
+            RecipeKind::Counter(_) if self.rounds_done == 0 => Some("has not counted"),
             RecipeKind::Lock(_)
             | RecipeKind::ReadWrite
             | RecipeKind::Revocation
@@ -150,38 +151,35 @@ impl RecipeClient {
         }
     }
 
-    /// The members of the group that the client knows, with their sessions and news; `None` while the client reads the
-    /// group.
+    /// The path, session and data of each group member in the client's cache; `None` while the cache is loading.
     pub(crate) fn members(&self) -> Option<Vec<(String, SessionId, String)>> {
         let cache = self.complete_cache()?;
         let members = cache.nodes().filter(|(path, _)| *path != GROUP);
         let members = members.map(|(path, node)| {
-            let news = String::from_utf8_lossy(&node.data).into_owned();
-            (path.to_owned(), node.stat.ephemeral_owner, news)
+            let member_data = String::from_utf8_lossy(&node.data).into_owned();
+            (path.to_owned(), node.stat.ephemeral_owner, member_data)
         });
         Some(members.collect())
     }
 
-    /// The client's news for the other members of the group.
-    pub(crate) fn news(&self) -> &str {
-        &self.news
+    pub(crate) fn member_data(&self) -> &str {
+        &self.member_data
     }
 
     fn is_leaving(&self) -> bool {
-        match &self.machines[0] {
+        match &self.machines[MAIN] {
             Some(Machine::Participant(one)) => one.attendance() == Attendance::Leaving,
             _ => false,
         }
     }
 
-    /// Whether the client begins its part once more.
-    fn is_willing(&self, work_phase: WorkPhase) -> bool {
-        work_phase == WorkPhase::Busy || self.finished == 0
+    fn wants_round(&self, work_phase: WorkPhase) -> bool {
+        work_phase == WorkPhase::Busy || self.rounds_done == 0
     }
 
-    /// Queues for the lock, sooner or later.
+    /// Starts to acquire the lock, on half of the turns.
     pub(super) fn contend(&mut self, claim: Claim, work_phase: WorkPhase) {
-        if self.is_willing(work_phase) && self.rng.percent(50) {
+        if self.wants_round(work_phase) && self.rng.percent(50) {
             let place = Place {
                 directory: LOCK.to_owned(),
                 claim,
@@ -189,18 +187,18 @@ impl RecipeClient {
                 data: Vec::new(),
                 acl: Acl::open().to_vec(),
             };
-            self.start(0, Machine::Contender(Contender::new(place), claim));
+            self.start(MAIN, Machine::Contender(Contender::new(place), claim));
         }
     }
 
-    fn take_turns(&mut self, claim: Claim, work_phase: WorkPhase) {
-        let Some(Machine::Contender(contender, _)) = &mut self.machines[0] else {
+    fn use_lock(&mut self, claim: Claim, work_phase: WorkPhase) {
+        let Some(Machine::Contender(contender, _)) = &mut self.machines[MAIN] else {
             return self.contend(claim, work_phase);
         };
         let standing = contender.standing();
         if matches!(standing, Standing::Held { .. }) && self.rng.percent(30) {
             contender.release();
-            self.finished += 1;
+            self.rounds_done += 1;
         } else if standing == Standing::Waiting
             && work_phase == WorkPhase::Busy
             && self.rng.percent(2)
@@ -209,28 +207,28 @@ impl RecipeClient {
         }
     }
 
-    fn share(&mut self, size: usize, layout: Layout, work_phase: WorkPhase) {
+    fn use_semaphore(&mut self, size: usize, layout: Layout, work_phase: WorkPhase) {
         // Curator's directories are containers, which go when they are empty.
         if layout == Layout::Curator && work_phase == WorkPhase::Busy && self.rng.percent(4) {
             let directory = self.rng.pick(&["leases", "locks"]);
             self.send(deletion(&format!("{SEMAPHORE}/{directory}")));
         }
-        let is_willing = self.is_willing(work_phase);
-        let Some(Machine::Lease(lease)) = &mut self.machines[0] else {
-            if is_willing && self.rng.percent(50) {
+        let wants_round = self.wants_round(work_phase);
+        let Some(Machine::Lease(lease)) = &mut self.machines[MAIN] else {
+            if wants_round && self.rng.percent(50) {
                 let pool = match layout {
                     Layout::Kazoo => Pool::new(SEMAPHORE, size),
                     Layout::Curator => Pool::of_curator(SEMAPHORE, size),
                 };
                 let lease = Lease::new(&pool, &self.token(), Vec::new(), Acl::open().to_vec());
-                self.start(0, Machine::Lease(Box::new(lease)));
+                self.start(MAIN, Machine::Lease(Box::new(lease)));
             }
             return;
         };
         let tenure = lease.tenure();
         if tenure == Tenure::Held && self.rng.percent(30) {
             lease.give_back();
-            self.finished += 1;
+            self.rounds_done += 1;
         } else if tenure == Tenure::Waiting && work_phase == WorkPhase::Busy && self.rng.percent(5)
         {
             lease.give_back();
@@ -241,21 +239,21 @@ impl RecipeClient {
         let priority = u16::try_from(self.rng.below(3)).expect("small");
         let acl = Acl::open().to_vec();
         let producer = Producer::new(QUEUE, priority, data.clone().into_bytes(), acl);
-        self.start(0, Machine::Producer(producer, data));
+        self.start(MAIN, Machine::Producer(producer, data));
     }
 
-    fn work(&mut self, work_phase: WorkPhase) {
+    fn use_queue(&mut self, work_phase: WorkPhase) {
         // Items come about as fast as they are taken, so that the queue is empty at times.
-        if self.machines[0].is_none() && work_phase == WorkPhase::Busy && self.rng.percent(15) {
+        if self.machines[MAIN].is_none() && work_phase == WorkPhase::Busy && self.rng.percent(15) {
             self.put(self.token());
         }
-        if self.index == 0 && work_phase != WorkPhase::Busy && self.is_busy_with_the_last_item() {
+        if self.index == 0 && work_phase != WorkPhase::Busy && self.advance_last_item() {
             return;
         }
-        let Some(Machine::Consumer(consumer)) = &mut self.machines[1] else {
+        let Some(Machine::Consumer(consumer)) = &mut self.machines[READER] else {
             let (acl, free) = (Acl::open().to_vec(), std::mem::take(&mut self.free));
             let consumer = Consumer::with_free(QUEUE, &self.token(), acl, free);
-            return self.start(1, Machine::Consumer(consumer));
+            return self.start(READER, Machine::Consumer(consumer));
         };
         let is_ready = work_phase != WorkPhase::Busy || self.rng.percent(40);
         if let Delivery::Taken(item) = consumer.delivery()
@@ -269,17 +267,17 @@ impl RecipeClient {
         }
     }
 
-    fn belong(&mut self, work_phase: WorkPhase, session: SessionId, clients: usize) {
-        if self.machines[1].is_none() {
-            self.start(1, Machine::Cache(Cache::new(GROUP, 1)));
+    fn use_group(&mut self, work_phase: WorkPhase, session: SessionId, clients: usize) {
+        if self.machines[READER].is_none() {
+            self.start(READER, Machine::Cache(Cache::new(GROUP, 1)));
         }
         let token = self.token();
-        let Some(Machine::Presence(presence)) = &mut self.machines[0] else {
+        let Some(Machine::Presence(presence)) = &mut self.machines[MAIN] else {
             if session != SessionId::NONE {
                 let path = format!("{GROUP}/member-{}", self.index);
-                let news = self.news.clone().into_bytes();
-                let presence = Presence::new(&path, news, Acl::open().to_vec(), session);
-                self.start(0, Machine::Presence(presence));
+                let member_data = self.member_data.clone().into_bytes();
+                let presence = Presence::new(&path, member_data, Acl::open().to_vec(), session);
+                self.start(MAIN, Machine::Presence(presence));
             }
             return;
         };
@@ -289,8 +287,8 @@ impl RecipeClient {
         match self.rng.below(20) {
             0 => presence.leave(),
             1 | 2 => {
-                self.news = format!("{token}-{}", self.rng.below(1_000));
-                presence.set_data(self.news.clone().into_bytes());
+                self.member_data = format!("{token}-{}", self.rng.below(1_000));
+                presence.set_data(self.member_data.clone().into_bytes());
             }
             3 if self.rng.percent(20) => {
                 let member = self.rng.index(clients);
@@ -300,12 +298,11 @@ impl RecipeClient {
         }
     }
 
-    /// Sets up a barrier, or removes it.
-    fn bar(&mut self, work_phase: WorkPhase, session: SessionId) {
-        let Some(Machine::Bar(presence, is_wanted)) = &mut self.machines[0] else {
+    fn toggle_barrier(&mut self, work_phase: WorkPhase, session: SessionId) {
+        let Some(Machine::BarrierOwner(presence, is_wanted)) = &mut self.machines[MAIN] else {
             if work_phase == WorkPhase::Busy && session != SessionId::NONE && self.rng.percent(50) {
                 let presence = Presence::new(BARRIER, Vec::new(), Acl::open().to_vec(), session);
-                self.start(0, Machine::Bar(presence, true));
+                self.start(MAIN, Machine::BarrierOwner(presence, true));
             }
             return;
         };
@@ -317,34 +314,37 @@ impl RecipeClient {
         }
     }
 
-    fn pass(&mut self, work_phase: WorkPhase) {
-        if self.machines[0].is_none() && self.is_willing(work_phase) {
-            self.start(0, Machine::Gate(Gate::new(BARRIER)));
+    fn wait_at_barrier(&mut self, work_phase: WorkPhase) {
+        if self.machines[MAIN].is_none() && self.wants_round(work_phase) {
+            self.start(MAIN, Machine::Gate(Gate::new(BARRIER)));
         }
     }
 
-    fn meet(&mut self, work_phase: WorkPhase, clients: usize) {
-        let is_willing = work_phase != (WorkPhase::Finishing { is_awaited: false });
-        let Some(Machine::Participant(participant)) = &mut self.machines[0] else {
-            if is_willing && self.rng.percent(50) {
+    fn use_double_barrier(&mut self, work_phase: WorkPhase, clients: usize) {
+        let wants_round = work_phase
+            != (WorkPhase::Finishing {
+                is_any_unfinished: false,
+            });
+        let Some(Machine::Participant(participant)) = &mut self.machines[MAIN] else {
+            if wants_round && self.rng.percent(50) {
                 let (token, acl) = (self.token(), Acl::open().to_vec());
                 let participant =
                     Participant::new(DOUBLE_BARRIER, clients, &token, Vec::new(), acl);
-                self.start(0, Machine::Participant(participant));
+                self.start(MAIN, Machine::Participant(participant));
             }
             return;
         };
         if participant.attendance() == Attendance::Inside && self.rng.percent(40) {
             participant.leave();
-            self.finished += 1;
+            self.rounds_done += 1;
         }
     }
 
-    fn count(&mut self, form: Form, work_phase: WorkPhase) {
-        if self.machines[0].is_none() && self.is_willing(work_phase) {
+    fn use_counter(&mut self, form: Form, work_phase: WorkPhase) {
+        if self.machines[MAIN].is_none() && self.wants_round(work_phase) {
             let (token, acl) = (self.token(), Acl::open().to_vec());
             let addition = Addition::new(COUNTER, form, 1, &token, acl);
-            self.start(0, Machine::Addition(addition));
+            self.start(MAIN, Machine::Addition(addition));
         }
     }
 }

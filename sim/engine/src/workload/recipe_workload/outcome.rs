@@ -1,4 +1,4 @@
-//! What clients know when everything has healed, compared with the tree of a server.
+//! Compares the cache and counter recipes with a server's tree at the end of a run.
 
 use crate::ensemble::Ensemble;
 use crate::host::Host;
@@ -12,7 +12,7 @@ use zk_types::Zxid;
 
 impl Workload {
     /// Where a cache or a counter differs from the tree. The servers agree on the tree.
-    pub(super) fn difference_from_the_tree(&self, ensemble: &Ensemble) -> Option<Violation> {
+    pub(super) fn final_mismatch(&self, ensemble: &Ensemble) -> Option<Violation> {
         let kind = self.clients.first()?.recipe.as_ref()?.kind();
         if let RecipeKind::Mirror(depth) = kind {
             self.stale_cache(depth, ensemble)
@@ -24,7 +24,7 @@ impl Workload {
     }
 
     fn stale_cache(&self, depth: usize, ensemble: &Ensemble) -> Option<Violation> {
-        let paths = TREE.iter().filter(|(_, at)| *at <= depth);
+        let paths = TREE.iter().filter(|(_, level)| *level <= depth);
         let expected = paths.filter_map(|(path, _)| Some((*path, self.stored(path, ensemble)?)));
         let expected: Vec<_> = expected.collect();
         self.clients.iter().find_map(|client| {
@@ -48,7 +48,7 @@ impl Workload {
 
     /// Reads the counter as kazoo and Curator do, without the recipe's own reader.
     fn wrong_counter(&self, form: Form, ensemble: &Ensemble) -> Option<Violation> {
-        let highest = *self.recipe_workload.counted.last()?;
+        let highest = *self.recipe_workload.counter_values.last()?;
         let (_, data) = self.stored(COUNTER, ensemble).unwrap_or_default();
         let number = if form == Form::Int {
             data[..]
@@ -61,15 +61,14 @@ impl Workload {
         } else {
             String::from_utf8_lossy(&data).parse().ok()
         };
-        let recipe_clients = self.clients.iter().flat_map(|client| &client.recipe);
-        let started: u64 = recipe_clients.map(RecipeClient::started).sum();
+        let started: u64 = self.recipe_clients().map(RecipeClient::started).sum();
         let possible = highest..=started.cast_signed();
         let is_right = number.is_some_and(|number| possible.contains(&number));
         Rule::CounterValue.checked();
         (!is_right).then(|| Rule::CounterValue.violated(format!("the counter holds \"{}\", which does not encode a number from {highest} to {started}", data.escape_ascii())))
     }
 
-    /// The last change of a node, and its data.
+    /// The `mzxid` and data of a znode.
     fn stored(&self, path: &str, ensemble: &Ensemble) -> Option<(Zxid, Vec<u8>)> {
         let tree = ensemble.hosts.iter().find_map(Host::replica)?.tree();
         let (data, stat) = tree.get_data(path, &[]).ok()?;
