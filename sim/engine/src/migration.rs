@@ -39,7 +39,7 @@ impl Migration {
     }
 
     /// Whether a node is an old server or the operator's machine.
-    pub(crate) fn has(&self, node: Node) -> bool {
+    pub(crate) fn owns(&self, node: Node) -> bool {
         (self.apache.node(0)..=self.operator.node).contains(&node)
     }
 
@@ -57,8 +57,8 @@ impl Migration {
     }
 
     /// Why the run cannot end yet.
-    pub(crate) fn missing(&self) -> Option<String> {
-        self.operator.missing()
+    pub(crate) fn unfinished(&self) -> Option<String> {
+        self.operator.unfinished()
     }
 
     /// Starts the old ensemble and the operator, before the clients.
@@ -82,8 +82,8 @@ impl Migration {
     ) -> Result<(), Violation> {
         let Migration { apache, operator } = self;
         match event {
-            MigrationEvent::Apache(event) => apache.event(event, context!(cx)),
-            MigrationEvent::Operator(event) => operator.event(event, apache, cx),
+            MigrationEvent::Apache(event) => apache.on_event(event, context!(cx)),
+            MigrationEvent::Operator(event) => operator.on_event(event, apache, cx),
         }
     }
 

@@ -64,21 +64,10 @@ impl Nemesis {
 
     /// Picks one of the run's kinds of fault, by weight.
     pub(crate) fn draw_kind(&mut self, env: &Environment) -> FaultKind {
-        let (rng, settings) = (&mut self.rng, &env.settings);
-        let mut left = rng.below(
-            settings
-                .faults
-                .iter()
-                .map(|(_, weight)| u64::from(*weight))
-                .sum(),
-        );
-        for (kind, weight) in &settings.faults {
-            match left.checked_sub(u64::from(*weight)) {
-                Some(rest) => left = rest,
-                None => return *kind,
-            }
-        }
-        unreachable!("a number below the total falls on an entry")
+        let faults = &env.settings.faults;
+        let weights = Vec::from_iter(faults.iter().map(|(_, weight)| u64::from(*weight)));
+        let (kind, _) = faults[weighted_index(&mut self.rng, &weights)];
+        kind
     }
 
     /// Draws the faults that make up a kind; none if the run has no target for it now.
@@ -184,4 +173,16 @@ impl Nemesis {
         };
         cx.env.inject(fault);
     }
+}
+
+/// Draws an index, with a probability proportional to its weight.
+pub(crate) fn weighted_index(rng: &mut Rng, weights: &[u64]) -> usize {
+    let mut left = rng.below(weights.iter().sum());
+    for (index, weight) in weights.iter().enumerate() {
+        if left < *weight {
+            return index;
+        }
+        left -= weight;
+    }
+    unreachable!("a number below the total falls on an entry")
 }

@@ -1,10 +1,9 @@
-//! The operator of the profile `operator` runs the real `ops-core` state machines under faults, and makes mistakes. Rules
-//! O1 to O11 check the results.
+//! A simulated administrator, who changes members, takes backups and restores them while faults happen, and sometimes
+//! makes mistakes. The commands are the real `ops-core` state machines. Only the `operator` profile uses it.
 
 mod backup;
 mod backup_oracle;
 mod commands;
-
 mod refound;
 mod requests;
 mod template;
@@ -13,21 +12,20 @@ mod undo;
 
 use self::backup::Backups;
 use self::commands::Commands;
-
 use self::requests::RawRequest;
 use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;
+use crate::nemesis::weighted_index;
 use sim_core::internal::{Micros, Rng, SocketEvent};
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use zk_types::ServerId;
 
-/// The operator's state. In other profiles it stays idle.
 #[derive(Clone, Debug)]
 pub(crate) struct Operator {
     rng: Rng,
-    /// When the operator starts something new.
+    /// When the next action starts.
     acts_at: Micros,
     /// The earliest [`Event::Operator`] in the queue.
     wakes_at: Option<Micros>,
@@ -39,7 +37,6 @@ pub(crate) struct Operator {
     reinstall: Option<template::Reinstall>,
 }
 
-/// Something that the operator starts.
 type Action = fn(&mut Operator, &mut Handle<'_>) -> Result<(), Violation>;
 
 /// The actions and their weights.
@@ -65,7 +62,6 @@ impl Operator {
             rng: Rng::new(seed, Stream::Operator, 0),
             acts_at: 0,
             wakes_at: None,
-
             inbox: Vec::new(),
             commands: Commands::default(),
             requests: Vec::new(),
@@ -91,17 +87,12 @@ impl Operator {
     }
 
     fn draw_action(&mut self) -> Action {
-        let mut left = self.rng.below(ACTIONS.iter().map(|entry| entry.0).sum());
-        for (weight, action) in ACTIONS {
-            if left < weight {
-                return action;
-            }
-            left -= weight;
-        }
-        unreachable!("a number below the total falls on an entry")
+        let weights = ACTIONS.map(|(weight, _)| weight);
+        let (_, action) = ACTIONS[weighted_index(&mut self.rng, &weights)];
+        action
     }
 
-    /// Starts something new, if it is time to.
+    /// Checks the servers' member lists, and starts a random action if one is due.
     pub(crate) fn act(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
         for (server, host) in cx.ensemble.hosts.iter().enumerate() {
             if let Some((current, pending)) = host.replica().map(|replica| replica.known_members())
@@ -154,7 +145,7 @@ fn id_of(server: usize) -> ServerId {
     ServerId(u64::try_from(server + 1).expect("few servers"))
 }
 
-/// Adds a line to the story of the run, and to its trace hash.
+/// Adds a line to the run's event log and to its trace hash.
 fn note(text: String, env: &mut Environment) {
     env.trace_hash.push(env.queue.now(), 60, 0, text.as_bytes());
     env.note("operator", text);

@@ -1,4 +1,5 @@
-//! The functions that start a run.
+//! Runs a simulation from a seed, or from a script (an explicit list of operations and faults), and builds its
+//! [`Report`].
 
 use crate::environment::Phase;
 use crate::panics;
@@ -74,10 +75,10 @@ fn finish(options: &Options, world: &mut World) -> Report {
 pub(crate) fn finish_with(
     options: &Options,
     world: &mut World,
-    go: impl FnOnce(&mut World) -> Result<(), Violation>,
+    drive: impl FnOnce(&mut World) -> Result<(), Violation>,
 ) -> Report {
     let finished = panics::catch(|| {
-        let outcome = go(world);
+        let outcome = drive(world);
         let outcome = outcome.or_else(|violation| {
             world
                 .ensemble
@@ -139,11 +140,11 @@ fn difference(options: &Options, window: Range<u64>) -> Vec<String> {
             window.start, window.end
         )];
     };
-    let words = |link: Option<&Link>| link.map_or("nothing".to_owned(), Link::to_string);
+    let describe = |link: Option<&Link>| link.map_or("nothing".to_owned(), Link::to_string);
     vec![
         format!("event {number} differs first"),
-        format!("one:   {}", words(first)),
-        format!("other: {}", words(second)),
+        format!("one:   {}", describe(first)),
+        format!("other: {}", describe(second)),
     ]
 }
 
@@ -207,6 +208,7 @@ pub(crate) fn report(
         trace
     });
     let rules = Tally::take();
+    let clients = &world.workload.clients;
     Report {
         seed: options.seed,
         profile: options.profile,
@@ -216,12 +218,7 @@ pub(crate) fn report(
         trace_hash: world.env.trace_hash.value(),
         events: world.env.trace_hash.events(),
         sim_ms: world.env.queue.now() / 1_000,
-        client_ops: world
-            .workload
-            .clients
-            .iter()
-            .map(|client| client.answered)
-            .sum(),
+        client_ops: clients.iter().map(|client| client.answered).sum(),
         txns: u64::try_from(world.ensemble.oracles.ledger.entries().len()).expect("a length"),
         recovery_ms: world.recovery.map(|time| time / 1_000),
         recovery: world.stages,
@@ -240,13 +237,6 @@ pub fn records_and_disks(script: Script) -> (Vec<Record>, Vec<SimDisk>) {
     world.run().expect("the script passes");
     let entries = world.ensemble.oracles.ledger.entries().iter();
     let records = entries.map(|entry| entry.record.clone()).collect();
-    (
-        records,
-        world
-            .ensemble
-            .hosts
-            .into_iter()
-            .map(|host| host.disk)
-            .collect(),
-    )
+    let hosts = world.ensemble.hosts.into_iter();
+    (records, hosts.map(|host| host.disk).collect())
 }

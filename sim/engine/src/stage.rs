@@ -325,10 +325,7 @@ impl Stage {
     /// Counts the lines of the run's event log that contain `word`.
     pub fn noted(&self, word: &str) -> usize {
         let notes = self.world.env.notes.kept();
-        notes
-            .iter()
-            .filter(|note| note.what.contains(word))
-            .count()
+        notes.iter().filter(|note| note.what.contains(word)).count()
     }
 
     /// Heals all faults, waits until every client is served, and runs the final checks.

@@ -1,5 +1,6 @@
-//! The crash sweep crashes a server at every step of a fixed run, with every outcome for unsynced writes and two
-//! downtimes. Each crash branches off the base run, and is checked to its end.
+//! The crash sweep replays one fixed scenario (the base run), and branches off at every possible crash point (a
+//! [`Boundary`]). Each branch crashes the server, with one outcome for unsynced writes and one downtime, and is checked
+//! to its end. An effect is an output of a server, such as a message or a disk operation.
 
 use crate::environment::Phase;
 use crate::event::{Event, HostEvent};
@@ -19,7 +20,6 @@ use sim_script::scenario::Scenario;
 use sim_script::script::Script;
 use std::sync::Arc;
 
-/// The base run.
 const BASE: &str = include_str!("../../scenarios/recovery/all-that-a-crash-may-meet.zks");
 
 /// The start of each section of the base run, in milliseconds.
@@ -34,7 +34,7 @@ const SECTIONS: [(u64, &str); 7] = [
 ];
 
 /// How long a crashed server stays down: the server is back before its peers notice, or after the peers have gone on.
-const DOWN: [Micros; 2] = [5_000, 400_000];
+const DOWNTIMES: [Micros; 2] = [5_000, 400_000];
 
 /// What happens to unsynced writes in a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -136,7 +136,6 @@ impl fmt::Display for Boundary {
 #[derive(Clone, Debug)]
 pub struct CrashRun {
     pub boundary: Boundary,
-    /// What survived.
     pub unsynced: Unsynced,
     /// How long the server stayed down, in microseconds.
     pub down: Micros,
@@ -196,9 +195,9 @@ impl Sweep {
     /// If the base run violates a rule, or misses a situation that it must cover.
     pub fn boundaries(&self) -> Result<Vec<Boundary>, String> {
         let mut found = Vec::new();
-        let mut rolls = false;
-        let end = self.along_base(&mut |world, step| {
-            rolls |= world.ensemble.hosts.iter().any(has_rolled);
+        let mut has_log_rolled = false;
+        let end = self.replay_base(&mut |world, step| {
+            has_log_rolled |= world.ensemble.hosts.iter().any(has_rolled);
             let Some((server, event)) = next_step(world) else {
                 return true;
             };
@@ -215,7 +214,7 @@ impl Sweep {
             }
             true
         })?;
-        match missing(&end, rolls) {
+        match missing_coverage(&end, has_log_rolled) {
             None => Ok(found),
             Some(what) => Err(format!("the base run has no {what}")),
         }
@@ -236,9 +235,9 @@ impl Sweep {
             .into_iter()
             .filter(|one| chosen(one.number))
             .peekable();
-        self.along_base(&mut |world, step| {
+        self.replay_base(&mut |world, step| {
             while let Some(boundary) = left.next_if(|one| one.step == step) {
-                for (unsynced, down) in pairs(&self.outcomes, &DOWN) {
+                for (unsynced, down) in pairs(&self.outcomes, &DOWNTIMES) {
                     let report = self.crash(world, &boundary, boundary.crash(unsynced, down));
                     counts.runs += 1;
                     if !each(CrashRun {
@@ -257,7 +256,7 @@ impl Sweep {
     }
 
     /// Plays the base run until its faults end, or `before` returns false. `before` gets each step's number.
-    fn along_base(&self, before: &mut dyn FnMut(&World, u64) -> bool) -> Result<World, String> {
+    fn replay_base(&self, before: &mut dyn FnMut(&World, u64) -> bool) -> Result<World, String> {
         let fails = |violation: Violation| {
             format!("the base run fails: {}: {}", violation.rule, violation.seen)
         };
@@ -282,12 +281,13 @@ impl Sweep {
         };
         let mut world = before.clone();
         let mut report = run::finish_with(&options, &mut world, |world| {
-            plan(world, boundary.server, boundary.place, crash)?;
+            plan_crash(world, boundary.server, boundary.place, crash)?;
             world.step()?;
             let is_down = world.ensemble.hosts[boundary.server].replica().is_none();
             assert!(is_down, "the server crashes: {boundary}");
             world.finish()
         });
+        // The last line is a command that would repeat the seed, not this crash.
         report.story.pop();
         report
     }
@@ -308,7 +308,7 @@ impl Boundary {
         Crash {
             kind: unsynced.kind(),
             // Each crash tears a write differently.
-            key: self.number << 1 | u64::from(down == DOWN[0]),
+            key: self.number << 1 | u64::from(down == DOWNTIMES[0]),
             restart_after: Some(down),
         }
     }
@@ -338,7 +338,12 @@ fn pairs<A: Copy, B: Copy>(some: &[A], others: &[B]) -> impl Iterator<Item = (A,
 }
 
 /// Lets a server crash at a place of its next step.
-fn plan(world: &mut World, server: usize, place: Place, crash: Crash) -> Result<(), Violation> {
+fn plan_crash(
+    world: &mut World,
+    server: usize,
+    place: Place,
+    crash: Crash,
+) -> Result<(), Violation> {
     let runs = world.ensemble.hosts[server].replica().is_some();
     let fault = match place {
         Place::Effect(effects) if runs => Fault::CrashAtOutput {
@@ -389,7 +394,9 @@ fn places(world: &World, server: usize, event: HostEvent) -> Vec<Place> {
     let effects = |world: &World| world.ensemble.hosts[server].effects;
     let mut found = match event {
         HostEvent::Disk(_) => vec![Place::DiskBusy, Place::DiskDone],
-        HostEvent::Start => (0..).map_while(|at| recovery(world, server, at)).collect(),
+        HostEvent::Start => (0..)
+            .map_while(|at| recovery_place(world, server, at))
+            .collect(),
         HostEvent::Run | HostEvent::Timer | HostEvent::Resume => Vec::new(),
     };
     // If the base run breaks a rule in this step, the sweep reports the failure when it reaches the step.
@@ -398,11 +405,11 @@ fn places(world: &World, server: usize, event: HostEvent) -> Vec<Place> {
     found
 }
 
-/// A place in a recovery, if it has so many operations.
-fn recovery(world: &World, server: usize, operations: u32) -> Option<Place> {
+/// The crash point after `operations` disk operations of a recovery; `None` if the recovery ends sooner.
+fn recovery_place(world: &World, server: usize, operations: u32) -> Option<Place> {
     let mut trial = world.clone();
     let place = Place::Recovery(operations);
-    plan(&mut trial, server, place, Crash::lost()).ok()?;
+    plan_crash(&mut trial, server, place, Crash::lost()).ok()?;
     trial.step().ok()?;
     trial.ensemble.hosts[server]
         .replica()
@@ -419,10 +426,10 @@ fn has_rolled(host: &Host) -> bool {
 }
 
 /// A situation that the base run must cover, and did not.
-fn missing(world: &World, rolls: bool) -> Option<&'static str> {
+fn missing_coverage(world: &World, has_log_rolled: bool) -> Option<&'static str> {
     let notes = world.env.notes.kept();
     let has = |words: &str| notes.iter().any(|note| note.what.contains(words));
-    if !rolls {
+    if !has_log_rolled {
         return Some("log roll");
     }
     let wanted = [

@@ -14,13 +14,14 @@ pub(crate) mod recipe_workload;
 
 pub(crate) use self::actor::Workload;
 pub(crate) use self::known::Known;
+use crate::nemesis::weighted_index;
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use sim_core::internal::Rng;
 use sim_script::script::Ask;
 use sim_script::settings::WorkWeights;
 use zk_types::{Acl, Perms};
 
-/// Draws the next requests of the client with this number, in order. `count` is the number of the operation.
+/// Draws a client's next requests. Written data is tagged with `client` and `count`, its operation number.
 pub(crate) fn next(
     rng: &mut Rng,
     weights: &WorkWeights,
@@ -49,16 +50,7 @@ pub(crate) fn next(
         weights.sync,
         weights.close,
     ];
-    let total: u32 = table.iter().sum();
-    let mut left = draw.rng.below(u64::from(total));
-    let chosen = table
-        .iter()
-        .position(|weight| {
-            let here = left < u64::from(*weight);
-            left = left.saturating_sub(u64::from(*weight));
-            here
-        })
-        .expect("a number below the total falls on an entry");
+    let chosen = weighted_index(draw.rng, &table.map(u64::from));
     let requests = match chosen {
         0 => vec![ClientRequest::Create(draw.create(CreateMode::Persistent))],
         1 => vec![draw.delete()],
@@ -88,16 +80,16 @@ struct Draw<'d> {
 }
 
 impl Draw<'_> {
-    fn top(&mut self) -> String {
+    fn top_level_path(&mut self) -> String {
         format!("/k{}", self.rng.index(self.weights.paths))
     }
 
     fn path(&mut self) -> String {
-        let top = self.top();
+        let parent = self.top_level_path();
         match self.rng.below(10) {
-            0..6 => top,
-            6..9 => format!("{top}/c{}", self.rng.below(4)),
-            _ => format!("{top}/e{}", self.rng.below(3)),
+            0..6 => parent,
+            6..9 => format!("{parent}/c{}", self.rng.below(4)),
+            _ => format!("{parent}/e{}", self.rng.below(3)),
         }
     }
 
@@ -149,7 +141,7 @@ impl Draw<'_> {
         let path = if self.targets_root() {
             "/q-".to_owned()
         } else {
-            format!("{}/q-", self.top())
+            format!("{}/q-", self.top_level_path())
         };
         let mode = if self.rng.percent(50) {
             CreateMode::PersistentSequential
@@ -160,7 +152,7 @@ impl Draw<'_> {
     }
 
     fn ephemeral(&mut self) -> Create {
-        let path = format!("{}/e{}", self.top(), self.rng.below(3));
+        let path = format!("{}/e{}", self.top_level_path(), self.rng.below(3));
         self.node(path, CreateMode::Ephemeral)
     }
 

@@ -286,7 +286,7 @@ impl World {
         if let Some(migration) = self
             .migration
             .as_mut()
-            .filter(|migration| migration.has(event.node))
+            .filter(|migration| migration.owns(event.node))
         {
             migration.receive(event, lend!(self))?;
             self.run_effects()?;

@@ -141,7 +141,7 @@ impl Apache {
         }
     }
 
-    pub(super) fn event(
+    pub(super) fn on_event(
         &mut self,
         event: ApacheEvent,
         cx: &mut Context<'_>,
@@ -221,11 +221,11 @@ impl Apache {
                 .filter_map(Work::into_proposal)
                 .collect();
         }
-        let words = format!(
+        let text = format!(
             "stops leading, {} proposals are uncommitted",
             self.orphans.len()
         );
-        self.note(self.leader, words, cx);
+        self.note(self.leader, text, cx);
         self.end_term(cx);
         if self.rng.percent(40) {
             self.crash(self.leader, cx);
@@ -252,11 +252,11 @@ impl Apache {
         for orphan in &self.orphans[..self.adopted] {
             self.proposed.apply(&orphan.header, &orphan.txn);
         }
-        let words = format!(
+        let text = format!(
             "is elected for epoch {} with {} uncommitted proposals",
             self.epoch.0, self.adopted
         );
-        self.note(self.leader, words, cx);
+        self.note(self.leader, text, cx);
         let outcome = if self.has_faults && self.rng.percent(40) {
             ApacheEvent::Depose(self.epoch)
         } else {
@@ -268,11 +268,11 @@ impl Apache {
 
     /// The leader's log becomes the history, and the other servers truncate theirs to it.
     fn establish(&mut self, cx: &mut Context<'_>) -> Result<(), Violation> {
-        let words = format!(
+        let text = format!(
             "leads, {} proposals are truncated",
             self.orphans.len() - self.adopted
         );
-        self.note(self.leader, words, cx);
+        self.note(self.leader, text, cx);
         for orphan in std::mem::take(&mut self.orphans)
             .into_iter()
             .take(self.adopted)
@@ -292,9 +292,9 @@ impl Apache {
         cx.net.close(conn, Side::Accepter);
     }
 
-    fn note(&self, server: usize, words: impl Display, cx: &mut Context<'_>) {
+    fn note(&self, server: usize, text: impl Display, cx: &mut Context<'_>) {
         let now = cx.queue.now();
         cx.notes
-            .add(now, "fault".to_owned(), format!("{} {words}", host(server)));
+            .add(now, "fault".to_owned(), format!("{} {text}", host(server)));
     }
 }

@@ -25,10 +25,11 @@ use sim_script::settings::migration::Setup;
 pub(super) struct Operator {
     pub(super) node: Node,
     setup: Setup,
+    tick: Micros,
     rng: Rng,
     makes_mistakes: bool,
     will_abort: bool,
-    /// By client.
+    /// For each client, whether its DNS names point at the old (Apache) servers.
     is_at_old: Vec<bool>,
     /// The commands that are running, by their number.
     commands: SortedMap<u64, Command>,
@@ -42,6 +43,7 @@ impl Operator {
         Operator {
             node,
             setup,
+            tick: settings.tick,
             rng: Rng::new(seed, Stream::Migration, 2),
             makes_mistakes: true,
             will_abort: setup.aborts,
@@ -61,7 +63,7 @@ impl Operator {
         self.result == Some(Ok(()))
     }
 
-    pub(super) fn missing(&self) -> Option<String> {
+    pub(super) fn unfinished(&self) -> Option<String> {
         match &self.result {
             Some(Err(error)) => Some(format!("migrate finish fails: {error}")),
             Some(Ok(())) if self.commands.is_empty() => None,
@@ -79,10 +81,10 @@ impl Operator {
         if self.will_abort {
             let at = self
                 .rng
-                .range(cx.env.settings.tick * 4, cx.env.settings.faults_end / 4);
+                .range(self.tick * 4, cx.env.settings.faults_end / 4);
             cx.env.queue.after(at, OperatorEvent::Abort.into());
         } else {
-            self.plan(cx.env.settings.tick * 4, cx);
+            self.plan(self.tick * 4, cx);
         }
     }
 
@@ -101,7 +103,7 @@ impl Operator {
         cx.env.queue.after(0, OperatorEvent::Run.into());
     }
 
-    pub(super) fn event(
+    pub(super) fn on_event(
         &mut self,
         event: OperatorEvent,
         apache: &mut Apache,
@@ -111,7 +113,7 @@ impl Operator {
         match event {
             OperatorEvent::Redirect(client) => self.point_at_new(client, cx),
             OperatorEvent::Abort if self.will_abort => self.abort(apache, cx),
-            OperatorEvent::Run => return self.run(apache, cx),
+            OperatorEvent::Run => return self.start_command(apache, cx),
             OperatorEvent::Wake(number) => return self.advance(number, apache, cx),
             OperatorEvent::Interrupt(number) => {
                 if let Some(command) = self.commands.remove(&number) {
@@ -122,7 +124,7 @@ impl Operator {
             }
             OperatorEvent::CutoverCommitted if has_faults => {
                 let share = self.rng.pick(&[0, 0, 50, 100]);
-                let within = self.rng.log_uniform(100, cx.env.settings.tick / 2);
+                let within = self.rng.log_uniform(100, self.tick / 2);
                 for server in 0..cx.ensemble.hosts.len() {
                     if self.rng.percent(share) {
                         let event = OperatorEvent::PowerLoss(server);
@@ -131,13 +133,11 @@ impl Operator {
                 }
             }
             OperatorEvent::PowerLoss(server) if has_faults => {
-                let downtime = self
-                    .rng
-                    .log_uniform(cx.env.settings.tick / 4, cx.env.settings.tick * 24);
+                let downtime = self.rng.log_uniform(self.tick / 4, self.tick * 24);
                 self.restart(server, CrashKind::Power(Survival::Mixed), downtime, cx);
                 cx.env
                     .queue
-                    .after(downtime + cx.env.settings.tick, OperatorEvent::Run.into());
+                    .after(downtime + self.tick, OperatorEvent::Run.into());
             }
             OperatorEvent::Abort
             | OperatorEvent::CutoverCommitted
@@ -167,34 +167,32 @@ impl Operator {
         for client in 0..self.is_at_old.len() {
             self.point_at_old(client, apache, cx);
         }
-        let downtime = self
-            .rng
-            .range(cx.env.settings.tick, cx.env.settings.tick * 10);
+        let downtime = self.rng.range(self.tick, self.tick * 10);
         for server in 0..cx.ensemble.hosts.len() {
             self.restart(server, CrashKind::Process, downtime, cx);
         }
         self.plan(downtime, cx);
     }
 
-    fn run(&mut self, apache: &mut Apache, cx: &mut Handle<'_>) -> Result<(), Violation> {
-        let at_once = if self.makes_mistakes { 2 } else { 1 };
-        if self.commands.len() >= at_once || self.has_finished() && !self.makes_mistakes {
+    fn start_command(&mut self, apache: &mut Apache, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let commands_max = if self.makes_mistakes { 2 } else { 1 };
+        if self.commands.len() >= commands_max || self.has_finished() && !self.makes_mistakes {
             return Ok(());
         }
         self.started += 1;
         let mut options = arguments::correct(self.setup, cx.ensemble.hosts.len(), &mut self.rng);
         if self.makes_mistakes {
-            let runs = |name: &String| {
+            let is_running = |name: &String| {
                 cx.ensemble.hosts[arguments::resolve(name, apache)]
                     .replica()
                     .is_some()
             };
             if cx.ensemble.oracles.cutovers() > 0
-                && !options.new.iter().all(runs)
+                && !options.new.iter().all(is_running)
                 && self.rng.percent(70)
             {
                 // The command waits for a server that is down, so leaving that server out looks like a way forward.
-                options.new.retain(runs);
+                options.new.retain(is_running);
             } else {
                 arguments::add_mistake(&mut options, self.setup, &mut self.rng);
             }
@@ -215,9 +213,7 @@ impl Operator {
     }
 
     fn run_later(&mut self, cx: &mut Handle<'_>) {
-        let delay = self
-            .rng
-            .range(cx.env.settings.tick / 2, cx.env.settings.tick * 3);
+        let delay = self.rng.range(self.tick / 2, self.tick * 3);
         cx.env.queue.after(delay, OperatorEvent::Run.into());
     }
 
@@ -318,9 +314,6 @@ impl Operator {
     }
 }
 
-fn note(words: &str, cx: &mut Handle<'_>) {
-    let words = format!("the operator {words}");
-    cx.env
-        .notes
-        .add(cx.env.queue.now(), "all".to_owned(), words);
+fn note(text: &str, cx: &mut Handle<'_>) {
+    cx.env.note("all", format!("the operator {text}"));
 }

@@ -1,4 +1,7 @@
-//! Disks that are slow, fail, corrupt data or lose it.
+//! Draws, applies and heals disk faults: slowness, I/O errors, corruption and data loss.
+//!
+//! A lying disk reports writes as durable and later drops them. A proven sector or segment is one whose loss recovery
+//! must detect. The fault budget limits data loss to what an ensemble must survive.
 
 use super::draw::Draw;
 use super::injector::HealAfter;

@@ -1,4 +1,5 @@
-//! Faults of processes, CPUs and clocks.
+//! Draws, applies and heals faults of processes, CPUs and clocks. `Misapply` makes a server apply a write wrongly, so
+//! that its tree diverges.
 
 use super::draw::Draw;
 use super::injector::HealAfter;

@@ -5,7 +5,7 @@ use super::{Operator, note};
 use crate::environment::Effect;
 use crate::handle::Handle;
 use crate::host::Host;
-use crate::operator::backup_oracle::Restoring;
+use crate::operator::backup_oracle::RestorePlan;
 use client_core::ClientRequest;
 use ops_core::restore::{Input, Limits, Output, Restore};
 use replica::StoredState;
@@ -27,16 +27,16 @@ pub(super) struct Backups {
     pending: Option<(usize, Zxid)>,
     restores: Vec<Run>,
     /// The last restore that did not complete.
-    to_repeat: Option<Restoring>,
+    to_repeat: Option<RestorePlan>,
 }
 
 #[derive(Clone, Debug)]
 struct Run {
-    what: Restoring,
-    /// The start of the server in which it runs.
+    plan: RestorePlan,
+    /// The number of the server process in which the restore runs.
     process: u64,
     machine: Restore,
-    /// When the server shows its tree.
+    /// When the restore's pending read of the tree completes.
     reads_at: Option<Micros>,
 }
 
@@ -75,15 +75,12 @@ impl Operator {
 
     /// The accident that backups are for: a client deletes a top-level znode and everything below it.
     pub(super) fn delete_subtree(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
-        let Some(replica) = cx
-            .ensemble
-            .leader()
-            .and_then(|server| cx.ensemble.hosts[server].replica())
-        else {
+        let leader = cx.ensemble.leader();
+        let Some(replica) = leader.and_then(|server| cx.ensemble.hosts[server].replica()) else {
             return Ok(());
         };
-        let top = format!("/k{}", self.rng.index(cx.env.settings.work.paths));
-        for path in backup_oracle::paths_below(replica.tree(), &top)
+        let subtree = format!("/k{}", self.rng.index(cx.env.settings.work.paths));
+        for path in backup_oracle::paths_below(replica.tree(), &subtree)
             .into_iter()
             .rev()
         {
@@ -108,19 +105,19 @@ impl Operator {
             return self.start_backup(cx);
         }
         // The admin port of a server runs one restore at a time.
-        if backups.restores.iter().any(|run| run.what.server == server) {
+        if backups.restores.iter().any(|run| run.plan.server == server) {
             return Ok(());
         }
-        let mut what = match backups.to_repeat.take() {
+        let mut plan = match backups.to_repeat.take() {
             Some(unfinished) => unfinished,
             None => self.draw_restore(server, cx),
         };
-        (what.server, what.since) = (server, cx.ensemble.oracles.ledger.entries().len());
-        let Ok(mut restoration) = Restoration::new(Tree::clone(&what.backup), &what.top) else {
-            return backup_oracle::check_not_restorable(&what.backup, &what.top);
+        (plan.server, plan.ledger_start) = (server, cx.ensemble.oracles.ledger.entries().len());
+        let Ok(mut restoration) = Restoration::new(Tree::clone(&plan.backup), &plan.subtree) else {
+            return backup_oracle::check_not_restorable(&plan.backup, &plan.subtree);
         };
-        if what.target != what.top {
-            restoration = restoration.to(&what.target).expect("the path is valid");
+        if plan.target != plan.subtree {
+            restoration = restoration.to(&plan.target).expect("the path is valid");
         }
         let (rng, tick) = (&mut self.rng, cx.env.settings.tick);
         let mut limits = Limits::default();
@@ -131,17 +128,15 @@ impl Operator {
         limits.attempts = u32::try_from(rng.range(1, 6)).expect("small");
         let now = Instant::from_micros(cx.env.queue.now());
         if rng.percent(25) {
-            let live = cx.ensemble.hosts[server]
-                .replica()
-                .expect("it is active")
-                .tree();
-            what.check_dry_run(Restore::dry_run(now, restoration.clone(), limits), live)?;
+            let replica = cx.ensemble.hosts[server].replica();
+            let live = replica.expect("it is active").tree();
+            plan.check_dry_run(Restore::dry_run(now, restoration.clone(), limits), live)?;
             cx.env.count("operator: dry run");
         }
-        let (top, target, name) = (&what.top, &what.target, server_name(server));
-        note(format!("restores {top} to {target} at {name}"), cx.env);
+        let (subtree, target, name) = (&plan.subtree, &plan.target, server_name(server));
+        note(format!("restores {subtree} to {target} at {name}"), cx.env);
         self.backups.restores.push(Run {
-            what,
+            plan,
             process: cx.ensemble.hosts[server].process,
             machine: Restore::new(now, restoration, limits),
             reads_at: None,
@@ -151,18 +146,18 @@ impl Operator {
 
     pub(super) fn interrupt_restore(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
         if let Some(run) = self.backups.restores.pop() {
-            self.abandon_restore(run.what, "it was interrupted", cx);
+            self.abandon_restore(run.plan, "it was interrupted", cx);
         }
         Ok(())
     }
 
-    fn abandon_restore(&mut self, what: Restoring, reason: &str, cx: &mut Handle<'_>) {
+    fn abandon_restore(&mut self, plan: RestorePlan, reason: &str, cx: &mut Handle<'_>) {
         cx.env.count("operator: restore incomplete");
         note(
-            format!("sees the restore of {} end: {reason}", what.top),
+            format!("sees the restore of {} end: {reason}", plan.subtree),
             cx.env,
         );
-        self.backups.to_repeat = Some(what);
+        self.backups.to_repeat = Some(plan);
     }
 
     fn draw_active_server(&mut self, cx: &mut Handle<'_>) -> Option<usize> {
@@ -171,13 +166,11 @@ impl Operator {
     }
 
     /// A backup and the path to restore. Paths whose parent is gone are the hard case.
-    fn draw_restore(&mut self, server: usize, cx: &mut Handle<'_>) -> Restoring {
+    fn draw_restore(&mut self, server: usize, cx: &mut Handle<'_>) -> RestorePlan {
         let (rng, taken) = (&mut self.rng, &self.backups.taken);
         let backup = Rc::clone(&taken[rng.index(taken.len())]);
-        let live = cx.ensemble.hosts[server]
-            .replica()
-            .expect("it is active")
-            .tree();
+        let replica = cx.ensemble.hosts[server].replica();
+        let live = replica.expect("it is active").tree();
         let mut paths = backup_oracle::paths_below(&backup, "/");
         // The model knows only quotas that have both of their znodes.
         paths.retain(|path| !path.contains("/zookeeper_"));
@@ -190,18 +183,18 @@ impl Operator {
         } else if rng.percent(60) {
             paths.truncate(1);
         }
-        let top = paths.swap_remove(rng.index(paths.len()));
+        let subtree = paths.swap_remove(rng.index(paths.len()));
         let target = match rng.below(10) {
             0 => "/copy".to_owned(),
             1 => "/copies/one".to_owned(),
-            _ => top.clone(),
+            _ => subtree.clone(),
         };
-        Restoring {
+        RestorePlan {
             server,
             backup,
-            top,
+            subtree,
             target,
-            since: 0,
+            ledger_start: 0,
         }
     }
 
@@ -240,15 +233,15 @@ impl Operator {
     }
 
     fn drive_restore(&mut self, mut run: Run, cx: &mut Handle<'_>) -> Result<(), Violation> {
-        let (server, now) = (run.what.server, cx.env.queue.now());
+        let (server, now) = (run.plan.server, cx.env.queue.now());
         let instant = Instant::from_micros(now);
         loop {
             let host = &mut cx.ensemble.hosts[server];
             if host.process != run.process || host.replica().is_none() {
-                self.abandon_restore(run.what, "the server died", cx);
+                self.abandon_restore(run.plan, "the server died", cx);
                 return Ok(());
             }
-            // The restore stands still with its process.
+            // A paused server pauses its restore too.
             if !host.is_active() && run.reads_at.is_none() {
                 self.backups.restores.push(run);
                 return Ok(());
@@ -256,7 +249,7 @@ impl Operator {
             match run.machine.poll_output() {
                 Some(Output::ReadTree { .. }) => {
                     let tree = host.replica().expect("it runs").tree();
-                    if run.what.check_marked(tree, &cx.ensemble.oracles.ledger)? {
+                    if run.plan.check_marked(tree, &cx.ensemble.oracles.ledger)? {
                         cx.env.count("operator: restore marked");
                     }
                     run.reads_at = Some(now + self.rng.log_uniform(50, 20_000));
@@ -267,19 +260,19 @@ impl Operator {
                 }
                 Some(Output::Finished(Ok(_))) => {
                     cx.env.count("operator: restore completed");
-                    if run.what.target != run.what.top {
+                    if run.plan.target != run.plan.subtree {
                         cx.env.count("operator: copy restored");
                     }
-                    note(format!("has restored {}", run.what.top), cx.env);
+                    note(format!("has restored {}", run.plan.subtree), cx.env);
                     let tree = cx.ensemble.hosts[server].replica().expect("it runs").tree();
-                    return run.what.check_completed(tree, &cx.ensemble.oracles.ledger);
+                    return run.plan.check_completed(tree, &cx.ensemble.oracles.ledger);
                 }
                 Some(Output::Finished(Err(failure))) => {
                     cx.env.count("operator: restore failed");
-                    run.what
+                    run.plan
                         .check_failed(&failure, &cx.ensemble.oracles.ledger)?;
                     let is_rejected = failure.reason.contains("ephemeral");
-                    self.abandon_restore(run.what, &failure.to_string(), cx);
+                    self.abandon_restore(run.plan, &failure.to_string(), cx);
                     // That znode stays as long as its session, so repeating does not help.
                     self.backups.to_repeat.take_if(|_| is_rejected);
                     return Ok(());

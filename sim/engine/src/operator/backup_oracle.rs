@@ -1,4 +1,5 @@
-//! A restored tree equals its backup, except where clients have written meanwhile.
+//! Checks that a restored subtree equals its backup, except where clients wrote during the restore. The [`Ledger`]
+//! lists all committed transactions. A marker is a znode below [`MARKERS`] that flags an incomplete restore.
 
 use ops_core::restore::{Failure, Input, Output, Restore};
 use sim_oracles::collections::{SortedMap, SortedSet};
@@ -15,52 +16,53 @@ use znode_tree::Tree;
 
 const MARKERS: &str = "/zookeeper/restoring";
 
-/// What a restore is to do.
 #[derive(Clone, Debug)]
-pub(super) struct Restoring {
+pub(super) struct RestorePlan {
     pub(super) server: usize,
     pub(super) backup: Rc<Tree>,
-    pub(super) top: String,
-    /// Where `top` is restored.
+    pub(super) subtree: String,
+    /// The path to which the backup's `subtree` is restored.
     pub(super) target: String,
     /// The length of the ledger when the restore began.
-    pub(super) since: usize,
+    pub(super) ledger_start: usize,
 }
 
 /// What was committed during a restore.
 #[derive(Default)]
-struct Meanwhile {
+struct Commits {
     /// The paths that others changed.
     by_others: SortedSet<String>,
     /// The zxids of this restore's transactions, from its first, empty one on.
-    own: Vec<u64>,
+    own_zxids: Vec<u64>,
     /// The paths that they changed.
-    by_itself: SortedSet<String>,
+    by_restore: SortedSet<String>,
 }
 
-impl Restoring {
-    /// The restore has reported success, and its server has this tree.
+impl RestorePlan {
+    /// Checks the server's tree after the restore has reported success.
     pub(super) fn check_completed(&self, live: &Tree, ledger: &Ledger) -> Result<(), Violation> {
-        let Meanwhile {
+        let Commits {
             mut by_others,
-            own,
-            by_itself,
-        } = self.meanwhile(ledger);
+            own_zxids,
+            by_restore,
+        } = self.commits(ledger);
         let violation = |path: &str, what: &str| {
-            let (top, name) = (&self.top, server_name(self.server));
-            let seen = format!("after {name} restored {top}, {path} {what}");
+            let (subtree, name) = (&self.subtree, server_name(self.server));
+            let seen = format!("after {name} restored {subtree}, {path} {what}");
             Err(Rule::RestoredTree.violated(seen).server(self.server))
         };
         Rule::RestoredTree.checked();
         let applied = live.last_zxid();
-        if self.since > 0 && applied < ledger.entries()[self.since - 1].record.zxid {
+        if self.ledger_start > 0 && applied < ledger.entries()[self.ledger_start - 1].record.zxid {
             return violation("the tree", "lacks writes from before the restore");
         }
         Rule::RestoreScope.checked();
         let is_outside = |path: &&String| {
-            !is_within(path, &self.target) && !is_within(path, MARKERS) && !self.is_on_the_way(path)
+            !is_within(path, &self.target)
+                && !is_within(path, MARKERS)
+                && !self.is_ancestor_write(path)
         };
-        if let Some(path) = by_itself.iter().find(is_outside) {
+        if let Some(path) = by_restore.iter().find(is_outside) {
             return Err(self.violation(Rule::RestoreScope, &format!("changed {path}")));
         }
         Rule::RestoreMarker.checked();
@@ -89,7 +91,7 @@ impl Restoring {
         };
         for path in paths
             .iter()
-            .filter(|path| !is_kept_by_servers(path) && !by_others.contains(*path))
+            .filter(|path| !is_server_managed(path) && !by_others.contains(*path))
         {
             let source = self.source(path);
             match (self.wanted(&source), live.stat(path)) {
@@ -106,12 +108,12 @@ impl Restoring {
                 (Some(_), Some(_)) => {}
             }
         }
-        let mut path = &*self.top;
-        while let Some((parent, _)) = split(path).filter(|_| self.top == self.target) {
+        let mut path = &*self.subtree;
+        while let Some((parent, _)) = split(path).filter(|_| self.subtree == self.target) {
             path = parent;
             let (wanted, found) = (self.backup.stat(path), live.stat(path));
             if let (Some(_), Some(found)) = (wanted, found)
-                && own.contains(&found.czxid.0)
+                && own_zxids.contains(&found.czxid.0)
                 && !is_disturbed(path)
                 && reuses_names(path, path)
             {
@@ -124,16 +126,16 @@ impl Restoring {
         Ok(())
     }
 
-    /// The restore is between two batches. Returns whether it has changed the tree.
+    /// Checks between two batches that a partial restore has a marker. Returns whether the marker exists.
     pub(super) fn check_marked(&self, live: &Tree, ledger: &Ledger) -> Result<bool, Violation> {
-        let meanwhile = self.meanwhile(ledger);
+        let commits = self.commits(ledger);
         let is_marked = live.incomplete_restores().any(|path| path == self.target);
-        if has_markers(&meanwhile.by_others) {
+        if has_markers(&commits.by_others) {
             Rule::RestoreMarker.excused("because another restore changed the markers meanwhile");
-        } else if !meanwhile.by_itself.is_empty() {
+        } else if !commits.by_restore.is_empty() {
             Rule::RestoreMarker.checked();
         }
-        if meanwhile.by_itself.is_empty() || is_marked || has_markers(&meanwhile.by_others) {
+        if commits.by_restore.is_empty() || is_marked || has_markers(&commits.by_others) {
             return Ok(is_marked);
         }
         Err(self.violation(
@@ -163,7 +165,7 @@ impl Restoring {
             let is_pinning = |other: &String| is_within(other, path) && is_ephemeral(live, other);
             match (self.wanted(&source), live.stat(path)) {
                 (Some(_), None) => created += 1,
-                (Some(_), Some(_)) if is_kept_by_servers(path) => {}
+                (Some(_), Some(_)) if is_server_managed(path) => {}
                 (Some(_), Some(_)) => {
                     changed += usize::from(contents(live, path) != contents(&self.backup, &source));
                 }
@@ -182,11 +184,11 @@ impl Restoring {
         Err(self.violation(Rule::RestoreScope, &seen))
     }
 
-    /// The restore has reported a failure.
+    /// Checks that a failed restore which claims to have changed nothing really has not.
     pub(super) fn check_failed(&self, failure: &Failure, ledger: &Ledger) -> Result<(), Violation> {
         Rule::FailedRestore.checked();
         let claims_no_change = failure.to_string().ends_with("nothing was changed");
-        if !claims_no_change || self.meanwhile(ledger).by_itself.is_empty() {
+        if !claims_no_change || self.commits(ledger).by_restore.is_empty() {
             return Ok(());
         }
         let seen = format!("{} says: {failure}", server_name(self.server));
@@ -201,19 +203,19 @@ impl Restoring {
 
     /// The paths of the restored subtree, in either tree.
     fn paths(&self, live: &Tree) -> SortedSet<String> {
-        let restored = paths_below(&self.backup, &self.top).into_iter();
-        let restored = restored.map(|path| rebase(&path, &self.top, &self.target));
+        let restored = paths_below(&self.backup, &self.subtree).into_iter();
+        let restored = restored.map(|path| rebase(&path, &self.subtree, &self.target));
         let paths = restored.chain(paths_below(live, &self.target));
         paths.filter(|path| !is_within(path, MARKERS)).collect()
     }
 
     fn source(&self, path: &str) -> String {
-        rebase(path, &self.target, &self.top)
+        rebase(path, &self.target, &self.subtree)
     }
 
     /// The backup's znode, if it is to be restored.
     fn wanted(&self, source: &str) -> Option<Stat> {
-        let is_copy_of_root = self.top == "/" && self.target != "/";
+        let is_copy_of_root = self.subtree == "/" && self.target != "/";
         let skipped = if is_copy_of_root {
             "/zookeeper"
         } else {
@@ -224,13 +226,13 @@ impl Restoring {
     }
 
     /// Whether `path` is an ancestor of the subtree, or the child that raises an ancestor's counter.
-    fn is_on_the_way(&self, path: &str) -> bool {
+    fn is_ancestor_write(&self, path: &str) -> bool {
         is_within(&self.target, path.strip_suffix("/restored").unwrap_or(path))
     }
 
-    fn meanwhile(&self, ledger: &Ledger) -> Meanwhile {
-        let mut meanwhile = Meanwhile::default();
-        for committed in &ledger.entries()[self.since..] {
+    fn commits(&self, ledger: &Ledger) -> Commits {
+        let mut commits = Commits::default();
+        for committed in &ledger.entries()[self.ledger_start..] {
             let RecordBody::Txn(payload) = &committed.record.body else {
                 continue;
             };
@@ -239,32 +241,32 @@ impl Restoring {
             // An earlier restore at this server may still commit a batch, but only before the empty one of this restore.
             if let Change::Multi(parts) = &entry.change
                 && is_from_here
-                && (parts.is_empty() || !meanwhile.own.is_empty())
+                && (parts.is_empty() || !commits.own_zxids.is_empty())
             {
-                meanwhile.own.push(entry.zxid);
-                add_paths(&entry.change, &mut meanwhile.by_itself);
+                commits.own_zxids.push(entry.zxid);
+                add_paths(&entry.change, &mut commits.by_restore);
             } else {
-                add_paths(&entry.change, &mut meanwhile.by_others);
+                add_paths(&entry.change, &mut commits.by_others);
             }
         }
-        meanwhile
+        commits
     }
 }
 
-/// The backup was refused for this path.
-pub(super) fn check_not_restorable(backup: &Tree, top: &str) -> Result<(), Violation> {
-    if is_ephemeral(backup, top) || is_within(top, MARKERS) {
+/// Checks that a refusal to restore `subtree` was justified.
+pub(super) fn check_not_restorable(backup: &Tree, subtree: &str) -> Result<(), Violation> {
+    if is_ephemeral(backup, subtree) || is_within(subtree, MARKERS) {
         return Ok(());
     }
-    Err(Rule::RestoredTree.violated(format!("{top} is in the backup, and was refused")))
+    Err(Rule::RestoredTree.violated(format!("{subtree} is in the backup, and was refused")))
 }
 
-/// `top` and its descendants, parents first; nothing if it does not exist.
-pub(super) fn paths_below(tree: &Tree, top: &str) -> Vec<String> {
+/// `subtree` and its descendants, parents first; empty if it does not exist.
+pub(super) fn paths_below(tree: &Tree, subtree: &str) -> Vec<String> {
     let mut paths = Vec::new();
     tree.each_stored(&mut |node| {
         let path = if node.path.is_empty() { "/" } else { node.path };
-        if is_within(path, top) {
+        if is_within(path, subtree) {
             paths.push(path.to_owned());
         }
     });
@@ -283,13 +285,13 @@ fn rebase(path: &str, from: &str, to: &str) -> String {
 }
 
 /// The members and the usage of quotas are not restored.
-fn is_kept_by_servers(path: &str) -> bool {
+fn is_server_managed(path: &str) -> bool {
     path == CONFIG || path.ends_with("/zookeeper_stats")
 }
 
-fn is_within(path: &str, top: &str) -> bool {
-    let rest = path.strip_prefix(top);
-    rest.is_some_and(|rest| top == "/" || rest.is_empty() || rest.starts_with('/'))
+fn is_within(path: &str, subtree: &str) -> bool {
+    let rest = path.strip_prefix(subtree);
+    rest.is_some_and(|rest| subtree == "/" || rest.is_empty() || rest.starts_with('/'))
 }
 
 fn add_paths(change: &Change, paths: &mut SortedSet<String>) {
@@ -317,13 +319,13 @@ fn is_ephemeral(tree: &Tree, path: &str) -> bool {
         .is_some_and(|stat| stat.ephemeral_owner != SessionId::NONE)
 }
 
-/// What a restore brings back of a znode.
+/// The parts of a znode that a restore must reproduce.
 fn contents<'t>(tree: &'t Tree, path: &str) -> impl PartialEq + use<'t> {
-    let everybody = [Identity {
+    let super_user = [Identity {
         scheme: "super".to_owned(),
         id: String::new(),
     }];
-    let data = tree.get_data(path, &everybody).ok();
+    let data = tree.get_data(path, &super_user).ok();
     let data = data.map(|(data, stat)| (data.cloned(), stat.version, stat.aversion));
     (data, tree.acl_of(path).map(|acl| acl.to_vec()))
 }

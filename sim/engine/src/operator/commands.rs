@@ -1,4 +1,5 @@
-//! `vivarium members`: runs [`Members`] machines, and compares what they do with what the operator meant.
+//! Runs the state machine of `vivarium members` over a [`Terminal`], which does its I/O, and compares the result with
+//! the change that the operator wanted ([`Intent`]).
 
 mod intent;
 
@@ -36,7 +37,7 @@ struct Run {
     /// The address that is being asked for its status, and the last one that was seen to follow a leader.
     probed: Option<String>,
     caught_up: Option<String>,
-    /// Whether the fault budget forbids its change, which may last for the rest of the run.
+    /// Whether the change was withheld because its new quorum would rely on a damaged disk. It is then not retried.
     is_held_back: bool,
 }
 

@@ -49,7 +49,7 @@ struct Session {
     client: Client,
     servers: Vec<usize>,
     conn: Option<ConnNumber>,
-    is_up: bool,
+    is_connected: bool,
 }
 
 /// The client address of a server, as an operator types it.
@@ -95,16 +95,16 @@ impl Terminal {
             client: Client::new(config, client_rng(rng)),
             servers,
             conn: None,
-            is_up: false,
+            is_connected: false,
         });
-        self.begin(Call::Connect, env);
+        self.begin_call(Call::Connect, env);
         self.handle(Input::Timeout, env);
     }
 
     /// Sends requests in the session. The answer is the data in the last reply.
     pub(super) fn request(&mut self, requests: Vec<ClientRequest>, env: &mut Environment) {
         let count = u64::try_from(requests.len()).expect("few requests");
-        self.begin(Call::Requests(Ticket(self.tickets + count)), env);
+        self.begin_call(Call::Requests(Ticket(self.tickets + count)), env);
         for request in requests {
             self.tickets += 1;
             let ticket = Ticket(self.tickets);
@@ -115,13 +115,13 @@ impl Terminal {
     /// Sends `srvr` on a connection of its own.
     pub(super) fn ask_status(&mut self, address: &str, env: &mut Environment) {
         let conn = dial(resolve(address, env), env);
-        self.begin(Call::Status(conn, b"srvr", Vec::new()), env);
+        self.begin_call(Call::Status(conn, b"srvr", Vec::new()), env);
     }
 
     /// Asks for a server's view of the ensemble, on a connection of its own.
     pub(super) fn ask_ensemble(&mut self, address: &str, env: &mut Environment) {
         let conn = dial(resolve(address, env), env);
-        self.begin(Call::Status(conn, ENSEMBLE_QUERY, Vec::new()), env);
+        self.begin_call(Call::Status(conn, ENSEMBLE_QUERY, Vec::new()), env);
     }
 
     /// Takes network events and due timers. Returns the answer once the call has ended.
@@ -144,13 +144,13 @@ impl Terminal {
         call.into_iter().chain(self.client_deadline()).min()
     }
 
-    /// Closes the session, as a process does that ends normally.
+    /// Closes the session, as on a normal exit.
     pub(super) fn close(&mut self, env: &mut Environment) {
         self.handle(Input::Close, env);
         self.kill(env);
     }
 
-    /// Drops all connections, as a process does that is killed.
+    /// Drops all connections, as when the process is killed.
     pub(super) fn kill(&mut self, env: &mut Environment) {
         self.end_call(Answer::Timeout, env);
         self.answer = None;
@@ -163,7 +163,7 @@ impl Terminal {
         Some(self.session.as_ref()?.client.next_deadline()?.as_micros())
     }
 
-    fn begin(&mut self, call: Call, env: &Environment) {
+    fn begin_call(&mut self, call: Call, env: &Environment) {
         let timeout = match call {
             Call::Status(..) => 2 * env.settings.tick,
             Call::Connect | Call::Requests(_) => 8 * env.settings.tick,
@@ -210,13 +210,13 @@ impl Terminal {
         }
         let input = match &event.io {
             SocketIo::Connected => {
-                session.is_up = true;
+                session.is_connected = true;
                 Input::Connected
             }
             SocketIo::Bytes(bytes) => Input::Bytes(bytes),
             SocketIo::Closed => {
                 session.conn = None;
-                if session.is_up {
+                if session.is_connected {
                     Input::Closed
                 } else {
                     Input::ConnectFailed
@@ -237,7 +237,7 @@ impl Terminal {
             match output {
                 Output::Connect { server } => {
                     session.conn = Some(dial(session.servers[server], env));
-                    session.is_up = false;
+                    session.is_connected = false;
                 }
                 Output::Send(bytes) => {
                     let conn = session.conn.expect("a client sends on an open connection");
@@ -248,7 +248,7 @@ impl Terminal {
                         hang_up(conn, env);
                     }
                 }
-                Output::Reply { ticket, result, .. } => self.replied(ticket, result, env),
+                Output::Reply { ticket, result, .. } => self.on_reply(ticket, result, env),
                 Output::State(ConnectionState::Connected) => {
                     if let Some((Call::Connect, _)) = self.call {
                         self.end_call(Answer::Answered(String::new()), env);
@@ -263,7 +263,7 @@ impl Terminal {
         self.session = Some(session);
     }
 
-    fn replied(
+    fn on_reply(
         &mut self,
         ticket: Ticket,
         result: Result<Response, ClientError>,

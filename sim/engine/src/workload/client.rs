@@ -406,7 +406,7 @@ impl SimClient {
             let seen = format!("{} panicked: {panic}", client_name(self.index));
             Rule::NoClientPanic.violated(seen).client(self.index)
         })?;
-        self.outputs(taps, cx)?;
+        self.apply_outputs(taps, cx)?;
         self.follow_members(taps, cx)
     }
 

@@ -42,9 +42,9 @@ impl Hostile {
     }
 
     /// Connects to a random port, and sends malformed bytes. `is_bootstrapped` says whether the ensemble has bootstrapped.
-    pub(crate) fn launch(&mut self, key: u64, is_bootstrapped: bool, net: &mut Net) {
+    pub(crate) fn launch(&mut self, seed: u64, is_bootstrapped: bool, net: &mut Net) {
         let mut draw = Draw {
-            rng: Rng::new(key, Stream::Action, 0),
+            rng: Rng::new(seed, Stream::Action, 0),
         };
         let to = draw.rng.index(self.servers);
         let port = draw.rng.pick(&Port::ALL);
@@ -59,8 +59,8 @@ impl Hostile {
     }
 
     /// Tries to join the ensemble without valid credentials, if servers require them.
-    pub(crate) fn intrude(&mut self, key: u64, net: &mut Net) {
-        let rng = &mut Rng::new(key, Stream::Action, 4);
+    pub(crate) fn intrude(&mut self, seed: u64, net: &mut Net) {
+        let rng = &mut Rng::new(seed, Stream::Action, 4);
         for port in [Port::Election, Port::Quorum]
             .into_iter()
             .filter(|_| self.requires_authentication)
@@ -85,35 +85,30 @@ impl Hostile {
         }
     }
 
-    pub(crate) fn receive(
-        &mut self,
-        socket_event: &SocketEvent,
-        net: &mut Net,
-    ) -> Result<(), Violation> {
-        match &socket_event.io {
+    pub(crate) fn receive(&mut self, event: &SocketEvent, net: &mut Net) -> Result<(), Violation> {
+        match &event.io {
             SocketIo::Connected => {
-                let Some(plan) = self.plans.get(&socket_event.conn) else {
+                let Some(plan) = self.plans.get(&event.conn) else {
                     return Ok(());
                 };
-                net.send(socket_event.conn, Side::Dialler, plan.bytes.clone());
+                net.send(event.conn, Side::Dialler, plan.bytes.clone());
                 if plan.hangs_up {
-                    net.close(socket_event.conn, Side::Dialler);
-                    self.plans.remove(&socket_event.conn);
+                    net.close(event.conn, Side::Dialler);
+                    self.plans.remove(&event.conn);
                 }
             }
             SocketIo::Closed => {
-                self.plans.remove(&socket_event.conn);
+                self.plans.remove(&event.conn);
             }
             SocketIo::Bytes(bytes) if self.requires_authentication => {
-                if let Some((_, server, Port::Election | Port::Quorum)) =
-                    net.ends(socket_event.conn)
-                    && let Some(plan) = self.plans.get_mut(&socket_event.conn)
+                if let Some((_, server, Port::Election | Port::Quorum)) = net.ends(event.conn)
+                    && let Some(plan) = self.plans.get_mut(&event.conn)
                 {
                     plan.received.extend_from_slice(bytes);
                     if let Some(token) = check_intrusion(server, &plan.received)?
                         && let Some(attempt) = plan.attempt.take()
                     {
-                        net.send(socket_event.conn, Side::Dialler, attempt.second(token));
+                        net.send(event.conn, Side::Dialler, attempt.second(token));
                     }
                 }
             }
@@ -163,10 +158,10 @@ impl Draw {
                 bytes.resize(4 + self.rng.index(50), 0);
             }
             4 => bytes.extend_from_slice(b"GET / HTTP/1.1\r\nHost: example\r\n\r\n"),
-            common => match port {
-                Port::Client if common < 10 => bytes.extend_from_slice(self.rng.pick(&WORDS)),
-                Port::Client => self.odd_client(&mut bytes),
-                Port::Election | Port::Quorum if common < 10 => {
+            choice => match port {
+                Port::Client if choice < 10 => bytes.extend_from_slice(self.rng.pick(&WORDS)),
+                Port::Client => self.malformed_session(&mut bytes),
+                Port::Election | Port::Quorum if choice < 10 => {
                     bytes = impostor::misplaced_messages(
                         &mut self.rng,
                         port,
@@ -190,7 +185,8 @@ impl Draw {
     }
 
     /// A session that begins correctly and goes on with malformed requests.
-    fn odd_client(&mut self, bytes: &mut Vec<u8>) {
+    fn malformed_session(&mut self, bytes: &mut Vec<u8>) {
+        // A `ConnectRequest`: length, version and zxid, timeout, session id, and password.
         bytes.extend_from_slice(&44_u32.to_be_bytes());
         bytes.extend_from_slice(&[0; 12]);
         bytes.extend_from_slice(&4_000_u32.to_be_bytes());
@@ -200,13 +196,13 @@ impl Draw {
         for xid in 1..=self.rng.range(1, 6) {
             let xid = u32::try_from(xid).expect("small");
             // An unknown opcode, or a read whose path runs off the end of the frame.
-            let (code, claimed) = self
+            let (code, path_length) = self
                 .rng
                 .pick(&[(77_u32, 4_u32), (3, 0x7fff_fff0), (4, 900)]);
             bytes.extend_from_slice(&16_u32.to_be_bytes());
             bytes.extend_from_slice(&xid.to_be_bytes());
             bytes.extend_from_slice(&code.to_be_bytes());
-            bytes.extend_from_slice(&claimed.to_be_bytes());
+            bytes.extend_from_slice(&path_length.to_be_bytes());
             bytes.extend_from_slice(b"/abc");
         }
     }

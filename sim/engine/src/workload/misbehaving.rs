@@ -64,6 +64,7 @@ pub(crate) struct MisbehavingClients {
     clients: SortedMap<ConnNumber, Client>,
     storms: u64,
     has_filled_memory: bool,
+    /// The sessions that moved to another server, for the final checks.
     pub(crate) moves: Vec<Move>,
 }
 
@@ -80,8 +81,8 @@ impl MisbehavingClients {
     }
 
     /// Connects one client that misuses its session.
-    pub(crate) fn launch(&mut self, key: u64, net: &mut Net) {
-        let mut rng = Rng::new(key, Stream::Action, 1);
+    pub(crate) fn launch(&mut self, seed: u64, net: &mut Net) {
+        let mut rng = Rng::new(seed, Stream::Action, 1);
         let server = rng.index(self.servers);
         let behaviour = match rng.below(4) {
             1 => Behaviour::LateWriter,
@@ -91,6 +92,7 @@ impl MisbehavingClients {
         self.dial(server, behaviour, Session::default(), rng, net);
     }
 
+    /// Starts a load spike on one server: `count` clients, or one client with `count` pipelined requests.
     pub(crate) fn storm(&mut self, kind: StormKind, server: usize, count: u32, net: &mut Net) {
         self.storms += 1;
         let storm = self.storms;
@@ -108,32 +110,22 @@ impl MisbehavingClients {
                 },
                 StormKind::Pipeline => Behaviour::Pipeline(count),
             };
-            self.dial(
-                server,
-                behaviour,
-                Session::default(),
-                Rng::new(storm, Stream::Action, 2),
-                net,
-            );
+            let rng = Rng::new(storm, Stream::Action, 2);
+            self.dial(server, behaviour, Session::default(), rng, net);
         }
     }
 
     /// Connects the clients for one test of a limit.
-    pub(crate) fn test_a_limit(&mut self, key: u64, settings: &Settings, net: &mut Net) {
-        let mut rng = Rng::new(key, Stream::Action, 5);
+    pub(crate) fn test_a_limit(&mut self, seed: u64, settings: &Settings, net: &mut Net) {
+        let mut rng = Rng::new(seed, Stream::Action, 5);
         let (server, test) = (rng.index(self.servers), LimitTest::draw(&mut rng, settings));
         // Megabytes of traffic are too slow to repeat.
         if test.fills_memory() && std::mem::replace(&mut self.has_filled_memory, true) {
             return;
         }
         for _ in 0..test.connections() {
-            self.dial(
-                server,
-                Behaviour::Limit(test),
-                Session::default(),
-                rng.clone(),
-                net,
-            );
+            let behaviour = Behaviour::Limit(test);
+            self.dial(server, behaviour, Session::default(), rng.clone(), net);
         }
     }
 
@@ -166,7 +158,7 @@ impl MisbehavingClients {
                     && connection.receive(&bytes, taps, cx)?
                 {
                     if !std::mem::replace(&mut client.has_begun, true) {
-                        self.begin(conn, taps, cx);
+                        self.on_session_open(conn, taps, cx);
                     } else if let Behaviour::Limit(test) = client.behaviour
                         && let Some(bytes) = test.last_bytes(cx.settings)
                     {
@@ -235,8 +227,7 @@ impl MisbehavingClients {
             .insert(net.dial(self.node, server, Port::Client), client);
     }
 
-    /// A client has been given its session.
-    fn begin(&mut self, conn: ConnNumber, taps: &mut [Tap], cx: &mut Context<'_>) {
+    fn on_session_open(&mut self, conn: ConnNumber, taps: &mut [Tap], cx: &mut Context<'_>) {
         let client = self
             .clients
             .get_mut(&conn)

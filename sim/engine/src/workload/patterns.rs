@@ -1,4 +1,5 @@
-//! Request patterns that imitate typical uses of ZooKeeper.
+//! Request patterns that imitate typical uses of ZooKeeper. Each method draws one short run of pipelined requests,
+//! using what the client has learned from earlier replies (`known`). The requests may fail.
 
 use super::Draw;
 use client_core::{
@@ -6,12 +7,15 @@ use client_core::{
     WatcherType,
 };
 use sim_oracles::evidence::FEATURES;
-
 use sim_script::settings::patterns::Pattern;
 use zk_types::{Acl, Perms};
 
 fn persistent(path: impl Into<String>) -> ClientRequest {
-    ClientRequest::Create(node(path.into(), CreateMode::Persistent, None))
+    create(path.into(), CreateMode::Persistent, None)
+}
+
+fn create(path: String, mode: CreateMode, data: Option<Vec<u8>>) -> ClientRequest {
+    ClientRequest::Create(node(path, mode, data))
 }
 
 fn node(path: String, mode: CreateMode, data: Option<Vec<u8>>) -> Create {
@@ -22,6 +26,18 @@ fn node(path: String, mode: CreateMode, data: Option<Vec<u8>>) -> Create {
         mode,
         reply: CreateReply::PathAndStat,
     }
+}
+
+fn get_data(path: String, watch: Option<Watcher>) -> ClientRequest {
+    ClientRequest::GetData { path, watch }
+}
+
+fn get_children(path: String, watch: Option<Watcher>) -> ClientRequest {
+    ClientRequest::GetChildren { path, watch }
+}
+
+fn exists(path: String, watch: Option<Watcher>) -> ClientRequest {
+    ClientRequest::Exists { path, watch }
 }
 
 fn delete(path: impl Into<String>, version: Option<i32>) -> ClientRequest {
@@ -63,10 +79,7 @@ impl Draw<'_> {
     fn register(&mut self) -> Vec<ClientRequest> {
         let path = self.key("r");
         let Some(version) = self.known.version(&path) else {
-            let mut requests = vec![ClientRequest::GetData {
-                path: path.clone(),
-                watch: None,
-            }];
+            let mut requests = vec![get_data(path.clone(), None)];
             if self.rng.percent(60) {
                 let data = self.data();
                 let create = node(path, CreateMode::Persistent, data);
@@ -79,15 +92,12 @@ impl Draw<'_> {
             data: self.data(),
             version: Some(version),
         };
-        vec![set, ClientRequest::GetData { path, watch: None }]
+        vec![set, get_data(path, None)]
     }
 
     fn lock(&mut self) -> Vec<ClientRequest> {
         let lock = format!("/lock{}", self.rng.below(3));
-        let watched = ClientRequest::GetChildren {
-            path: lock.clone(),
-            watch: self.rng.percent(50).then_some(Watcher::Own),
-        };
+        let watched = get_children(lock.clone(), self.rng.percent(50).then_some(Watcher::Own));
         match self.known.own_sequential_below(&lock) {
             Some(own) if self.rng.percent(70) => vec![delete(own, None), watched],
             Some(_) | None => {
@@ -100,10 +110,7 @@ impl Draw<'_> {
 
     fn queue(&mut self) -> Vec<ClientRequest> {
         let queue = format!("/queue{}", self.rng.below(2));
-        let look = ClientRequest::GetChildren {
-            path: queue.clone(),
-            watch: None,
-        };
+        let list = get_children(queue.clone(), None);
         if self.rng.percent(50) {
             let data = self.data();
             let mode = CreateMode::PersistentSequential;
@@ -111,25 +118,19 @@ impl Draw<'_> {
             return vec![persistent(queue), ClientRequest::Create(item)];
         }
         match self.known.first_child(&queue) {
-            Some(first) => vec![delete(format!("{queue}/{first}"), None), look],
-            None => vec![look],
+            Some(first) => vec![delete(format!("{queue}/{first}"), None), list],
+            None => vec![list],
         }
     }
 
     fn election(&mut self) -> Vec<ClientRequest> {
         let path = "/leader".to_owned();
         let data = self.data();
-        let watch = ClientRequest::Exists {
-            path: path.clone(),
-            watch: Some(Watcher::Own),
-        };
+        let watch = exists(path.clone(), Some(Watcher::Own));
         match self.rng.below(10) {
             // Removes whichever client leads.
             0 => vec![delete(path, None)],
-            _ => vec![
-                ClientRequest::Create(node(path, CreateMode::Ephemeral, data)),
-                watch,
-            ],
+            _ => vec![create(path, CreateMode::Ephemeral, data), watch],
         }
     }
 
@@ -137,10 +138,7 @@ impl Draw<'_> {
         let paths = ["/count0", "/count1"];
         let versions = paths.map(|path| self.known.version(path));
         let ([Some(_), Some(_)], true) = (versions, self.rng.percent(80)) else {
-            let read = |path: &str| ClientRequest::GetData {
-                path: path.to_owned(),
-                watch: None,
-            };
+            let read = |path: &str| get_data(path.to_owned(), None);
             let mut requests: Vec<_> = paths.map(persistent).into();
             requests.extend(paths.map(read));
             return requests;
@@ -162,10 +160,10 @@ impl Draw<'_> {
     fn deep(&mut self) -> Vec<ClientRequest> {
         let depth = self.rng.log_uniform(1, 30);
         let mut path = format!("/deep{}", self.rng.below(2));
-        let mut ways = Vec::new();
+        let mut ancestors = Vec::new();
         for _ in 1..depth {
             let part = node(path.clone(), CreateMode::Persistent, None);
-            ways.push(MultiOp::Create(part));
+            ancestors.push(MultiOp::Create(part));
             path.push_str("/d");
         }
         match self.rng.below(4) {
@@ -173,80 +171,65 @@ impl Draw<'_> {
             1 => vec![ClientRequest::GetAllChildrenNumber {
                 path: format!("/deep{}", self.rng.below(2)),
             }],
-            2 => vec![ClientRequest::Multi(ways)],
+            2 => vec![ClientRequest::Multi(ancestors)],
             // Succeeds only if the parent exists.
             _ => vec![persistent(path)],
         }
     }
 
     fn wide(&mut self) -> Vec<ClientRequest> {
-        let top = "/wide".to_owned();
+        let parent = "/wide".to_owned();
         match self.rng.below(6) {
             0 => {
-                let few = self.rng.range(1, 20);
+                let count = self.rng.range(1, 20);
                 let number = || {
                     let mode = CreateMode::PersistentSequential;
                     MultiOp::Create(node("/wide/w-".to_owned(), mode, None))
                 };
-                let many = std::iter::repeat_with(number);
-                let many = many.take(usize::try_from(few).expect("few")).collect();
-                vec![persistent(top), ClientRequest::Multi(many)]
+                let creates = std::iter::repeat_with(number);
+                let creates = creates.take(usize::try_from(count).expect("few")).collect();
+                vec![persistent(parent), ClientRequest::Multi(creates)]
             }
             1 => {
                 let name = self.rng.below(4_000);
                 let data = self.data();
                 let child = node(format!("/wide/k{name}"), CreateMode::Persistent, data);
-                vec![persistent(top), ClientRequest::Create(child)]
+                vec![persistent(parent), ClientRequest::Create(child)]
             }
-            2 => vec![ClientRequest::GetChildren {
-                path: top,
-                watch: None,
-            }],
-            3 => match self.known.first_child(&top) {
-                Some(first) => vec![delete(format!("{top}/{first}"), None)],
-                None => vec![ClientRequest::GetChildren {
-                    path: top,
-                    watch: None,
-                }],
+            2 => vec![get_children(parent, None)],
+            3 => match self.known.first_child(&parent) {
+                Some(first) => vec![delete(format!("{parent}/{first}"), None)],
+                None => vec![get_children(parent, None)],
             },
-            _ if !self.known.supports_paging() => vec![ClientRequest::GetData {
-                path: FEATURES.to_owned(),
-                watch: None,
-            }],
+            _ if !self.known.supports_paging() => vec![get_data(FEATURES.to_owned(), None)],
             _ => vec![ClientRequest::GetChildrenPage {
-                after: self.known.page_end(&top),
-                path: top,
+                after: self.known.page_end(&parent),
+                path: parent,
                 names_max: usize::try_from(self.rng.log_uniform(1, 64)).expect("small"),
             }],
         }
     }
 
     fn access(&mut self) -> Vec<ClientRequest> {
-        let top = format!("/acl{}", self.rng.below(3));
-        let child = format!("{top}/c{}", self.rng.below(3));
-        let any = if self.rng.percent(50) {
-            top.clone()
+        let parent = format!("/acl{}", self.rng.below(3));
+        let child = format!("{parent}/c{}", self.rng.below(3));
+        let target = if self.rng.percent(50) {
+            parent.clone()
         } else {
             child.clone()
         };
         match self.rng.below(11) {
-            0 => vec![persistent(top), persistent(child)],
+            0 => vec![persistent(parent), persistent(child)],
             1 => vec![persistent(child)],
             2 => vec![delete(child, None)],
-            8 => vec![ClientRequest::GetData {
-                path: any,
-                watch: self.rng.percent(50).then_some(Watcher::Own),
-            }],
-            9 => vec![ClientRequest::GetChildren {
-                path: any,
-                watch: None,
-            }],
-            10 => vec![ClientRequest::Exists {
-                path: any,
-                watch: None,
-            }],
+            8 => vec![get_data(
+                target,
+                self.rng.percent(50).then_some(Watcher::Own),
+            )],
+            9 => vec![get_children(target, None)],
+            10 => vec![exists(target, None)],
             3 => vec![ClientRequest::SetData {
-                path: any,
+                path: target,
                 data: self.data(),
                 version: None,
             }],
@@ -263,75 +246,64 @@ impl Draw<'_> {
                     base | Perms::CREATE | Perms::DELETE,
                 ]);
                 vec![ClientRequest::SetAcl {
-                    path: any,
+                    path: target,
                     acl: vec![Acl::world(perms)],
                     version: self.rng.percent(30).then_some(0),
                 }]
             }
-            _ => vec![ClientRequest::GetAcl { path: any }],
+            _ => vec![ClientRequest::GetAcl { path: target }],
         }
     }
 
     fn quota(&mut self) -> Vec<ClientRequest> {
-        let of = format!("/zookeeper/quota/k{}", self.rng.index(self.weights.paths));
+        let quota = format!("/zookeeper/quota/k{}", self.rng.index(self.weights.paths));
         let part = |path: String, data: &str| {
             let data = Some(data.as_bytes().to_vec());
             MultiOp::Create(node(path, CreateMode::Persistent, data))
         };
         if self.rng.percent(30) {
-            let gone = |path: String| MultiOp::Delete {
+            let deletion = |path: String| MultiOp::Delete {
                 path,
                 version: None,
             };
             return vec![ClientRequest::Multi(vec![
-                gone(format!("{of}/zookeeper_limits")),
-                gone(format!("{of}/zookeeper_stats")),
-                gone(of),
+                deletion(format!("{quota}/zookeeper_limits")),
+                deletion(format!("{quota}/zookeeper_stats")),
+                deletion(quota),
             ])];
         }
         let kind = self.rng.pick(&["count", "countHardLimit"]);
         let limits = format!("{kind}={},bytes=-1", self.rng.below(20));
         vec![ClientRequest::Multi(vec![
-            part(of.clone(), ""),
-            part(format!("{of}/zookeeper_limits"), &limits),
-            part(format!("{of}/zookeeper_stats"), "count=0,bytes=0"),
+            part(quota.clone(), ""),
+            part(format!("{quota}/zookeeper_limits"), &limits),
+            part(format!("{quota}/zookeeper_stats"), "count=0,bytes=0"),
         ])]
     }
 
     fn expiring(&mut self) -> Vec<ClientRequest> {
-        let top = format!("/expiring{}", self.rng.below(6));
-        let child = format!("{top}/c");
+        let parent = format!("/expiring{}", self.rng.below(6));
+        let child = format!("{parent}/c");
         let data = self.data();
         match self.rng.below(8) {
-            0 | 1 => vec![ClientRequest::Create(node(
-                top,
-                CreateMode::Container,
-                data,
-            ))],
+            0 | 1 => vec![create(parent, CreateMode::Container, data)],
             2 => {
                 let ttl_ms = i64::try_from(self.rng.log_uniform(100, 20_000)).expect("small");
-                vec![ClientRequest::Create(node(
-                    top,
-                    CreateMode::Ttl(ttl_ms),
-                    data,
-                ))]
+                vec![create(parent, CreateMode::Ttl(ttl_ms), data)]
             }
             3 => {
                 let mode = CreateMode::TtlSequential(1_000);
                 let path = "/expiring-".to_owned();
-                vec![ClientRequest::Create(node(path, mode, data))]
+                vec![create(path, mode, data)]
             }
             4 => vec![persistent(child.clone()), delete(child, None)],
             5 => vec![ClientRequest::SetData {
-                path: top,
+                path: parent,
                 data,
                 version: None,
             }],
             6 => vec![delete(child, None)],
-            _ => vec![ClientRequest::GetData {
-                path: top,
-                watch: Some(Watcher::Own),
-            }],
+            _ => vec![get_data(parent, Some(Watcher::Own))],
         }
     }
 
@@ -402,7 +374,7 @@ impl Draw<'_> {
                 let prefix = if self.rng.percent(50) {
                     "/".to_owned()
                 } else {
-                    self.top()
+                    self.top_level_path()
                 };
                 vec![ClientRequest::GetEphemerals { prefix }]
             }
@@ -410,7 +382,7 @@ impl Draw<'_> {
                 let path = if self.rng.percent(50) {
                     "/".to_owned()
                 } else {
-                    self.top()
+                    self.top_level_path()
                 };
                 vec![ClientRequest::GetAllChildrenNumber { path }]
             }

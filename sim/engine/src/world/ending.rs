@@ -192,7 +192,7 @@ impl World {
             Rule::Recovery,
             self.migration
                 .as_ref()
-                .and_then(|migration| migration.missing()),
+                .and_then(|migration| migration.unfinished()),
         )?;
         let leaders = count_leaders(hosts);
         if leaders != 1 {

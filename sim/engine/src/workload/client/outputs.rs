@@ -1,4 +1,5 @@
-//! Carries out and checks the outputs of a client's state machine.
+//! Carries out the outputs of a client's state machine, and checks them against the connection's decoded traffic (its
+//! [`Tap`], whose frame 1 is the handshake reply). The numbers 40 to 44 tag kinds of event in the trace hash.
 
 use super::{ClientEvent, SimClient};
 use crate::host::Context;
@@ -16,7 +17,7 @@ use sim_trace::trace::Kind;
 use zk_types::{ErrorCode, RecordBody, Zxid};
 
 impl SimClient {
-    pub(super) fn outputs(
+    pub(super) fn apply_outputs(
         &mut self,
         taps: &mut [Tap],
         cx: &mut Context<'_>,
@@ -66,12 +67,12 @@ impl SimClient {
                     result,
                 } => {
                     // The answers came as bytes, which are hashed already.
-                    let settled = settlement(ticket, zxid, &result);
+                    let settled = completion_bytes(ticket, zxid, &result);
                     cx.trace_hash.push(now, 42, self.entity(), &settled);
                     let order = cx.trace_hash.events();
                     cx.notes.record(|recorder| {
                         let zxid = zxid.map(|zxid| zxid.0);
-                        recorder.settled(self.node, ticket.0, zxid, &outcome(&result));
+                        recorder.settled(self.node, ticket.0, zxid, &describe_result(&result));
                     });
                     Rule::SingleCompletion.checked();
                     if let Err(ClientError::ConnectionLoss) = result {
@@ -90,7 +91,7 @@ impl SimClient {
                     })?;
                     self.answered += u64::from(zxid.is_some());
                     if let Some(zxid) = zxid {
-                        self.claim(zxid.0, taps)?;
+                        self.match_next_reply(zxid.0, taps)?;
                     }
                     let record = Record {
                         order,
@@ -132,11 +133,11 @@ impl SimClient {
                             recipe.on_watch_event(*ticket, &event);
                         }
                     }
-                    let is_of_a_node = event.kind != client_core::EventKind::None;
-                    if !is_of_a_node && event.zxid.is_some() {
+                    let is_node_event = event.kind != client_core::EventKind::None;
+                    if !is_node_event && event.zxid.is_some() {
                         self.watches.on_gap();
                     }
-                    for ticket in watchers.into_iter().filter(|_| is_of_a_node) {
+                    for ticket in watchers.into_iter().filter(|_| is_node_event) {
                         self.watches.fired(&Watched {
                             order,
                             ticket,
@@ -151,13 +152,13 @@ impl SimClient {
                         recipe.on_watch_end(ticket);
                     }
                 }
-                Output::State(state) => self.state(state, cx)?,
+                Output::State(state) => self.on_state_change(state, cx)?,
                 Output::ConnectionLost { server, loss } => {
                     if let Some(tap) = tap_before {
                         check_loss(&taps[tap], loss, now)?;
                     }
-                    let words = format!("lost s{}: {}", server + 1, describe_loss(loss));
-                    cx.notes.add_as(Kind::Session, now, self.name(), words);
+                    let text = format!("lost s{}: {}", server + 1, describe_loss(loss));
+                    cx.notes.add_as(Kind::Session, now, self.name(), text);
                 }
             }
         }
@@ -199,10 +200,10 @@ impl SimClient {
     }
 
     /// A result must be the next reply that the client received.
-    fn claim(&self, zxid: u64, taps: &mut [Tap]) -> Result<(), Violation> {
+    fn match_next_reply(&self, zxid: u64, taps: &mut [Tap]) -> Result<(), Violation> {
         Rule::FaithfulResult.checked();
-        let came = self.tap.and_then(|tap| taps[tap].unclaimed.pop_front());
-        if came.map(i64::cast_unsigned) == Some(zxid) {
+        let received = self.tap.and_then(|tap| taps[tap].unclaimed.pop_front());
+        if received.map(i64::cast_unsigned) == Some(zxid) {
             return Ok(());
         }
         let seen = format!(
@@ -243,13 +244,16 @@ impl SimClient {
             && !cx.oracles.ledger.entries().iter().any(makes_it_global)
     }
 
-    /// Notes a new state of the connection or of the session.
-    fn state(&mut self, state: ConnectionState, cx: &mut Context<'_>) -> Result<(), Violation> {
+    fn on_state_change(
+        &mut self,
+        state: ConnectionState,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
         let now = cx.queue.now();
         cx.trace_hash
             .push(now, 44, self.entity(), format!("{state:?}").as_bytes());
-        let words = describe_state(state).to_owned();
-        cx.notes.add_as(Kind::Session, now, self.name(), words);
+        let text = describe_state(state).to_owned();
+        cx.notes.add_as(Kind::Session, now, self.name(), text);
         match state {
             ConnectionState::Connected => {
                 if cx.settings.is_fault_free() {
@@ -288,7 +292,7 @@ impl SimClient {
 }
 
 /// The bytes that a completed request adds to the trace hash.
-fn settlement(
+fn completion_bytes(
     ticket: Ticket,
     zxid: Option<Zxid>,
     result: &Result<Response, ClientError>,
@@ -300,14 +304,14 @@ fn settlement(
     bytes
 }
 
-fn outcome(result: &Result<Response, ClientError>) -> String {
+fn describe_result(result: &Result<Response, ClientError>) -> String {
     match result {
         Ok(_) => "ok".to_owned(),
         Err(error) => error.to_string(),
     }
 }
 
-/// A client has dropped a connection by its own decision.
+/// A client may drop a healthy connection only after two thirds of its session timeout have passed in silence.
 fn check_loss(tap: &Tap, loss: Loss, now: Micros) -> Result<(), Violation> {
     let Some(FrameKind::Connected { timeout_ms, .. }) = tap.frames.get(1).map(|frame| &frame.what)
     else {

@@ -1,4 +1,4 @@
-//! Changes of a client's server list, by its application or by a reconfiguration.
+//! Changes a client's server list (its [`Roster`]), either at random (roaming) or to follow a reconfiguration.
 
 use super::{ClientMode, SimClient};
 use crate::host::Context;
@@ -54,7 +54,8 @@ impl SimClient {
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         let chosen = (0..cx.settings.servers).filter(|server| chosen >> server & 1 == 1);
-        self.roster.replace(&chosen.map(place).collect::<Vec<_>>());
+        self.roster
+            .replace(&chosen.map(client_address).collect::<Vec<_>>());
         self.use_roster(taps, cx)
     }
 
@@ -95,8 +96,8 @@ impl SimClient {
     fn use_roster(&mut self, taps: &mut [Tap], cx: &mut Context<'_>) -> Result<(), Violation> {
         let now = cx.queue.now();
         let names: Vec<String> = self.roster.servers().map(server_name).collect();
-        let words = format!("is given the servers {}", names.join(" "));
-        cx.notes.add_as(Kind::Session, now, self.name(), words);
+        let text = format!("is given the servers {}", names.join(" "));
+        cx.notes.add_as(Kind::Session, now, self.name(), text);
         let roster = &self.roster;
         let machine = &mut self.machine;
         panics::catch(|| machine.use_servers(Instant::from_micros(now), roster)).map_err(
@@ -105,7 +106,7 @@ impl SimClient {
                 Rule::NoClientPanic.violated(seen).client(self.index)
             },
         )?;
-        self.outputs(taps, cx)?;
+        self.apply_outputs(taps, cx)?;
         Rule::ServerList.checked();
         match self.machine.server() {
             Some(server) if !names.contains(&server_name(server)) && !self.is_closing => {
@@ -123,11 +124,15 @@ fn all_servers(cx: &Context<'_>) -> u64 {
 
 /// A roster numbers servers by first appearance, so listing all servers first makes numbers equal indices.
 pub(super) fn whole_roster(settings: &Settings) -> Roster {
-    Roster::new(&(0..settings.servers).map(place).collect::<Vec<_>>())
+    Roster::new(
+        &(0..settings.servers)
+            .map(client_address)
+            .collect::<Vec<_>>(),
+    )
 }
 
 /// A server's client address, as the member list has it.
-fn place(server: usize) -> String {
+fn client_address(server: usize) -> String {
     format!("{}:2181", address(server))
 }
 
