@@ -116,6 +116,10 @@ impl Link {
         self.stage >= Stage::Synchronised
     }
 
+    pub(super) fn has_sent_follower_info(&self) -> bool {
+        self.standing.is_some()
+    }
+
     pub(super) fn may_promise(&self) -> bool {
         matches!(self.standing, Some(VoterState::Fresh | VoterState::Member))
     }

@@ -62,7 +62,10 @@ impl Links {
         let in_force = quorums.rule(quorums.known(self.server).current);
         let is_isolated = self.limits.failover_timeout.is_some_and(|timeout| {
             let active = self.with_learners(|link| {
-                is_linked(link) && self.now - link.message_at < timeout * 3 / 2
+                // A handshake alone does not make its sender a learner.
+                is_linked(link)
+                    && link.has_sent_follower_info()
+                    && self.now - link.message_at < timeout * 3 / 2
             });
             // One heartbeat is not enough: a quorum must have been silent at the previous one too.
             let active_before = self.with_learners(|link| {
