@@ -76,6 +76,7 @@ impl Net {
     /// Gives a stopped server the addresses of its next site.
     pub(crate) fn relocate(&mut self, server: Node) {
         self.sites[server] += 1;
+        self.network.drop_pending_dials(server);
     }
 
     /// A server listens on exactly these ports from now on.

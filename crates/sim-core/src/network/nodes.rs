@@ -45,6 +45,15 @@ impl Network {
         self.interfaces[node].listeners = listeners;
     }
 
+    /// A machine has left its address, so pending dials to that address get no answer.
+    pub fn drop_pending_dials(&mut self, to: Node) {
+        for conn in self.conns.iter_mut().flatten() {
+            if conn.key.to == to && matches!(conn.target, Target::Number(_)) {
+                conn.target = Target::Dropped;
+            }
+        }
+    }
+
     /// Whether a machine listens on this port number.
     pub fn listens(&self, node: Node, number: u16, port: Port) -> bool {
         self.interfaces[node].accepts(Target::Number(number), port)
