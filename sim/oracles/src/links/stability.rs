@@ -24,8 +24,7 @@ impl Links {
         let is_dropped = |link: &&Link| {
             link.closed_by == Some(ClosedBy::Server) && link.stage > Stage::Discovery
         };
-        let open_links = self.links.iter().filter(|link| link.is_open());
-        for link in open_links.filter(is_dropped) {
+        for link in self.links.iter().filter(is_dropped) {
             let has_cause = if link.is_learner {
                 !still_serves || self.may_drop_learner(link, zab)
             } else {
