@@ -35,6 +35,8 @@ struct Inbox {
     decisions: SortedMap<usize, Vec<Option<(Vote, PeerState)>>>,
     /// Whether the simulator chose the server's leader, without an election.
     was_suggested: bool,
+    /// The senders whose earlier notifications were replaced in this step.
+    replaced: Vec<usize>,
     /// Whether the server belonged to an ensemble after its previous step. It then ignores fresh servers.
     has_joined: bool,
 }
@@ -50,6 +52,11 @@ impl Votes {
     /// A server starts, and has forgotten earlier notifications.
     pub(crate) fn on_start(&mut self, server: usize) {
         self.inboxes[server] = Inbox::default();
+    }
+
+    /// A server ignores the notifications of a peer that it rejects, so the earlier ones may still count.
+    pub(crate) fn on_peer_rejected(&mut self, server: usize) {
+        self.inboxes[server].replaced.clear();
     }
 
     pub(crate) fn on_leader_suggested(&mut self, server: usize) {
@@ -113,6 +120,7 @@ impl Inbox {
             .map(|vote| (vote, notification.state));
         if is_looking || decided.is_some() {
             self.decisions.entry(from).or_default().push(decided);
+            self.replaced.push(from);
         }
         let Some(vote) = vote else {
             return;
@@ -185,7 +193,8 @@ impl Inbox {
 
     /// Keeps only the latest notification of each sender.
     fn end_step(&mut self) {
-        for notification in self.decisions.values_mut() {
+        for sender in self.replaced.drain(..) {
+            let notification = self.decisions.entry(sender).or_default();
             notification.drain(..notification.len().saturating_sub(1));
         }
     }

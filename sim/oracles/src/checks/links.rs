@@ -104,7 +104,10 @@ impl Oracles {
         let (failover, quorums) = (&mut self.peers.failover, &self.durability.quorums);
         let follows = matches!(self.roles[server], Some(Role::Following { .. }));
         match notice {
-            Notice::PeerRejected => failover.on_peer_rejected(server),
+            Notice::PeerRejected => {
+                failover.on_peer_rejected(server);
+                self.votes.on_peer_rejected(server);
+            }
             Notice::Protocol(Note::LeaderSilent { .. }) => failover.on_suspicion(server),
             Notice::Protocol(Note::LeaderAbandoned { .. }) if follows => {
                 let is_member = zab.standing == Standing::Member;
