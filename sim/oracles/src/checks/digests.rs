@@ -224,7 +224,9 @@ impl Oracles {
         let unverified = snapshot_offers.filter(|(_, zxid)| Some(**zxid) > verified_at);
         let independent = unverified.fold(correct, |set, (server, _)| set & !bit(*server));
         let can_outvote = |servers| rules.iter().all(|rule| is_majority(rule, servers));
-        let is_decidable = can_outvote(independent);
+        // After a migration, every tree starts as a copy of a snapshot from Apache.
+        let imported_at = self.durability.imported().map(|(zxid, _)| zxid);
+        let is_decidable = can_outvote(independent) && imported_at <= verified_at;
         if !can_outvote(correct) {
             Rule::DivergenceHealed.excused("because no majority has the correct tree");
         } else if !is_decidable {
