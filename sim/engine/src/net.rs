@@ -15,7 +15,7 @@ pub(crate) struct Net {
     network: Network,
     /// By node.
     machines: Vec<Machine>,
-    /// By node: see [`Location`].
+    /// By node: its *site*, which counts its moves and determines its addresses. See [`Location`].
     sites: Vec<u8>,
     /// The operator shares the first client's machine, and owns these of its connections.
     pub(crate) operator_conns: SortedSet<ConnNumber>,
@@ -44,7 +44,7 @@ impl Net {
         self.machines.iter().position(|known| *known == machine)
     }
 
-    /// The name of a connection that is not gone.
+    /// The name by which scripts refer to a connection, or `None` if the connection no longer exists.
     pub(crate) fn name(&self, conn: ConnNumber) -> Option<ConnName> {
         let key = self.network.key(conn)?;
         Some(ConnName {

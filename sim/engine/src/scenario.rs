@@ -1,4 +1,5 @@
-//! Runs scenarios in the simulator.
+//! Runs a *scenario*: a script with an expected result. Its *anchored* actions run in order, each as soon as its `when`
+//! condition (a [`Fact`]) holds.
 
 use crate::environment::Phase;
 use crate::report::Report;
@@ -7,10 +8,8 @@ use crate::world::World;
 use sim_core::internal::Noise;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-
 use sim_script::options::{Options, Tracing};
-use sim_script::scenario::Fact;
-use sim_script::scenario::{Anchored, Expect, Scenario, Verdict, What};
+use sim_script::scenario::{Anchored, Expect, Fact, Scenario, Verdict, What};
 use std::sync::Arc;
 use zab_core::Role;
 
@@ -19,7 +18,7 @@ pub struct Outcome {
     pub report: Report,
     /// The events of the run, a line per event, to be reviewed and kept.
     pub transcript: Vec<String>,
-    /// The difference from the expected end; `None` without a difference.
+    /// How the result differs from the expected one, if it does.
     pub surprise: Option<String>,
 }
 
@@ -35,10 +34,10 @@ pub fn run_scenario(scenario: &Scenario) -> Outcome {
     let mut waiting = scenario.anchored.iter();
     let report = run::finish_with(&options, &mut world, |world| play(world, &mut waiting));
     let transcript = world.env.notes.lines();
-    let left = waiting.as_slice().first();
+    let unreached = waiting.as_slice().first();
     let surprise = surprise(&scenario.expect, &report).or_else(|| {
-        let left = left.filter(|_| report.passed())?;
-        Some(format!("nothing came of `when {}`", left.fact))
+        let unreached = unreached.filter(|_| report.passed())?;
+        Some(format!("nothing came of `when {}`", unreached.fact))
     });
     Outcome {
         report,
@@ -56,13 +55,13 @@ fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Resu
             && is_true(next.fact, world)?
         {
             waiting.next();
-            happen(world, &next.what)?;
+            perform(world, &next.what)?;
         }
     }
     world.verdict()
 }
 
-fn happen(world: &mut World, what: &What) -> Result<(), Violation> {
+fn perform(world: &mut World, what: &What) -> Result<(), Violation> {
     match what {
         What::Ask { client, ask } => world.submit(*client, ask.clone()),
         What::Do(fault) => world.inject(fault.clone(), None).map(drop),
@@ -79,22 +78,17 @@ fn surprise(expect: &Expect, report: &Report) -> Option<String> {
         Expect::Pass => Some(seen),
         Expect::Violation { rule, .. } => {
             let violated = report.rule.as_deref().and_then(Rule::parse);
-            let is_it = violated.is_some_and(|violated| violated.is_named_by(rule));
-            (!is_it).then_some(seen)
+            let is_expected = violated.is_some_and(|violated| violated.is_named_by(rule));
+            (!is_expected).then_some(seen)
         }
     }
 }
 
 /// Whether the fact is true now.
 fn is_true(fact: Fact, world: &mut World) -> Result<bool, Violation> {
-    let role = |world: &World, server: usize| {
-        let replica = world
-            .ensemble
-            .hosts
-            .get(server)
-            .and_then(|host| host.replica());
-        replica.map(|replica| replica.role())
-    };
+    let hosts = &world.ensemble.hosts;
+    let replica = |server: usize| hosts.get(server)?.replica();
+    let role = |server| replica(server).map(|replica| replica.role());
     Ok(match fact {
         Fact::Durable { server, zxid } => {
             let Some(host) = world.ensemble.hosts.get(server) else {
@@ -103,20 +97,15 @@ fn is_true(fact: Fact, world: &mut World) -> Result<bool, Violation> {
             world.ensemble.oracles.durable(server, &host.disk)? >= zxid.0
         }
         Fact::Applied { server, zxid } => {
-            let replica = world
-                .ensemble
-                .hosts
-                .get(server)
-                .and_then(|host| host.replica());
-            replica.is_some_and(|replica| replica.observe().applied >= zxid)
+            replica(server).is_some_and(|replica| replica.observe().applied >= zxid)
         }
-        Fact::Leads(server) => matches!(role(world, server), Some(Role::Leading { .. })),
-        Fact::Follows(server) => matches!(role(world, server), Some(Role::Following { .. })),
-        Fact::Looks(server) => matches!(role(world, server), Some(Role::Looking)),
+        Fact::Leads(server) => matches!(role(server), Some(Role::Leading { .. })),
+        Fact::Follows(server) => matches!(role(server), Some(Role::Following { .. })),
+        Fact::Looks(server) => matches!(role(server), Some(Role::Looking)),
         Fact::IsDown(server) => {
             let has_run = server < world.ensemble.hosts.len()
                 && world.ensemble.oracles.incarnation(server) > 0;
-            has_run && role(world, server).is_none()
+            has_run && role(server).is_none()
         }
         Fact::Connected(client) => {
             let client = world.workload.clients.get(client);

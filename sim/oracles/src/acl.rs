@@ -1,4 +1,4 @@
-//! ACLs and identities, written from `client-protocol.md` §8.
+//! The reference model of ACLs and client identities, written from `client-protocol.md` §8.
 
 use crate::bytes::{Bytes, Malformed};
 use crate::model::code;
@@ -57,7 +57,7 @@ impl Caller {
         self.ids.iter().any(|own| own.scheme == scheme)
     }
 
-    fn is(&self, subject: &Id) -> bool {
+    fn matches(&self, subject: &Id) -> bool {
         let mut own = self.ids.iter().filter(|own| own.scheme == subject.scheme);
         match subject.scheme.as_str() {
             "world" => subject.id == "anyone",
@@ -96,23 +96,25 @@ impl Acl {
 
     /// Whether the caller has at least one of the permissions.
     pub fn allows(&self, perms: i32, caller: &Caller) -> bool {
-        let grants = |(granted, to): &(i32, Id)| granted & perms != 0 && caller.is(to);
+        let grants =
+            |(granted, subject): &(i32, Id)| granted & perms != 0 && caller.matches(subject);
         self.0.iter().any(grants) || caller.policy.skips_acls || caller.has_scheme("super")
     }
 
-    /// The ACL that is stored when the caller sends this one.
+    /// The ACL that is stored when the caller sends this one, or the error code. Duplicates are dropped, and an `auth`
+    /// entry expands to the caller's authenticated identities.
     pub fn stored(&self, caller: &Caller) -> Result<Acl, i32> {
         let mut stored = Vec::new();
-        for (index, entry @ (perms, to)) in self.0.iter().enumerate() {
+        for (index, entry @ (perms, subject)) in self.0.iter().enumerate() {
             if self.0[..index].contains(entry) {
                 continue;
             }
             let before = stored.len();
-            if to.scheme == "auth" {
+            if subject.scheme == "auth" {
                 let own = caller.ids.iter();
                 let own = own.filter(|own| own.scheme != "ip" && own.scheme != "super");
                 stored.extend(own.map(|own| (*perms, own.clone())));
-            } else if is_valid(to, caller.policy) {
+            } else if is_valid(subject, caller.policy) {
                 stored.push(entry.clone());
             }
             if stored.len() == before {
@@ -129,8 +131,11 @@ impl Acl {
     pub(crate) fn shown_to(&self, caller: &Caller) -> Vec<(i32, Id)> {
         let mut entries = self.0.to_vec();
         if !self.allows(perms::ADMIN, caller) {
-            for (_, to) in entries.iter_mut().filter(|(_, to)| to.scheme == "digest") {
-                to.id = format_smolstr!("{}:x", to.user());
+            for (_, subject) in entries
+                .iter_mut()
+                .filter(|(_, subject)| subject.scheme == "digest")
+            {
+                subject.id = format_smolstr!("{}:x", subject.user());
             }
         }
         entries
@@ -153,25 +158,26 @@ impl PartialEq for Acl {
 
 impl fmt::Display for Acl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let entry = |(perms, to): &(i32, Id)| format!("{}:{}:{perms}", to.scheme, to.id);
+        let entry =
+            |(perms, subject): &(i32, Id)| format!("{}:{}:{perms}", subject.scheme, subject.id);
         let entries: Vec<String> = self.0.iter().map(entry).collect();
         write!(f, "[{}]", entries.join(","))
     }
 }
 
-fn is_valid(to: &Id, policy: Policy) -> bool {
-    match to.scheme.as_str() {
-        "world" => to.id == "anyone",
-        "digest" => to.id.matches(':').count() == 1,
-        "ip" => subnet(&to.id).is_some(),
-        "sasl" => policy.has_sasl && to.id.matches('@').count() < 2,
-        "x509" => policy.has_x509 && to.id.contains('='),
+fn is_valid(subject: &Id, policy: Policy) -> bool {
+    match subject.scheme.as_str() {
+        "world" => subject.id == "anyone",
+        "digest" => subject.id.matches(':').count() == 1,
+        "ip" => parse_subnet(&subject.id).is_some(),
+        "sasl" => policy.has_sasl && subject.id.matches('@').count() < 2,
+        "x509" => policy.has_x509 && subject.id.contains('='),
         _ => false,
     }
 }
 
-/// The bits of the address, and how many of them count.
-fn subnet(id: &str) -> Option<(String, usize)> {
+/// Parses `address[/length]` into the address in binary digits and the prefix length.
+fn parse_subnet(id: &str) -> Option<(String, usize)> {
     let (address, length) = id.split_once('/').map_or((id, None), |(a, b)| (a, Some(b)));
     let bits = match address.parse().ok()? {
         IpAddr::V4(address) => format!("{:032b}", address.to_bits()),
@@ -182,7 +188,8 @@ fn subnet(id: &str) -> Option<(String, usize)> {
 }
 
 fn covers(range: &str, address: &str) -> bool {
-    let (Some((range, length)), Some((address, _))) = (subnet(range), subnet(address)) else {
+    let (Some((range, length)), Some((address, _))) = (parse_subnet(range), parse_subnet(address))
+    else {
         return false;
     };
     range.len() == address.len() && range[..length] == address[..length]

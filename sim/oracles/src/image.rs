@@ -1,5 +1,8 @@
-//! The contents that a disk would have after a power failure in which no unsynced write survives. The reader follows
-//! `docs/formats`, and shares no code with `wal`.
+//! Reads a disk's *image*: the contents that it would have after a power failure in which no unsynced write survives.
+//! The reader follows `docs/formats`, and shares no code with `wal`.
+//!
+//! The *base* is the newest snapshot, and the *promise* holds the accepted epoch. Log segments are numbered by
+//! *generation*. The manifest lists the snapshots, and counts the log's truncations in its *incarnation*.
 
 mod detectable;
 mod files;
@@ -10,14 +13,14 @@ use crate::bytes::Bytes;
 use crate::collections::SortedSet;
 use crate::evidence::DurableDisk;
 use files::{
-    Manifest, SEGMENT_HEADER_BYTES, SLOT_BYTES, SegmentHeader, frame, manifest_of, promise_of,
-    segment_header, snapshot_point,
+    Manifest, SEGMENT_HEADER_BYTES, SLOT_BYTES, SegmentHeader, manifest_of, parse_record,
+    promise_of, segment_header, snapshot_point,
 };
 pub use files::{newest_slot, sealed};
 use std::fmt;
 use wal::{Directory, File};
 
-/// The voter state in a promise or a message.
+/// Whether a server is new (`Fresh`), has all its data (`Member`), or has lost some.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoterState {
     Fresh,
@@ -61,11 +64,10 @@ pub type LogPoint = (u64, u64);
 pub struct Change {
     /// Records that were removed, and that the base does not cover.
     pub removed: Vec<LogPoint>,
-    /// New records.
     pub added: Vec<LogPoint>,
     /// Whether the base snapshot changed.
     pub is_rebased: bool,
-    /// A snapshot that the log reached back to, and does not any more.
+    /// The zxid of the oldest snapshot, if the log has just lost the records that follow that snapshot.
     pub left: Option<u64>,
 }
 
@@ -85,15 +87,13 @@ pub struct Image {
     pub records: Vec<LogPoint>,
     /// The positions of the records in the segments.
     positions: Vec<Position>,
-    /// The last record that a later record states to be durable.
     proven: u64,
     /// The highest commit point that a record states.
     committed: u64,
     overclaims: Option<u64>,
-    /// A truncated record that remains after the end of a closed segment.
     stale_record: Option<u64>,
     /// The oldest snapshot, if the log begins after it.
-    unreached: Option<u64>,
+    detached_snapshot: Option<u64>,
     /// Whether both copies of the promise are equal.
     pub promise_is_whole: bool,
     tail: Option<Tail>,
@@ -116,16 +116,16 @@ struct Tail {
 }
 
 impl Image {
-    /// Reads what has changed on the disk since the last time; `None` when nothing may have.
+    /// Reads the changes since the last call. Returns `None` if the disk's durable contents are unchanged.
     pub fn refresh(&mut self, disk: &impl DurableDisk) -> Option<Change> {
-        if self.version == Some(disk.durable_version()) {
+        if self.is_of(disk) {
             return None;
         }
         let (base, known) = (self.base, self.records.len());
-        let was_reached = self.unreached.is_none();
+        let was_attached = self.detached_snapshot.is_none();
         let before = self.read(disk);
         let is_rebased = base != self.base;
-        let left = self.unreached.filter(|_| was_reached);
+        let left = self.detached_snapshot.filter(|_| was_attached);
         let Some(before) = before else {
             return Some(Change {
                 added: self.records[known..].to_vec(),
@@ -134,20 +134,14 @@ impl Image {
                 ..Change::default()
             });
         };
-        let missing_in = |there: &[LogPoint], base: LogPoint, point: &&LogPoint| {
-            point.0 > base.0 && there.binary_search(point).is_err()
+        let missing = |points: &[LogPoint], log: &[LogPoint], (base_zxid, _): LogPoint| {
+            let is_missing =
+                |point: &LogPoint| point.0 > base_zxid && log.binary_search(point).is_err();
+            points.iter().copied().filter(is_missing).collect()
         };
-        let removed = before.iter();
-        let added = self.records.iter();
         Some(Change {
-            removed: removed
-                .filter(|point| missing_in(&self.records, self.base, point))
-                .copied()
-                .collect(),
-            added: added
-                .filter(|point| missing_in(&before, base, point))
-                .copied()
-                .collect(),
+            removed: missing(&before, &self.records, self.base),
+            added: missing(&self.records, &before, base),
             is_rebased,
             left,
         })
@@ -195,8 +189,8 @@ impl Image {
             before.get_or_insert(records);
             self.find_base(disk);
         }
-        self.follow(disk);
-        self.unreached = self.out_of_reach(disk);
+        self.read_new_records(disk);
+        self.detached_snapshot = self.find_detached_snapshot(disk);
         before
     }
 
@@ -267,7 +261,7 @@ impl Image {
         self.committed.max(self.base.0)
     }
 
-    /// The first record that states the durability of itself or of a later record.
+    /// The first record that wrongly claims that it, or a later record, was already durable when it was written.
     pub(crate) fn overclaims(&self) -> Option<u64> {
         self.overclaims
     }
@@ -315,7 +309,7 @@ impl Image {
         found.cloned()
     }
 
-    /// The records from the first of the log to the first gap, also where no snapshot leads to them.
+    /// The records from the start of the log to the first gap, even if no snapshot precedes them.
     pub(crate) fn first_records(&self, disk: &impl DurableDisk) -> Vec<LogPoint> {
         let manifest = self.manifest.as_ref();
         let first =
@@ -333,7 +327,7 @@ impl Image {
             }),
             ..self.clone()
         };
-        image.follow(disk);
+        image.read_new_records(disk);
         image.records
     }
 
@@ -355,7 +349,7 @@ impl Image {
         sound.map(|(zxid, ..)| *zxid).max().unwrap_or(0)
     }
 
-    /// Whether the disk holds the history up to `mark`; `chain_at` is the true history.
+    /// Whether the disk holds the history up to `point`. `chain_at` gives the hash of the true history at a zxid.
     pub fn holds(&self, point: LogPoint, chain_at: impl Fn(u64) -> Option<u64>) -> bool {
         if point.0 <= self.base.0 {
             return chain_at(self.base.0) == Some(self.base.1);
@@ -397,15 +391,15 @@ impl Image {
     }
 
     /// The oldest snapshot, if the log begins after it. A log without segments begins at the base.
-    fn out_of_reach(&self, disk: &impl DurableDisk) -> Option<u64> {
+    fn find_detached_snapshot(&self, disk: &impl DurableDisk) -> Option<u64> {
         let manifest = self.manifest.as_ref()?;
         let first = segments(disk, manifest, self.storage_id, 0).next();
         let first = first.map_or(self.base.0, |(_, header)| header.previous.0);
         oldest_snapshot(manifest, disk).filter(|oldest| first > *oldest)
     }
 
-    /// Follows the records from where the log ended before.
-    fn follow(&mut self, disk: &impl DurableDisk) {
+    /// Reads the records after `tail`, continuing into later segments.
+    fn read_new_records(&mut self, disk: &impl DurableDisk) {
         let (Some(mut tail), Some(manifest)) = (self.tail, &self.manifest) else {
             return;
         };
@@ -415,15 +409,12 @@ impl Image {
         loop {
             let rest = bytes.get(tail.offset..).unwrap_or_default();
             let seed = (self.storage_id.unwrap_or_default(), tail.generation);
-            if let Ok((point, claims, length)) = frame(rest, tail.last, seed, manifest) {
+            if let Ok((point, claims, length)) = parse_record(rest, tail.last, seed, manifest) {
                 let (durable_upto, committed) = claims;
-                let Tail {
-                    generation, offset, ..
-                } = tail;
                 self.positions.push(Position {
                     zxid: point.0,
-                    generation,
-                    offset,
+                    generation: tail.generation,
+                    offset: tail.offset,
                     length,
                 });
                 self.proven = self.proven.max(durable_upto);
@@ -444,8 +435,8 @@ impl Image {
             let mut later = segments(disk, manifest, self.storage_id, tail.generation + 1);
             let next = later.find(|(_, header)| header.previous == tail.last);
             let Some((generation, _)) = next else { break };
-            let mut left = (0..rest.len()).step_by(8).map(|at| &rest[at..]);
-            let stale_record = left.find_map(|left| sealed(left, seed).ok());
+            let mut offsets = (0..rest.len()).step_by(8);
+            let stale_record = offsets.find_map(|at| sealed(&rest[at..], seed).ok());
             self.stale_record = stale_record.map(|(zxid, ..)| zxid).or(self.stale_record);
             tail = Tail {
                 generation,

@@ -1,8 +1,8 @@
 //! A model of one server's quorum links, built only from the bytes that it has read and sent.
 //!
 //! The model knows what the server can know and runs on the server's clock, so its rules are exact under any fault.
-//! Messages leave at the end of a step, later than the decision to send them. A closed link therefore stays in the
-//! model until its step ends.
+//! A *step* is one batch of the server's inputs. Messages leave at its end, later than the decision to send them, so a
+//! closed link stays in the model until then. An *impostor* is a test client that poses as a server.
 
 mod flow_control;
 mod link;
@@ -43,7 +43,7 @@ pub(crate) struct Links {
     last_leader: Option<ServerId>,
     /// Servers in whose name a FOLLOWERINFO may have arrived.
     informed: Servers,
-    /// Voters that asked to follow during the current election. Like a vote, that outlives the link.
+    /// Voters that asked to follow during the current election, even if their links have closed since.
     waiting: Servers,
     /// Learners that this leader rejected because they promised a later epoch.
     locked_out: SortedSet<usize>,
@@ -62,6 +62,7 @@ pub(crate) struct Links {
     /// The commit point and the voter state after the previous step.
     committed: u64,
     standing: Option<Standing>,
+    /// Recent connection attempts, by peer and by whether they went to the quorum port.
     dials: SortedMap<(usize, bool), Dials>,
     step: StepEvents,
 }
@@ -71,7 +72,7 @@ pub(crate) struct Links {
 struct StepEvents {
     /// Whether the server handled its due timers and sent all its messages.
     is_complete: bool,
-    /// When the term began that this server ended in this step.
+    /// If the server stopped leading in this step: when it had begun to lead.
     ended_term: Option<Micros>,
     /// Whether the server reported a reason to close links that another rule verifies.
     has_reported_cause: bool,
@@ -114,7 +115,7 @@ impl Links {
         self
     }
 
-    fn position(&mut self, link: PeerLink, peer: usize) -> usize {
+    fn find_or_add_link(&mut self, link: PeerLink, peer: usize) -> usize {
         let found = self.links.iter().position(|known| known.conn == link.conn);
         found.unwrap_or_else(|| {
             self.links.push(Link::new(link, peer, self.now));
@@ -131,17 +132,14 @@ impl Links {
             return;
         };
         if link.port != Port::Quorum {
-            // A sign of life ends the back-off.
+            // Any message from the peer resets the back-off for its election port.
             self.dials.remove(&(peer, false));
             return;
         }
-        let index = self.position(link, peer);
+        let index = self.find_or_add_link(link, peer);
         let link = &mut self.links[index];
-        if self
-            .limits
-            .failover_timeout
-            .is_some_and(|timeout| self.now - link.message_at > timeout)
-        {
+        let timeout = self.limits.failover_timeout;
+        if timeout.is_some_and(|timeout| self.now - link.message_at > timeout) {
             link.resumed_at = self.now;
         }
         for message in link.read(bytes, self.now) {
@@ -167,7 +165,7 @@ impl Links {
         let Some(peer) = link.peer.filter(|_| link.port == Port::Quorum) else {
             return Ok(());
         };
-        let index = self.position(link, peer);
+        let index = self.find_or_add_link(link, peer);
         let link = &self.links[index];
         match message {
             PeerMessage::Proposal { .. } => self.check_backlog(link)?,
@@ -259,7 +257,7 @@ impl Links {
         self.step.is_complete = true;
     }
 
-    /// A server that is paused, or crashes in the middle of a step, cannot meet a deadline.
+    /// Checks the server after a step. Deadlines are skipped if a pause or a crash has interrupted the step.
     pub(crate) fn check_step(
         &mut self,
         zab: &Summary,

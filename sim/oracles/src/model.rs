@@ -37,14 +37,15 @@ pub mod code {
     pub(crate) const EPHEMERAL_ON_LOCAL_SESSION: i32 = -120;
     pub(crate) const AUTH_REQUIRED: i32 = -124;
     pub(crate) const QUOTA_EXCEEDED: i32 = -125;
+    pub(crate) const UNKNOWN_SESSION: i32 = -12;
     pub(crate) const THROTTLED: i32 = -127;
 }
 
 /// The built-in nodes, which are never deleted.
-const FIRST: [&str; 4] = ["/", "/zookeeper", CONFIG, "/zookeeper/quota"];
+const BUILT_IN: [&str; 4] = ["/", "/zookeeper", CONFIG, "/zookeeper/quota"];
 
 /// The session of a restore, which sets versions and counters to those of a backup.
-const RESTORER: i64 = 0;
+const RESTORE_SESSION: i64 = 0;
 
 /// The znode that lists the members.
 pub const CONFIG: &str = "/zookeeper/config";
@@ -86,7 +87,7 @@ impl Node {
         }
     }
 
-    fn written(&self, data: Option<Rc<[u8]>>, zxid: u64, time: i64) -> Node {
+    fn with_data(&self, data: Option<Rc<[u8]>>, zxid: u64, time: i64) -> Node {
         Node {
             data,
             version: next_version(self.version),
@@ -188,7 +189,7 @@ pub struct Model {
 pub struct Impossible(pub String);
 
 impl Model {
-    /// The state before any transaction. The counters of the root begin at `root_age`.
+    /// The state before any transaction. The root's version and child counter start at `root_age`, to test overflow.
     pub fn new(root_age: i32) -> Self {
         let mut model = Model {
             paths: Paths::default(),
@@ -198,9 +199,9 @@ impl Model {
             closed: SortedSet::new(),
             effects: Vec::new(),
         };
-        for path in FIRST {
-            let below = |child: &&&str| split(child).is_some_and(|(parent, _)| parent == path);
-            let children = FIRST.iter().filter(below).count();
+        for path in BUILT_IN {
+            let is_child = |child: &&&str| split(child).is_some_and(|(parent, _)| parent == path);
+            let children = BUILT_IN.iter().filter(is_child).count();
             let age = if path == "/" { root_age } else { 0 };
             let node = Node {
                 data: Some(Rc::from([])),
@@ -209,8 +210,9 @@ impl Model {
                 children: i32::try_from(children).expect("few"),
                 ..Node::default()
             };
-            let born: Result<(), Impossible> = model.paths.change(path, 0, &[], |_| Ok(Some(node)));
-            born.expect("nothing is there");
+            let created: Result<(), Impossible> =
+                model.paths.change(path, 0, &[], |_| Ok(Some(node)));
+            created.expect("nothing is there");
         }
         model
     }
@@ -219,13 +221,12 @@ impl Model {
         self.paths.last(path)
     }
 
-    /// The node at a path after everything through `zxid`.
+    /// The node at a path as of `zxid`.
     pub(crate) fn node_at(&self, path: &str, zxid: u64) -> Option<&Node> {
         self.paths.at(path, zxid)
     }
 
-    /// Every node whose path is longer than `prefix` and begins so, after everything through
-    /// `zxid`, in no order.
+    /// The nodes as of `zxid` whose paths start with `prefix` and are longer than it, in no particular order.
     pub fn within(&self, prefix: String, zxid: u64) -> impl Iterator<Item = (&str, &Node)> {
         self.paths.within(prefix, zxid)
     }
@@ -264,14 +265,14 @@ impl Model {
         Ok(std::mem::take(&mut self.effects))
     }
 
-    /// How many sessions are open after everything through `zxid`.
+    /// How many sessions are open as of `zxid`.
     pub(crate) fn sessions_at(&self, zxid: u64) -> usize {
         let later = self.session_counts.partition_point(|(at, _)| *at <= zxid);
         self.session_counts[later - 1].1
     }
 
-    /// Notes an effect on a node, while the node exists.
-    fn note(&mut self, path: &str, kind: EffectKind) -> Result<(), Impossible> {
+    /// Records an effect on a node. The node must still exist, because its ACL is recorded too.
+    fn record_effect(&mut self, path: &str, kind: EffectKind) -> Result<(), Impossible> {
         let parent = split(path).filter(|_| kind != EffectKind::Changed);
         let parent = parent.and_then(|(parent, _)| self.node(parent));
         self.effects.push(Effect {
@@ -306,10 +307,10 @@ impl Model {
                 data,
                 version,
             } => {
-                self.note(path, EffectKind::Changed)?;
+                self.record_effect(path, EffectKind::Changed)?;
                 self.paths.change(path, zxid, &[Touched::Itself], |node| {
-                    let node = existing(node, path)?.written(data.clone(), zxid, time);
-                    if node.version != *version && session != RESTORER {
+                    let node = existing(node, path)?.with_data(data.clone(), zxid, time);
+                    if node.version != *version && session != RESTORE_SESSION {
                         return Err(Impossible(format!("{path} jumps to version {version}")));
                     }
                     let version = *version;
@@ -328,9 +329,9 @@ impl Model {
                 self.delete(zxid, path)?;
             }
             Change::Members { data } => {
-                self.note(CONFIG, EffectKind::Changed)?;
+                self.record_effect(CONFIG, EffectKind::Changed)?;
                 let changed = |node: Option<&Node>| {
-                    let node = existing(node, CONFIG)?.written(Some(data.clone()), zxid, time);
+                    let node = existing(node, CONFIG)?.with_data(Some(data.clone()), zxid, time);
                     Ok(Some(Node {
                         version: -1,
                         ..node
@@ -366,36 +367,36 @@ impl Model {
         }
         let (parent, _) = split(path).ok_or_else(|| Impossible("creates /".to_owned()))?;
         self.paths
-            .change(parent, zxid, &[Touched::Below], |above| {
-                let mut above = existing(above, parent)?.with_child_added(zxid);
-                if above.owner != 0 {
+            .change(parent, zxid, &[Touched::Children], |parent_node| {
+                let mut parent_node = existing(parent_node, parent)?.with_child_added(zxid);
+                if parent_node.owner != 0 {
                     return Err(Impossible(format!(
                         "{path} is created below an ephemeral node"
                     )));
                 }
-                if session == RESTORER {
-                    // A restore may move the counter forwards, but never back; −1 states no counter.
-                    let before = above.creations.wrapping_sub(1);
-                    above.creations = match created.parent_cversion {
-                        -1 => above.creations,
+                if session == RESTORE_SESSION {
+                    // A restore may move the counter forwards, but never back. −1 means that it gives no value.
+                    let before = parent_node.creations.wrapping_sub(1);
+                    parent_node.creations = match created.parent_cversion {
+                        -1 => parent_node.creations,
                         stated if stated.wrapping_sub(before) > 0 => stated,
                         _ => before,
                     };
-                } else if above.creations != created.parent_cversion {
+                } else if parent_node.creations != created.parent_cversion {
                     let counter = created.parent_cversion;
                     return Err(Impossible(format!(
                         "{path} sets its parent's counter to {counter}"
                     )));
                 }
-                Ok(Some(above))
+                Ok(Some(parent_node))
             })?;
         self.paths.change(path, zxid, &[Touched::Itself], |node| {
             if node.is_some() {
                 return Err(Impossible(format!("{path} is created though it exists")));
             }
-            Ok(Some(fresh(zxid, time, created)))
+            Ok(Some(new_node(zxid, time, created)))
         })?;
-        self.note(path, EffectKind::Created)?;
+        self.record_effect(path, EffectKind::Created)?;
         if created.owner != 0 {
             let owned = self.owned.entry(created.owner).or_default();
             owned.insert(path.clone());
@@ -405,9 +406,9 @@ impl Model {
 
     fn delete(&mut self, zxid: u64, path: &str) -> Result<(), Impossible> {
         let (parent, _) = split(path).ok_or_else(|| Impossible("deletes /".to_owned()))?;
-        self.note(path, EffectKind::Deleted)?;
+        self.record_effect(path, EffectKind::Deleted)?;
         let mut owner = 0;
-        let both = [Touched::Itself, Touched::Below];
+        let both = [Touched::Itself, Touched::Children];
         self.paths.change(path, zxid, &both, |node| {
             let node = existing(node, path)?;
             if node.children != 0 {
@@ -421,14 +422,17 @@ impl Model {
         if let Some(owned) = self.owned.get_mut(&owner) {
             owned.remove(path);
         }
-        self.paths.change(parent, zxid, &[Touched::Below], |above| {
-            Ok(Some(existing(above, parent)?.with_child_removed(zxid)))
-        })
+        self.paths
+            .change(parent, zxid, &[Touched::Children], |parent_node| {
+                Ok(Some(
+                    existing(parent_node, parent)?.with_child_removed(zxid),
+                ))
+            })
     }
 
     fn close(&mut self, session: i64, zxid: u64, paths: &[SmolStr]) -> Result<(), Impossible> {
         if self.closed.contains(&session) && paths.is_empty() {
-            // A client that closes while its session expires: the second end changes nothing.
+            // A client may close its session while it expires. The second close changes nothing.
             return Ok(());
         }
         if self.sessions.remove(&session).is_none() {
@@ -453,7 +457,7 @@ fn existing<'n>(node: Option<&'n Node>, path: &str) -> Result<&'n Node, Impossib
     node.ok_or_else(|| Impossible(format!("{path} does not exist")))
 }
 
-fn fresh(zxid: u64, time: i64, created: &Created) -> Node {
+fn new_node(zxid: u64, time: i64, created: &Created) -> Node {
     Node {
         data: created.data.clone(),
         czxid: zxid,
@@ -461,17 +465,14 @@ fn fresh(zxid: u64, time: i64, created: &Created) -> Node {
         pzxid: zxid,
         ctime: time,
         mtime: time,
-        version: 0,
-        creations: 0,
-        aversion: 0,
         owner: created.owner,
         acl: created.acl.clone(),
         mortality: created.mortality,
-        children: 0,
+        ..Node::default()
     }
 }
 
-/// As an expected version −1 means "any", so no node has it.
+/// Skips −1, which means "any version" in a request.
 fn next_version(version: i32) -> i32 {
     match version {
         -2 => 0,

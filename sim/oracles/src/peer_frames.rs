@@ -17,7 +17,9 @@ pub enum PeerMessage {
         epoch: u32,
     },
     AckEpoch {
+        /// The last zxid of each epoch in the learner's history.
         segments: Vec<u64>,
+        /// Whether the leader may count this acknowledgement towards its quorum.
         counted: bool,
     },
     Trunc {
@@ -29,7 +31,7 @@ pub enum PeerMessage {
     SnapDone {
         last: u64,
     },
-    /// `bytes` is the record's share of a backlog.
+    /// `chain` is the hash of the log up to this record, and `bytes` is the memory that the record occupies.
     Proposal {
         zxid: u64,
         chain: u64,
@@ -97,26 +99,27 @@ pub struct Reader {
 impl Reader {
     /// Takes sent bytes; returns the frames that are complete now.
     pub fn push(&mut self, bytes: &[u8]) -> Result<Vec<PeerMessage>, Malformed> {
-        let mut held = std::mem::take(&mut self.bytes);
-        let mut left = if held.is_empty() {
+        let mut buffered = std::mem::take(&mut self.bytes);
+        let mut unparsed = if buffered.is_empty() {
             bytes
         } else {
-            held.extend_from_slice(bytes);
-            &held
+            buffered.extend_from_slice(bytes);
+            &buffered
         };
         let mut messages = Vec::new();
-        left = skip_authentication(left);
+        unparsed = skip_authentication(unparsed);
         loop {
-            let mut rest = Bytes(left);
+            // A frame is a 4-byte length, the payload and a 4-byte checksum.
+            let mut rest = Bytes(unparsed);
             let Ok(length) = rest.int() else { break };
             let length = usize::try_from(length).map_err(|_| Malformed)?;
             let Some(payload) = rest.0.get(..length).filter(|_| rest.0.len() >= length + 4) else {
                 break;
             };
             messages.push(read(payload)?);
-            left = &left[length + 8..];
+            unparsed = &unparsed[length + 8..];
         }
-        self.bytes = left.to_vec();
+        self.bytes = unparsed.to_vec();
         Ok(messages)
     }
 }
@@ -139,6 +142,7 @@ fn skip_authentication(mut bytes: &[u8]) -> &[u8] {
 fn read(payload: &[u8]) -> Result<PeerMessage, Malformed> {
     let mut bytes = Bytes(payload);
     match bytes.byte()? {
+        // A handshake, a member list, or a request for that list.
         1 | 4 | 5 => Ok(PeerMessage::Other),
         2 => message(&mut bytes),
         3 => notification(&mut bytes).map(PeerMessage::Notification),
@@ -149,7 +153,7 @@ fn read(payload: &[u8]) -> Result<PeerMessage, Malformed> {
 fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
     Ok(match bytes.number()? {
         0 => {
-            epoch(bytes)?;
+            let _accepted_epoch = epoch(bytes)?;
             PeerMessage::FollowerInfo {
                 standing: standing(bytes)?,
             }
@@ -158,9 +162,8 @@ fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
             epoch: epoch(bytes)?,
         },
         2 => {
-            let segments = outline(bytes)?;
-            bytes.number()?;
-            bytes.number()?;
+            let segments = epoch_ends(bytes)?;
+            let (_base, _committed) = (bytes.number()?, bytes.number()?);
             let counted = bytes.byte()? == 1;
             PeerMessage::AckEpoch { segments, counted }
         }
@@ -172,11 +175,12 @@ fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
         },
         6 => PeerMessage::SnapWant,
         8 => PeerMessage::SnapDone {
-            last: outline(bytes)?.last().copied().unwrap_or_default(),
+            last: epoch_ends(bytes)?.last().copied().unwrap_or_default(),
         },
         9 => {
             let zxid = bytes.number()?;
-            bytes.number()?;
+            let _committed = bytes.number()?;
+            // 0 is an epoch marker, 1 a transaction and 2 a configuration.
             let kind = bytes.number()?;
             let length = if kind == 0 { 0 } else { bytes.number()? };
             let body = bytes.take(usize::try_from(length).map_err(|_| Malformed)?)?;
@@ -252,7 +256,7 @@ fn standing(bytes: &mut Bytes<'_>) -> Result<VoterState, Malformed> {
 }
 
 /// The last zxid of each epoch of a history.
-fn outline(bytes: &mut Bytes<'_>) -> Result<Vec<u64>, Malformed> {
+fn epoch_ends(bytes: &mut Bytes<'_>) -> Result<Vec<u64>, Malformed> {
     let count = bytes.number()?;
     (0..count).map(|_| bytes.number()).collect()
 }

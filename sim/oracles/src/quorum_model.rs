@@ -1,5 +1,6 @@
 //! The oracles' own model of configurations and quorums. A configuration's version is the zxid of the record that
-//! introduced it, or 0 for the initial config files.
+//! introduced it, or 0 for the initial config files. A *step* is one batch of a server's inputs. To *refound* is to
+//! start a new ensemble from one survivor's data.
 
 use crate::collections::{SortedMap, SortedSet};
 use crate::image::{Image, LogPoint};
@@ -29,7 +30,7 @@ pub(crate) fn names(set: Servers) -> String {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct QuorumRule {
     pub(crate) voters: Servers,
-    /// Voters and the weights of their votes, by group; one group where a majority decides.
+    /// The voters and their weights, by group. A plain majority quorum has a single group.
     groups: Vec<Vec<(usize, u32)>>,
 }
 
@@ -93,7 +94,7 @@ pub(crate) struct Known {
 }
 
 impl Known {
-    /// Without a pending configuration that comes after `zxid`, and so has no say in its commit.
+    /// Drops a pending configuration that comes after `zxid`, since its quorum is not needed to commit `zxid`.
     pub(crate) fn up_to(self, zxid: u64) -> Known {
         Known {
             pending: self.pending.filter(|version| *version <= zxid),
@@ -114,18 +115,17 @@ impl fmt::Display for Known {
 /// Every configuration of a run, and which of them each server uses.
 #[derive(Clone, Debug)]
 pub(crate) struct QuorumModel {
-    /// By version.
-    named: SortedMap<u64, QuorumRule>,
+    rules_by_version: SortedMap<u64, QuorumRule>,
     /// The committed versions.
     in_force: SortedSet<u64>,
-    /// By server.
+    /// By server: the configurations that it uses now.
     known: Vec<Known>,
     /// By server: the configurations that it used earlier in its current step.
     known_before: Vec<Vec<Known>>,
     /// By version, without version 0.
     members: SortedMap<u64, Membership>,
     /// By server: the version in its config file, which applies until its log has a configuration record.
-    files: Vec<u64>,
+    file_versions: Vec<u64>,
     /// Servers that vote according to their own list. A removed server's config file keeps its own line, so that list can
     /// differ from the configuration of the same version.
     lists_itself: Servers,
@@ -138,12 +138,12 @@ pub(crate) struct QuorumModel {
 impl QuorumModel {
     pub(crate) fn new(servers: usize, listed: QuorumRule) -> QuorumModel {
         QuorumModel {
-            named: SortedMap::from([(0, listed)]),
+            rules_by_version: SortedMap::from([(0, listed)]),
             in_force: SortedSet::from([0]),
             known: vec![Known::default(); servers],
             known_before: vec![Vec::new(); servers],
             members: SortedMap::new(),
-            files: vec![0; servers],
+            file_versions: vec![0; servers],
             lists_itself: 0,
             is_refounded: false,
             refoundings: SortedSet::new(),
@@ -152,9 +152,10 @@ impl QuorumModel {
 
     /// Whether any configuration was logged.
     pub(crate) fn has_changed(&self) -> bool {
-        self.named.len() > 1
+        self.rules_by_version.len() > 1
     }
 
+    /// Records the configurations that a server uses now.
     pub(crate) fn learn(
         &mut self,
         server: usize,
@@ -175,9 +176,10 @@ impl QuorumModel {
         for members in [Some(current), pending].into_iter().flatten() {
             let version = members.version();
             if version > 0 && !self.members.contains_key(&version) {
-                self.named.insert(version, QuorumRule::of(members));
+                self.rules_by_version
+                    .insert(version, QuorumRule::of(members));
                 self.members.insert(version, members.clone());
-                // Such a record follows the marker, and is never pending.
+                // A refounding record has counter 1 in its epoch, and is never pending.
                 if self.is_refounded && version == known.current && version & 0xffff_ffff == 1 {
                     self.refoundings.insert(version);
                 }
@@ -185,7 +187,6 @@ impl QuorumModel {
         }
     }
 
-    /// A server's step has ended.
     pub(crate) fn end_step(&mut self, server: usize) {
         self.known_before[server].clear();
     }
@@ -194,17 +195,17 @@ impl QuorumModel {
     pub(crate) fn write_file(&mut self, server: usize) -> Option<&Membership> {
         let last = self.in_force.last().copied().unwrap_or_default();
         let members = self.members.get(&last)?;
-        self.files[server] = last;
+        self.file_versions[server] = last;
         Some(members)
     }
 
     pub(crate) fn set_file(&mut self, server: usize, version: u64) {
-        self.files[server] = version;
+        self.file_versions[server] = version;
     }
 
     /// The rule of the config file of a server.
     pub(crate) fn rule_of_file(&self, server: usize) -> &QuorumRule {
-        self.rule(self.files[server])
+        self.rule(self.file_versions[server])
     }
 
     pub(crate) fn known(&self, server: usize) -> Known {
@@ -212,7 +213,7 @@ impl QuorumModel {
     }
 
     pub(crate) fn rule(&self, version: u64) -> &QuorumRule {
-        &self.named[&version]
+        &self.rules_by_version[&version]
     }
 
     /// The rule of the first configuration files.
@@ -235,11 +236,12 @@ impl QuorumModel {
 
     /// Whether this record introduced a configuration, and does not merely repeat one.
     pub(crate) fn is_version(&self, zxid: u64) -> bool {
-        self.named.contains_key(&zxid)
+        self.rules_by_version.contains_key(&zxid)
     }
 
     pub(crate) fn votes_by_its_file(&self, server: usize) -> bool {
-        self.lists_itself & bit(server) != 0 && self.known[server].current == self.files[server]
+        self.lists_itself & bit(server) != 0
+            && self.known[server].current == self.file_versions[server]
     }
 
     pub(crate) fn has_changed_in_step(&self, server: usize) -> bool {
@@ -292,7 +294,10 @@ impl QuorumModel {
             Some(before) if !self.rule(last).is_quorum(known_by) => before,
             Some(_) | None => last,
         };
-        self.named.range(first..).map(|(_, rule)| rule).collect()
+        self.rules_by_version
+            .range(first..)
+            .map(|(_, rule)| rule)
+            .collect()
     }
 
     /// The versions in a log after `after`, up to and including `upto`.
@@ -301,7 +306,7 @@ impl QuorumModel {
             return Vec::new();
         }
         let versions = self
-            .named
+            .rules_by_version
             .range(after + 1..=upto)
             .map(|(version, _)| *version);
         versions.filter(|version| image.has(*version)).collect()
@@ -324,32 +329,32 @@ impl QuorumModel {
         let is_known = |version: &u64| *version <= image.base.0 && self.in_force.contains(version);
         let in_log = |version: &u64| *version > image.base.0 && image.has(*version);
         let versions = self
-            .named
+            .rules_by_version
             .range(1..)
             .map(|(version, _)| version)
             .filter(|version| is_known(version) || in_log(version));
-        let (mut current, mut pending) = (self.files[server], None);
+        let (mut current, mut pending) = (self.file_versions[server], None);
         for version in versions {
             if self.refoundings.contains(version) {
                 (current, pending) = (*version, None);
             } else if *version <= committed {
                 current = *version;
             } else if let Some(before) = pending.replace(*version) {
-                // New members are proposed when the last ones are committed.
+                // A configuration is proposed only after the previous one is committed.
                 current = before;
             }
         }
         Known { current, pending }
     }
 
-    /// The newest members that a snapshot at `base` or one of these records names, or else the configuration files.
+    /// The rule of the newest configuration in a snapshot at `base` or in `records`, or else the initial rule.
     pub(crate) fn newest_named(&self, base: u64, records: &[LogPoint]) -> &QuorumRule {
         let in_snapshot = |version: &u64| *version <= base && self.in_force.contains(version);
         let in_log = |version: &u64| {
             let found = records.binary_search_by_key(version, |(zxid, _)| *zxid);
             found.is_ok()
         };
-        let mut versions = self.named.keys().rev();
+        let mut versions = self.rules_by_version.keys().rev();
         let newest = versions.find(|version| in_snapshot(version) || in_log(version));
         self.rule(newest.copied().unwrap_or_default())
     }
@@ -372,6 +377,7 @@ pub fn is_quorum_of(servers: impl Iterator<Item = ServerId>, members: &Membershi
 pub fn is_quorum_alone(server: usize, members: &Membership) -> bool {
     QuorumRule::of(members).is_quorum(bit(server))
 }
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,4 +1,5 @@
-//! Replication: a server promises, acknowledges and reports only what is durable on its disk.
+//! Checks each message between servers: a server promises, acknowledges and reports only what is durable on its disk. A
+//! *promise* is the acceptance of an epoch in ACKEPOCH. It is *counted* if the leader may use it for its quorum.
 
 mod claims;
 mod leaders;
@@ -45,7 +46,7 @@ pub(crate) struct DiskState<'i> {
 }
 
 impl DiskState<'_> {
-    /// Records a check of `rule`, or an excuse if damage may hide the evidence.
+    /// Whether `rule` can be checked, which disk corruption prevents. Counts the rule as checked or as skipped.
     pub(crate) fn can_verify(&self, rule: Rule) -> bool {
         if self.is_corrupt {
             rule.excused(DAMAGED);
@@ -66,7 +67,7 @@ struct Link {
     is_of_master: bool,
     /// The last record that the learner has or was sent.
     sent: u64,
-    /// The last record of the plan, from NEWLEADER.
+    /// The last record of the synchronisation, from NEWLEADER.
     target: Option<u64>,
     /// The last record that the learner acknowledged.
     acked: Option<u64>,
@@ -78,7 +79,7 @@ struct Link {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Peers {
     links: SortedMap<ConnNumber, Link>,
-    /// By storage: the last epoch promised to a leader that may count the promise.
+    /// By storage id: the epoch of the last counted promise.
     counted: SortedMap<u64, u32>,
     /// By zxid: when the leader first had the record in its log, or sent the record.
     proposed: SortedMap<u64, Micros>,
@@ -86,7 +87,7 @@ pub(crate) struct Peers {
     pub(crate) config_records: SortedSet<u64>,
     leaders: Leaders,
     /// By leader: the last record sent to an observer.
-    observed: SortedMap<usize, u64>,
+    sent_to_observers: SortedMap<usize, u64>,
     pub(crate) failover: Failover,
     /// How many messages there were.
     pub(crate) messages: u64,
@@ -175,7 +176,7 @@ impl Peers {
                 check_order(before, zxid, epoch, sending)?;
                 disks.on_record_sent(sending.to, zxid);
                 if !disks.quorums.had_vote(sending.from, sending.to) {
-                    let last = self.observed.entry(sending.from).or_default();
+                    let last = self.sent_to_observers.entry(sending.from).or_default();
                     *last = zxid.max(*last);
                 }
                 self.proposed.entry(zxid).or_insert(sending.time);
@@ -265,13 +266,13 @@ impl Peers {
         }
     }
 
-    /// A leader has taken a step, after which everything up to `committed` is known to be committed.
+    /// Checks, after a leader's step, that it has sent observers no record beyond `committed`.
     pub(crate) fn check_observer_stream(
         &mut self,
         leader: usize,
         committed: u64,
     ) -> Result<(), Violation> {
-        let Some(sent) = self.observed.remove(&leader) else {
+        let Some(sent) = self.sent_to_observers.remove(&leader) else {
             return Ok(());
         };
         Rule::ObserverStream.checked();
@@ -286,8 +287,8 @@ impl Peers {
         Err(Rule::ObserverStream.violated_by(leader, &what).at(sent))
     }
 
-    /// A leader of an epoch has a log up to `last`. Learners may receive these records later, because a leader sends
-    /// only a limited number of bytes ahead of acknowledgements.
+    /// Records the time at which the leader's log reached `last`. Learners may receive these records later, because a
+    /// leader sends only a limited number of bytes ahead of acknowledgements.
     pub(crate) fn on_leader_step(&mut self, epoch: u32, last: u64, time: Micros) {
         let marker = u64::from(epoch) << 32;
         if last <= marker {
@@ -295,6 +296,7 @@ impl Peers {
         }
         let known = self.proposed.range(marker..=last).next_back();
         let first = known.map_or(marker, |(zxid, _)| *zxid) + 1;
+        // To test overflow, a simulated epoch may start at a high counter. The skipped zxids do not exist.
         let late_starts = zk_types::Zxid::LATE_FIRST_COUNTERS.map(|it| marker + u64::from(it));
         let first = late_starts
             .into_iter()

@@ -7,9 +7,9 @@ use crate::acl::{Acl, Caller};
 use crate::history;
 use crate::history::Writes;
 use crate::ledger::Ledger;
-use crate::model::{Answer, Model, Writer};
+use crate::model::{Answer, Model, Writer, code};
 use crate::txn::{Change, Created};
-use crate::wire::{Frame, FrameKind, Request, Tap, WireStat};
+use crate::wire::{Frame, FrameKind, Request, Tap, WireStat, opcode};
 use sim_core::internal::Rng;
 use sim_script::draws::Stream;
 use sim_script::settings::Locality;
@@ -36,49 +36,38 @@ pub(crate) struct Transaction {
 
 impl History {
     pub(crate) fn ledger(&self) -> Ledger {
-        let record = |(zxid, made): &(u64, Transaction)| Record {
+        let record = |(zxid, txn): &(u64, Transaction)| Record {
             zxid: Zxid(*zxid),
             committed_upto: Zxid(0),
-            body: RecordBody::Txn(payload(*zxid, made).into()),
+            body: RecordBody::Txn(payload(*zxid, txn).into()),
             chain: Chain(0),
         };
         Ledger::of(self.entries.iter().map(record).collect())
     }
 }
 
+/// The zxid, error code and body of a reply.
+type Reply = (u64, i32, Vec<u8>);
+
 struct Pending {
     xid: i32,
     request: Request,
-    /// Stamp, error and body, once it took effect.
-    outcome: Option<(u64, i32, Vec<u8>)>,
+    /// Set once the request has been executed.
+    outcome: Option<Reply>,
 }
 
 /// Generates a history of `operations` requests from concurrent clients.
 pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
-    let mut generator = Generator {
-        rng: Rng::new(seed, Stream::Workload, 0),
-        model: Model::new(0),
-        zxid: 0x1_0000_0000,
-        order: 0,
-        entries: Vec::new(),
-    };
-    let mut taps = Vec::new();
-    let mut waiting: Vec<VecDeque<Pending>> = Vec::new();
-    for client in 0..clients {
-        let session = SESSION + i64::try_from(client).expect("few clients");
-        generator.commit(session, 0, Change::CreateSession { timeout_ms: 9_000 });
-        let mut tap = Tap::new(client, 0);
-        tap.session = Some(session);
-        taps.push(tap);
-        waiting.push(VecDeque::new());
-    }
-    let mut asked = 0;
-    while asked < operations {
+    let (mut generator, mut taps) = Generator::with_sessions(seed, clients);
+    let mut waiting: Vec<VecDeque<Pending>> = taps.iter().map(|_| VecDeque::new()).collect();
+    let mut sent = 0;
+    while sent < operations {
         let client = generator.rng.index(clients);
+        // The client sends a request, has one executed, or receives a reply.
         match generator.rng.below(3) {
             0 if waiting[client].len() < 8 => {
-                asked += 1;
-                let xid = i32::try_from(asked).expect("few operations");
+                sent += 1;
+                let xid = i32::try_from(sent).expect("few operations");
                 let request = generator.request(xid);
                 let what = FrameKind::Request {
                     xid,
@@ -96,7 +85,7 @@ pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
                 let next = waiting[client].iter_mut().find(|p| p.outcome.is_none());
                 if let Some(pending) = next {
                     pending.outcome =
-                        Some(generator.happen(session, pending.xid, &pending.request));
+                        Some(generator.execute(session, pending.xid, &pending.request));
                 }
             }
             _ => {
@@ -130,6 +119,26 @@ struct Generator {
 }
 
 impl Generator {
+    /// Opens a session for each client. A [`Tap`] holds the frames of one client's connection.
+    fn with_sessions(seed: u64, clients: usize) -> (Generator, Vec<Tap>) {
+        let mut generator = Generator {
+            rng: Rng::new(seed, Stream::Workload, 0),
+            model: Model::new(0),
+            zxid: 0x1_0000_0000,
+            order: 0,
+            entries: Vec::new(),
+        };
+        let mut taps = Vec::new();
+        for client in 0..clients {
+            let session = SESSION + i64::try_from(client).expect("few clients");
+            generator.commit(session, 0, Change::CreateSession { timeout_ms: 9_000 });
+            let mut tap = Tap::new(client, 0);
+            tap.session = Some(session);
+            taps.push(tap);
+        }
+        (generator, taps)
+    }
+
     fn frame(&mut self, what: FrameKind) -> Frame {
         self.order += 1;
         Frame {
@@ -140,12 +149,9 @@ impl Generator {
     }
 
     fn path(&mut self) -> SmolStr {
-        // Half of all keys are hot, the other half are many.
-        let top = if self.rng.percent(50) {
-            self.rng.below(4)
-        } else {
-            self.rng.below(1_000)
-        };
+        // Half of the requests go to four hot keys.
+        let keys = if self.rng.percent(50) { 4 } else { 1_000 };
+        let top = self.rng.below(keys);
         match self.rng.below(10) {
             0..6 => format_smolstr!("/k{top}"),
             _ => format_smolstr!("/k{top}/c{}", self.rng.below(4)),
@@ -215,16 +221,15 @@ impl Generator {
         self.model
             .apply(session, self.zxid, 0, &change)
             .expect("it follows from the state before it");
-        let made = Transaction {
+        let txn = Transaction {
             session,
             cxid,
             change,
         };
-        self.entries.push((self.zxid, made));
+        self.entries.push((self.zxid, txn));
     }
 
-    /// A request takes effect now.
-    fn happen(&mut self, session: i64, xid: i32, request: &Request) -> (u64, i32, Vec<u8>) {
+    fn execute(&mut self, session: i64, xid: i32, request: &Request) -> Reply {
         if !request.is_write() {
             let (error, body) = read(&self.model, request, self.zxid);
             return (self.zxid, error, body);
@@ -256,7 +261,7 @@ fn read(model: &Model, request: &Request, zxid: u64) -> (i32, Vec<u8>) {
         return (0, body);
     };
     let Some(node) = model.node_at(path, zxid) else {
-        return (-101, Vec::new());
+        return (code::NO_NODE, Vec::new());
     };
     if let Request::GetData { .. } = request {
         put_buffer(&mut body, node.data.as_deref());
@@ -275,8 +280,8 @@ fn read(model: &Model, request: &Request, zxid: u64) -> (i32, Vec<u8>) {
 /// The children that the generator may have made.
 fn children(model: &Model, path: &str) -> Vec<String> {
     let names = (0..4).map(|child| format!("c{child}"));
-    let there = |name: &String| model.node(&format!("{path}/{name}")).is_some();
-    names.filter(there).collect()
+    let exists = |name: &String| model.node(&format!("{path}/{name}")).is_some();
+    names.filter(exists).collect()
 }
 
 fn put_acl(out: &mut Vec<u8>, acl: &Acl) {
@@ -336,7 +341,7 @@ fn put_answer(out: &mut Vec<u8>, answer: &Answer, request: &Request) {
             };
             for (result, part) in results.iter().zip(parts) {
                 let (kind, error) = match result {
-                    Ok(_) => (kind_of(part), 0),
+                    Ok(_) => (opcode_of(part), 0),
                     Err(code) => (-1, *code),
                 };
                 put_int(out, kind);
@@ -354,36 +359,40 @@ fn put_answer(out: &mut Vec<u8>, answer: &Answer, request: &Request) {
     }
 }
 
-fn kind_of(part: &Request) -> i32 {
+fn opcode_of(part: &Request) -> i32 {
     if let Request::Create { with_stat, .. } = part {
-        return if *with_stat { 15 } else { 1 };
+        return if *with_stat {
+            opcode::CREATE2
+        } else {
+            opcode::CREATE
+        };
     }
     if let Request::Delete { .. } = part {
-        2
+        opcode::DELETE
     } else {
-        5
+        opcode::SET_DATA
     }
 }
 
-fn payload(zxid: u64, made: &Transaction) -> Vec<u8> {
+fn payload(zxid: u64, txn: &Transaction) -> Vec<u8> {
     let mut out = vec![0; 16];
     out[7] = 1;
-    put_long(&mut out, made.session);
-    put_int(&mut out, made.cxid);
+    put_long(&mut out, txn.session);
+    put_int(&mut out, txn.cxid);
     put_long(&mut out, zxid.cast_signed());
     put_long(&mut out, 0);
-    put_change(&mut out, &made.change);
+    put_change(&mut out, &txn.change);
     out
 }
 
 fn put_change(out: &mut Vec<u8>, change: &Change) {
     match change {
         Change::CreateSession { timeout_ms } => {
-            put_int(out, -10);
+            put_int(out, opcode::CREATE_SESSION);
             put_int(out, *timeout_ms);
         }
         Change::CloseSession { paths } => {
-            put_int(out, -11);
+            put_int(out, opcode::CLOSE_SESSION);
             put_int(out, i32::try_from(paths.len()).expect("few"));
             for path in paths {
                 put_buffer(out, Some(path.as_bytes()));
@@ -397,7 +406,7 @@ fn put_change(out: &mut Vec<u8>, change: &Change) {
             acl,
             mortality: _,
         }) => {
-            put_int(out, 1);
+            put_int(out, opcode::CREATE);
             put_buffer(out, Some(path.as_bytes()));
             put_buffer(out, data.as_deref());
             put_acl(out, acl);
@@ -405,7 +414,7 @@ fn put_change(out: &mut Vec<u8>, change: &Change) {
             put_int(out, *parent_cversion);
         }
         Change::Delete { path } => {
-            put_int(out, 2);
+            put_int(out, opcode::DELETE);
             put_buffer(out, Some(path.as_bytes()));
         }
         Change::SetData {
@@ -413,29 +422,29 @@ fn put_change(out: &mut Vec<u8>, change: &Change) {
             data,
             version,
         } => {
-            put_int(out, 5);
+            put_int(out, opcode::SET_DATA);
             put_buffer(out, Some(path.as_bytes()));
             put_buffer(out, data.as_deref());
             put_int(out, *version);
         }
         Change::Reap { path } => {
-            put_int(out, 20);
+            put_int(out, opcode::DELETE_CONTAINER);
             put_buffer(out, Some(path.as_bytes()));
         }
         Change::SetAcl { path, acl, version } => {
-            put_int(out, 7);
+            put_int(out, opcode::SET_ACL);
             put_buffer(out, Some(path.as_bytes()));
             put_acl(out, acl);
             put_int(out, *version);
         }
         Change::Members { .. } => unreachable!("it stands in records of its own"),
         Change::Check => {
-            put_int(out, 13);
+            put_int(out, opcode::CHECK);
             put_buffer(out, Some(b"/"));
             put_int(out, 0);
         }
         Change::Multi(parts) => {
-            put_int(out, 14);
+            put_int(out, opcode::MULTI);
             put_int(out, i32::try_from(parts.len()).expect("few"));
             for part in parts {
                 let mut whole = Vec::new();

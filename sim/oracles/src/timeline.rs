@@ -7,6 +7,7 @@ use crate::acl::{Acl, Caller, perms};
 use crate::history::Writes;
 use crate::ledger::{Committed, Ledger};
 use crate::memory::DataLimits;
+use crate::model::code::{SESSION_EXPIRED, SESSION_MOVED, THROTTLED, UNKNOWN_SESSION};
 use crate::model::{Answer, Effect, Impossible, Model, Node, QUOTAS, Writer, split};
 use crate::rule::Rule;
 use crate::txn::{Change, Entry};
@@ -33,20 +34,21 @@ pub struct Moment {
 #[derive(Clone, Debug)]
 pub struct Timeline {
     pub moments: Vec<Moment>,
-    /// The start of each range of consecutive zxids, and its index.
+    /// The first zxid of each run of consecutive zxids, and its index in `moments`.
     epochs: Vec<(u64, usize)>,
+    /// The model after the last replayed record.
     pub last: Model,
     /// The initial value of the root's counters.
     pub root_age: i32,
     pub locality: Locality,
     pub data_limits: Option<DataLimits>,
-    /// As in Apache, a leader takes quotas from its applied state. After a quota changes, enforcement is exact again when
-    /// the leader has applied the change, and the writes that it prepared meanwhile.
+    /// The zxids at which an outdated quota may be enforced. As in Apache, a leader reads quotas from its applied
+    /// state, so a range lasts until it has applied both the change and the writes that it prepared in the meantime.
     quota_changes: Vec<RangeInclusive<u64>>,
 }
 
-/// Errors that do not depend on the tree: expired, moved, throttled and unknown session.
-const REFUSALS: [i32; 4] = [-112, -118, -127, -12];
+/// Errors that do not depend on the tree.
+pub(crate) const REFUSALS: [i32; 4] = [SESSION_EXPIRED, SESSION_MOVED, THROTTLED, UNKNOWN_SESSION];
 
 pub(crate) const QUOTA_CHANGING: &str =
     "because a quota had just changed; all but the quota was checked";
@@ -89,9 +91,7 @@ impl<'l> Replay<'l> {
 
     /// Replays the remaining records.
     pub(crate) fn end(mut self) -> Result<Timeline, Violation> {
-        for next in self.rest {
-            self.timeline.add(&next.record, self.ledger, self.writes)?;
-        }
+        self.reach(u64::MAX)?;
         Ok(self.timeline)
     }
 }
@@ -110,7 +110,7 @@ impl Timeline {
                     let seen = format!("{} is unreadable", zxid_name(zxid));
                     Rule::Integrity.violated(seen).at(zxid)
                 })?;
-                self.take(zxid, entry, writes)?
+                self.apply_transaction(zxid, entry, writes)?
             }
             RecordBody::Marker => Moment {
                 zxid,
@@ -137,7 +137,7 @@ impl Timeline {
             self.quota_changes.push(zxid..=until);
         }
         if zxid == ledger.cutover {
-            // The new ensemble starts without the cutover znode, and fires no watch for it.
+            // A migration from Apache ends here. The new ensemble drops the cutover znode without firing a watch.
             let path = "/zookeeper/vivarium-migration".into();
             let deleted = self.last.apply(0, zxid, 0, &Change::Delete { path });
             deleted.expect("the cutover wrote the znode");
@@ -217,15 +217,20 @@ impl Timeline {
         &self.moments[from..to.max(from)]
     }
 
-    fn take(&mut self, zxid: u64, entry: Entry, writes: &Writes<'_>) -> Result<Moment, Violation> {
+    fn apply_transaction(
+        &mut self,
+        zxid: u64,
+        entry: Entry,
+        writes: &Writes<'_>,
+    ) -> Result<Moment, Violation> {
         let violation = |rule: Rule, seen| rule.violated(seen).at(zxid);
         Rule::ValidTransaction.checked();
         if entry.zxid != zxid {
             let seen = format!("{} says it is {}", zxid_name(zxid), zxid_name(entry.zxid));
             return Err(violation(Rule::ValidTransaction, seen));
         }
-        let answer = self.check(&entry, writes)?;
-        // The eviction of a local session ends a session that the log never opened. `Lifetimes` demands the eviction.
+        let answer = self.check_against_request(&entry, writes)?;
+        // Evicting a local session closes a session that the log never opened. `Lifetimes` checks such evictions.
         let evicts_local = self.locality != Locality::Global
             && matches!(&entry.change, Change::CloseSession { paths } if paths.is_empty())
             && !self.last.sessions.contains_key(&entry.session);
@@ -254,7 +259,11 @@ impl Timeline {
     }
 
     /// Compares a transaction with the request behind it, and returns the correct answer to the request.
-    fn check(&self, entry: &Entry, writes: &Writes<'_>) -> Result<Option<Answer>, Violation> {
+    fn check_against_request(
+        &self,
+        entry: &Entry,
+        writes: &Writes<'_>,
+    ) -> Result<Option<Answer>, Violation> {
         match &entry.change {
             _ if entry.is_restore() => return Ok(None),
             Change::CreateSession { .. } | Change::Reap { .. } | Change::Members { .. } => {
@@ -285,7 +294,7 @@ impl Timeline {
             );
             return Err(Rule::RequestedTransaction.violated(seen).at(zxid));
         }
-        if let Some(code) = failure(&entry.change).filter(|code| REFUSALS.contains(code)) {
+        if let Some(code) = error_code(&entry.change).filter(|code| REFUSALS.contains(code)) {
             return Ok(Some(Answer::Error(code)));
         }
         let mut expected = None;
@@ -321,6 +330,7 @@ impl Timeline {
         if self.last.sessions.contains_key(&entry.session) {
             return Ok(());
         }
+        // The top byte of a session id is the id of the server that opened it.
         let opened_by = entry.session.cast_unsigned() >> 56;
         let is_local = self.locality != Locality::Global
             && opened_by == entry.origin
@@ -343,12 +353,12 @@ impl Timeline {
 }
 
 /// The code a transaction failed with.
-fn failure(change: &Change) -> Option<i32> {
+fn error_code(change: &Change) -> Option<i32> {
     match change {
         Change::Error(code) => Some(*code),
         Change::Multi(parts) => parts
             .iter()
-            .filter_map(failure)
+            .filter_map(error_code)
             .find(|code| *code != 0 && *code != crate::model::code::LATER_OPERATION),
         Change::CreateSession { .. }
         | Change::CloseSession { .. }
@@ -364,7 +374,7 @@ fn failure(change: &Change) -> Option<i32> {
 
 /// Whether two transactions are equal. A failed multi may be logged by its parts or as one error.
 fn is_same(one: &Change, other: &Change) -> bool {
-    match (failure(one), failure(other)) {
+    match (error_code(one), error_code(other)) {
         (None, None) => one == other,
         (one, other) => one == other,
     }

@@ -1,4 +1,4 @@
-//! The oracles' own decoder of the client protocol.
+//! The oracles' own decoder of the client protocol. A [`Tap`] records one connection's traffic, like a packet capture.
 
 pub mod opcode;
 mod requests;
@@ -56,7 +56,7 @@ pub enum FrameKind {
 }
 
 impl FrameKind {
-    /// A request, with its number.
+    /// The xid and the request, if the frame is a request.
     pub fn request(&self) -> Option<(i32, &Request)> {
         if let FrameKind::Request { xid, request } = self {
             Some((*xid, request))
@@ -69,7 +69,7 @@ impl FrameKind {
 /// The frames of one connection.
 #[derive(Clone, Debug, Default)]
 pub struct Tap {
-    /// The connection's number on the network; `None` for hand-written clients.
+    /// The connection's number on the network; `None` for hand-written clients, which do not use the client library.
     pub conn: Option<ConnNumber>,
     pub client: usize,
     pub server: usize,
@@ -83,7 +83,7 @@ pub struct Tap {
     /// The zxids of replies that the client has not yet returned to its caller.
     pub unclaimed: VecDeque<i64>,
     pub logins: Logins,
-    /// The frames of the requests without a reply.
+    /// The indices in `frames` of the requests that await a reply.
     in_flight: VecDeque<usize>,
     up: Stream,
     down: Stream,
@@ -103,6 +103,7 @@ pub struct Exchange<'t> {
     pub body: &'t [u8],
 }
 
+/// Splits one direction of a connection into frames.
 #[derive(Clone, Debug, Default)]
 struct Stream {
     bytes: Vec<u8>,
@@ -162,7 +163,7 @@ impl Tap {
         })
     }
 
-    /// Bytes that the client sent.
+    /// Records bytes that the client sent.
     pub fn up(&mut self, (order, time): (u64, Micros), bytes: &[u8]) -> Result<(), Malformed> {
         let mut stream = std::mem::take(&mut self.up);
         let read = stream.each_frame(bytes, |index, frame| {
@@ -182,7 +183,7 @@ impl Tap {
         read
     }
 
-    /// Bytes that the client received.
+    /// Records bytes that the client received.
     pub fn down(&mut self, (order, time): (u64, Micros), bytes: &[u8]) -> Result<(), Malformed> {
         let mut stream = std::mem::take(&mut self.down);
         let read = stream.each_frame(bytes, |index, frame| {
@@ -201,11 +202,9 @@ impl Tap {
                 FrameKind::Reply {
                     zxid, error, body, ..
                 } => {
-                    // A trace's tap does not keep its frames.
-                    let sent = self
-                        .in_flight
-                        .pop_front()
-                        .and_then(|at| self.frames.get(at));
+                    // The request may be missing, because a tap that only feeds a trace discards its frames.
+                    let sent = self.in_flight.pop_front();
+                    let sent = sent.and_then(|at| self.frames.get(at));
                     if let Some((_, request)) = sent.and_then(|frame| frame.what.request()) {
                         if request.is_from_application() {
                             self.unclaimed.push_back(*zxid);
@@ -230,15 +229,15 @@ impl Stream {
     /// Calls `each` with the index and the bytes of every frame that is now complete.
     fn each_frame(
         &mut self,
-        fresh: &[u8],
+        input: &[u8],
         mut each: impl FnMut(u64, &[u8]) -> Result<(), Malformed>,
     ) -> Result<(), Malformed> {
-        let mut held = std::mem::take(&mut self.bytes);
-        let mut rest = if held.is_empty() {
-            fresh
+        let mut buffered = std::mem::take(&mut self.bytes);
+        let mut rest = if buffered.is_empty() {
+            input
         } else {
-            held.extend_from_slice(fresh);
-            &held
+            buffered.extend_from_slice(input);
+            &buffered
         };
         while let Ok(length) = Bytes(rest).int() {
             let length = usize::try_from(length).map_err(|_| Malformed)?;
@@ -256,7 +255,7 @@ impl Stream {
 
 pub(crate) fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
     let mut bytes = Bytes(frame);
-    bytes.int()?;
+    let _protocol_version = bytes.int()?;
     Ok(FrameKind::Connect {
         last_seen: bytes.long()?.cast_unsigned(),
         timeout_ms: bytes.int()?,
@@ -267,7 +266,7 @@ pub(crate) fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
 
 pub(crate) fn connected(frame: &[u8]) -> Result<FrameKind, Malformed> {
     let mut bytes = Bytes(frame);
-    bytes.int()?;
+    let _protocol_version = bytes.int()?;
     let timeout_ms = bytes.int()?;
     let session = bytes.long()?;
     Ok(FrameKind::Connected {
@@ -295,7 +294,7 @@ fn reply_frame(frame: &[u8]) -> Result<FrameKind, Malformed> {
     let error = bytes.int()?;
     if xid == -1 {
         let kind = bytes.int()?;
-        bytes.int()?;
+        let _keeper_state = bytes.int()?;
         return Ok(FrameKind::Event {
             kind,
             path: bytes.text()?,
@@ -345,7 +344,6 @@ impl WireStat {
     }
 }
 
-/// Reads a node's metadata.
 pub fn stat(bytes: &mut Bytes<'_>) -> Result<WireStat, Malformed> {
     Ok(WireStat {
         czxid: bytes.long()?.cast_unsigned(),

@@ -1,7 +1,7 @@
 //! Moves servers to other addresses, and checks the addresses that they use.
 //!
-//! A copy of an ensemble is modelled from the copy's side. All servers restart at other addresses, and a dial to an old
-//! address counts as a disturbance of the original.
+//! A server that restarts at a new address looks like a *copy* of its machine, which must not disturb the original.
+//! Only the copy is simulated, and a dial to an old address counts as a disturbance. A *lost name* no longer resolves.
 
 use super::Ensemble;
 use crate::environment::Environment;
@@ -50,15 +50,13 @@ impl Ensemble {
         self.deployment.lost_name = Some(server);
     }
 
-    /// A lost name stays lost after the faults, except in the two cases in which the protocol has to reach its server.
+    /// Makes a lost name resolve again, but only in the two cases in which the ensemble cannot recover without it.
     pub(crate) fn restore_name_if_needed(&mut self, env: &Environment) {
         let Some(lost) = self.deployment.lost_name else {
             return;
         };
-        let summaries = self
-            .hosts
-            .iter()
-            .map(|host| Some(host.replica()?.summary()));
+        let hosts = self.hosts.iter();
+        let summaries = hosts.map(|host| Some(host.replica()?.summary()));
         let Some(summaries) = summaries.collect::<Option<Vec<_>>>() else {
             return;
         };
@@ -94,7 +92,7 @@ impl Ensemble {
         env.net.location(server)
     }
 
-    /// Checks a server after each of its steps.
+    /// Checks that a copy does not serve, and that a serving server listens on its configured ports.
     pub(super) fn check_addresses(
         &mut self,
         server: usize,
@@ -109,9 +107,8 @@ impl Ensemble {
             Some(Role::Leading { .. } | Role::Following { .. })
         );
         let violation = |rule: Rule, seen: &str| {
-            Err(rule
-                .violated(format!("{} {seen}", server_name(server)))
-                .server(server))
+            let seen = format!("{} {seen}", server_name(server));
+            Err(rule.violated(seen).server(server))
         };
         if self.deployment.moved == Some(server) && self.deployment.is_copy {
             let members = self.members();
@@ -129,10 +126,8 @@ impl Ensemble {
                 self.deployment.is_copy = false;
                 Rule::CopyRejected.excused(reason);
             } else if serves {
-                return violation(
-                    Rule::CopyRejected,
-                    "serves, and the others still have its old address",
-                );
+                let seen = "serves, and the others still have its old address";
+                return violation(Rule::CopyRejected, seen);
             } else {
                 Rule::CopyRejected.checked();
             }
@@ -141,18 +136,15 @@ impl Ensemble {
             return Ok(());
         };
         let is_open = |address: &MemberAddress| {
-            env.net.listens(server, address.quorum_port, Port::Quorum)
-                && env
-                    .net
-                    .listens(server, address.election_port, Port::Election)
+            let listens = |number, port| env.net.listens(server, number, port);
+            listens(address.quorum_port, Port::Quorum)
+                && listens(address.election_port, Port::Election)
         };
         if let Some(own) = replica.known_members().0.get(replica.config().me) {
             Rule::ListeningPorts.checked();
             if !own.addresses.iter().all(is_open) {
-                return violation(
-                    Rule::ListeningPorts,
-                    "does not listen on the ports in its line",
-                );
+                let seen = "does not listen on the ports in its line";
+                return violation(Rule::ListeningPorts, seen);
             }
         }
         Ok(())
@@ -166,22 +158,16 @@ impl Ensemble {
         else {
             return Ok(());
         };
-        let addresses = leader
-            .known_members()
-            .0
-            .iter()
-            .flat_map(|(_, member)| &member.addresses);
+        let (members, _) = leader.known_members();
+        let addresses = members.iter().flat_map(|(_, member)| &member.addresses);
         for listed in addresses.filter_map(|address| Location::of(&address.host)) {
             let site = net.location(listed.server).site;
             if site > 0 {
                 Rule::LoggedAddresses.checked();
             }
             if listed.site != site {
-                let seen = format!(
-                    "the leader still lists {} at {}",
-                    server_name(listed.server),
-                    listed.ip()
-                );
+                let name = server_name(listed.server);
+                let seen = format!("the leader still lists {name} at {}", listed.ip());
                 return Err(Rule::LoggedAddresses.violated(seen));
             }
         }

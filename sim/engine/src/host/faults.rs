@@ -11,12 +11,12 @@ impl Host {
         self.crash_at_output = Some((outputs, crash));
     }
 
-    /// Crashes after `times` operations on files whose names begin with `kind`.
-    pub(crate) fn crash_at_file(&mut self, kind: &str, times: u64, crash: Crash) {
-        self.crash_at_file = Some((kind.to_owned(), times, crash));
+    /// Crashes after `times` operations on files whose names begin with `prefix`.
+    pub(crate) fn crash_at_file(&mut self, prefix: &str, times: u64, crash: Crash) {
+        self.crash_at_file = Some((prefix.to_owned(), times, crash));
     }
 
-    /// Plans a crash `outputs` outputs after a restart. Each restart uses up one such plan.
+    /// Plans a crash once the restarted server has produced this many outputs. Each restart uses up one such plan.
     pub(crate) fn crash_after_start(&mut self, outputs: u64, crash: Crash) {
         self.crashes_after_start.push_back((outputs, crash));
     }
@@ -35,10 +35,8 @@ impl Host {
 
     /// The crash that follows a failed or unusable disk.
     pub(super) fn disk_crash(&mut self, kind: CrashKind, settings: &Settings) -> Crash {
-        let planned = self
-            .crash_on_disk_error
-            .take()
-            .filter(|_| kind == CrashKind::Disk);
+        let planned = self.crash_on_disk_error.take();
+        let planned = planned.filter(|_| kind == CrashKind::Disk);
         planned.unwrap_or(Crash {
             kind,
             key: 0,
@@ -51,7 +49,7 @@ impl Host {
         self.disk_slowdown = times;
     }
 
-    /// These lanes complete no operation before `until`.
+    /// Stalls these lanes (queues of disk operations) until the given time.
     pub(crate) fn stall_disk(&mut self, lanes: Range<usize>, until: Micros) {
         self.disk_stalled_until[lanes].fill(until);
     }

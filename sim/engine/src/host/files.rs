@@ -1,10 +1,10 @@
 //! A server's files outside its simulated disk, and the addresses that it dials and listens on.
 //!
 //! Real servers replace these files atomically, so a crash leaves a file stale, never half written.
+//! A server's *site* counts its moves and determines its addresses. Its *address history* file lets it detect a move.
 
 use super::{Context, Host, Step, Waiting};
 use crate::net::Location;
-
 use replica::io::Input;
 use replica::{DialAddress, FileTicket, FileUpdate, ListenAddress, PeerRole, PortRole, Settings};
 use sim_core::internal::{ConnNumber, Port, Target};
@@ -18,7 +18,7 @@ use zk_types::{Membership, ServerId};
 /// `observerMasterPort` in [`Layout::Firewall`].
 const OBSERVER_PORT: u16 = 2889;
 
-/// What the operator and the server have written.
+/// The state of the files that the operator and the server write.
 #[derive(Clone)]
 pub(super) struct Files {
     deployment: Deployment,
@@ -54,9 +54,9 @@ impl Files {
         self.address_history.clear();
     }
 
-    /// A list as the operator writes it into the config file of server `me`. Its ports stay.
+    /// Rewrites the hosts in `list` as the operator would for the config file of server `me`. Ports are unchanged.
     pub(super) fn as_configured_at(&self, me: usize, list: &Membership) -> Membership {
-        let mut spelled = list.clone();
+        let mut configured = list.clone();
         for (id, member) in list.iter() {
             let server = index_of(id);
             let at = |network| Location {
@@ -84,9 +84,9 @@ impl Files {
                     ..ports.clone()
                 })
                 .collect();
-            spelled = spelled.with_member(id, member);
+            configured = configured.with_member(id, member);
         }
-        spelled
+        configured
     }
 }
 
@@ -124,7 +124,7 @@ impl Host {
         !self.files.address_history.is_empty()
     }
 
-    /// Why the server's files cannot show that its last move left its peers behind.
+    /// The reason, if any, why the server cannot tell from its files that it has moved and its peers have not.
     pub(crate) fn why_move_is_undetectable(&self) -> Option<&'static str> {
         let (before, now) = (&self.files.sites_before_move, &self.files.sites);
         let mut listed = self.members.iter().map(|(id, _)| index_of(id));
@@ -226,11 +226,8 @@ impl Host {
         }
         let (to, host) = (index_of(to), &address.host);
         let violation = |rule: Rule| {
-            let seen = format!(
-                "{} dials {host} for {}",
-                server_name(self.index),
-                server_name(to)
-            );
+            let (from, to) = (server_name(self.index), server_name(to));
+            let seen = format!("{from} dials {host} for {to}");
             Err(rule.violated(seen).server(self.index))
         };
         Rule::DialledAddress.checked();
@@ -238,10 +235,8 @@ impl Host {
             Rule::ReplacedAddress.checked();
         }
         let now_at = cx.net.location(to);
-        let is_observer = self
-            .members
-            .get(self.config.me)
-            .is_some_and(|own| own.role == PeerRole::Observer);
+        let own = self.members.get(self.config.me);
+        let is_observer = own.is_some_and(|own| own.role == PeerRole::Observer);
         let target = match (Location::of(host), self.files.deployment.layout) {
             // The server knows no address at all.
             (None, _) if host.ends_with(".invalid") => Target::Unresolved,
@@ -250,6 +245,7 @@ impl Host {
             (Some(dialled), _) if dialled.site < self.files.edited_sites[to] => {
                 return violation(Rule::ReplacedAddress);
             }
+            // Packets are lost on the way to a vacated address, on the first of two networks, and at the firewall.
             (Some(dialled), _) if dialled.site != now_at.site => Target::Dropped,
             (Some(dialled), Layout::TwoNetworks) if dialled.network == 0 => Target::Dropped,
             (Some(_), Layout::Firewall) if is_observer && address.port != OBSERVER_PORT => {

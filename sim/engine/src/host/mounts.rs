@@ -1,4 +1,4 @@
-//! Starts of a server whose volume is not mounted.
+//! Starts a server while one of its volumes is not mounted, and checks that it does not run with partial data.
 
 use super::{Context, Host, Step};
 use crate::panics;
@@ -81,19 +81,15 @@ impl Host {
         Rule::OwnDisk.checked();
         let text = match started {
             Err(panic) => {
-                return Err(violation(
-                    Rule::NoServerPanic,
-                    &format!("panicked during recovery: {panic}"),
-                ));
+                let seen = format!("panicked during recovery: {panic}");
+                return Err(violation(Rule::NoServerPanic, &seen));
             }
             Ok(Err(error)) => format!("refuses to start: {error}"),
             Ok(Ok(partial)) => {
                 let complete = Replica::start(settings, &mut whole, local, wall);
                 if complete.is_ok_and(|complete| complete.summary().last > partial.summary().last) {
-                    return Err(violation(
-                        Rule::OwnDisk,
-                        "starts from an empty mount point, without part of its history",
-                    ));
+                    let seen = "starts from an empty mount point, without part of its history";
+                    return Err(violation(Rule::OwnDisk, seen));
                 }
                 "could start without its unmounted volume".to_owned()
             }

@@ -7,20 +7,21 @@ use sim_script::members::address;
 use sim_script::settings::security::PeerAuth;
 
 impl Host {
-    /// Answers the tokens of this batch. The server receives the answers in the next.
+    /// Answers the Kerberos requests from the server's current batch. It receives the answers in its next batch.
     pub(super) fn answer_kerberos_tokens(&mut self) {
-        for asked in std::mem::take(&mut self.tokens) {
+        for request in std::mem::take(&mut self.tokens) {
             let principal = format!("zkquorum/{}@SIM", address(self.index));
-            let answer = answer(&principal, &asked);
-            let answer = Waiting::Kerberos(asked.link, answer);
+            let answer = answer(&principal, &request);
+            let answer = Waiting::Kerberos(request.link, answer);
             self.inbox.push_back(answer);
         }
     }
 }
 
-/// A ticket is an ASN.1 application tag, followed by the service name.
-fn answer(principal: &str, asked: &PeerKerberosToken) -> PeerKerberosAnswer {
-    match (&asked.service, &asked.token[..]) {
+/// Simulates one step of the exchange. The dialling server sends a ticket (the ASN.1 tag 0x60 and the service name),
+/// the accepting server replies `layers`, and the dialling server ends with its principal.
+fn answer(principal: &str, request: &PeerKerberosToken) -> PeerKerberosAnswer {
+    match (&request.service, &request.token[..]) {
         (Some(service), _) => PeerKerberosAnswer::Token([b"\x60", service.as_bytes()].concat()),
         (None, [b'\x60', service @ ..]) if service == principal.as_bytes() => {
             PeerKerberosAnswer::Token(b"layers".to_vec())

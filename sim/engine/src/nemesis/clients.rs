@@ -1,4 +1,5 @@
-//! Faults of clients, and unwelcome traffic.
+//! Draws and applies faults of clients: pauses, broken connections, malformed traffic and bursts of load (*storms*). A
+//! fault's `key` is the seed of its random choices.
 
 use super::draw::Draw;
 use super::injector::HealAfter;
@@ -11,13 +12,13 @@ use sim_script::settings::Settings;
 
 pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
     let settings = draw.settings;
-    let keys = std::iter::repeat_with(|| draw.rng.next_u64());
+    let seeds = std::iter::repeat_with(|| draw.rng.next_u64());
     Some(match kind {
-        FaultKind::MisbehavingClients => keys
+        FaultKind::MisbehavingClients => seeds
             .take(4)
             .map(|key| Fault::MisbehavingClient { key })
             .collect(),
-        FaultKind::MalformedTraffic => keys
+        FaultKind::MalformedTraffic => seeds
             .take(3)
             .map(|key| Fault::MalformedTraffic { key })
             .collect(),
@@ -47,10 +48,8 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
         }
         FaultKind::ReconnectHerd => {
             let conns = draw.open_conns(|conn| conn.port == Port::Client);
-            conns
-                .into_iter()
-                .map(|conn| Fault::Reset { conn })
-                .collect()
+            let reset = |conn| Fault::Reset { conn };
+            conns.into_iter().map(reset).collect()
         }
         FaultKind::SessionStorm => vec![storm(StormKind::Silence, draw)],
         FaultKind::WatchAvalanche => vec![storm(StormKind::Watches, draw)],
@@ -61,14 +60,14 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
 
 /// Large storms are rare, because they take long to simulate.
 fn storm(kind: StormKind, draw: &mut Draw<'_>) -> Fault {
-    let most = match draw.rng.below(1_000) {
+    let count_max = match draw.rng.below(1_000) {
         0 => 10_000,
         1..20 => 1_000,
         _ => 40,
     };
     Fault::Storm {
         kind,
-        count: draw.log_uniform(most / 10, most),
+        count: draw.log_uniform(count_max / 10, count_max),
         server: draw.server(),
     }
 }
@@ -103,9 +102,8 @@ pub(super) fn apply(fault: &Fault, workload: &mut Workload, cx: &mut Handle<'_>)
                 .test_a_limit(key, &cx.env.settings, net);
         }
         Fault::MalformedTraffic { key } => {
-            workload
-                .hostile
-                .launch(key, cx.ensemble.oracles.is_bootstrapped(), net);
+            let is_bootstrapped = cx.ensemble.oracles.is_bootstrapped();
+            workload.hostile.launch(key, is_bootstrapped, net);
         }
         _ => unreachable!("no arm applies `{fault}`"),
     }

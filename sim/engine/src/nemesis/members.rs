@@ -1,4 +1,4 @@
-//! Reconfigurations, changes of address, and rigged elections.
+//! Draws and applies faults that reconfigure the ensemble, change servers' addresses, or force an election result.
 
 use super::draw::Draw;
 use super::injector::HealAfter;
@@ -42,19 +42,15 @@ fn interrupted_reconfig(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
     Some(vec![reconfig])
 }
 
-/// One server takes over from all voters, while another is down and learns nothing of it.
+/// Makes one server the only voter, while another is down and misses the change.
 fn handover(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
     let server = draw.other_server(draw.ensemble.leader()?);
     let mut roles = vec![MemberRole::Absent; draw.settings.servers];
     roles[server] = draw.rng.pick(&[MemberRole::Observer, MemberRole::Voter(0)]);
     roles[draw.other_server(server)] = MemberRole::Voter(1);
-    Some(vec![
-        Fault::Crash {
-            server,
-            crash: draw.any_crash(),
-        },
-        Fault::Reconfig { roles },
-    ])
+    let crash = draw.any_crash();
+    let crash = Fault::Crash { server, crash };
+    Some(vec![crash, Fault::Reconfig { roles }])
 }
 
 /// A reconfiguration in which every quorum needs a server that is down, wiped or behind.
@@ -87,7 +83,7 @@ fn unready_reconfig(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
     Some(faults)
 }
 
-/// Stalls a server's files, gives it reasons to write them, and may crash it before it has.
+/// Stalls a server's writes of config files. A reconfiguration may then need such a write, and a crash may lose it.
 fn slow_file_writes(draw: &mut Draw<'_>) -> Vec<Fault> {
     let (server, duration) = (draw.server(), draw.duration() * 2);
     let mut faults = vec![Fault::StallFiles { server, duration }];
@@ -104,7 +100,7 @@ fn slow_file_writes(draw: &mut Draw<'_>) -> Vec<Fault> {
     faults
 }
 
-/// Most servers vote, and at least one does.
+/// Draws a role for each server. Most servers vote, and at least one does.
 fn roles(draw: &mut Draw<'_>) -> Vec<MemberRole> {
     let has_weights = draw.rng.percent(15);
     let mut roles = Vec::new();
@@ -127,8 +123,8 @@ fn roles(draw: &mut Draw<'_>) -> Vec<MemberRole> {
 pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
     let ensemble = &mut *cx.ensemble;
     let can_reconfigure = cx.env.settings.reconfigures && ensemble.leader().is_some();
-    let is_settled = ensemble.deployment.moved.is_none();
-    let can_move = |server| is_settled && cx.env.net.location(server).site < u8::MAX;
+    let no_move_pending = ensemble.deployment.moved.is_none();
+    let can_move = |server| no_move_pending && cx.env.net.location(server).site < u8::MAX;
     Ok(match *fault {
         Fault::Suggest { server, .. } => ensemble.is_looking(server),
         Fault::Reconfig { ref roles } => {
@@ -145,7 +141,7 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
         Fault::RestateMembers | Fault::ChangePorts { .. } => can_reconfigure,
         Fault::MoveAll => (0..ensemble.hosts.len()).all(can_move),
         Fault::Move { server } => can_move(server),
-        Fault::CorrectAddresses => !is_settled,
+        Fault::CorrectAddresses => !no_move_pending,
         Fault::LoseName { .. } => ensemble.deployment.lost_name.is_none(),
         _ => true,
     })
@@ -177,11 +173,8 @@ fn reconfigure(
 ) -> Result<(), Violation> {
     let leader = cx.ensemble.leader().expect("the fault is possible");
     let replica = cx.ensemble.hosts[leader].replica().expect("a leader runs");
-    let lines = change(
-        &cx.ensemble.hosts[leader],
-        replica.known_members().0.clone(),
-    )
-    .to_string();
+    let members = replica.known_members().0.clone();
+    let lines = change(&cx.ensemble.hosts[leader], members).to_string();
     cx.ensemble
         .step(leader, cx.env, |host, cx| host.propose_members(&lines, cx))
 }

@@ -1,4 +1,5 @@
-//! Faults of network paths, connections and name resolution.
+//! Draws, applies and heals faults of connections, name resolution and network *paths*. A path leads from one machine
+//! to a port of another. A *clog* delays the traffic on one path.
 
 use super::draw::Draw;
 use super::injector::HealAfter;
@@ -30,7 +31,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             block(Partition::AtPort { server, port }, draw)
         }
         FaultKind::IsolateClients => block(Partition::Clients(draw.server()), draw),
-        FaultKind::Swizzle => return Some(swizzle(draw)),
+        FaultKind::Swizzle => return Some(isolate_several(draw)),
         FaultKind::Bridge => block(bridge(draw.server(), servers), draw),
         FaultKind::Ring => block(ring(servers), draw),
         FaultKind::Clog => clog(draw),
@@ -93,7 +94,7 @@ fn block(partition: Partition, draw: &mut Draw<'_>) -> Fault {
     }
 }
 
-/// Requests give the isolated leader a long uncommitted tail, and it may crash while it truncates that tail.
+/// Isolates the leader. It may also get a burst of requests that it cannot commit, and crash while truncating them.
 fn isolated_leader(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
     let mut faults = vec![block(Partition::Isolate(server), draw)];
     if draw.rng.percent(30) {
@@ -122,7 +123,7 @@ fn isolated_leader(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
 }
 
 /// Several servers are isolated together, and return at different times.
-fn swizzle(draw: &mut Draw<'_>) -> Vec<Fault> {
+fn isolate_several(draw: &mut Draw<'_>) -> Vec<Fault> {
     let mut chosen: Vec<usize> = (0..draw.settings.servers)
         .filter(|_| draw.rng.percent(60))
         .collect();
@@ -175,12 +176,10 @@ fn clog_and_reset(draw: &mut Draw<'_>) -> Option<Fault> {
     let conn = draw.any(&relayed).or_else(|| draw.any(&direct))?;
     let delay = draw.uniform(draw.settings.tick / 4, draw.settings.tick * 2);
     draw.later(0..delay, Fault::Reset { conn });
+    let is_direct = conn.to == leader;
+    let learner = if is_direct { conn.from } else { conn.to };
     Some(Fault::Clog {
-        from: if conn.to == leader {
-            conn.from
-        } else {
-            conn.to
-        },
+        from: learner,
         to: leader,
         port: Port::Quorum,
         delay,
@@ -232,11 +231,8 @@ pub(super) fn apply(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) -> H
             duration,
         } => {
             let from = net.node(from)?;
-            net.resolve_to(
-                from,
-                to,
-                instead.map_or(Resolution::Unknown, Resolution::To),
-            );
+            let resolution = instead.map_or(Resolution::Unknown, Resolution::To);
+            net.resolve_to(from, to, resolution);
             return Some(duration);
         }
         Fault::Partition { duration, .. } => {

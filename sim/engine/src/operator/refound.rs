@@ -1,9 +1,9 @@
 //! `vivarium refound`: after the loss of a majority, one server's data starts a new ensemble.
 
-use super::id_of;
-use super::{Operator, note};
+use super::{Operator, id_of, note};
 use crate::environment::Effect;
 use crate::handle::Handle;
+use crate::host::Host;
 use sim_core::internal::{Rng, SimDisk, Survival};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -22,15 +22,13 @@ impl Operator {
         }
         let mut copy = after_power_loss(&host.disk, &mut self.rng);
         // The data of a standalone server may take any id.
-        let is_foreign = self.rng.percent(20) && !host.is_standalone();
-        let me = id_of(server + usize::from(is_foreign));
-        let is_incomplete = cx
-            .ensemble
-            .oracles
-            .knows_of_a_loss(server, &cx.ensemble.hosts)?;
+        let has_wrong_id = self.rng.percent(20) && !host.is_standalone();
+        let me = id_of(server + usize::from(has_wrong_id));
+        let ensemble = &mut *cx.ensemble;
+        let is_incomplete = ensemble.oracles.knows_of_a_loss(server, &ensemble.hosts)?;
         Rule::Refound.checked();
         match Wal::refound(&mut copy, me) {
-            Ok(()) if is_foreign || is_incomplete => {
+            Ok(()) if has_wrong_id || is_incomplete => {
                 let seen = format!("server {me} accepts the disk of {}", server_name(server));
                 return Err(Rule::Refound.violated(seen).server(server));
             }
@@ -44,7 +42,7 @@ impl Operator {
         Ok(())
     }
 
-    /// All disks but one are lost. The survivor has every committed write, so the other rules stay valid.
+    /// Wipes all disks but one, and runs the command on it. That disk has every committed write, so no rule is broken.
     pub(super) fn lose_majority_and_refound(
         &mut self,
         cx: &mut Handle<'_>,
@@ -58,27 +56,20 @@ impl Operator {
             return Ok(());
         };
         cx.env.count("operator: refound");
-        // A forged notification of a member would stop the bootstrap, as a real one would.
+        // A forged vote that claims to come from an existing member would block the new ensemble's bootstrap.
         cx.env.effects.push_back(Effect::StopMalformedTraffic);
         let name = server_name(survivor);
-        note(
-            format!("loses all disks but that of {name}, and runs refound"),
-            cx.env,
-        );
+        let text = format!("loses all disks but that of {name}, and runs refound");
+        note(text, cx.env);
         for server in (0..cx.ensemble.hosts.len()).filter(|server| *server != survivor) {
             self.stop_for_a_while(server, cx);
             cx.ensemble.wipe(server);
             let mut empty = cx.ensemble.hosts[server].disk.clone();
             empty.stop_faults();
-            let is_refused = matches!(
-                Wal::refound(&mut empty, id_of(server)),
-                Err(RefoundError::Empty)
-            );
-            if !is_refused {
-                let seen = format!(
-                    "the empty disk of {} is not called empty",
-                    server_name(server)
-                );
+            let result = Wal::refound(&mut empty, id_of(server));
+            if !matches!(result, Err(RefoundError::Empty)) {
+                let name = server_name(server);
+                let seen = format!("the empty disk of {name} is not called empty");
                 return Err(Rule::Refound.violated(seen).server(server));
             }
         }
@@ -97,19 +88,14 @@ impl Operator {
         server: usize,
         cx: &mut Handle<'_>,
     ) -> Result<bool, Violation> {
-        let is_away = cx
-            .ensemble
-            .hosts
-            .iter()
-            .any(|host| host.refusal.is_some() || host.unmounted.is_some());
-        Ok(!is_away
-            && cx.ensemble.hosts.len() > 1
-            && cx.ensemble.reconfigs.open_requests().next().is_none()
-            && cx.ensemble.hosts[server].may_be_refounded()
-            && cx
-                .ensemble
-                .oracles
-                .may_survive_alone(server, &cx.ensemble.hosts)?)
+        let ensemble = &mut *cx.ensemble;
+        let hosts = &ensemble.hosts;
+        let can_start = |host: &Host| host.refusal.is_none() && host.unmounted.is_none();
+        Ok(hosts.iter().all(can_start)
+            && hosts.len() > 1
+            && ensemble.reconfigs.open_requests().next().is_none()
+            && hosts[server].may_be_refounded()
+            && ensemble.oracles.may_survive_alone(server, hosts)?)
     }
 
     fn stop_for_a_while(&mut self, server: usize, cx: &mut Handle<'_>) {
@@ -145,10 +131,8 @@ impl Operator {
             Ok(()) | Err(_) if disk.failed().is_some() => Ok(None),
             Ok(()) => Err(Rule::Refound.violated("the result counts as a new disk".to_owned())),
             Err(error) => {
-                let seen = format!(
-                    "the complete data of {} is refused: {error}",
-                    server_name(server)
-                );
+                let name = server_name(server);
+                let seen = format!("the complete data of {name} is refused: {error}");
                 Err(Rule::Refound.violated(seen).server(server))
             }
         }

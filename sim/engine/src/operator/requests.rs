@@ -1,4 +1,4 @@
-//! `reconfig` requests that the operator types by hand: valid ones, also two at once, and ones that must be rejected.
+//! Sends raw `reconfig` requests as the simulated operator, and checks that the invalid ones are rejected.
 
 use super::{Operator, note};
 use crate::handle::Handle;
@@ -28,15 +28,15 @@ pub(super) struct RawRequest {
 
 #[derive(Clone, Debug)]
 enum Expectation {
-    /// It would change the members of this version to these.
+    /// A valid request that is not sent yet: the configuration version that it expects, and the new members.
     Valid(u64, Membership),
     Sent(RequestId),
-    /// It has this fault, and must be rejected with one of these codes.
+    /// An invalid request: a description of its mistake, and the codes with which it may be rejected.
     Rejection(&'static str, &'static [ErrorCode]),
 }
 
-/// The codes that name a fault of a reconfiguration. Others, such as that of an expired session, may answer any request.
-const FAULTS: [ErrorCode; 7] = [
+/// The errors from validating a reconfiguration. Others, such as an expired session, may answer any request.
+const VALIDATION_ERRORS: [ErrorCode; 7] = [
     BadArguments,
     BadVersion,
     MarshallingError,
@@ -132,13 +132,9 @@ impl Operator {
             MemberRole::Voter(1),
             MemberRole::Voter(1),
         ];
-        let mut roles: Vec<MemberRole> = cx
-            .ensemble
-            .hosts
-            .iter()
-            .map(|_| rng.pick(&choices))
-            .collect();
-        roles[rng.index(cx.ensemble.hosts.len())] = MemberRole::Voter(weight);
+        let servers = cx.ensemble.hosts.len();
+        let mut roles: Vec<MemberRole> = (0..servers).map(|_| rng.pick(&choices)).collect();
+        roles[rng.index(servers)] = MemberRole::Voter(weight);
         members_of(&roles)
     }
 
@@ -166,7 +162,7 @@ impl Operator {
         cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         for mut raw in std::mem::take(&mut self.requests) {
-            let goes_on = match raw.terminal.poll(inbox, cx.env) {
+            let is_pending = match raw.terminal.poll(inbox, cx.env) {
                 None => true,
                 Some(Answer::Answered(_)) if !raw.is_sent => self.send_request(&mut raw, cx)?,
                 Some(answer) => {
@@ -174,7 +170,7 @@ impl Operator {
                     false
                 }
             };
-            if goes_on {
+            if is_pending {
                 self.requests.push(raw);
             } else {
                 raw.terminal.close(cx.env);
@@ -183,19 +179,15 @@ impl Operator {
         Ok(())
     }
 
-    /// False if the fault budget does not allow the request.
+    /// Returns false without sending a valid request if faults have ended, or if its members rely on a damaged disk.
     fn send_request(
         &mut self,
         raw: &mut RawRequest,
         cx: &mut Handle<'_>,
     ) -> Result<bool, Violation> {
         if let Expectation::Valid(base, next) = &raw.expectation {
-            if !cx.env.injects_faults()
-                || cx
-                    .ensemble
-                    .oracles
-                    .relies_on_hidden_damage(next, &cx.ensemble.hosts)?
-            {
+            let (oracles, hosts) = (&mut cx.ensemble.oracles, &cx.ensemble.hosts);
+            if !cx.env.injects_faults() || oracles.relies_on_hidden_damage(next, hosts)? {
                 return Ok(false);
             }
             note(format!("asks for {}", one_line(next)), cx.env);
@@ -229,12 +221,12 @@ impl Operator {
                     (true, 1) => &[Unimplemented],
                     (true, _) => *codes,
                 };
-                if FAULTS.contains(code) {
+                if VALIDATION_ERRORS.contains(code) {
                     rule.checked();
                 } else {
                     rule.excused("because the request failed before it was validated");
                 }
-                if FAULTS.contains(code) && !codes.contains(code) {
+                if VALIDATION_ERRORS.contains(code) && !codes.contains(code) {
                     let seen = format!("a request with {fault} was rejected with {code}");
                     return Err(rule.violated(seen));
                 }

@@ -1,7 +1,6 @@
 //! A new server whose config file comes from an old template: it lists earlier members, and perhaps not the leader.
 
-use super::id_of;
-use super::{Operator, note};
+use super::{Operator, id_of, note};
 use crate::handle::Handle;
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, Fault};

@@ -1,4 +1,5 @@
-//! `vivarium backup --from`: a backup of a past moment, from a copy of any server's disk.
+//! Runs `vivarium backup --from`, a point-in-time backup, on a copy of a random server's disk. The result is checked
+//! against the *ledger*, the oracles' list of committed records.
 
 use super::{Operator, note};
 use crate::handle::Handle;
@@ -17,20 +18,16 @@ impl Operator {
     pub(super) fn back_up_a_past_moment(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
         let rng = &mut self.rng;
         let server = rng.index(cx.ensemble.hosts.len());
-        let (disk, entries) = (
-            &cx.ensemble.hosts[server].disk,
-            cx.ensemble.oracles.ledger.entries(),
-        );
+        let disk = &cx.ensemble.hosts[server].disk;
+        let entries = cx.ensemble.oracles.ledger.entries();
         if disk.lies().is_some() || entries.is_empty() {
             return Ok(());
         }
         let mut copy = after_power_loss(disk, rng);
-        // Older moments are mostly purged.
+        // Prefers recent records, because most older ones have been purged.
         let age = rng.log_uniform(1, u64::try_from(entries.len()).expect("small") + 1);
-        let record = &entries[entries
-            .len()
-            .saturating_sub(usize::try_from(age).expect("small"))]
-        .record;
+        let age = usize::try_from(age).expect("small");
+        let record = &entries[entries.len().saturating_sub(age)].record;
         let moment = match (rng.below(4), time_of(record)) {
             (0, _) => Moment::Latest,
             (1, Some(time)) => Moment::Time(WallTime(time)),
@@ -57,7 +54,7 @@ impl Operator {
         let records: Vec<Record> = past.records().cloned().collect();
         let past = match past.at(moment) {
             Ok(past) => past,
-            // A clock that stepped back may put a time outside the log's first and last.
+            // If the clock stepped back, a record's time may lie outside the time range of the log.
             Err(_) if is_logged && !matches!(moment, Moment::Time(_)) => {
                 return Err(violation("is refused, although the log has that moment"));
             }
@@ -79,10 +76,8 @@ impl Operator {
             StoredState::read_snapshot(&file, config).map_err(|_| violation("is unreadable"))?;
         if is_committed {
             cx.env.count("operator: past moment backed up");
-            note(
-                format!("has a backup of {zxid} from a data directory"),
-                cx.env,
-            );
+            let text = format!("has a backup of {zxid} from a data directory");
+            note(text, cx.env);
             self.backups.add(backup.tree);
         }
         Ok(())
@@ -119,7 +114,7 @@ fn check_state(past: &PastState, ledger: &Ledger, servers: usize) -> Result<bool
     let Some(index) = index.filter(|_| past.committed == tree.last_zxid()) else {
         return Ok(false);
     };
-    // No file says that the simulator has aged the root.
+    // If the simulator started the root's counters above 0, the digests differ, because no file records that.
     let known = ledger.entries()[index]
         .digest()
         .filter(|_| ledger.root_age == 0);
@@ -133,9 +128,6 @@ fn time_of(record: &Record) -> Option<i64> {
     let RecordBody::Txn(payload) = &record.body else {
         return None;
     };
-    Some(
-        txn::read(payload)
-            .expect("a logged transaction is readable")
-            .time,
-    )
+    let entry = txn::read(payload).expect("a logged transaction is readable");
+    Some(entry.time)
 }

@@ -1,26 +1,27 @@
 //! Cross-checks the zxid-based oracle with a linearizability search (Wing and Gong, with Lowe's memoisation) over the
 //! first operations. A write takes effect between its request and its reply, or at any later time if it has no reply.
-//! The requests of one connection take effect in order.
+//! The requests of one connection, which a [`Tap`] has recorded, take effect in order.
 
 use crate::acl::Caller;
 use crate::collections;
 use crate::collections::SortedSet;
 use crate::history::answers::{Stamps, answer_matches, read_matches};
+use crate::model::code::NOT_READ_ONLY;
 use crate::model::{Answer, Model, QUOTAS, Writer};
 use crate::rule::Rule;
-use crate::timeline::Timeline;
+use crate::timeline::{REFUSALS, Timeline};
 use crate::txn::Change;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
 use sim_script::settings::Locality;
 use std::collections::VecDeque;
 
-/// The greatest number of operations in a search; an operation takes one bit.
+/// The most operations in a search. A set of operations is a `u128` bit mask.
 const OPERATIONS_MAX: usize = 120;
 /// States after which the search gives up.
 const STATES_MAX: usize = 20_000;
-/// Errors of requests that had no effect: expired, moved, throttled, unknown session and read-only.
-const REFUSALS: [i32; 5] = [-112, -118, -127, -12, -119];
+/// How many of the operations are reserved for session expiries.
+const EXPIRIES_MAX: usize = 20;
 
 #[derive(Clone, Copy, Debug)]
 struct Operation<'t> {
@@ -29,8 +30,17 @@ struct Operation<'t> {
     request: &'t Request,
     caller: &'t Caller,
     sent: u64,
-    /// The reply's position, error, body and zxid. The zxid only decides which order is tried first.
-    answer: Option<(u64, i32, &'t [u8], i64)>,
+    answer: Option<Reply<'t>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Reply<'t> {
+    /// The reply's position in the order of events, like `Operation::sent`.
+    received: u64,
+    error: i32,
+    body: &'t [u8],
+    /// Only decides which order is tried first.
+    zxid: i64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,13 +54,13 @@ pub enum Found {
 /// Whether the search can model a history. It knows only the clients' requests: not deletions by the leader, restores, or
 /// outcomes that depend on zxids, quotas, memory or local sessions.
 fn is_searchable(timeline: &Timeline, taps: &[Tap]) -> bool {
-    let needs_more = |tap: &Tap| {
+    let is_unmodelled = |tap: &Tap| {
         let caller = tap.logins.caller(tap.frames.len());
         caller.knows_keeper || caller.policy.enforces_quotas
     };
     timeline.locality == Locality::Global
         && timeline.data_limits.is_none()
-        && !taps.iter().any(needs_more)
+        && !taps.iter().any(is_unmodelled)
         && !timeline
             .entries()
             .any(|entry| entry.is_restore() || matches!(entry.change, Change::Reap { .. }))
@@ -75,8 +85,8 @@ pub fn cross_check(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
 
 /// Searches for an order of the first operations that explains their answers.
 pub fn search(timeline: &Timeline, taps: &[Tap]) -> Found {
-    let end = (Request::CloseSession, Caller::default());
-    let operations = operations(timeline, taps, &end);
+    let expiry = (Request::CloseSession, Caller::default());
+    let operations = operations(timeline, taps, &expiry);
     let mut start = Model::new(timeline.root_age);
     let sessions: SortedSet<i64> = operations.iter().map(|each| each.session).collect();
     for session in sessions {
@@ -84,13 +94,13 @@ pub fn search(timeline: &Timeline, taps: &[Tap]) -> Found {
         start.apply(session, 0, 0, &begins).expect("it is new");
     }
     let all = operations.iter().enumerate();
-    let wanted = all.fold(0_u128, |wanted, (index, each)| {
-        wanted | u128::from(each.answer.is_some()) << index
+    let answered = all.fold(0_u128, |answered, (index, each)| {
+        answered | u128::from(each.answer.is_some()) << index
     });
     let mut stack = vec![(0_u128, start)];
     let mut known = SortedSet::new();
     while let Some((done, model)) = stack.pop() {
-        if done & wanted == wanted {
+        if done & answered == answered {
             return Found::AnOrder;
         }
         if known.len() >= STATES_MAX {
@@ -101,14 +111,13 @@ pub fn search(timeline: &Timeline, taps: &[Tap]) -> Found {
             .collect();
         // The likeliest is tried first, which is the last on the stack.
         collections::sort_by_key(&mut next, |index| {
-            operations[*index]
-                .answer
-                .map_or(i64::MAX, |answer| answer.3)
+            let answer = operations[*index].answer;
+            answer.map_or(i64::MAX, |reply| reply.zxid)
         });
         for index in next.into_iter().rev() {
             let after = done | 1 << index;
-            if let Some(model) = take(&model, &operations[index], after.count_ones())
-                && known.insert((after, shape(&model)))
+            if let Some(model) = try_apply(&model, &operations[index], after.count_ones())
+                && known.insert((after, state_key(&model)))
             {
                 stack.push((after, model));
             }
@@ -117,10 +126,11 @@ pub fn search(timeline: &Timeline, taps: &[Tap]) -> Found {
     Found::None
 }
 
+/// The first operations of the history, and an `expiry` that may happen at any time for each session that ended.
 fn operations<'t>(
     timeline: &Timeline,
     taps: &'t [Tap],
-    end: &'t (Request, Caller),
+    expiry: &'t (Request, Caller),
 ) -> Vec<Operation<'t>> {
     let mut all = Vec::new();
     for (number, tap) in taps.iter().enumerate() {
@@ -147,7 +157,12 @@ fn operations<'t>(
                     zxid, error, body, ..
                 } => {
                     if let Some(Some(index)) = waiting.pop_front() {
-                        all[index].answer = Some((frame.order, *error, body, *zxid));
+                        all[index].answer = Some(Reply {
+                            received: frame.order,
+                            error: *error,
+                            body,
+                            zxid: *zxid,
+                        });
                     }
                 }
                 FrameKind::Connect { .. }
@@ -157,14 +172,13 @@ fn operations<'t>(
         }
     }
     all.retain(|each| {
-        let refused = each
-            .answer
-            .is_some_and(|(_, error, ..)| REFUSALS.contains(&error));
+        let error = each.answer.map_or(0, |reply| reply.error);
+        let refused = REFUSALS.contains(&error) || error == NOT_READ_ONLY;
         let is_read = matches!(
             each.request,
             Request::Exists { .. } | Request::GetData { .. } | Request::GetChildren { .. }
         );
-        // The operator changes the members, and no client's write explains them.
+        // Skips reads of `/zookeeper/config`, which changes without a client's write.
         let is_read = is_read && each.request.is_from_application();
         // Servers write the usage of quotas by themselves.
         let is_usage =
@@ -173,27 +187,26 @@ fn operations<'t>(
         !refused && (each.request.is_write() || (is_read && each.answer.is_some()))
     });
     collections::sort_by_key(&mut all, |each| each.sent);
-    all.truncate(OPERATIONS_MAX - 20);
+    all.truncate(OPERATIONS_MAX - EXPIRIES_MAX);
     let last = all.last().map_or(0, |each| each.sent);
     for each in &mut all {
-        each.answer = each.answer.filter(|(answered, ..)| *answered <= last);
+        each.answer = each.answer.filter(|reply| reply.received <= last);
     }
     all.retain(|each| each.request.is_write() || each.answer.is_some());
     let known: SortedSet<i64> = all.iter().map(|each| each.session).collect();
-    let ended = timeline.moments.iter().filter_map(|moment| {
-        let entry = moment.entry.as_ref()?;
+    let ended = timeline.entries().filter_map(|entry| {
         let ends = matches!(entry.change, Change::CloseSession { .. });
         (ends && known.contains(&entry.session)).then_some(entry.session)
     });
     let by_server = |session| Operation {
         tap: usize::MAX,
         session,
-        request: &end.0,
-        caller: &end.1,
+        request: &expiry.0,
+        caller: &expiry.1,
         sent: 0,
         answer: None,
     };
-    all.extend(ended.map(by_server).take(20));
+    all.extend(ended.map(by_server).take(EXPIRIES_MAX));
     all
 }
 
@@ -204,20 +217,20 @@ fn may_be_next(operations: &[Operation<'_>], index: usize, done: u128) -> bool {
         return false;
     }
     operations.iter().enumerate().all(|(number, other)| {
-        let Some((answered, ..)) = other.answer.filter(|_| done >> number & 1 == 0) else {
+        let Some(reply) = other.answer.filter(|_| done >> number & 1 == 0) else {
             return true;
         };
         let is_before_in_order = other.tap == own.tap && other.sent < own.sent;
         let both_write = own.request.is_write() && other.request.is_write();
-        number == index || !(is_before_in_order || (both_write && answered < own.sent))
+        number == index || !(is_before_in_order || (both_write && reply.received < own.sent))
     })
 }
 
 /// The state after an operation, if the state before explains the answer.
-fn take(model: &Model, operation: &Operation<'_>, serial: u32) -> Option<Model> {
+fn try_apply(model: &Model, operation: &Operation<'_>, serial: u32) -> Option<Model> {
     let request = operation.request;
     if !request.is_write() {
-        let (_, error, body, _) = operation.answer?;
+        let Reply { error, body, .. } = operation.answer?;
         let (Request::Exists { path, .. }
         | Request::GetData { path, .. }
         | Request::GetChildren { path, .. }) = request
@@ -230,10 +243,10 @@ fn take(model: &Model, operation: &Operation<'_>, serial: u32) -> Option<Model> 
     }
     let writer = Writer::new(operation.session, operation.caller, u64::from(serial), 0);
     let (change, expected) = model.expect(writer, request);
-    if let Some((_, error, body, _)) = operation.answer {
-        let is_end = matches!(request, Request::CloseSession);
+    if let Some(Reply { error, body, .. }) = operation.answer {
+        let is_close = matches!(request, Request::CloseSession);
         let explains = answer_matches(&expected, request, error, body, Stamps::Ignored);
-        if explains != Ok(true) && !is_end {
+        if explains != Ok(true) && !is_close {
             return None;
         }
     }
@@ -247,17 +260,17 @@ fn take(model: &Model, operation: &Operation<'_>, serial: u32) -> Option<Model> 
 }
 
 /// The part of a state that decides which operations may follow.
-fn shape(model: &Model) -> Vec<u8> {
-    let mut shape = Vec::new();
+fn state_key(model: &Model) -> Vec<u8> {
+    let mut state_key = Vec::new();
     for (path, node) in model.nodes() {
-        shape.extend_from_slice(path.as_bytes());
-        shape.extend_from_slice(&node.version.to_be_bytes());
-        shape.extend_from_slice(&node.creations.to_be_bytes());
-        shape.extend_from_slice(node.data.as_deref().unwrap_or(b"-"));
-        shape.extend(format!("{}{:?}\0", node.aversion, node.acl).bytes());
+        state_key.extend_from_slice(path.as_bytes());
+        state_key.extend_from_slice(&node.version.to_be_bytes());
+        state_key.extend_from_slice(&node.creations.to_be_bytes());
+        state_key.extend_from_slice(node.data.as_deref().unwrap_or(b"-"));
+        state_key.extend(format!("{}{:?}\0", node.aversion, node.acl).bytes());
     }
     for session in &model.closed {
-        shape.extend_from_slice(&session.to_be_bytes());
+        state_key.extend_from_slice(&session.to_be_bytes());
     }
-    shape
+    state_key
 }

@@ -12,7 +12,9 @@ const FRAME_HEADER_BYTES: usize = 48;
 
 #[derive(Clone, Debug)]
 pub(super) struct Manifest {
+    /// Segments of lower generations are obsolete.
     pub(super) floor_generation: u64,
+    /// How often the log was truncated. `cut` is the last record that the latest truncation kept.
     pub(super) incarnation: u32,
     pub(super) cut: LogPoint,
     pub(super) durable_upto: u64,
@@ -63,6 +65,7 @@ pub fn newest_slot(bytes: &[u8], magic: &[u8; 8], storage_id: u64) -> Result<Vec
 pub(super) fn promise_of(payload: &[u8]) -> Result<DurablePromise, Malformed> {
     let mut bytes = Bytes(payload);
     let accepted = bytes.int()?.cast_unsigned();
+    // A standalone server writes 17 and 18.
     let standing = match bytes.byte()? {
         1 | 17 => VoterState::Fresh,
         2 | 18 => VoterState::Member,
@@ -108,10 +111,10 @@ pub(super) fn segment_header(
     let mut bytes = Bytes(block);
     bytes.take(12)?;
     let incarnation = bytes.int()?.cast_unsigned();
-    let own = bytes.long()?.cast_unsigned() == generation;
+    let has_generation = bytes.long()?.cast_unsigned() == generation;
     let previous = (bytes.long()?.cast_unsigned(), bytes.long()?.cast_unsigned());
     bytes.long()?;
-    if own && bytes.long()?.cast_unsigned() == storage_id {
+    if has_generation && bytes.long()?.cast_unsigned() == storage_id {
         Ok(SegmentHeader {
             incarnation,
             previous,
@@ -123,7 +126,7 @@ pub(super) fn segment_header(
 
 /// Parses the first record in `bytes`, which must follow `last`. Returns its position, the zxids that it states to be
 /// durable and committed, and its length. `seed` is the storage id and the generation, which the checksum covers.
-pub(super) fn frame(
+pub(super) fn parse_record(
     bytes: &[u8],
     last: LogPoint,
     seed: (u64, u64),
@@ -155,7 +158,7 @@ pub(super) fn frame(
     Ok(((zxid, chain), (durable_upto, committed), padded))
 }
 
-/// A record with a valid checksum, whatever record it continues. Returns the zxid, the incarnation and the length.
+/// Verifies only the checksum of the first record in `bytes`. Returns its zxid, incarnation and padded length.
 pub fn sealed(
     bytes: &[u8],
     (storage_id, generation): (u64, u64),

@@ -1,3 +1,5 @@
+//! Tests that an image notices when the log no longer reaches back to the oldest snapshot.
+
 use super::*;
 use sim_core::internal::SimDisk;
 use wal::{Disk, DiskOp, Repair, Ticket, Unread, Wal, WalConfig};

@@ -1,6 +1,8 @@
 //! Predicts the transaction and the reply that a write request must produce in a given state of the model.
 
-use super::{Answer, FIRST, Model, Node, code, fresh, is_valid_path, next_version, quota, split};
+use super::{
+    Answer, BUILT_IN, Model, Node, code, is_valid_path, new_node, next_version, quota, split,
+};
 use crate::acl::{Acl, Caller, perms};
 use crate::collections::SortedMap;
 use crate::keeper::KeeperWrite;
@@ -38,38 +40,38 @@ impl<'c> Writer<'c> {
 }
 
 impl Model {
-    /// The transaction and the reply for a write in the present state, which does not change.
+    /// Predicts the transaction and the reply for a write in the latest state, without changing the model.
     pub fn expect(&self, writer: Writer<'_>, request: &Request) -> (Change, Answer) {
         self.expect_at(u64::MAX, writer, request)
     }
 
-    /// The same in the state after `state`.
+    /// Like [`Self::expect`], in the state at the zxid `as_of`.
     pub(crate) fn expect_at(
         &self,
-        state: u64,
+        as_of: u64,
         writer: Writer<'_>,
         request: &Request,
     ) -> (Change, Answer) {
-        let outcome = self.scratch(state, writer).one(request);
+        let outcome = self.overlay(as_of, writer).execute(request);
         outcome.unwrap_or_else(|code| (Change::Error(code), Answer::Error(code)))
     }
 
-    /// The nodes that a write changes in the state after `state`, unless it fails.
+    /// The nodes that a write would change in the state at the zxid `as_of`, or `None` if it would fail.
     pub(crate) fn changes_at(
         &self,
-        state: u64,
+        as_of: u64,
         writer: Writer<'_>,
         request: &Request,
     ) -> Option<SortedMap<SmolStr, Option<Node>>> {
-        let mut scratch = self.scratch(state, writer);
-        let (change, _) = scratch.one(request).ok()?;
-        (!matches!(change, Change::Error(_))).then_some(scratch.changed)
+        let mut overlay = self.overlay(as_of, writer);
+        let (change, _) = overlay.execute(request).ok()?;
+        (!matches!(change, Change::Error(_))).then_some(overlay.changed)
     }
 
-    fn scratch<'m>(&'m self, state: u64, writer: Writer<'m>) -> Scratch<'m> {
-        Scratch {
+    fn overlay<'m>(&'m self, as_of: u64, writer: Writer<'m>) -> Overlay<'m> {
+        Overlay {
             model: self,
-            state,
+            as_of,
             writer,
             changed: SortedMap::new(),
         }
@@ -78,19 +80,19 @@ impl Model {
 
 type Outcome = Result<(Change, Answer), i32>;
 
-/// A state with the changes of a request on top.
-struct Scratch<'m> {
+/// The model at the zxid `as_of`, overlaid with the changes of one request. `None` marks a deleted node.
+struct Overlay<'m> {
     model: &'m Model,
-    state: u64,
+    as_of: u64,
     writer: Writer<'m>,
     changed: SortedMap<SmolStr, Option<Node>>,
 }
 
-impl Scratch<'_> {
+impl Overlay<'_> {
     fn get(&self, path: &str) -> Option<&Node> {
         match self.changed.get(path) {
             Some(node) => node.as_ref(),
-            None => self.model.node_at(path, self.state),
+            None => self.model.node_at(path, self.as_of),
         }
     }
 
@@ -100,12 +102,12 @@ impl Scratch<'_> {
         node.allows(perm, self.writer.caller).map(|()| node)
     }
 
-    /// A node and its descendants, parents first.
-    fn subtree(&self, top: &str) -> SortedMap<&str, &Node> {
-        let prefix = format!("{top}/");
+    /// The descendants of `root`, parents first.
+    fn descendants(&self, root: &str) -> SortedMap<&str, &Node> {
+        let prefix = format!("{root}/");
         let changed = self.changed.keys().map(SmolStr::as_str);
         let changed = changed.filter(|path| path.starts_with(&prefix));
-        let before = self.model.within(prefix.clone(), self.state);
+        let before = self.model.within(prefix.clone(), self.as_of);
         let paths = before.map(|(path, _)| path).chain(changed);
         let nodes = paths.filter_map(|path| Some((path, self.get(path)?)));
         nodes.collect()
@@ -115,7 +117,7 @@ impl Scratch<'_> {
         self.changed.insert(path.into(), node);
     }
 
-    fn one(&mut self, request: &Request) -> Outcome {
+    fn execute(&mut self, request: &Request) -> Outcome {
         match request {
             Request::Create { .. } => self.create(request),
             Request::SetAcl { path, acl, version } => self.set_acl(path, acl, *version),
@@ -163,6 +165,7 @@ impl Scratch<'_> {
             unreachable!("callers create")
         };
         let Writer { zxid, time, .. } = self.writer;
+        // `flags` is ZooKeeper's `CreateMode`, in which 4 is a container, and 5 and 6 have a TTL.
         let is_ephemeral = matches!(flags, 1 | 3);
         let is_sequential = matches!(flags, 2 | 3 | 6);
         let mortality = match flags {
@@ -176,12 +179,12 @@ impl Scratch<'_> {
         }
         let parent = parent_of(path)?;
         let acl = acl.stored(self.writer.caller)?;
-        let above = self.permitted(perms::CREATE, parent)?;
+        let parent_node = self.permitted(perms::CREATE, parent)?;
         if *may_exist && is_sequential {
             return Err(code::BAD_ARGUMENTS);
         }
         let path = if is_sequential {
-            format_smolstr!("{path}{:010}", above.creations)
+            format_smolstr!("{path}{:010}", parent_node.creations)
         } else {
             path.clone()
         };
@@ -190,22 +193,22 @@ impl Scratch<'_> {
                 return Ok((Change::Check, Answer::Created { path, stat: None }));
             }
             Some(_) => return Err(code::NODE_EXISTS),
-            None if above.owner != 0 => return Err(code::NO_CHILDREN_FOR_EPHEMERALS),
+            None if parent_node.owner != 0 => return Err(code::NO_CHILDREN_FOR_EPHEMERALS),
             None => self.check_size(data.as_ref())?,
         }
         self.check_quota(&path, [1, quota::length(data.as_ref())])?;
-        let above = above.with_child_added(zxid);
+        let parent_node = parent_node.with_child_added(zxid);
         let created = Created {
             path: path.clone(),
             data: data.clone(),
             acl,
             owner: if is_ephemeral { self.writer.session } else { 0 },
-            parent_cversion: above.creations,
+            parent_cversion: parent_node.creations,
             mortality,
         };
-        let node = fresh(zxid, time, &created);
+        let node = new_node(zxid, time, &created);
         let stat = with_stat.then(|| node.stat());
-        self.put(parent, Some(above));
+        self.put(parent, Some(parent_node));
         self.put(&path, Some(node));
         Ok((Change::Create(created), Answer::Created { path, stat }))
     }
@@ -216,7 +219,7 @@ impl Scratch<'_> {
         let growth = quota::length(data) - quota::length(node.data.as_ref());
         self.check_quota(path, [0, growth])?;
         check_version(version, node.version)?;
-        let node = node.written(data.cloned(), self.writer.zxid, self.writer.time);
+        let node = node.with_data(data.cloned(), self.writer.zxid, self.writer.time);
         let change = Change::SetData {
             path: path.into(),
             data: data.cloned(),
@@ -228,17 +231,20 @@ impl Scratch<'_> {
     }
 
     fn delete(&mut self, path: &str, version: i32) -> Outcome {
-        if FIRST.contains(&path) {
+        if BUILT_IN.contains(&path) {
             return Err(code::BAD_ARGUMENTS);
         }
         let parent = parent_of(path)?;
-        let above = self.permitted(perms::DELETE, parent)?;
+        let parent_node = self.permitted(perms::DELETE, parent)?;
         let node = self.get(path).ok_or(code::NO_NODE)?;
         check_version(version, node.version)?;
         if node.children != 0 {
             return Err(code::NOT_EMPTY);
         }
-        self.put(parent, Some(above.with_child_removed(self.writer.zxid)));
+        self.put(
+            parent,
+            Some(parent_node.with_child_removed(self.writer.zxid)),
+        );
         self.put(path, None);
         Ok((Change::Delete { path: path.into() }, Answer::Void))
     }
@@ -256,6 +262,7 @@ impl Scratch<'_> {
         Ok((Change::SetAcl { path, acl, version }, answer))
     }
 
+    /// Executes a write that only ClickHouse Keeper's protocol has.
     fn keeper(&mut self, write: &KeeperWrite) -> Outcome {
         match write {
             KeeperWrite::Guard(guard) => {
@@ -275,17 +282,17 @@ impl Scratch<'_> {
         }
     }
 
-    fn delete_recursive(&mut self, top: &str, nodes_max: i32) -> Result<Vec<Change>, i32> {
-        if FIRST.contains(&top) {
+    fn delete_recursive(&mut self, root: &str, nodes_max: i32) -> Result<Vec<Change>, i32> {
+        if BUILT_IN.contains(&root) {
             return Err(code::BAD_ARGUMENTS);
         }
-        if let Some(above) = self.get(parent_of(top)?) {
-            above.allows(perms::DELETE, self.writer.caller)?;
+        if let Some(parent_node) = self.get(parent_of(root)?) {
+            parent_node.allows(perms::DELETE, self.writer.caller)?;
         }
-        if self.get(top).is_none() {
+        if self.get(root).is_none() {
             return Ok(Vec::new());
         }
-        let paths = self.subtree(top).into_keys().rev().chain([top]);
+        let paths = self.descendants(root).into_keys().rev().chain([root]);
         let paths: Vec<SmolStr> = paths.map(SmolStr::new).collect();
         if paths.len() > nodes_max.cast_unsigned().max(1) as usize {
             return Err(code::NOT_EMPTY);
@@ -301,7 +308,7 @@ impl Scratch<'_> {
         let mut changes = Vec::new();
         let mut answers = Vec::new();
         for (index, part) in parts.iter().enumerate() {
-            match self.one(part) {
+            match self.execute(part) {
                 Ok((change, answer)) => {
                     changes.push(change);
                     answers.push(Ok(answer));
@@ -331,11 +338,11 @@ impl Scratch<'_> {
             return Ok(());
         }
         let mut ancestors = std::iter::successors(Some(path), |path| Some(split(path)?.0));
-        let quota = ancestors.find_map(|top| Some((top, self.get(&quota::limits_path(top))?)));
-        let Some((top, limits)) = quota else {
+        let quota = ancestors.find_map(|root| Some((root, self.get(&quota::limits_path(root))?)));
+        let Some((root, limits)) = quota else {
             return Ok(());
         };
-        let used = || quota::usage(self.subtree(top).into_values().chain(self.get(top)));
+        let used = || quota::usage(self.descendants(root).into_values().chain(self.get(root)));
         quota::check(limits, used, change)
     }
 }

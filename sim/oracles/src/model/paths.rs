@@ -12,14 +12,14 @@ struct PathHistory {
     path: SmolStr,
     last: Option<Node>,
     /// The zxid of the last change.
-    changed: u64,
+    changed_at: u64,
     /// The zxids of changes, ascending, with the index in `past` of the node before the change.
-    since: Vec<(u64, usize)>,
-    /// The index in `since` of the last lookup. The next one is usually close to it.
+    versions: Vec<(u64, usize)>,
+    /// The index in `versions` of the last lookup. The next one is usually close to it.
     last_lookup: Cell<usize>,
-    /// When it was created, deleted or changed.
+    /// The zxids at which the node was created, deleted or written.
     changes: Vec<u64>,
-    /// The zxids at which children came or went, or the node itself went.
+    /// The zxids at which a child was created or deleted, or the node itself was deleted.
     child_changes: Vec<u64>,
 }
 
@@ -28,8 +28,8 @@ impl PathHistory {
         PathHistory {
             path: path.into(),
             last: None,
-            changed: 0,
-            since: Vec::new(),
+            changed_at: 0,
+            versions: Vec::new(),
             last_lookup: Cell::new(0),
             changes: Vec::new(),
             child_changes: Vec::new(),
@@ -38,23 +38,24 @@ impl PathHistory {
 
     /// The node after all transactions through `zxid`.
     fn at<'p>(&'p self, past: &'p [Option<Node>], zxid: u64) -> Option<&'p Node> {
-        if self.changed <= zxid {
+        if self.changed_at <= zxid {
             return self.last.as_ref();
         }
-        let is_through = |(since, _): &(u64, usize)| *since <= zxid;
+        // An exponential search, from the last lookup, for the first change after `zxid`.
+        let is_applied = |(changed_at, _): &(u64, usize)| *changed_at <= zxid;
         let mut low = self.last_lookup.get();
-        if !self.since.get(low).is_some_and(is_through) {
+        if !self.versions.get(low).is_some_and(is_applied) {
             low = 0;
         }
         let mut step = 1;
-        while self.since.get(low + step).is_some_and(is_through) {
+        while self.versions.get(low + step).is_some_and(is_applied) {
             low += step;
             step *= 2;
         }
-        let high = self.since.len().min(low + step);
-        let count = low + self.since[low..high].partition_point(is_through);
+        let high = self.versions.len().min(low + step);
+        let count = low + self.versions[low..high].partition_point(is_applied);
         self.last_lookup.set(count.saturating_sub(1));
-        let (_, index) = self.since.get(count)?;
+        let (_, index) = self.versions.get(count)?;
         past[*index].as_ref()
     }
 }
@@ -63,7 +64,7 @@ impl PathHistory {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Touched {
     Itself,
-    Below,
+    Children,
 }
 
 /// All paths that ever existed.
@@ -106,7 +107,7 @@ impl Paths {
         &mut self,
         path: &str,
         zxid: u64,
-        to: &[Touched],
+        triggers: &[Touched],
         change: impl FnOnce(Option<&Node>) -> Result<Option<Node>, E>,
     ) -> Result<(), E> {
         let histories = &mut self.histories;
@@ -126,15 +127,15 @@ impl Paths {
         self.count = self.count + usize::from(node.is_some()) - usize::from(history.last.is_some());
         let last = std::mem::replace(&mut history.last, node);
         // Intermediate states of a multi are never visible.
-        if history.since.is_empty() || history.changed != zxid {
-            history.changed = zxid;
-            history.since.push((zxid, self.past.len()));
+        if history.versions.is_empty() || history.changed_at != zxid {
+            history.changed_at = zxid;
+            history.versions.push((zxid, self.past.len()));
             self.past.push(last);
         }
-        for touched in to {
+        for touched in triggers {
             match touched {
                 Touched::Itself => push_once(&mut history.changes, zxid),
-                Touched::Below => push_once(&mut history.child_changes, zxid),
+                Touched::Children => push_once(&mut history.child_changes, zxid),
             }
         }
         Ok(())

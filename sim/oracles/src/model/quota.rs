@@ -23,13 +23,11 @@ pub(super) fn usage<'n>(nodes: impl Iterator<Item = &'n Node>) -> Usage {
     })
 }
 
-/// Fails if a measure changes and is above its hard limit afterwards.
+/// Fails if the node count or the byte count changes, and then exceeds its hard limit.
 pub(super) fn check(limits: &Node, used: impl Fn() -> Usage, change: Usage) -> Result<(), i32> {
     let text = str::from_utf8(limits.data.as_deref().unwrap_or_default()).unwrap_or_default();
-    for (measure, key) in ["countHardLimit=", "byteHardLimit="]
-        .into_iter()
-        .enumerate()
-    {
+    let keys = ["countHardLimit=", "byteHardLimit="];
+    for (measure, key) in keys.into_iter().enumerate() {
         let mut parts = text.split([',', ';']);
         let limit = parts.find_map(|part| part.strip_prefix(key)?.parse::<i64>().ok());
         if let Some(limit @ 0..) = limit

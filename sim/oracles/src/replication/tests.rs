@@ -1,14 +1,19 @@
+//! Tests that the replication oracle reports the right rule for each illegal message between servers.
+
 use super::*;
 use crate::image::DurablePromise;
 use crate::peer_frames::{Notification, PeerState};
 use crate::quorum_model::QuorumRule;
 use zk_types::Membership;
 
+// The zxids of the marker records that start epochs 1 and 2.
 const E1: u64 = 1 << 32;
 const E2: u64 = 2 << 32;
 
 /// A connection, its sender and its receiver.
 type Route = (ConnNumber, usize, usize);
+const TO_FOLLOWER: Route = (7, 0, 1);
+const TO_LEADER: Route = (7, 1, 0);
 
 #[expect(clippy::needless_pass_by_value, reason = "keeps the calls short")]
 fn send(
@@ -42,7 +47,7 @@ fn proposal_of(zxid: u64, chain: u64) -> PeerMessage {
     }
 }
 
-fn short(outcome: Result<(), Violation>) -> &'static str {
+fn rule_of(outcome: Result<(), Violation>) -> &'static str {
     outcome.unwrap_err().short()
 }
 
@@ -60,29 +65,20 @@ fn a_follower_is_synchronised() -> (Peers, Durability) {
         image.storage_id = Some(u64::try_from(server).unwrap());
         image.records.push((E1, 3));
     }
-    let (up, down) = ((7, 1, 0), (7, 0, 1));
-    let segments = vec![E1];
-    send(
-        &mut peers,
-        &mut disks,
-        down,
-        PeerMessage::LeaderInfo { epoch: 1 },
-    )
-    .unwrap();
-    let counted = true;
-    send(
-        &mut peers,
-        &mut disks,
-        up,
-        PeerMessage::AckEpoch { segments, counted },
-    )
-    .unwrap();
+    let message = PeerMessage::LeaderInfo { epoch: 1 };
+    send(&mut peers, &mut disks, TO_FOLLOWER, message).unwrap();
+    let promise = PeerMessage::AckEpoch {
+        segments: vec![E1],
+        counted: true,
+    };
+    send(&mut peers, &mut disks, TO_LEADER, promise).unwrap();
     let announced = PeerMessage::NewLeader {
         epoch: 1,
         target: E1,
     };
-    send(&mut peers, &mut disks, down, announced).unwrap();
-    send(&mut peers, &mut disks, up, PeerMessage::Ack { zxid: E1 }).unwrap();
+    send(&mut peers, &mut disks, TO_FOLLOWER, announced).unwrap();
+    let ack = PeerMessage::Ack { zxid: E1 };
+    send(&mut peers, &mut disks, TO_LEADER, ack).unwrap();
     (peers, disks)
 }
 
@@ -90,14 +86,10 @@ fn a_follower_is_synchronised() -> (Peers, Durability) {
 fn an_acknowledgement_of_what_is_not_durable_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let proposal = proposal_of(E1 + 1, 4);
-    send(&mut peers, &mut disks, (7, 0, 1), proposal).unwrap();
-    let early = send(
-        &mut peers,
-        &mut disks,
-        (7, 1, 0),
-        PeerMessage::Ack { zxid: E1 + 1 },
-    );
-    assert_eq!(short(early), "S18 durable ack");
+    send(&mut peers, &mut disks, TO_FOLLOWER, proposal).unwrap();
+    let message = PeerMessage::Ack { zxid: E1 + 1 };
+    let early = send(&mut peers, &mut disks, TO_LEADER, message);
+    assert_eq!(rule_of(early), "S18 durable ack");
 }
 
 #[test]
@@ -107,34 +99,25 @@ fn a_synchronised_log_with_more_than_was_sent_is_detected() {
         let proposal = proposal_of(zxid, zxid);
         disks.image_mut(1).records.push((zxid, zxid));
         if zxid == E1 + 1 {
-            send(&mut peers, &mut disks, (7, 0, 1), proposal).unwrap();
+            send(&mut peers, &mut disks, TO_FOLLOWER, proposal).unwrap();
         }
     }
-    let wrong = send(
-        &mut peers,
-        &mut disks,
-        (7, 1, 0),
-        PeerMessage::Ack { zxid: E1 + 1 },
-    );
-    assert_eq!(short(wrong), "S14 log prefix");
+    let message = PeerMessage::Ack { zxid: E1 + 1 };
+    let wrong = send(&mut peers, &mut disks, TO_LEADER, message);
+    assert_eq!(rule_of(wrong), "S14 log prefix");
 }
 
 #[test]
 fn a_position_that_the_disk_does_not_have_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    send(
-        &mut peers,
-        &mut disks,
-        (8, 0, 2),
-        PeerMessage::LeaderInfo { epoch: 1 },
-    )
-    .unwrap();
+    let message = PeerMessage::LeaderInfo { epoch: 1 };
+    send(&mut peers, &mut disks, (8, 0, 2), message).unwrap();
     let stated = PeerMessage::AckEpoch {
         segments: vec![E1 + 9],
         counted: false,
     };
     let wrong = send(&mut peers, &mut disks, (8, 2, 0), stated);
-    assert_eq!(short(wrong), "S20 true position");
+    assert_eq!(rule_of(wrong), "S20 true position");
 }
 
 #[test]
@@ -147,7 +130,7 @@ fn a_leader_without_promises_and_a_second_leader_are_detected() {
     peers.links.entry(9).or_default().epoch = Some(1);
     peers.links.entry(9).or_default().sent = E1;
     let second = send(&mut peers, &mut disks, (9, 2, 1), announced);
-    assert_eq!(short(second), "S4 election safety");
+    assert_eq!(rule_of(second), "S4 election safety");
 
     disks.image_mut(2).promise = Some(DurablePromise {
         accepted: 2,
@@ -159,25 +142,20 @@ fn a_leader_without_promises_and_a_second_leader_are_detected() {
         target: E1,
     };
     let alone = send(&mut peers, &mut disks, (9, 2, 1), announced);
-    assert_eq!(short(alone), "S5 promise quorum");
+    assert_eq!(rule_of(alone), "S5 promise quorum");
 }
 
 #[test]
 fn a_promise_that_counts_twice_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    send(
-        &mut peers,
-        &mut disks,
-        (8, 2, 1),
-        PeerMessage::LeaderInfo { epoch: 1 },
-    )
-    .unwrap();
+    let message = PeerMessage::LeaderInfo { epoch: 1 };
+    send(&mut peers, &mut disks, (8, 2, 1), message).unwrap();
     let again = PeerMessage::AckEpoch {
         segments: vec![E1],
         counted: true,
     };
     let twice = send(&mut peers, &mut disks, (8, 1, 2), again);
-    assert_eq!(short(twice), "S3 single promise");
+    assert_eq!(rule_of(twice), "S3 single promise");
 }
 
 #[test]
@@ -192,7 +170,7 @@ fn a_proposal_before_its_epoch_is_established_is_detected() {
     (link.epoch, link.sent) = (Some(2), E2);
     let proposal = proposal_of(E2 + 1, 8);
     let early = send(&mut peers, &mut disks, (9, 2, 1), proposal);
-    assert_eq!(short(early), "S7 epoch established");
+    assert_eq!(rule_of(early), "S7 epoch established");
 }
 
 #[test]
@@ -206,52 +184,44 @@ fn a_proposal_before_earlier_epochs_are_applied_is_detected() {
     (link.epoch, link.sent) = (Some(2), E2);
     let proposal = proposal_of(E2 + 1, 8);
     let early = send(&mut peers, &mut disks, (9, 0, 1), proposal);
-    assert_eq!(short(early), "S29 primary integrity");
+    assert_eq!(rule_of(early), "S29 primary integrity");
 }
 
 #[test]
 fn a_gap_and_a_second_meaning_of_a_zxid_are_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let gap = proposal_of(E1 + 2, 4);
-    let gap = send(&mut peers, &mut disks, (7, 0, 1), gap);
-    assert_eq!(short(gap), "S8 proposal order");
+    let gap = send(&mut peers, &mut disks, TO_FOLLOWER, gap);
+    assert_eq!(rule_of(gap), "S8 proposal order");
     let (mut peers, mut disks) = a_follower_is_synchronised();
     disks.chains.check_history(2, E1 + 1, 99).unwrap();
     let other = proposal_of(E1 + 1, 4);
-    let other = send(&mut peers, &mut disks, (7, 0, 1), other);
-    assert_eq!(short(other), "S11 log matching");
+    let other = send(&mut peers, &mut disks, TO_FOLLOWER, other);
+    assert_eq!(rule_of(other), "S11 log matching");
 }
 
 #[test]
 fn truncating_records_that_the_leader_holds_itself_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    let cut = send(
-        &mut peers,
-        &mut disks,
-        (7, 0, 1),
-        PeerMessage::Trunc { to: 0 },
-    );
-    assert_eq!(short(cut), "S16 safe truncation");
+    let message = PeerMessage::Trunc { to: 0 };
+    let cut = send(&mut peers, &mut disks, TO_FOLLOWER, message);
+    assert_eq!(rule_of(cut), "S16 safe truncation");
 }
 
 #[test]
 fn a_learner_that_gets_a_commit_before_its_record_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    let outcome = send(
-        &mut peers,
-        &mut disks,
-        (7, 0, 1),
-        PeerMessage::Commit { zxid: E1 + 1 },
-    );
-    assert_eq!(short(outcome), "S30 commit point");
+    let message = PeerMessage::Commit { zxid: E1 + 1 };
+    let outcome = send(&mut peers, &mut disks, TO_FOLLOWER, message);
+    assert_eq!(rule_of(outcome), "S30 commit point");
 }
 
 #[test]
 fn a_learner_that_gets_a_commit_before_it_serves_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let early = PeerMessage::Commit { zxid: E1 };
-    let outcome = send(&mut peers, &mut disks, (7, 0, 1), early);
-    assert_eq!(short(outcome), "S10 legal messages");
+    let outcome = send(&mut peers, &mut disks, TO_FOLLOWER, early);
+    assert_eq!(rule_of(outcome), "S10 legal messages");
 }
 
 #[test]
@@ -259,7 +229,7 @@ fn a_server_is_sent_proposals_until_the_batch_ends_in_which_it_loses_its_vote() 
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let mut propose = |disks: &mut Durability, zxid| {
         let proposal = proposal_of(zxid, zxid);
-        send(&mut peers, disks, (7, 0, 1), proposal).unwrap();
+        send(&mut peers, disks, TO_FOLLOWER, proposal).unwrap();
         peers.check_observer_stream(0, E1)
     };
     assert!(propose(&mut disks, E1 + 1).is_ok());
@@ -267,7 +237,7 @@ fn a_server_is_sent_proposals_until_the_batch_ends_in_which_it_loses_its_vote() 
     disks.quorums.learn(0, &others.unwrap(), None);
     assert!(propose(&mut disks, E1 + 2).is_ok());
     disks.quorums.end_step(0);
-    assert_eq!(short(propose(&mut disks, E1 + 3)), "S45 observer stream");
+    assert_eq!(rule_of(propose(&mut disks, E1 + 3)), "S45 observer stream");
 }
 
 #[test]
@@ -283,7 +253,7 @@ fn a_vote_with_an_epoch_of_which_there_is_no_history_is_detected() {
         send(&mut peers, &mut disks, (9, 1, 0), message)
     };
     assert!(vote(1).is_ok());
-    assert_eq!(short(vote(2)), "S20 true position");
+    assert_eq!(rule_of(vote(2)), "S20 true position");
 }
 
 #[test]
@@ -299,6 +269,6 @@ fn an_ensemble_that_bootstraps_without_all_voters_is_detected() {
     };
     peers.leaders = Leaders::default();
     peers.leaders.on_promise(0, 1, 1);
-    let early = send(&mut peers, &mut disks, (7, 0, 1), announced);
-    assert_eq!(short(early), "S5 promise quorum");
+    let early = send(&mut peers, &mut disks, TO_FOLLOWER, announced);
+    assert_eq!(rule_of(early), "S5 promise quorum");
 }

@@ -1,3 +1,5 @@
+//! Tests that the history oracle accepts correct histories, and rejects each kind of corrupted one.
+
 use super::*;
 use crate::history::search::{Found, search};
 use crate::timeline::Timeline;
@@ -16,7 +18,7 @@ fn timeline(history: &History) -> Timeline {
 /// Corrupts a history, and returns whether that was possible.
 type Damage = fn(&mut History, &mut Rng) -> bool;
 
-/// The positions of the replies that `wanted` selects by zxid, error and request.
+/// The connection index, frame index and request of each reply that `wanted` selects by zxid, error and request.
 fn replies(
     history: &History,
     wanted: impl Fn(u64, i32, &Request) -> bool,
@@ -24,14 +26,14 @@ fn replies(
     let mut found = Vec::new();
     for (number, tap) in history.taps.iter().enumerate() {
         let mut waiting = VecDeque::new();
-        for (place, frame) in tap.frames.iter().enumerate() {
+        for (index, frame) in tap.frames.iter().enumerate() {
             if let FrameKind::Request { request, .. } = &frame.what {
                 waiting.push_back(request);
             }
             if let FrameKind::Reply { zxid, error, .. } = &frame.what {
                 let request = waiting.pop_front().unwrap();
                 if wanted(zxid.cast_unsigned(), *error, request) {
-                    found.push((number, place, request.clone()));
+                    found.push((number, index, request.clone()));
                 }
             }
         }
@@ -39,12 +41,13 @@ fn replies(
     found
 }
 
+/// The zxid, error code and body of a reply.
 fn reply_mut(
     history: &mut History,
     tap: usize,
-    place: usize,
+    index: usize,
 ) -> (&mut i64, &mut i32, &mut Rc<[u8]>) {
-    let what = &mut history.taps[tap].frames[place].what;
+    let what = &mut history.taps[tap].frames[index].what;
     let FrameKind::Reply {
         zxid, error, body, ..
     } = what
@@ -58,9 +61,9 @@ fn lose_an_acknowledged_write(history: &mut History, rng: &mut Rng) -> bool {
     let acked = replies(history, |_, error, request| {
         error == 0 && request.is_write()
     });
-    let (tap, place, _) = acked[rng.index(acked.len())];
-    let stamp = reply_mut(history, tap, place).0.cast_unsigned();
-    history.entries.retain(|(zxid, _)| *zxid != stamp);
+    let (tap, index, _) = acked[rng.index(acked.len())];
+    let reply_zxid = reply_mut(history, tap, index).0.cast_unsigned();
+    history.entries.retain(|(zxid, _)| *zxid != reply_zxid);
     true
 }
 
@@ -71,23 +74,23 @@ fn apply_a_write_twice(history: &mut History, rng: &mut Rng) -> bool {
     if acked.is_empty() {
         return false;
     }
-    let (tap, place, request) = acked[rng.index(acked.len())].clone();
-    let stamp = reply_mut(history, tap, place).0.cast_unsigned();
-    let made = history.entries.iter().find(|(zxid, _)| *zxid == stamp);
-    let mut made = made.unwrap().1.clone();
+    let (tap, index, request) = acked[rng.index(acked.len())].clone();
+    let reply_zxid = reply_mut(history, tap, index).0.cast_unsigned();
+    let sample = history.entries.iter().find(|(zxid, _)| *zxid == reply_zxid);
+    let mut sample = sample.unwrap().1.clone();
     let last = history.entries.last().unwrap().0;
     let (change, _) = timeline(history).last.expect(
-        Writer::new(made.session, &Caller::default(), last + 1, 0),
+        Writer::new(sample.session, &Caller::default(), last + 1, 0),
         &request,
     );
-    made.change = change;
-    history.entries.push((last + 1, made));
+    sample.change = change;
+    history.entries.push((last + 1, sample));
     true
 }
 
 fn invent_a_write(history: &mut History, _: &mut Rng) -> bool {
     let last = history.entries.last().unwrap().0;
-    let change = Change::Error(-101);
+    let change = Change::Error(code::NO_NODE);
     history.entries.push((
         last + 1,
         Transaction {
@@ -105,12 +108,12 @@ fn show_an_old_value(history: &mut History, rng: &mut Rng) -> bool {
     });
     let timeline = timeline(history);
     for _ in 0..100 {
-        let (tap, place, request) = &reads[rng.index(reads.len())];
+        let (tap, index, request) = &reads[rng.index(reads.len())];
         let Request::GetData { path, .. } = request else {
             unreachable!()
         };
-        let (stamp, _, body) = reply_mut(history, *tap, *place);
-        let node = timeline.node_at(path, stamp.cast_unsigned()).unwrap();
+        let (reply_zxid, _, body) = reply_mut(history, *tap, *index);
+        let node = timeline.node_at(path, reply_zxid.cast_unsigned()).unwrap();
         if let Some(old) = timeline.node_at(path, node.mzxid - 1) {
             let mut bytes = Vec::new();
             put_buffer(&mut bytes, old.data.as_deref());
@@ -129,11 +132,11 @@ fn go_back_in_time(history: &mut History, rng: &mut Rng) -> bool {
     });
     let timeline = timeline(history);
     for _ in 0..100 {
-        let (tap, place, request) = &reads[rng.index(reads.len())];
+        let (tap, index, request) = &reads[rng.index(reads.len())];
         let Request::GetData { path, .. } = request else {
             unreachable!()
         };
-        let frames = history.taps[*tap].frames[..*place].iter().rev();
+        let frames = history.taps[*tap].frames[..*index].iter().rev();
         let seen = frames.clone().find_map(|frame| {
             if let FrameKind::Reply { zxid, .. } = frame.what {
                 Some(zxid)
@@ -151,8 +154,8 @@ fn go_back_in_time(history: &mut History, rng: &mut Rng) -> bool {
         let mut bytes = Vec::new();
         put_buffer(&mut bytes, node.data.as_deref());
         put_stat(&mut bytes, &node.stat());
-        let (stamp, _, body) = reply_mut(history, *tap, *place);
-        *stamp = earlier.cast_signed();
+        let (reply_zxid, _, body) = reply_mut(history, *tap, *index);
+        *reply_zxid = earlier.cast_signed();
         *body = Rc::from(bytes);
         return true;
     }
@@ -163,10 +166,10 @@ fn answer_a_wrong_version(history: &mut History, rng: &mut Rng) -> bool {
     let sets = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::SetData { .. })
     });
-    let (tap, place, _) = sets[rng.index(sets.len())];
-    let (_, _, body) = reply_mut(history, tap, place);
+    let (tap, index, _) = sets[rng.index(sets.len())];
+    let (_, _, body) = reply_mut(history, tap, index);
     let mut bytes = body.to_vec();
-    bytes[35] ^= 1;
+    bytes[35] ^= 1; // The low byte of the stat's version.
     *body = Rc::from(bytes);
     true
 }
@@ -175,9 +178,9 @@ fn fail_what_succeeded(history: &mut History, rng: &mut Rng) -> bool {
     let acked = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::SetData { .. } | Request::Delete { .. })
     });
-    let (tap, place, _) = acked[rng.index(acked.len())];
-    let (_, error, body) = reply_mut(history, tap, place);
-    *error = -103;
+    let (tap, index, _) = acked[rng.index(acked.len())];
+    let (_, error, body) = reply_mut(history, tap, index);
+    *error = code::BAD_VERSION;
     *body = Rc::from([]);
     true
 }
@@ -189,22 +192,22 @@ fn acknowledge_what_failed(history: &mut History, rng: &mut Rng) -> bool {
     if failed.is_empty() {
         return false;
     }
-    let (tap, place, _) = failed[rng.index(failed.len())];
-    *reply_mut(history, tap, place).1 = 0;
+    let (tap, index, _) = failed[rng.index(failed.len())];
+    *reply_mut(history, tap, index).1 = 0;
     true
 }
 
 fn swap_two_replies(history: &mut History, rng: &mut Rng) -> bool {
     let all = replies(history, |_, _, _| true);
     for _ in 0..100 {
-        let (tap, place, _) = all[rng.index(all.len())];
+        let (tap, index, _) = all[rng.index(all.len())];
         let next = all
             .iter()
-            .find(|(other, at, _)| *other == tap && *at > place);
+            .find(|(other, at, _)| *other == tap && *at > index);
         if let Some((_, other, _)) = next {
             let frames = &mut history.taps[tap].frames;
-            let (first, second) = (frames[place].what.clone(), frames[*other].what.clone());
-            frames[place].what = second;
+            let (first, second) = (frames[index].what.clone(), frames[*other].what.clone());
+            frames[index].what = second;
             frames[*other].what = first;
             return true;
         }
@@ -214,14 +217,14 @@ fn swap_two_replies(history: &mut History, rng: &mut Rng) -> bool {
 
 fn show_what_is_not_committed(history: &mut History, rng: &mut Rng) -> bool {
     let all = replies(history, |_, _, request| !request.is_write());
-    let (tap, place, _) = all[rng.index(all.len())];
-    *reply_mut(history, tap, place).0 = 0x1_7fff_ffff;
+    let (tap, index, _) = all[rng.index(all.len())];
+    *reply_mut(history, tap, index).0 = 0x1_7fff_ffff;
     true
 }
 
 fn apply_half_of_a_multi(history: &mut History, _: &mut Rng) -> bool {
-    for (_, made) in &mut history.entries {
-        if let Change::Multi(parts) = &mut made.change {
+    for (_, sample) in &mut history.entries {
+        if let Change::Multi(parts) = &mut sample.change {
             parts.pop();
             return true;
         }
@@ -249,8 +252,8 @@ fn hide_a_child(history: &mut History, _: &mut Rng) -> bool {
     let lists = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::GetChildren { .. })
     });
-    for (tap, place, _) in lists {
-        let (_, _, body) = reply_mut(history, tap, place);
+    for (tap, index, _) in lists {
+        let (_, _, body) = reply_mut(history, tap, index);
         let mut bytes = body.to_vec();
         if bytes[3] > 0 {
             // Replaces the first name, two letters long, by the name of a missing node.
@@ -281,8 +284,8 @@ const DAMAGES: [(&str, Damage); 13] = [
 #[test]
 fn true_histories_pass() {
     for seed in 0..20 {
-        let made = history(seed, 600, 4);
-        if let Err(violation) = check(&made) {
+        let sample = history(seed, 600, 4);
+        if let Err(violation) = check(&sample) {
             panic!("seed {seed}: {violation:?}");
         }
     }
@@ -293,40 +296,19 @@ fn every_kind_of_damage_is_noticed() {
     for (name, damage) in DAMAGES {
         let mut done = 0;
         for seed in 0..8 {
-            let mut made = history(seed, 2_000, 4);
-            if damage(&mut made, &mut Rng::new(seed, Stream::Crash, 0)) {
+            let mut sample = history(seed, 2_000, 4);
+            if damage(&mut sample, &mut Rng::new(seed, Stream::Crash, 0)) {
                 done += 1;
-                assert!(check(&made).is_err(), "{name} passed, seed {seed}");
+                assert!(check(&sample).is_err(), "{name} passed, seed {seed}");
             }
         }
         assert!(done >= 1, "{name} was possible {done} times only");
     }
 }
 
-/// Two clients with one request after the other.
-fn one_after_the_other(
-    first: Request,
-    second: Vec<Request>,
-) -> (Generator, Vec<Tap>, Vec<Request>) {
-    let mut generator = Generator {
-        rng: Rng::new(0, Stream::Workload, 0),
-        model: Model::new(0),
-        zxid: 0x1_0000_0000,
-        order: 0,
-        entries: Vec::new(),
-    };
-    let taps = (0..2).map(|client| {
-        let mut tap = Tap::new(client, 0);
-        tap.session = Some(SESSION + i64::try_from(client).unwrap());
-        tap
-    });
-    let taps: Vec<Tap> = taps.collect();
-    for tap in &taps {
-        let begins = Change::CreateSession { timeout_ms: 9_000 };
-        generator.commit(tap.session.unwrap(), 0, begins);
-    }
-    let all = std::iter::once(first).chain(second).collect();
-    (generator, taps, all)
+fn exists(path: &str) -> Request {
+    let path = path.into();
+    Request::Exists { path, watch: false }
 }
 
 fn create(path: &str) -> Request {
@@ -341,13 +323,9 @@ fn create(path: &str) -> Request {
     }
 }
 
-fn exchange(
-    generator: &mut Generator,
-    tap: &mut Tap,
-    xid: i32,
-    request: &Request,
-    outcome: (u64, i32, Vec<u8>),
-) {
+/// Records a request and its reply on a connection.
+fn exchange(generator: &mut Generator, tap: &mut Tap, xid: i32, request: &Request, reply: Reply) {
+    let (zxid, error, body) = reply;
     let asked = FrameKind::Request {
         xid,
         request: request.clone(),
@@ -355,60 +333,54 @@ fn exchange(
     tap.frames.push(generator.frame(asked));
     let answered = FrameKind::Reply {
         xid,
-        zxid: outcome.0.cast_signed(),
-        error: outcome.1,
-        body: Rc::from(outcome.2),
+        zxid: zxid.cast_signed(),
+        error,
+        body: Rc::from(body),
     };
     tap.frames.push(generator.frame(answered));
 }
 
 #[test]
-fn a_write_that_takes_effect_before_one_that_was_over_is_noticed() {
-    let (mut generator, mut taps, requests) = one_after_the_other(create("/a"), vec![create("/b")]);
+fn a_write_ordered_before_an_already_completed_write_is_noticed() {
+    let (mut generator, mut taps) = Generator::with_sessions(0, 2);
+    let requests = [create("/a"), create("/b")];
     // The second write takes effect first, and both answers are right for that.
-    let second = generator.happen(SESSION + 1, 1, &requests[1]);
-    let first = generator.happen(SESSION, 1, &requests[0]);
+    let second = generator.execute(SESSION + 1, 1, &requests[1]);
+    let first = generator.execute(SESSION, 1, &requests[0]);
     exchange(&mut generator, &mut taps[0], 1, &requests[0], first);
     exchange(&mut generator, &mut taps[1], 1, &requests[1], second);
-    let made = History {
+    let sample = History {
         entries: generator.entries,
         taps,
     };
-    assert_eq!(check(&made).unwrap_err().short(), "H2 real-time order");
+    assert_eq!(check(&sample).unwrap_err().short(), "H2 real-time order");
 }
 
 #[test]
 fn a_read_after_a_sync_that_misses_a_finished_write_is_noticed() {
-    let exists = Request::Exists {
-        path: "/a".into(),
-        watch: false,
-    };
-    let (mut generator, mut taps, requests) =
-        one_after_the_other(create("/a"), vec![Request::Sync, exists]);
-    let before = generator.happen(SESSION + 1, 2, &requests[2]);
-    let write = generator.happen(SESSION, 1, &requests[0]);
+    let (mut generator, mut taps) = Generator::with_sessions(0, 2);
+    let requests = [create("/a"), Request::Sync, exists("/a")];
+    let before = generator.execute(SESSION + 1, 2, &requests[2]);
+    let write = generator.execute(SESSION, 1, &requests[0]);
     exchange(&mut generator, &mut taps[0], 1, &requests[0], write);
-    let synced = generator.happen(SESSION + 1, 1, &requests[1]);
+    let synced = generator.execute(SESSION + 1, 1, &requests[1]);
     let early = (before.0, synced.1, synced.2);
     exchange(&mut generator, &mut taps[1], 1, &requests[1], early);
     exchange(&mut generator, &mut taps[1], 2, &requests[2], before);
-    let made = History {
+    let sample = History {
         entries: generator.entries,
         taps,
     };
-    assert_eq!(check(&made).unwrap_err().short(), "H6 sync barrier");
+    assert_eq!(check(&sample).unwrap_err().short(), "H6 sync barrier");
 }
 
 /// A client reads another's write, and reconnects to a server that lacks it. `reported` gives the zxid that it reports.
 fn moved_to_a_server_behind(reported: impl Fn(u64) -> u64) -> History {
-    let exists = Request::Exists {
-        path: "/a".into(),
-        watch: false,
-    };
-    let (mut generator, mut taps, requests) = one_after_the_other(create("/a"), vec![exists]);
-    let early = generator.happen(SESSION, 2, &requests[1]);
-    let write = generator.happen(SESSION + 1, 1, &requests[0]);
-    let late = generator.happen(SESSION, 1, &requests[1]);
+    let (mut generator, mut taps) = Generator::with_sessions(0, 2);
+    let requests = [create("/a"), exists("/a")];
+    let early = generator.execute(SESSION, 2, &requests[1]);
+    let write = generator.execute(SESSION + 1, 1, &requests[0]);
+    let late = generator.execute(SESSION, 1, &requests[1]);
     let seen = late.0;
     exchange(&mut generator, &mut taps[1], 1, &requests[0], write);
     exchange(&mut generator, &mut taps[0], 1, &requests[1], late);
@@ -443,23 +415,23 @@ fn a_client_that_moves_to_a_server_behind_it_is_noticed() {
 #[test]
 fn a_search_without_stamps_agrees_on_true_histories_and_on_wrong_answers() {
     for seed in 0..6 {
-        let mut made = history(seed, 150, 3);
+        let mut sample = history(seed, 150, 3);
         assert_eq!(
-            search(&timeline(&made), &made.taps),
+            search(&timeline(&sample), &sample.taps),
             Found::AnOrder,
             "seed {seed}"
         );
-        let early = replies(&made, |_, error, request| {
+        let early = replies(&sample, |_, error, request| {
             error == 0 && matches!(request, Request::SetData { .. } | Request::Create { .. })
         });
-        let (tap, place, _) = early[0];
-        let true_timeline = timeline(&made);
-        *reply_mut(&mut made, tap, place).1 = -7;
+        let (tap, index, _) = early[0];
+        let true_timeline = timeline(&sample);
+        *reply_mut(&mut sample, tap, index).1 = -7;
         assert_eq!(
-            search(&true_timeline, &made.taps),
+            search(&true_timeline, &sample.taps),
             Found::None,
             "seed {seed}"
         );
-        assert!(check(&made).is_err());
+        assert!(check(&sample).is_err());
     }
 }

@@ -43,6 +43,7 @@ pub enum Request {
         version: i32,
     },
     Multi(Vec<Request>),
+    /// A write that only ClickHouse Keeper's protocol has.
     Keeper(Box<KeeperWrite>),
     Exists {
         path: SmolStr,
@@ -74,6 +75,7 @@ pub enum Request {
 /// The watches that a client restores on a new connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetWatches {
+    /// The last zxid that the client has seen.
     pub relative: u64,
     pub data: Vec<SmolStr>,
     pub exist: Vec<SmolStr>,
@@ -236,9 +238,9 @@ pub fn request(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
             path: bytes.text()?,
             version: bytes.int()?,
         },
-        opcode::MULTI => Request::Multi(parts(bytes, write)?),
+        opcode::MULTI => Request::Multi(parts(bytes, multi_part)?),
         opcode::AUTH => {
-            bytes.int()?;
+            let _auth_type = bytes.int()?;
             Request::Login(Box::new(Login::Packet {
                 scheme: bytes.text()?,
                 auth: bytes.buffer()?.unwrap_or_default().to_vec(),
@@ -248,7 +250,7 @@ pub fn request(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
             let token = bytes.buffer()?.ok_or(Malformed)?;
             Request::Login(Box::new(Login::Sasl(token.to_vec())))
         }
-        opcode::REMOVE_RECURSIVE | opcode::TRY_REMOVE => write(code, bytes)?,
+        opcode::REMOVE_RECURSIVE | opcode::TRY_REMOVE => multi_part(code, bytes)?,
         opcode::SET_WATCHES | opcode::SET_WATCHES2 => {
             let relative = bytes.long()?.cast_unsigned();
             let mut list = |wanted: bool| {
@@ -279,8 +281,7 @@ pub fn request(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
     })
 }
 
-/// Reads a part of a multi.
-fn write(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
+fn multi_part(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
     match code {
         opcode::CHECK_NOT_EXISTS
         | opcode::REMOVE_RECURSIVE
@@ -299,7 +300,7 @@ pub fn parts(
     loop {
         let code = bytes.int()?;
         let done = bytes.byte()? != 0;
-        bytes.int()?;
+        let _error = bytes.int()?;
         if done {
             return Ok(parts);
         }

@@ -1,4 +1,4 @@
-//! The old servers' client port: four-letter words, sessions, simple writes and `getData`.
+//! The client port of the simulated Apache servers: four-letter words, sessions, simple writes and `getData`.
 
 use super::{Apache, Phase};
 use crate::host::Context;
@@ -20,7 +20,7 @@ use znode_tree::Applied;
 #[derive(Clone)]
 pub(super) struct Connection {
     pub(super) server: usize,
-    /// Which of the run's clients it is, unless it is the operator.
+    /// The client's index, or `None` for the operator.
     client: Option<usize>,
     frames: FrameDecoder,
     /// The session that the handshake asked for, and its timeout.
@@ -88,7 +88,7 @@ impl Apache {
             let frame = match open.frames.next(&mut bytes).expect("clients send frames") {
                 None => return,
                 Some(Incoming::Word(word)) => {
-                    let response = self.respond(server, word);
+                    let response = self.four_letter_response(server, word);
                     cx.net.send(conn, Side::Accepter, response.into_bytes());
                     return self.close(conn, cx);
                 }
@@ -118,13 +118,8 @@ impl Apache {
         let id = i64::try_from(open.server + 1).expect("few servers");
         let session = SessionId(id << 56 | self.sessions_opened);
         open.session = Some((session, timeout_ms));
-        self.propose(
-            Some(conn),
-            session,
-            0,
-            &Op::CreateSession { timeout_ms },
-            cx,
-        );
+        let op = Op::CreateSession { timeout_ms };
+        self.propose(Some(conn), session, 0, &op, cx);
     }
 
     fn on_request(
@@ -208,9 +203,9 @@ impl Apache {
             cx.net.send(conn, Side::Accepter, bytes);
         }
         if let Txn::CloseSession { .. } = txn {
-            let is_its =
+            let has_session =
                 |open: &Connection| open.session.is_some_and(|(id, _)| id == header.session);
-            self.close_connections(|open| is_its(open) && open.granted_at.is_some(), cx);
+            self.close_connections(|open| has_session(open) && open.granted_at.is_some(), cx);
         }
     }
 
@@ -233,17 +228,15 @@ impl Apache {
         cx.net.send(conn, Side::Accepter, bytes);
     }
 
-    fn respond(&self, server: usize, word: FourLetterWord) -> String {
+    fn four_letter_response(&self, server: usize, word: FourLetterWord) -> String {
         if word != FourLetterWord::Srvr && !self.setup.allows_all_words {
             return "The command is not executed because it is not in the whitelist.\n".to_owned();
         }
         if self.phase != Phase::Serving {
             return "This ZooKeeper instance is not currently serving requests\n".to_owned();
         }
-        let own = self
-            .connections
-            .iter()
-            .filter(|(_, open)| open.server == server);
+        let connections = self.connections.iter();
+        let own = connections.filter(|(_, open)| open.server == server);
         if word == FourLetterWord::Cons {
             let line = |(conn, open): (&ConnNumber, &Connection)| {
                 let session = open.session.filter(|_| open.granted_at.is_some());

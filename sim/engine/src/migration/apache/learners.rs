@@ -1,4 +1,5 @@
-//! The old leader's quorum port, on which observers synchronise, receive commits and forward requests.
+//! The quorum port of the simulated Apache leader. In a migration the new servers connect to it as observers, to
+//! synchronise, receive commits and forward requests.
 
 use super::{Apache, Phase};
 use crate::host::Context;
@@ -11,7 +12,7 @@ use zk_proto::{OpCode, decode_op};
 use zk_types::{SessionId, Zxid};
 
 /// The transactions that a leader keeps for a DIFF.
-const KEPT: usize = 40;
+const DIFF_TXNS_MAX: usize = 40;
 
 /// The most transactions that a fuzzy snapshot contains beyond its stated zxid.
 const FUZZ_MAX: usize = 3;
@@ -78,6 +79,7 @@ impl Apache {
             }
             (Kind::AckEpoch, Stage::Informed) => {
                 self.synchronise(conn, packet.zxid, cx);
+                // Releases after 3.4, which added containers, also send a configuration with NEWLEADER.
                 let members = self.knows_containers().then_some(&b""[..]);
                 send(conn, Kind::NewLeader, epoch, members, cx);
                 self.learner(conn).stage = Stage::Syncing;
@@ -132,7 +134,7 @@ impl Apache {
         let first = if zxid_after(shared) != last {
             send(conn, Kind::Trunc, zxid_after(shared), None, cx);
             shared
-        } else if log.len() - shared <= KEPT && (shared > 0 || log.is_empty()) {
+        } else if log.len() - shared <= DIFF_TXNS_MAX && (shared > 0 || log.is_empty()) {
             send(conn, Kind::Diff, zxid_after(log.len()), None, cx);
             shared
         } else {
@@ -162,17 +164,12 @@ impl Apache {
         for (conn, learner) in &self.learners {
             if learner.stage >= Stage::Syncing {
                 let mut logged = logged.clone();
-                // To the learner this looks as if its tree had diverged.
+                // Injects a wrong digest, so that the learner believes that its tree has diverged.
                 if self.has_faults && self.rng.chance(700) {
                     logged.digest = logged.digest.map(|digest| !digest);
                 }
-                send(
-                    *conn,
-                    Kind::Inform,
-                    logged.header.zxid,
-                    Some(&logged.payload()),
-                    cx,
-                );
+                let (zxid, payload) = (logged.header.zxid, logged.payload());
+                send(*conn, Kind::Inform, zxid, Some(&payload), cx);
             }
         }
     }

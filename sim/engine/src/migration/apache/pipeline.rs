@@ -1,4 +1,5 @@
-//! The old leader's sessions, and the requests that wait for a quorum.
+//! The simulated Apache leader's sessions, and its queue of requests that wait for a quorum. The *cutover* is the write
+//! to [`CUTOVER_ZNODE`] that hands over to the new ensemble. Only even versions of that znode are cutovers.
 
 use super::{Apache, ApacheEvent};
 use crate::event::OperatorEvent;
@@ -33,7 +34,7 @@ impl Work {
     }
 }
 
-/// What the leader knows of an open session.
+/// The leader's record of an open session.
 #[derive(Clone, Copy)]
 pub(super) struct Lease {
     timeout_ms: i32,
@@ -42,21 +43,22 @@ pub(super) struct Lease {
     owner: Option<ConnNumber>,
 }
 
+impl Lease {
+    fn new(timeout_ms: i32, last_seen: Micros, owner: Option<ConnNumber>) -> Lease {
+        Lease {
+            timeout_ms,
+            last_seen,
+            owner,
+        }
+    }
+}
+
 impl Apache {
     /// A new leader gives every session its whole timeout.
     pub(super) fn renew_leases(&mut self, now: Micros) {
-        let lease = |(session, timeout_ms): (&SessionId, &i32)| {
-            let (timeout_ms, last_seen, owner) = (*timeout_ms, now, None);
-            (
-                *session,
-                Lease {
-                    timeout_ms,
-                    last_seen,
-                    owner,
-                },
-            )
-        };
-        self.leases = self.committed.sessions.iter().map(lease).collect();
+        let sessions = self.committed.sessions.iter();
+        let leases = sessions.map(|(id, timeout_ms)| (*id, Lease::new(*timeout_ms, now, None)));
+        self.leases = leases.collect();
     }
 
     pub(super) fn touch(&mut self, session: SessionId, timeout_ms: i32, now: Micros) {
@@ -92,18 +94,12 @@ impl Apache {
 
     /// A client that the operator overlooked writes after the cutover.
     pub(super) fn accept_stray_write(&mut self, cx: &mut Context<'_>) {
-        let (path, data, version) = (Some("/".into()), None, -1);
-        self.propose(
-            None,
-            SessionId::NONE,
-            0,
-            &Op::SetData {
-                path,
-                data,
-                version,
-            },
-            cx,
-        );
+        let op = Op::SetData {
+            path: Some("/".into()),
+            data: None,
+            version: -1,
+        };
+        self.propose(None, SessionId::NONE, 0, &op, cx);
     }
 
     /// Proposes a request from a connection, or one of the leader's own.
@@ -123,7 +119,7 @@ impl Apache {
             zxid: Zxid(last.0 + 1),
             time: WallTime(START_WALL_MS + i64::try_from(now / 1_000).expect("runs are short")),
         };
-        let txn = match self.check_session(from, session, op, now) {
+        let txn = match self.update_lease(from, session, op, now) {
             Ok(()) => self.proposed.prepare(&header, op),
             Err(code) => Txn::Error(code),
         };
@@ -141,7 +137,8 @@ impl Apache {
         }
     }
 
-    fn check_session(
+    /// Opens or closes the session's lease as `op` requires. Fails if the session has expired or moved.
+    fn update_lease(
         &mut self,
         from: Option<ConnNumber>,
         session: SessionId,
@@ -149,21 +146,12 @@ impl Apache {
         now: Micros,
     ) -> Result<(), ErrorCode> {
         if let Op::CreateSession { timeout_ms } = *op {
-            let (last_seen, owner) = (now, from);
-            self.leases.insert(
-                session,
-                Lease {
-                    timeout_ms,
-                    last_seen,
-                    owner,
-                },
-            );
+            let lease = Lease::new(timeout_ms, now, from);
+            self.leases.insert(session, lease);
         }
         if let Some(conn) = from {
-            let lease = self
-                .leases
-                .get_mut(&session)
-                .ok_or(ErrorCode::SessionExpired)?;
+            let lease = self.leases.get_mut(&session);
+            let lease = lease.ok_or(ErrorCode::SessionExpired)?;
             if *lease.owner.get_or_insert(conn) != conn {
                 return Err(ErrorCode::SessionMoved);
             }
@@ -205,7 +193,7 @@ impl Apache {
         Ok(())
     }
 
-    /// `logged` has just been applied to the committed state.
+    /// Logs a transaction that was just applied to the committed state, and reports it to the oracles.
     pub(super) fn record_commit(
         &mut self,
         logged: Logged,
@@ -218,11 +206,8 @@ impl Apache {
             .old_commit((&logged.header, &logged.txn), (digest, sessions), now);
         if let Some(version) = cutover_version(&logged.txn) {
             let zxid = logged.header.zxid;
-            self.note(
-                self.leader,
-                format!("commits version {version} of the cutover znode at {zxid}"),
-                cx,
-            );
+            let text = format!("commits version {version} of the cutover znode at {zxid}");
+            self.note(self.leader, text, cx);
             cx.oracles.old_cutover((version % 2 == 0).then_some(zxid))?;
             cx.queue.after(0, OperatorEvent::CutoverCommitted.into());
         }

@@ -1,4 +1,4 @@
-//! The old ensemble's tree and sessions, and its transactions.
+//! The tree, sessions and transactions of the simulated Apache ensemble from which a migration starts.
 
 use apache_files::{OPEN_ACCESS, SnapshotWriter, write_transaction};
 use sim_oracles::collections::SortedMap;
@@ -11,7 +11,7 @@ use znode_tree::{Applied, Pending, Refusal, Requester, Tree, TreeConfig};
 pub(super) struct Logged {
     pub(super) header: TxnHeader,
     pub(super) txn: Txn,
-    /// The tree's digest after it, which Apache 3.4 does not state.
+    /// The tree's digest after the transaction; `None` for Apache 3.4, which has no digests.
     pub(super) digest: Option<u64>,
 }
 

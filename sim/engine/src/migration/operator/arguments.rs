@@ -1,4 +1,5 @@
-//! The command lines of `vivarium migrate finish`, right and wrong.
+//! Generates correct and mistaken arguments for `vivarium migrate finish`. `old` lists the Apache servers, and `new`
+//! the Vivarium servers.
 
 use crate::migration::apache::Apache;
 use ops_core::finish::Options;
@@ -7,7 +8,7 @@ use sim_script::names::server_name;
 use sim_script::settings::migration::{Setup, host};
 use std::time::Duration;
 
-/// Makes a second name for a host.
+/// The suffix that turns a host name into an alias of the same host.
 const DOMAIN: &str = ".example";
 
 pub(super) fn correct(setup: Setup, servers: usize, rng: &mut Rng) -> Options {
@@ -36,7 +37,7 @@ pub(super) fn add_mistake(options: &mut Options, setup: Setup, rng: &mut Rng) {
         6 => old.clear(),
         7 => down.clear(),
         8..11 => drop(new.remove(one_new)),
-        // A phrase does not tell two names of one server apart.
+        // Without the `Migration state` line in the responses, the command cannot detect an alias.
         11 if !setup.phrases_only => new[one_new] = alias_of_next(new, one_new),
         12 => new[one_new].clone_from(&old[one_old]),
         _ => {}

@@ -21,8 +21,8 @@ pub(super) struct Call {
     received: Vec<u8>,
     frames: FrameDecoder,
     session: Option<SessionId>,
-    /// The oracles see the handshake and the requests, since they explain transactions. They do not see the replies,
-    /// which may show the old history after the cutover.
+    /// The index of this connection's recording for the oracles. It has the handshake and the requests, which explain
+    /// transactions. It omits the replies, which may show Apache's history after the new ensemble has taken over.
     tap: Option<usize>,
 }
 
@@ -47,9 +47,8 @@ impl Call {
             (SocketIo::Connected, _) => {
                 let server = cx.env.net.ends(event.conn).map_or(0, |(_, to, _)| to);
                 self.tap = Some(cx.env.taps.len());
-                cx.env
-                    .taps
-                    .push(Tap::hand_written(cx.env.settings.clients, server));
+                let tap = Tap::hand_written(cx.env.settings.clients, server);
+                cx.env.taps.push(tap);
                 ConnectRequest {
                     last_zxid_seen: Zxid::ZERO,
                     timeout_ms: 1_000,
@@ -99,6 +98,7 @@ impl Call {
         }
     }
 
+    /// Converts the result into an input for the command. `phrases_only` drops the `Migration state` line.
     pub(super) fn into_input(self, phrases_only: bool) -> Input {
         let no_session = || "the server granted no session".to_owned();
         if let Output::Ask { server, .. } = self.request {

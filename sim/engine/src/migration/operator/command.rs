@@ -1,4 +1,5 @@
-//! One process of `vivarium migrate finish`: the real machine, with its I/O on the simulated network.
+//! Runs the real state machine of `vivarium migrate finish` on the simulated network. The command requests the
+//! *cutover*: the write with which Apache hands over to the new ensemble.
 
 use super::{OperatorEvent, note};
 use crate::handle::Handle;
@@ -19,6 +20,7 @@ pub(super) struct Command {
     number: u64,
     machine: Finish,
     started: Micros,
+    /// Whether the servers' responses lack the `Migration state` line.
     phrases_only: bool,
     calls: SortedMap<ConnNumber, Call>,
     wakes_at: Option<Micros>,
@@ -84,11 +86,12 @@ impl Command {
                 }
                 Output::Ask { server, .. } | Output::Identify { server } => server,
                 Output::Write { servers, write } => {
+                    // A write that gives the cutover znode an even version requests the cutover.
                     if *write == Write::Create
                         || matches!(write, Write::SetData(version) if version % 2 == 1)
                     {
                         self.has_requested_cutover = true;
-                        self.old_servers_are_drained(apache)?;
+                        self.check_old_servers_drained(apache)?;
                     }
                     &servers[rng.index(servers.len())]
                 }
@@ -103,15 +106,14 @@ impl Command {
             .min();
         if let Some(due) = due.filter(|due| self.wakes_at != Some(*due)) {
             self.wakes_at = Some(due);
-            cx.env
-                .queue
-                .at(due, OperatorEvent::Wake(self.number).into());
+            let wake = OperatorEvent::Wake(self.number);
+            cx.env.queue.at(due, wake.into());
         }
         Ok(None)
     }
 
-    /// The command must have seen every client that was connected all the time.
-    fn old_servers_are_drained(&self, apache: &Apache) -> Result<(), Violation> {
+    /// Fails if a client has been connected to Apache since before the command started, which it must have noticed.
+    fn check_old_servers_drained(&self, apache: &Apache) -> Result<(), Violation> {
         Rule::OldServersDrained.checked();
         let Some((client, server)) = apache.client_since(self.started) else {
             return Ok(());

@@ -1,4 +1,4 @@
-//! What the operator means by a `members` command, according to the manual.
+//! Generates `vivarium members` commands, and checks that each has the effect that the manual describes.
 
 use super::role_of;
 use crate::operator::id_of;
@@ -24,7 +24,7 @@ pub(super) enum Intent {
     Typo(&'static str),
 }
 
-/// A server's line.
+/// A `server.N=...` line of a configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Line {
     server: usize,
@@ -34,7 +34,7 @@ pub(super) struct Line {
 }
 
 impl Intent {
-    /// Mostly a command that makes sense for these members.
+    /// Draws a random command, which usually makes sense for these members.
     pub(super) fn draw(rng: &mut Rng, members: &Membership, servers: usize) -> Intent {
         let pick = |rng: &mut Rng, roles: &[Option<PeerRole>]| {
             let fits = |server: &usize| roles.contains(&role_of(members, id_of(*server)));
@@ -103,21 +103,17 @@ impl Intent {
             },
             Intent::Replace(old, line) => {
                 let votes = |server| role_of(first, id_of(server)) == Some(Participant);
-                let inherits_a_vote = votes(*old) || votes(line.server);
-                (
-                    line,
-                    if inherits_a_vote {
-                        Participant
-                    } else {
-                        Observer
-                    },
-                )
+                if votes(*old) || votes(line.server) {
+                    (line, Participant)
+                } else {
+                    (line, Observer)
+                }
             }
         };
         Some((id_of(line.server), line.role.unwrap_or(default)))
     }
 
-    /// The command is about to give this server a vote.
+    /// Checks that the operator intended the vote that the command is about to give to server `id`.
     pub(super) fn check_vote(&self, id: ServerId, first: &Membership) -> Result<(), Violation> {
         Rule::IntendedRoles.checked();
         if self.member(first) == Some((id, Participant)) {
@@ -130,7 +126,7 @@ impl Intent {
         Err(Rule::IntendedRoles.violated(seen))
     }
 
-    /// The command has succeeded. It saw these members first and last.
+    /// Checks a successful command, given the first and the last member list that it read.
     pub(super) fn check_result(
         &self,
         first: &Membership,
@@ -160,7 +156,7 @@ impl Intent {
         Err(Rule::IntendedRoles.violated(seen))
     }
 
-    /// The command has refused its arguments.
+    /// Checks that the command was right to reject its arguments as malformed.
     pub(super) fn check_malformed(&self, message: &str) -> Result<(), Violation> {
         let reuses_id = matches!(self, Intent::Replace(old, line) if *old == line.server);
         if reuses_id || matches!(self, Intent::Typo(_)) {

@@ -6,13 +6,14 @@
 
 use sim_core::internal::{Port, Rng};
 
-/// Above any epoch.
-const EPOCH_NONE: u64 = 0x7fff_ffff;
+/// Higher than any epoch that a run reaches.
+const EPOCH_TOO_HIGH: u64 = 0x7fff_ffff;
 const FOLLOWER_INFO: u64 = 0;
-/// Messages by number, with their fields. None of the messages may follow a handshake or FOLLOWERINFO.
+/// Messages that are illegal after a handshake or FOLLOWERINFO: each is an index from `docs/formats/peer-wire.md`,
+/// followed by its fields.
 const MISPLACED: [&[u64]; 15] = [
     &[1, 1],
-    // A base above the sender's last record.
+    // An ACKEPOCH whose snapshot is newer than the sender's last record.
     &[2, 1, 0x1_0000_0005, 0x2_0000_0000, 0x2_0000_0000, 0, 0],
     &[3],
     &[4, 0x1_0000_0001],
@@ -29,7 +30,7 @@ const MISPLACED: [&[u64]; 15] = [
     &[17, 1],
 ];
 
-/// Sends a handshake in the name of another server than `to`, and something that is out of place.
+/// Encodes a forged handshake for server `to`, followed by messages that it does not expect.
 pub(super) fn misplaced_messages(
     rng: &mut Rng,
     port: Port,
@@ -37,7 +38,7 @@ pub(super) fn misplaced_messages(
     servers: usize,
     is_bootstrapped: bool,
 ) -> Vec<u8> {
-    // Fresh, or a member.
+    // The voter state: 0 for a fresh server, 1 for a member.
     let standing = u64::from(is_bootstrapped);
     let mut bytes = handshake(rng, port, to, servers);
     match rng.below(5) {
@@ -46,8 +47,8 @@ pub(super) fn misplaced_messages(
             push_message(&mut bytes, &[FOLLOWER_INFO, rng.below(4), standing]);
             push_message(&mut bytes, rng.pick(&MISPLACED));
         }
-        2 => push_message(&mut bytes, &[FOLLOWER_INFO, EPOCH_NONE, standing]),
-        // A later epoch than the leader's: such a server has to be won back.
+        2 => push_message(&mut bytes, &[FOLLOWER_INFO, EPOCH_TOO_HIGH, standing]),
+        // The accepted epoch may be later than the leader's.
         3 => push_message(&mut bytes, &[FOLLOWER_INFO, rng.range(1, 60), standing]),
         _ => {
             push_message(&mut bytes, &[FOLLOWER_INFO, 0, standing]);
@@ -57,25 +58,26 @@ pub(super) fn misplaced_messages(
     bytes
 }
 
-/// The first frame of a connection, in the name of another server than `to`.
+/// The first frame of a connection, which claims to come from a server other than `to`.
 pub(super) fn handshake(rng: &mut Rng, port: Port, to: usize, servers: usize) -> Vec<u8> {
-    let who = (to + 1 + rng.index(servers.max(2) - 1)) % servers.max(2) + 1;
+    let sender = (to + 1 + rng.index(servers.max(2) - 1)) % servers.max(2) + 1;
     let mut bytes = Vec::new();
-    push_frame(&mut bytes, &forged_handshake(port, who, to + 1));
+    push_frame(&mut bytes, &forged_handshake(port, sender, to + 1));
     bytes
 }
 
-fn forged_handshake(port: Port, who: usize, to: usize) -> Vec<u8> {
+fn forged_handshake(port: Port, sender: usize, to: usize) -> Vec<u8> {
     let id = |server: usize| u64::try_from(server).expect("few servers").to_be_bytes();
     let mut payload = vec![1];
     payload.extend_from_slice(b"VIVP");
     payload.extend_from_slice(&[0, 1, if port == Port::Election { 1 } else { 2 }, 0]);
-    payload.extend_from_slice(&id(who));
+    payload.extend_from_slice(&id(sender));
     payload.extend_from_slice(&[0; 8]);
     payload.extend_from_slice(&id(to));
     payload
 }
 
+/// Appends a message frame that holds `numbers` as varints.
 fn push_message(bytes: &mut Vec<u8>, numbers: &[u64]) {
     let mut payload = vec![2];
     for number in numbers {
@@ -97,6 +99,6 @@ fn push_frame(bytes: &mut Vec<u8>, payload: &[u8]) {
     let length = u32::try_from(payload.len()).expect("a short frame");
     bytes.extend_from_slice(&length.to_be_bytes());
     bytes.extend_from_slice(payload);
-    let check = crc32fast::hash(&bytes[from..]);
-    bytes.extend_from_slice(&check.to_be_bytes());
+    let checksum = crc32fast::hash(&bytes[from..]);
+    bytes.extend_from_slice(&checksum.to_be_bytes());
 }

@@ -10,7 +10,7 @@ use sim_script::policy::{ACL_ENTRIES_MAX, DATA_REPLY_BYTES, IDENTITIES_MAX};
 use sim_script::settings::Settings;
 use sim_script::settings::security::LARGE_REQUEST_BYTES;
 
-/// Five frames of this size exceed a memory share, and nine its reserve too.
+/// In a run with little memory, five frames of this size exceed the memory share, and nine also exceed its reserve.
 const HUGE_BYTES: usize = 1_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,10 +21,10 @@ pub(super) enum LimitTest {
     ManyIdentities,
     LongAcl,
     LongData,
-    /// A write of the shipped `jute.maxbuffer`, which grows further on its way between servers.
+    /// A write as large as the default `jute.maxbuffer`, which grows further on its way between servers.
     HugeWrite,
     LongFrame,
-    /// The same from a client of ClickHouse Keeper, whose connection must stay open.
+    /// An oversized frame from a client of ClickHouse Keeper, whose connection must stay open.
     LongKeeperFrame,
     HugeWatches,
     HugeRestoredWatches,
