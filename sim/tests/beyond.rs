@@ -1,10 +1,8 @@
 //! Tests with more disk damage than an ensemble can survive. The service may stop, but no reply may be wrong.
 
 use crate::disks::power_loss;
-use crate::helpers::counter;
-use sim::{
-    Crash, CrashKind, Fault, IoFault, Options, Profile, Report, Stage, StageOptions, Tracing,
-};
+use crate::helpers::{counter, options};
+use sim::{Crash, CrashKind, Fault, IoFault, Profile, Report, Stage, StageOptions};
 
 fn run_with_majority_damaged(seed: u64, damage: impl Fn(&mut Stage, usize)) -> Report {
     let options = StageOptions {
@@ -78,11 +76,7 @@ fn writes_stop_while_all_disks_are_full() {
 #[test]
 fn a_few_seeds_without_a_budget_pass() {
     for seed in 3..6 {
-        let report = sim::run(&Options {
-            seed,
-            profile: Profile::Beyond,
-            trace: Tracing::Off,
-        });
+        let report = sim::run(&options(seed, Profile::Beyond));
         assert!(report.passed(), "{:#?}", report.story);
     }
 }

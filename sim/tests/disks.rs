@@ -125,7 +125,7 @@ fn snapshots_wait_for_space_and_nobody_stops() {
     };
     let mut stage = prepare_with(7, options);
     let leader = stage.leader();
-    let deaths = stage.noted("dies");
+    let crashes = stage.noted("dies");
     assert!(stage.inject(Fault::IoErrors {
         server: leader,
         error: IoFault::Full,
@@ -133,7 +133,7 @@ fn snapshots_wait_for_space_and_nobody_stops() {
         crash: None
     }));
     stage.work_ms(1_000);
-    assert_eq!(stage.noted("dies"), deaths);
+    assert_eq!(stage.noted("dies"), crashes);
     stage.work_ms(3_000);
     let report = finish(stage);
     assert!(counter(&report, "disk full at a write") > 0);
@@ -143,7 +143,7 @@ fn snapshots_wait_for_space_and_nobody_stops() {
 #[test]
 fn a_full_snapshot_disk_does_not_block_the_log() {
     let mut stage = prepare(7, 20);
-    let deaths = stage.noted("dies");
+    let crashes = stage.noted("dies");
     for server in 0..3 {
         assert!(stage.inject(Fault::IoErrors {
             server,
@@ -153,7 +153,7 @@ fn a_full_snapshot_disk_does_not_block_the_log() {
         }));
     }
     stage.work_ms(10_000);
-    assert_eq!(stage.noted("dies"), deaths);
+    assert_eq!(stage.noted("dies"), crashes);
     let report = finish(stage);
     assert!(counter(&report, "snapshot disk full") > 0);
 }
@@ -302,7 +302,7 @@ fn a_truncated_snapshot_is_replaced() {
 
 #[test]
 fn a_missing_segment_is_detected() {
-    let is_missed = |seed| {
+    let has_lost_segment = |seed| {
         let mut stage = prepare(seed, 10_000);
         stage.work_ms(4_000);
         let follower = stage.follower();
@@ -316,7 +316,7 @@ fn a_missing_segment_is_detected() {
         finish(stage);
         true
     };
-    assert!((17..30).any(is_missed));
+    assert!((17..30).any(has_lost_segment));
 }
 
 #[test]

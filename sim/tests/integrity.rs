@@ -18,7 +18,7 @@ fn with_snapshots() -> StageOptions {
     }
 }
 
-/// The ensemble is idle afterwards.
+/// Makes a server apply one write wrongly, so that its tree diverges. The ensemble is idle afterwards.
 fn misapply(stage: &mut Stage, server: usize) {
     assert!(stage.inject(Fault::Misapply { server }));
     stage.work_ms(100);
@@ -47,10 +47,7 @@ fn a_server_may_lose_power_while_it_sets_its_files_aside() {
     for times in 1..=6 {
         let mut stage = prepare(with_snapshots());
         let server = stage.leader();
-        let crash = Crash {
-            restart_after: Some(100_000),
-            ..Crash::lost()
-        };
+        let crash = Crash::lost().back_after(100_000);
         assert!(stage.inject(Fault::CrashAtFile {
             server,
             prefix: "diverged-".to_owned(),

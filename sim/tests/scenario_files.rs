@@ -1,6 +1,7 @@
 //! Runs each file in `sim/scenarios`, and compares its transcript with the `.txt` beside it, which `BLESS=1` rewrites.
 
-use sim::{Expect, Options, Profile, Scenario, Tracing};
+use crate::helpers::options;
+use sim::{Expect, Profile, Scenario};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -37,11 +38,11 @@ fn every_scenario_has_its_verdict_and_transcript() {
             outcome.report.story
         );
         let transcript = outcome.transcript.join("\n") + "\n";
-        let kept = file.with_extension("txt");
+        let transcript_file = file.with_extension("txt");
         if bless {
-            fs::write(&kept, &transcript).expect("a transcript is written");
+            fs::write(&transcript_file, &transcript).expect("a transcript is written");
         }
-        let reviewed = fs::read_to_string(&kept).unwrap_or_default();
+        let reviewed = fs::read_to_string(&transcript_file).unwrap_or_default();
         assert_eq!(
             transcript, reviewed,
             "{file:?} has a new transcript; review it, and save it with BLESS=1"
@@ -54,34 +55,30 @@ fn a_scenario_is_read_as_it_is_printed() {
     for file in scenarios() {
         let text = fs::read_to_string(&file).expect("a scenario");
         let scenario = Scenario::read(&text).expect("it is read");
-        let printed = scenario.print().expect("it has words");
+        let printed = scenario.print().expect("it is printable");
         assert_eq!(Scenario::read(&printed), Ok(scenario), "{printed}");
     }
 }
 
 #[test]
 fn a_run_printed_as_a_scenario_replays_identically() {
-    let mut worded = 0;
+    let mut printable = 0;
     for seed in 0..6 {
-        let (report, script) = sim::record(&Options {
-            seed,
-            profile: Profile::Lite,
-            trace: Tracing::Off,
-        });
+        let (report, script) = sim::record(&options(seed, Profile::Lite));
         let mut scenario = Scenario {
             title: vec!["A run.".to_owned()],
             script,
             anchored: Vec::new(),
             expect: Expect::Pass,
         };
-        // The kind of a fault is for counting alone, and has no words.
+        // The kind of a fault is only used for counting, and is not printed.
         for injection in &mut scenario.script.faults {
             injection.kind = None;
         }
         let Ok(text) = scenario.print() else {
             continue;
         };
-        worded += 1;
+        printable += 1;
         let read = Scenario::read(&text).unwrap_or_else(|error| panic!("{error}: {text}"));
         assert!(read == scenario, "{text}");
         assert_eq!(
@@ -89,7 +86,7 @@ fn a_run_printed_as_a_scenario_replays_identically() {
             report.trace_hash
         );
     }
-    assert!(worded > 0);
+    assert!(printable > 0);
 }
 
 #[test]
@@ -97,7 +94,7 @@ fn a_partition_with_nobody_on_one_side_is_read_as_it_is_printed() {
     let line = "do {\"block\":{\"rift\":{\"between\":[]},\"length\":40000}}";
     let text = format!("ensemble 3 servers 1 clients\nat 5ms: {line}\n");
     let scenario = Scenario::read(&text).expect("it is read");
-    let printed = scenario.print().expect("it has words");
+    let printed = scenario.print().expect("it is printable");
     assert_eq!(Scenario::read(&printed), Ok(scenario), "{printed}");
 }
 

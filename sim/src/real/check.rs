@@ -88,6 +88,7 @@ fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violati
     Ok(())
 }
 
+/// Parses the bytes of a connection into a [`Tap`]: its decoded frames.
 fn tap(conversation: &Conversation) -> Result<Tap, Violation> {
     let mut tap = Tap::new(conversation.client, conversation.server);
     for piece in &conversation.pieces {

@@ -1,4 +1,5 @@
-//! Reads the committed records from the servers' logs, using the oracles' parsers.
+//! Reads the committed records from the servers' logs, using the parsers of the oracles (invariant checkers).
+//! Each Vivarium record has a `chain`, a hash of the history up to it. A marker is the record that opens an epoch.
 
 use super::{LogFile, Target};
 use sim_oracles::bytes::{Bytes, Malformed};
@@ -41,15 +42,15 @@ pub(super) fn committed(target: Target, logs: &[Vec<LogFile>]) -> Result<Vec<Rec
 /// All records in a server's log files by zxid, including truncated ones.
 fn records(target: Target, files: &[LogFile]) -> Vec<Record> {
     let mut records: Vec<Record> = match target {
-        Target::Vivarium => of_segments(files),
-        Target::Apache => files.iter().flat_map(of_apache).collect(),
+        Target::Vivarium => vivarium_records(files),
+        Target::Apache => files.iter().flat_map(apache_records).collect(),
     };
     records.sort_by_key(|record| (record.zxid, record.chain.0));
     records.dedup();
     records
 }
 
-fn of_segments(files: &[LogFile]) -> Vec<Record> {
+fn vivarium_records(files: &[LogFile]) -> Vec<Record> {
     let identity = files.iter().find(|file| file.name == "identity");
     let storage_id = identity.and_then(|file| {
         let payload = newest_slot(&file.bytes.0, b"VIVIDENT", 0).ok()?;
@@ -67,7 +68,7 @@ fn of_segments(files: &[LogFile]) -> Vec<Record> {
         let Some(generation) = number else { continue };
         let mut rest = file.bytes.0.get(SEGMENT_HEADER_BYTES..).unwrap_or_default();
         while let Ok((_, _, length)) = sealed(rest, (storage_id, generation)) {
-            records.extend(record(rest));
+            records.extend(parse_record(rest));
             rest = &rest[length..];
         }
     }
@@ -75,11 +76,11 @@ fn of_segments(files: &[LogFile]) -> Vec<Record> {
 }
 
 /// Parses the record at the start of `bytes`.
-fn record(bytes: &[u8]) -> Result<Record, Malformed> {
+fn parse_record(bytes: &[u8]) -> Result<Record, Malformed> {
     let mut rest = Bytes(bytes);
-    rest.int()?;
+    let _checksum = rest.int()?;
     let length = usize::try_from(rest.int()?).map_err(|_| Malformed)?;
-    rest.int()?;
+    let _incarnation = rest.int()?;
     let kind = rest.byte()?;
     rest.take(3)?;
     let zxid = Zxid(rest.long()?.cast_unsigned());
@@ -101,7 +102,7 @@ fn record(bytes: &[u8]) -> Result<Record, Malformed> {
 }
 
 /// The records of an Apache log file, which has no hash chain.
-fn of_apache(file: &LogFile) -> Vec<Record> {
+fn apache_records(file: &LogFile) -> Vec<Record> {
     let mut records = Vec::new();
     let bytes = &file.bytes.0;
     if !bytes.starts_with(APACHE_MAGIC) {
@@ -164,27 +165,27 @@ fn longest_chain(all: &[Vec<Record>]) -> Result<Vec<Record>, Violation> {
         distinct.entry(key).or_insert((record, 0)).1 += 1;
     }
     // For records with a history back to the beginning: the record before.
-    let mut before: SortedMap<(Zxid, u64), (Zxid, u64)> = SortedMap::new();
+    let mut predecessors: SortedMap<(Zxid, u64), (Zxid, u64)> = SortedMap::new();
     let mut last = (Zxid::ZERO, 0);
     for (key, (record, servers)) in &distinct {
         let starts = [(Zxid::ZERO, 0)];
-        let candidates = before.keys().rev().chain(&starts);
+        let candidates = predecessors.keys().rev().chain(&starts);
         let Some(previous) = candidates
             .copied()
             .find(|previous| continues(previous, record))
         else {
             continue;
         };
-        before.insert(*key, previous);
+        predecessors.insert(*key, previous);
         if *servers * 2 > all.len() {
             last = *key;
         }
     }
-    let top = distinct.iter().rev();
-    let top = top
+    let newest_on_majority = distinct.iter().rev();
+    let newest_on_majority = newest_on_majority
         .into_iter()
         .find(|(_, (_, servers))| *servers * 2 > all.len());
-    if let Some((key, _)) = top
+    if let Some((key, _)) = newest_on_majority
         && *key != last
     {
         let seen = format!(
@@ -194,7 +195,7 @@ fn longest_chain(all: &[Vec<Record>]) -> Result<Vec<Record>, Violation> {
         return Err(Rule::CompleteLogs.violated(seen));
     }
     let mut history = Vec::new();
-    while let Some(previous) = before.get(&last) {
+    while let Some(previous) = predecessors.get(&last) {
         history.push(distinct[&last].0.clone());
         last = *previous;
     }
@@ -222,20 +223,22 @@ fn held_by_majority(all: &[Vec<Record>]) -> Vec<Record> {
     for record in all.iter().flatten() {
         held.entry(record.zxid).or_insert((record, 0)).1 += 1;
     }
-    let could = |zxid: Zxid| {
+    let logs_spanning = |zxid: Zxid| {
         let over = |(first, last): &&(Zxid, Zxid)| (*first..=*last).contains(&zxid);
         spans.iter().filter(over).count()
     };
-    let most = held
+    let committed = held
         .iter()
-        .filter(|(zxid, (_, times))| times * 2 > could(**zxid));
-    let mut history: Vec<Record> = most.map(|(_, (record, _))| (*record).clone()).collect();
+        .filter(|(zxid, (_, times))| times * 2 > logs_spanning(**zxid));
+    let mut history: Vec<Record> = committed
+        .map(|(_, (record, _))| (*record).clone())
+        .collect();
     let last = history.last().map_or(0, |record| record.zxid.0 >> 32);
-    let has: SortedSet<u64> = history.iter().map(|record| record.zxid.0).collect();
+    let present: SortedSet<u64> = history.iter().map(|record| record.zxid.0).collect();
     let markers = (1..=last).map(|epoch| epoch << 32);
     history.extend(
         markers
-            .filter(|zxid| !has.contains(zxid))
+            .filter(|zxid| !present.contains(zxid))
             .map(|zxid| Record {
                 zxid: Zxid(zxid),
                 committed_upto: Zxid::ZERO,

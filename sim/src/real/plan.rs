@@ -110,7 +110,7 @@ pub struct Plan {
 }
 
 /// Knobs that real servers and clients have too, and knobs without an effect on servers.
-const KNOBS: [&str; 9] = [
+const SUPPORTED_KNOBS: [&str; 9] = [
     "servers",
     "clients",
     "tick",
@@ -133,7 +133,7 @@ impl Plan {
     /// The lines that real servers cannot play, with reasons.
     pub fn of(scenario: &Scenario, slower: u64) -> Result<Plan, Vec<String>> {
         let mut translator = Translator::of(&scenario.script.knobs, slower);
-        translator.knobs(&scenario.script.knobs);
+        translator.check_knobs(&scenario.script.knobs);
         if scenario.expect != Expect::Pass {
             translator.refuse(
                 "expect",
@@ -173,10 +173,8 @@ impl Plan {
             translator.milder,
         ))
     }
-}
 
-impl Plan {
-    /// The plan of a drawn run for real servers, without the parts that real servers cannot play. Clients make the same
+    /// The plan of a seeded run for real servers, without the parts that real servers cannot play. Clients make the same
     /// requests at the same times. Ticks and sessions last as long as processes on a busy machine need.
     pub fn of_run(script: &Script, slower: u64) -> Plan {
         let drawn = &script.knobs;
@@ -192,7 +190,7 @@ impl Plan {
         let mut translator = Translator::of(&knobs, slower);
         let mut timed = Vec::new();
         for op in script.ops.iter().filter(|op| op.at < knobs.faults_end) {
-            if is_understood(&op.ask) {
+            if is_same_on_apache(&op.ask) {
                 let (client, ask) = (op.client, op.ask.clone());
                 timed.push((op.at * slower, Operation::Ask { client, ask }));
             }
@@ -226,7 +224,7 @@ impl Plan {
             clients: knobs.clients,
             tick,
             session_timeout,
-            lines: lines(knobs, tick),
+            lines: config_lines(knobs, tick),
             timed,
             anchored,
             ends: knobs.faults_end * slower,
@@ -237,7 +235,7 @@ impl Plan {
 }
 
 /// Whether Apache handles a request as Vivarium does.
-fn is_understood(ask: &Ask) -> bool {
+fn is_same_on_apache(ask: &Ask) -> bool {
     !matches!(
         ask,
         Ask::Request(
@@ -249,7 +247,7 @@ fn is_understood(ask: &Ask) -> bool {
 }
 
 /// The `zoo.cfg` lines for settings that differ from the defaults.
-fn lines(knobs: &Settings, tick: Micros) -> String {
+fn config_lines(knobs: &Settings, tick: Micros) -> String {
     let defaults = Settings::default();
     // Log files are small, because the oracles read them often. Apache's servers support nodes with a time to live only
     // with `extendedTypesEnabled`.
@@ -292,7 +290,7 @@ impl Translator {
         self.refused.push(format!("{line}: {why}"));
     }
 
-    fn knobs(&mut self, knobs: &Settings) {
+    fn check_knobs(&mut self, knobs: &Settings) {
         let as_value =
             |knobs: &Settings| serde_json::to_value(knobs).expect("knobs are plain data");
         let (Value::Object(own), Value::Object(defaults)) =
@@ -301,7 +299,7 @@ impl Translator {
             unreachable!("knobs have names");
         };
         for (name, value) in &own {
-            if defaults.get(name) != Some(value) && !KNOBS.contains(&name.as_str()) {
+            if defaults.get(name) != Some(value) && !SUPPORTED_KNOBS.contains(&name.as_str()) {
                 self.refuse(
                     format_args!("knob {name} = {value}"),
                     "only simulated runs have this setting",
@@ -332,7 +330,7 @@ impl Translator {
                 partition,
                 duration,
             } => Some(Operation::Block {
-                ways: self.ways(partition),
+                ways: self.blocked_paths(partition),
                 length: duration * slower,
             }),
             Fault::Suggest { .. } => {
@@ -370,7 +368,7 @@ impl Translator {
         })
     }
 
-    fn ways(&self, partition: &Partition) -> Vec<Direction> {
+    fn blocked_paths(&self, partition: &Partition) -> Vec<Direction> {
         let servers = || (0..self.servers).map(Machine::Server);
         let clients = || (0..self.clients).map(Machine::Client);
         let both = |one: Machine, other: Machine, port: Option<Port>| {

@@ -1,4 +1,4 @@
-//! Corruption and loss of stored data.
+//! Corruption and loss of data on a simulated disk. A promise is the stored `acceptedEpoch`, and a `key` is a seed.
 
 use super::{FAULT_STREAM, SECTOR, SimDisk};
 use crate::rng::Rng;

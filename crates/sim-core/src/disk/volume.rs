@@ -1,4 +1,4 @@
-//! Limited capacity, shared by both directories.
+//! The capacity of a simulated disk, which the log and snapshot directories share.
 
 use super::io_faults::{DiskError, IoFault};
 use super::{SimDisk, position};
@@ -55,7 +55,7 @@ impl SimDisk {
         })
     }
 
-    /// The free space reported to a server while an operation waits for space. As in the shells, a directory that
+    /// The free space reported to a server while an operation waits for space. As on real servers, a directory that
     /// rejects writes counts as full even if its volume is not, for example under a quota.
     pub fn free_space_while_full(&self, directory: Directory) -> FreeSpace {
         let free = self

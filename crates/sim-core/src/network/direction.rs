@@ -1,4 +1,4 @@
-//! One direction of a connection.
+//! One direction of a simulated TCP connection. [`Noise`] supplies its seeded delays, short reads and losses.
 
 use super::counters::Counters;
 use super::latency::DRAWS;
@@ -25,7 +25,7 @@ pub(super) struct Direction {
     pub(super) has_swallowed: bool,
     /// Bytes that did not fit into the send buffer.
     pub(super) owed: usize,
-    /// Its name in noise keys.
+    /// Identifies this direction to [`Noise`]; the counters below number its random choices.
     entity: u64,
     sends: u64,
     arrivals: u64,

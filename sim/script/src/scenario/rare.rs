@@ -1,6 +1,6 @@
 //! The syntax of the less common client requests in scenario files. `requests.rs` has the common ones.
 
-use crate::scenario::requests::{print_version, version, word};
+use crate::scenario::requests::{print_path, print_version, read_version};
 use crate::words::{Parsed, Quoted, Words, invalid};
 use client_core::{ClientRequest, MultiReadOp, PageEnd};
 use zk_proto::WatcherType;
@@ -27,26 +27,26 @@ pub(super) fn read(verb: &str, words: &mut Words) -> Parsed<Option<ClientRequest
     Ok(Some(match verb {
         "watches" => ClientRequest::CheckWatches {
             path: words.word("a path")?,
-            kind: kind(words)?,
+            kind: read_kind(words)?,
         },
         "unwatch" => ClientRequest::RemoveWatches {
             path: words.word("a path")?,
-            kind: kind(words)?,
+            kind: read_kind(words)?,
         },
         "setacl" => ClientRequest::SetAcl {
             path: words.word("a path")?,
-            acl: vec![Acl::world(perms(words)?)],
-            version: version(words)?,
+            acl: vec![Acl::world(read_perms(words)?)],
+            version: read_version(words)?,
         },
         "page" => ClientRequest::GetChildrenPage {
             path: words.word("a path")?,
             names_max: words.number("names")?,
-            after: after(words)?,
+            after: read_page_end(words)?,
         },
         "reads" => {
             let mut parts = Vec::new();
             while !words.is_at_end() {
-                parts.push(part(words)?);
+                parts.push(read_part(words)?);
                 if !words.accept(";") {
                     break;
                 }
@@ -62,14 +62,18 @@ pub(super) fn read(verb: &str, words: &mut Words) -> Parsed<Option<ClientRequest
 pub(super) fn print(request: &ClientRequest) -> Option<String> {
     Some(match request {
         ClientRequest::CheckWatches { path, kind } => {
-            format!("watches {} {}", word(path), print_kind(*kind)?)
+            format!("watches {} {}", print_path(path), print_kind(*kind)?)
         }
         ClientRequest::RemoveWatches { path, kind } => {
-            format!("unwatch {} {}", word(path), print_kind(*kind)?)
+            format!("unwatch {} {}", print_path(path), print_kind(*kind)?)
         }
         ClientRequest::SetAcl { path, acl, version } => {
             let perms = print_perms(acl)?;
-            format!("setacl {} {perms}{}", word(path), print_version(*version))
+            format!(
+                "setacl {} {perms}{}",
+                print_path(path),
+                print_version(*version)
+            )
         }
         ClientRequest::GetChildrenPage {
             path,
@@ -79,7 +83,7 @@ pub(super) fn print(request: &ClientRequest) -> Option<String> {
             let after = after.as_ref().map_or_else(String::new, |end| {
                 format!(" after {} at {}", Quoted(end.name.as_bytes()), end.zxid)
             });
-            format!("page {} {names_max}{after}", word(path))
+            format!("page {} {names_max}{after}", print_path(path))
         }
         ClientRequest::MultiRead(parts) => {
             let parts: Vec<String> = parts.iter().map(print_part).collect();
@@ -89,7 +93,7 @@ pub(super) fn print(request: &ClientRequest) -> Option<String> {
     })
 }
 
-fn kind(words: &mut Words) -> Parsed<WatcherType> {
+fn read_kind(words: &mut Words) -> Parsed<WatcherType> {
     let name = words.word("a kind of watch")?;
     match KINDS.into_iter().find(|(word, _)| *word == name) {
         Some((_, kind)) => Ok(kind),
@@ -103,7 +107,7 @@ fn print_kind(kind: WatcherType) -> Option<&'static str> {
 }
 
 /// Parses the permission letters of a `world:anyone` ACL.
-fn perms(words: &mut Words) -> Parsed<Perms> {
+fn read_perms(words: &mut Words) -> Parsed<Perms> {
     let mut perms = Perms(0);
     for letter in words.word("a list of permissions")?.chars() {
         match PERMS.into_iter().find(|(known, _)| *known == letter) {
@@ -127,7 +131,7 @@ fn print_perms(acl: &[Acl]) -> Option<String> {
     (*entry == Acl::world(entry.perms)).then(|| letters(entry.perms))
 }
 
-fn after(words: &mut Words) -> Parsed<Option<PageEnd>> {
+fn read_page_end(words: &mut Words) -> Parsed<Option<PageEnd>> {
     if !words.accept("after") {
         return Ok(None);
     }
@@ -137,7 +141,7 @@ fn after(words: &mut Words) -> Parsed<Option<PageEnd>> {
     Ok(Some(PageEnd { zxid, name }))
 }
 
-fn part(words: &mut Words) -> Parsed<MultiReadOp> {
+fn read_part(words: &mut Words) -> Parsed<MultiReadOp> {
     let verb = words.word("a part of reads")?;
     let path = words.word("a path")?;
     match verb.as_str() {
@@ -149,8 +153,8 @@ fn part(words: &mut Words) -> Parsed<MultiReadOp> {
 
 fn print_part(part: &MultiReadOp) -> String {
     match part {
-        MultiReadOp::GetData { path } => format!("get {}", word(path)),
-        MultiReadOp::GetChildren { path } => format!("ls {}", word(path)),
+        MultiReadOp::GetData { path } => format!("get {}", print_path(path)),
+        MultiReadOp::GetChildren { path } => format!("ls {}", print_path(path)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Parses scenario files.
+//! Parses scenario files (`docs/scenarios.md`). A knob is a setting; noise is low-level randomness, such as latency.
 
 use super::compat;
 use super::{Anchored, Expect, Fact, Scenario, Verdict, What, requests};
@@ -95,13 +95,13 @@ impl Scenario {
             "noise" => self.read_noise(rest),
             "seed" => self.read_seed(rest),
             "at" | "when" => {
-                let Some((moment, what)) = rest.split_once(": ") else {
+                let Some((trigger, what)) = rest.split_once(": ") else {
                     return invalid("expected a colon, and then a request or a fault");
                 };
                 if verb == "at" {
-                    self.read_at(moment, what)
+                    self.read_at(trigger, what)
                 } else {
-                    self.read_when(moment, what)
+                    self.read_when(trigger, what)
                 }
             }
             "faults" => {
@@ -144,6 +144,7 @@ impl Scenario {
         let Value::Object(mut knobs) = knobs else {
             unreachable!("knobs have names");
         };
+        // `migration` is a valid knob, but is not serialized while it is unset.
         if knobs.insert(name.to_owned(), value).is_none() && name != "migration" {
             let names: Vec<&str> = knobs
                 .keys()
@@ -180,9 +181,9 @@ impl Scenario {
         words.end()
     }
 
-    fn read_at(&mut self, moment: &str, what: &str) -> Parsed<()> {
-        let at = duration(moment.trim())?;
-        match read_what(what)? {
+    fn read_at(&mut self, trigger: &str, what: &str) -> Parsed<()> {
+        let at = duration(trigger.trim())?;
+        match read_action(what)? {
             What::Ask { client, ask } => self.script.ops.push(Op { at, client, ask }),
             What::Do(fault) => self.script.faults.push(Injection {
                 at,
@@ -193,11 +194,11 @@ impl Scenario {
         Ok(())
     }
 
-    fn read_when(&mut self, moment: &str, what: &str) -> Parsed<()> {
-        let words = &mut Words::of(moment)?;
+    fn read_when(&mut self, trigger: &str, what: &str) -> Parsed<()> {
+        let words = &mut Words::of(trigger)?;
         let fact = Fact::read(words)?;
         words.end()?;
-        let what = read_what(what)?;
+        let what = read_action(what)?;
         self.anchored.push(Anchored { fact, what });
         Ok(())
     }
@@ -221,7 +222,7 @@ impl Scenario {
     }
 }
 
-fn read_what(line: &str) -> Parsed<What> {
+fn read_action(line: &str) -> Parsed<What> {
     if let Some(json) = line.strip_prefix("do ") {
         return compat::fault(json).map(What::Do);
     }

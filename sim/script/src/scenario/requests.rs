@@ -13,27 +13,27 @@ pub(super) fn read(words: &mut Words) -> Parsed<Ask> {
     let verb = words.word("a request")?;
     let request = match verb.as_str() {
         "close" => return Ok(Ask::Close),
-        "create" => ClientRequest::Create(create(words)?),
+        "create" => ClientRequest::Create(read_create(words)?),
         "delete" => ClientRequest::Delete {
             path: words.word("a path")?,
-            version: version(words)?,
+            version: read_version(words)?,
         },
         "set" => ClientRequest::SetData {
             path: words.word("a path")?,
-            data: data(words)?,
-            version: version(words)?,
+            data: read_data(words)?,
+            version: read_version(words)?,
         },
         "exists" => ClientRequest::Exists {
             path: words.word("a path")?,
-            watch: watch(words),
+            watch: read_watch(words),
         },
         "get" => ClientRequest::GetData {
             path: words.word("a path")?,
-            watch: watch(words),
+            watch: read_watch(words),
         },
         "ls" => ClientRequest::GetChildren {
             path: words.word("a path")?,
-            watch: watch(words),
+            watch: read_watch(words),
         },
         "sync" => ClientRequest::Sync {
             path: words.word("a path")?,
@@ -60,7 +60,7 @@ pub(super) fn read(words: &mut Words) -> Parsed<Ask> {
         "multi" => {
             let mut parts = Vec::new();
             while !words.is_at_end() {
-                parts.push(part(words)?);
+                parts.push(read_part(words)?);
                 if !words.accept(";") {
                     break;
                 }
@@ -84,7 +84,7 @@ pub(super) fn print(ask: &Ask) -> Result<String, String> {
     let words = match request {
         ClientRequest::Create(create) => print_create(create)?,
         ClientRequest::Delete { path, version } => {
-            format!("delete {}{}", word(path), print_version(*version))
+            format!("delete {}{}", print_path(path), print_version(*version))
         }
         ClientRequest::SetData {
             path,
@@ -92,18 +92,18 @@ pub(super) fn print(ask: &Ask) -> Result<String, String> {
             version,
         } => {
             let data = print_data(data.as_deref());
-            format!("set {} {data}{}", word(path), print_version(*version))
+            format!("set {} {data}{}", print_path(path), print_version(*version))
         }
         ClientRequest::Exists { path, watch } => {
-            format!("exists {}{}", word(path), print_watch(*watch)?)
+            format!("exists {}{}", print_path(path), print_watch(*watch)?)
         }
         ClientRequest::GetData { path, watch } => {
-            format!("get {}{}", word(path), print_watch(*watch)?)
+            format!("get {}{}", print_path(path), print_watch(*watch)?)
         }
         ClientRequest::GetChildren { path, watch } => {
-            format!("ls {}{}", word(path), print_watch(*watch)?)
+            format!("ls {}{}", print_path(path), print_watch(*watch)?)
         }
-        ClientRequest::Sync { path } => format!("sync {}", word(path)),
+        ClientRequest::Sync { path } => format!("sync {}", print_path(path)),
         ClientRequest::AddWatch {
             path,
             mode,
@@ -113,11 +113,11 @@ pub(super) fn print(ask: &Ask) -> Result<String, String> {
                 AddWatchMode::Persistent => "",
                 AddWatchMode::PersistentRecursive => " recursive",
             };
-            format!("watch {}{mode}", word(path))
+            format!("watch {}{mode}", print_path(path))
         }
-        ClientRequest::GetAcl { path } => format!("getacl {}", word(path)),
-        ClientRequest::GetEphemerals { prefix } => format!("ephemerals {}", word(prefix)),
-        ClientRequest::GetAllChildrenNumber { path } => format!("count {}", word(path)),
+        ClientRequest::GetAcl { path } => format!("getacl {}", print_path(path)),
+        ClientRequest::GetEphemerals { prefix } => format!("ephemerals {}", print_path(prefix)),
+        ClientRequest::GetAllChildrenNumber { path } => format!("count {}", print_path(path)),
         ClientRequest::WhoAmI => "whoami".to_owned(),
         ClientRequest::Multi(parts) => {
             let parts: Result<Vec<String>, String> = parts.iter().map(print_part).collect();
@@ -135,9 +135,9 @@ pub(super) fn print(ask: &Ask) -> Result<String, String> {
     clippy::wildcard_enum_match_arm,
     reason = "a word that does not fit ends the list"
 )]
-fn create(words: &mut Words) -> Parsed<Create> {
+fn read_create(words: &mut Words) -> Parsed<Create> {
     let path = words.word("a path")?;
-    let data = data(words)?;
+    let data = read_data(words)?;
     let mut mode = CreateMode::Persistent;
     let mut reply = CreateReply::Path;
     loop {
@@ -186,25 +186,28 @@ fn print_create(create: &Create) -> Result<String, String> {
         CreateReply::PathAndStat => " stat",
     };
     let data = print_data(create.data.as_deref());
-    Ok(format!("create {} {data}{mode}{reply}", word(&create.path)))
+    Ok(format!(
+        "create {} {data}{mode}{reply}",
+        print_path(&create.path)
+    ))
 }
 
-fn part(words: &mut Words) -> Parsed<MultiOp> {
+fn read_part(words: &mut Words) -> Parsed<MultiOp> {
     let verb = words.word("a part of a multi")?;
     Ok(match verb.as_str() {
-        "create" => MultiOp::Create(create(words)?),
+        "create" => MultiOp::Create(read_create(words)?),
         "delete" => MultiOp::Delete {
             path: words.word("a path")?,
-            version: version(words)?,
+            version: read_version(words)?,
         },
         "set" => MultiOp::SetData {
             path: words.word("a path")?,
-            data: data(words)?,
-            version: version(words)?,
+            data: read_data(words)?,
+            version: read_version(words)?,
         },
         "check" => MultiOp::Check {
             path: words.word("a path")?,
-            version: version(words)?,
+            version: read_version(words)?,
         },
         _ => return invalid(format_args!("a multi cannot contain `{verb}`")),
     })
@@ -214,7 +217,7 @@ fn print_part(part: &MultiOp) -> Result<String, String> {
     Ok(match part {
         MultiOp::Create(create) => print_create(create)?,
         MultiOp::Delete { path, version } => {
-            format!("delete {}{}", word(path), print_version(*version))
+            format!("delete {}{}", print_path(path), print_version(*version))
         }
         MultiOp::SetData {
             path,
@@ -222,15 +225,15 @@ fn print_part(part: &MultiOp) -> Result<String, String> {
             version,
         } => {
             let data = print_data(data.as_deref());
-            format!("set {} {data}{}", word(path), print_version(*version))
+            format!("set {} {data}{}", print_path(path), print_version(*version))
         }
         MultiOp::Check { path, version } => {
-            format!("check {}{}", word(path), print_version(*version))
+            format!("check {}{}", print_path(path), print_version(*version))
         }
     })
 }
 
-pub(super) fn version(words: &mut Words) -> Parsed<Option<i32>> {
+pub(super) fn read_version(words: &mut Words) -> Parsed<Option<i32>> {
     if words.accept("version") {
         words.number("version").map(Some)
     } else {
@@ -242,7 +245,7 @@ pub(super) fn print_version(version: Option<i32>) -> String {
     version.map_or_else(String::new, |version| format!(" version {version}"))
 }
 
-fn watch(words: &mut Words) -> Option<Watcher> {
+fn read_watch(words: &mut Words) -> Option<Watcher> {
     words.accept("watching").then_some(Watcher::Own)
 }
 
@@ -255,7 +258,7 @@ fn print_watch(watch: Option<Watcher>) -> Result<&'static str, String> {
 }
 
 /// `null`, `"bytes"` or `"bytes" times 9`.
-fn data(words: &mut Words) -> Parsed<Option<Vec<u8>>> {
+fn read_data(words: &mut Words) -> Parsed<Option<Vec<u8>>> {
     match words.next() {
         Some(Word::Plain(word)) if word == "null" => Ok(None),
         Some(Word::Quoted(bytes)) => {
@@ -291,8 +294,8 @@ fn print_data(data: Option<&[u8]>) -> String {
     }
 }
 
-/// A path as one word.
-pub(super) fn word(path: &str) -> String {
+/// Quotes a path if it would not parse as one word.
+pub(super) fn print_path(path: &str) -> String {
     let is_plain = !path.is_empty()
         && !path.starts_with('"')
         && path.chars().all(|letter| !letter.is_whitespace());

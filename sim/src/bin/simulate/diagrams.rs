@@ -46,7 +46,7 @@ impl Views {
     }
 }
 
-/// Runs a run and records it; the mutant, if any, is switched on meanwhile.
+/// Runs a seed with full tracing. `mutant` names a deliberate bug to turn on, or is empty.
 pub(crate) fn record(options: &Options, mutant: &str) -> Option<Box<Trace>> {
     sim::activate(mutant);
     let report = sim::run(&Options {

@@ -7,7 +7,7 @@ pub(crate) fn rule(report: &Report) -> &str {
     report.rule.as_deref().unwrap_or_default()
 }
 
-/// A story without its rule and command, indented.
+/// Indents a story (the lines that describe a failure), and leaves out its rule and command.
 pub(crate) fn details(story: &[String]) -> String {
     let is_detail =
         |line: &&String| !line.starts_with(RULE_PREFIX) && !line.starts_with(COMMAND_PREFIX);

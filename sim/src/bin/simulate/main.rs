@@ -7,16 +7,15 @@ mod failure;
 mod faults;
 mod fleet;
 mod golden;
-mod schedule;
-mod weights;
-
 mod mutant;
 mod reports;
 mod run;
 mod scenarios;
+mod schedule;
 mod seeds;
 mod sweep;
 mod totals;
+mod weights;
 
 use self::seeds::now;
 use clap::{Parser, Subcommand};
@@ -109,11 +108,7 @@ enum Task {
 fn main() -> ExitCode {
     // A reader such as `head` may close the pipe, and `println!` would panic.
     sigpipe::reset();
-    let arguments = match Arguments::try_parse() {
-        Ok(arguments) => arguments,
-        // Prints the help or the error, and exits with 0 or 2.
-        Err(error) => error.exit(),
-    };
+    let arguments = Arguments::parse();
     match arguments.task {
         None => run::run(&arguments.run, run::Mode::Once),
         Some(Task::Twice(options)) => run::run(&options, run::Mode::Twice),

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::{fs, thread};
 
-/// Runs all seeds, and returns the reports in the order of the seeds, as early as this order allows.
+/// Runs all seeds, and returns the report and CPU milliseconds of each, in the order of the seeds.
 pub(crate) fn reports(
     seeds: &Range<u64>,
     profile: Profile,
@@ -39,15 +39,15 @@ pub(crate) fn reports(
         });
     }
     drop(sender);
-    let mut early = BTreeMap::new();
+    let mut out_of_order = BTreeMap::new();
     std::iter::from_fn(move || {
         loop {
-            if let Some(report) = early.remove(&expected) {
+            if let Some(report) = out_of_order.remove(&expected) {
                 expected += 1;
                 return Some(report);
             }
             let report = receiver.recv().ok()?;
-            early.insert(report.0.seed, report);
+            out_of_order.insert(report.0.seed, report);
         }
     })
 }

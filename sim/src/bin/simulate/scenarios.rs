@@ -33,7 +33,7 @@ pub(crate) fn play(file: &Path, mutant: Option<&str>) -> ExitCode {
 }
 
 pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
-    shrunk(shrinking).map_or_else(internal_error, exit)
+    shrink_and_print(shrinking).map_or_else(internal_error, exit)
 }
 
 /// Runs a scenario, and prints its result and transcript.
@@ -62,12 +62,16 @@ fn run_file(file: &Path, mutant: Option<&str>) -> Result<Verdict, String> {
         mutant.unwrap_or_default()
     );
     let verdict = outcome.report.verdict;
-    let is_other = verdict == Verdict::Pass;
-    Ok(if is_other { Verdict::Harness } else { verdict })
+    let has_passed = verdict == Verdict::Pass;
+    Ok(if has_passed {
+        Verdict::Harness
+    } else {
+        verdict
+    })
 }
 
 /// Shrinks a failing seed, and prints the remaining scenario.
-fn shrunk(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
+fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
     let started = now();
     let until = started + Duration::from_secs(shrinking.seconds);
     let options = untraced(shrinking.seed, shrinking.profile);

@@ -62,14 +62,14 @@ struct Summary<'c> {
     seconds: f64,
 }
 
-/// Sweeps; exits with the verdict of the first failure.
+/// Runs the sweep, and returns the verdict of the first failure.
 pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
     let started = now();
     sim::activate(&options.mutant);
     let mut failures: Vec<CrashRun> = Vec::new();
-    let swept = sweep(options, |crash| {
+    let result = sweep(options, |crash| {
         if options.json {
-            println!("{}", line(&crash));
+            println!("{}", json_line(&crash));
         }
         if crash.report.passed() {
             return true;
@@ -77,7 +77,7 @@ pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
         failures.push(crash);
         !options.first
     });
-    let counts = match swept {
+    let counts = match result {
         Ok(counts) => counts,
         Err(what) => {
             println!("{what}");
@@ -107,7 +107,10 @@ pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
 }
 
 /// Runs the sweep on `--jobs` threads until `each` returns false.
-fn sweep(options: &Options, mut each: impl FnMut(CrashRun) -> bool) -> Result<SweepCounts, String> {
+fn sweep(
+    options: &Options,
+    mut on_crash: impl FnMut(CrashRun) -> bool,
+) -> Result<SweepCounts, String> {
     let jobs = options.jobs;
     let (sender, receiver) = mpsc::sync_channel(64);
     let workers: Vec<_> = (0..jobs)
@@ -130,7 +133,7 @@ fn sweep(options: &Options, mut each: impl FnMut(CrashRun) -> bool) -> Result<Sw
         .collect();
     drop(sender);
     for crash in receiver {
-        if !each(crash) {
+        if !on_crash(crash) {
             break;
         }
     }
@@ -147,7 +150,7 @@ fn sweep(options: &Options, mut each: impl FnMut(CrashRun) -> bool) -> Result<Sw
     counts.ok_or_else(|| "no thread ran the sweep".to_owned())
 }
 
-fn line(crash: &CrashRun) -> String {
+fn json_line(crash: &CrashRun) -> String {
     let report = &crash.report;
     let line = Line {
         boundary: &crash.boundary,
@@ -207,14 +210,14 @@ fn save_diagrams(crash: &CrashRun, directory: &Path) -> std::io::Result<Vec<Path
     sweep.outcomes = vec![crash.unsynced];
     let mut trace = None;
     let number = crash.boundary.number;
-    let swept = sweep.run(&|one| one == number, &mut |again| {
-        let is_it = again.down == crash.down;
-        if is_it {
+    let result = sweep.run(&|one| one == number, &mut |again| {
+        let is_same_crash = again.down == crash.down;
+        if is_same_crash {
             trace = again.report.trace;
         }
-        !is_it
+        !is_same_crash
     });
-    swept.map_err(std::io::Error::other)?;
+    result.map_err(std::io::Error::other)?;
     let mut trace = trace.ok_or_else(|| std::io::Error::other("it does not fail again"))?;
     trace.header.command = crash.command();
     let ms = crash.down / 1_000;

@@ -9,7 +9,7 @@ use zk_types::{Record, Zxid};
 
 /// One client created an ephemeral node that another one watched, and fell silent for too long.
 fn evidence() -> Evidence {
-    serde_json::from_str(include_str!("apache.json")).expect("it was kept by this program")
+    serde_json::from_str(include_str!("apache.json")).expect("valid evidence")
 }
 
 fn rule(finding: &Finding) -> &str {
@@ -17,7 +17,6 @@ fn rule(finding: &Finding) -> &str {
     rule.split(':').next().expect("before a colon")
 }
 
-/// The pieces of all conversations.
 fn pieces(evidence: &mut Evidence) -> impl Iterator<Item = &mut Chunk> {
     let conversations = evidence.conversations.iter_mut();
     conversations.flat_map(|conversation| &mut conversation.pieces)
@@ -31,7 +30,7 @@ fn find_in_replies<'e>(evidence: &'e mut Evidence, wanted: &[u8]) -> &'e mut [u8
         let at = { all }.position(|bytes| bytes == wanted)?;
         Some(&mut piece.bytes.0[at..])
     });
-    found.next().expect("a server said so")
+    found.next().expect("a reply has these bytes")
 }
 
 #[test]
@@ -71,12 +70,12 @@ fn an_event_that_never_came_is_noticed() {
 #[test]
 fn an_acknowledged_write_that_no_log_has_is_noticed() {
     let mut evidence = evidence();
-    let whole: Vec<Record> = logs::committed(Target::Apache, &evidence.logs).expect("they agree");
+    let whole: Vec<Record> = logs::committed(Target::Apache, &evidence.logs).expect("logs agree");
     for file in evidence.logs.iter_mut().flatten() {
         let end = file.bytes.0.len() * 2 / 3;
         file.bytes.0.truncate(end);
     }
-    let torn = logs::committed(Target::Apache, &evidence.logs).expect("they agree");
+    let torn = logs::committed(Target::Apache, &evidence.logs).expect("logs agree");
     assert!(torn.len() < whole.len());
     assert_eq!(rule(&check(&evidence)), "H5 read committed");
 }
@@ -150,7 +149,7 @@ fn simulated_run() -> (Vec<Record>, Vec<Vec<LogFile>>) {
 #[test]
 fn committed_records_are_read_from_vivarium_logs() {
     let (records, logs) = simulated_run();
-    let read = logs::committed(Target::Vivarium, &logs).expect("they agree");
+    let read = logs::committed(Target::Vivarium, &logs).expect("logs agree");
     assert_eq!(read, records);
     let last = records.last().map_or(Zxid::ZERO, |record| record.zxid);
     assert_eq!(durable(Target::Vivarium, &logs[0]), last);
@@ -165,6 +164,6 @@ fn purged_logs_are_rejected() {
         let first = first.filter(|name| name.starts_with("log.")).min();
         files.retain(|file| Some(&file.name) != first.as_ref());
     }
-    let violation = logs::committed(Target::Vivarium, &logs).expect_err("too little");
+    let violation = logs::committed(Target::Vivarium, &logs).expect_err("a gap");
     assert_eq!(violation.verdict, Verdict::Harness);
 }

@@ -10,15 +10,15 @@ fn plan(lines: &str, slower: u64) -> Result<Plan, Vec<String>> {
     Plan::of(&Scenario::read(&text).expect("a scenario"), slower)
 }
 
-fn deeds(lines: &str) -> Vec<Operation> {
-    let plan = plan(lines, 1).expect("they can");
+fn operations(lines: &str) -> Vec<Operation> {
+    let plan = plan(lines, 1).expect("a valid plan");
     let anchored = plan.anchored.into_iter().map(|(_, operation)| operation);
     let timed = plan.timed.into_iter().map(|(_, operation)| operation);
     timed.chain(anchored).collect()
 }
 
-fn ways(line: &str) -> Vec<(Machine, Machine, Option<Port>)> {
-    let Some(Operation::Block { ways, length }) = deeds(line).pop() else {
+fn blocked_paths(line: &str) -> Vec<(Machine, Machine, Option<Port>)> {
+    let Some(Operation::Block { ways, length }) = operations(line).pop() else {
         panic!("nothing is blocked by {line}");
     };
     assert_eq!(length, 2_000_000);
@@ -29,7 +29,7 @@ fn ways(line: &str) -> Vec<(Machine, Machine, Option<Port>)> {
 }
 
 #[test]
-fn a_crash_is_a_kill_and_power_that_goes_is_milder() {
+fn a_crash_is_a_kill_and_a_power_loss_is_milder() {
     let kill = |wipes, back| Operation::Kill {
         server: 1,
         wipes,
@@ -37,44 +37,47 @@ fn a_crash_is_a_kill_and_power_that_goes_is_milder() {
     };
     let back = Some(300_000);
     assert_eq!(
-        deeds("at 1s: crash s2 process back 300ms"),
+        operations("at 1s: crash s2 process back 300ms"),
         [kill(false, back)]
     );
     assert_eq!(
-        deeds("when s2 leads: crash s2 process"),
+        operations("when s2 leads: crash s2 process"),
         [kill(false, None)]
     );
-    assert_eq!(deeds("at 1s: wipe s2 lost back 300ms"), [kill(true, back)]);
-    let milder = |line| plan(line, 1).expect("they can").milder.len();
+    assert_eq!(
+        operations("at 1s: wipe s2 lost back 300ms"),
+        [kill(true, back)]
+    );
+    let milder = |line| plan(line, 1).expect("a valid plan").milder.len();
     assert_eq!(milder("at 1s: crash s2 process"), 0);
     assert_eq!(milder("at 1s: crash s2 torn key 7"), 1);
 }
 
 #[test]
-fn a_rift_blocks_every_way_over_it_and_no_other() {
+fn a_partition_blocks_only_the_paths_that_cross_it() {
     let (server, client) = (Machine::Server, Machine::Client);
-    let cx = ways("at 1s: isolate s2 for 2s");
-    assert_eq!(cx.len(), 4);
-    assert!(cx.contains(&(server(1), server(0), None)));
-    assert!(cx.contains(&(server(2), server(1), None)));
-    let one_way = ways("at 1s: mute s1 c2 for 2s");
+    let isolated = blocked_paths("at 1s: isolate s2 for 2s");
+    assert_eq!(isolated.len(), 4);
+    assert!(isolated.contains(&(server(1), server(0), None)));
+    assert!(isolated.contains(&(server(2), server(1), None)));
+    let one_way = blocked_paths("at 1s: mute s1 c2 for 2s");
     assert_eq!(one_way, [(server(0), client(1), None)]);
-    let between = ways("at 1s: part s1 c1 for 2s");
+    let between = blocked_paths("at 1s: part s1 c1 for 2s");
     assert_eq!(between.len(), 10, "both ways, but not between clients");
     assert!(between.contains(&(server(0), server(1), None)));
     assert!(between.contains(&(client(1), server(0), None)));
     assert!(!between.contains(&(client(0), server(0), None)));
     let votes = r#"at 1s: do {"block":{"rift":{"at-port":{"server":0,"port":"election"}},"length":2000000}}"#;
     let election = Some(Port::Election);
-    assert_eq!(ways(votes).len(), 4);
-    assert!(ways(votes).contains(&(server(2), server(0), election)));
+    assert_eq!(blocked_paths(votes).len(), 4);
+    assert!(blocked_paths(votes).contains(&(server(2), server(0), election)));
 }
 
 #[test]
 fn slower_servers_have_slower_clients_and_later_faults() {
     let lines = "knob init_limit = 7\nat 1s: pause s1 for 2s\nat 3s: c1 sync /";
     let (one, three) = (plan(lines, 1), plan(lines, 3));
-    let (one, three) = (one.expect("they can"), three.expect("they can"));
+    let (one, three) = (one.expect("a valid plan"), three.expect("a valid plan"));
     assert_eq!(
         one.lines,
         "tickTime=200\npreAllocSize=64\nextendedTypesEnabled=true\ninitLimit=7\n"

@@ -24,11 +24,11 @@ pub struct Recorder {
     now: Micros,
     step: u64,
     /// The number of the first event of this step.
-    step_began: usize,
+    step_first_event: usize,
     streams: Streams,
     /// The events of the current input, and the events of all inputs in this step.
-    current: Vec<EventId>,
-    batch: Vec<EventId>,
+    current_causes: Vec<EventId>,
+    step_inputs: Vec<EventId>,
     /// Each lane's last recorded state.
     states: Vec<Option<State>>,
     images: Vec<Image>,
@@ -39,7 +39,7 @@ pub struct Recorder {
     acks: SortedMap<(LaneId, LaneId), EventId>,
     /// By lane and kind: the last event.
     latest: SortedMap<(LaneId, Kind), EventId>,
-    /// By client and ticket.
+    /// The event of each pending request, by client and ticket (request id).
     asked: SortedMap<(LaneId, u64), EventId>,
     /// By server: the machines that the server cannot receive from or send to, as text.
     cuts: Vec<String>,
@@ -63,10 +63,10 @@ impl Recorder {
             servers,
             now: 0,
             step: 0,
-            step_began: 0,
+            step_first_event: 0,
             streams: Streams::default(),
-            current: Vec::new(),
-            batch: Vec::new(),
+            current_causes: Vec::new(),
+            step_inputs: Vec::new(),
             images: vec![Image::default(); servers],
             disk_asked: SortedMap::new(),
             disk_done: SortedMap::new(),
@@ -85,9 +85,9 @@ impl Recorder {
     pub fn step(&mut self, now: Micros) {
         self.now = now;
         self.step += 1;
-        self.step_began = self.trace.events.len();
-        self.current.clear();
-        self.batch.clear();
+        self.step_first_event = self.trace.events.len();
+        self.current_causes.clear();
+        self.step_inputs.clear();
     }
 
     /// Records an event that has only a description.
@@ -150,13 +150,13 @@ impl Recorder {
     /// A server or client reads bytes that `side` sent, and is about to act on them.
     pub fn received(&mut self, at: Node, conn: ConnNumber, side: Side, bytes: usize) {
         let lane = self.lane_of(at);
-        let sendings = self.streams.on_read(conn, side, bytes);
+        let send_events = self.streams.on_read(conn, side, bytes);
         let mut read = Vec::new();
-        for sending in sendings {
-            let sent = self.event(sending).clone();
+        for send_event in send_events {
+            let sent = self.event(send_event).clone();
             let id = self.push(lane, Kind::Received, sent.words);
             let event = self.event(id);
-            event.causes = vec![sending];
+            event.causes = vec![send_event];
             event.peer = Some(sent.lane);
             event.zxids = sent.zxids;
             event.session = sent.session;
@@ -166,14 +166,14 @@ impl Recorder {
             }
             read.push(id);
         }
-        self.handles(read);
+        self.set_causes(read);
     }
 
     /// A server or client learns that a connection is gone.
     pub fn lost(&mut self, at: Node, conn: ConnNumber) {
         let lane = self.lane_of(at);
         let Some((dialler, accepter)) = self.streams.ends(conn) else {
-            return self.handles(Vec::new());
+            return self.set_causes(Vec::new());
         };
         let peer = self.lane_of(if dialler == at { accepter } else { dialler });
         let name = self.trace.lanes[usize::from(peer)].name.clone();
@@ -189,17 +189,17 @@ impl Recorder {
             id,
             crash.or_else(|| self.latest_of(self.global_lane(), Kind::Fault)),
         );
-        self.handles(vec![id]);
+        self.set_causes(vec![id]);
     }
 
     /// Records the undelivered messages of closed connections as dropped.
     pub fn sweep(&mut self, is_closed: impl Fn(ConnNumber) -> bool) {
-        for sending in self.streams.remove_closed(is_closed) {
-            let sent = self.event(sending).clone();
+        for send_event in self.streams.remove_closed(is_closed) {
+            let sent = self.event(send_event).clone();
             let lane = sent.peer.unwrap_or(sent.lane);
             let id = self.push(lane, Kind::Dropped, sent.words);
             let event = self.event(id);
-            event.causes = vec![sending];
+            event.causes = vec![send_event];
             event.peer = Some(sent.lane);
             event.zxids = sent.zxids;
             event.session = sent.session;
@@ -209,9 +209,9 @@ impl Recorder {
 
     // Disks.
 
-    /// A server submits a disk operation.
+    /// A server submits a disk operation. Here and in `disk_done`, `lane` is a disk queue, not a lane of the trace.
     pub fn disk_asked(&mut self, server: usize, lane: usize) {
-        let causes = self.current.clone();
+        let causes = self.current_causes.clone();
         let asked = self.disk_asked.entry((server, lane)).or_default();
         asked.push_back(causes);
     }
@@ -220,17 +220,17 @@ impl Recorder {
     pub fn disk_done(&mut self, server: usize, lane: usize, words: String, id: Option<TaskId>) {
         let asked = self.disk_asked.get_mut(&(server, lane));
         let causes = asked.and_then(VecDeque::pop_front).unwrap_or_default();
-        self.handles(causes);
+        self.set_causes(causes);
         let event = self.push(self.lane_of(server), Kind::Disk, words);
         if let Some(id) = id {
             self.disk_done.insert((server, id), event);
         }
-        self.handles(vec![event]);
+        self.set_causes(vec![event]);
     }
 
     pub fn disk_completion_received(&mut self, server: usize, id: TaskId) {
         let event = self.disk_done.remove(&(server, id));
-        self.handles(event.into_iter().collect());
+        self.set_causes(event.into_iter().collect());
     }
 
     /// Records changes in the durable contents of a server's disk.
@@ -270,12 +270,12 @@ impl Recorder {
 
     /// The next events have no recorded cause.
     pub fn handles_nothing(&mut self) {
-        self.current.clear();
+        self.current_causes.clear();
     }
 
     /// The next events are caused by all inputs of this step.
     pub fn handles_all(&mut self) {
-        self.current.clone_from(&self.batch);
+        self.current_causes.clone_from(&self.step_inputs);
     }
 
     pub fn applied(&mut self, server: usize, zxid: u64) {
@@ -295,10 +295,14 @@ impl Recorder {
                 Some(State::Server(before)) => (**before).clone(),
                 Some(State::Client(_)) | None => ServerState::default(),
             };
-            self.transitions(lane, &before, now);
+            self.record_transitions(lane, &before, now);
         }
-        let here = &mut self.trace.events[self.step_began..];
-        match here.iter_mut().rev().find(|event| event.lane == lane) {
+        let step_events = &mut self.trace.events[self.step_first_event..];
+        match step_events
+            .iter_mut()
+            .rev()
+            .find(|event| event.lane == lane)
+        {
             Some(event) => event.state = Some(state.clone()),
             None if is_idle_change(before.as_ref(), &state) => return,
             None => {
@@ -314,7 +318,7 @@ impl Recorder {
         self.states[usize::from(lane)] = Some(state);
     }
 
-    fn transitions(&mut self, lane: LaneId, before: &ServerState, now: &ServerState) {
+    fn record_transitions(&mut self, lane: LaneId, before: &ServerState, now: &ServerState) {
         let was_paused = before.is_up && before.is_paused;
         match (was_paused, now.is_paused) {
             (false, true) => drop(self.push(lane, Kind::Pause, "is paused".to_owned())),
@@ -333,20 +337,20 @@ impl Recorder {
             let words = describe_move("committed", before.committed, now.committed);
             let id = self.push(lane, Kind::Committed, words);
             self.event(id).zxids = Some(changed_range(before.committed, now.committed));
-            self.counted_acks(lane, before.committed, id);
+            self.add_commit_causes(lane, before.committed, id);
         }
     }
 
     /// The acknowledgements that a leader has counted cause its commit.
-    fn counted_acks(&mut self, lane: LaneId, from: u64, id: EventId) {
+    fn add_commit_causes(&mut self, lane: LaneId, from: u64, id: EventId) {
         let acks: Vec<EventId> = self
             .acks
             .range((lane, 0)..=(lane, LaneId::MAX))
             .map(|(_, ack)| *ack)
             .collect();
         for ack in acks {
-            let is_of_these = self.event(ack).zxids.is_some_and(|(_, last)| last > from);
-            self.add_cause(id, Some(ack).filter(|_| is_of_these));
+            let covers_commit = self.event(ack).zxids.is_some_and(|(_, last)| last > from);
+            self.add_cause(id, Some(ack).filter(|_| covers_commit));
         }
         self.add_cause(id, self.latest_of(lane, Kind::Durable));
     }
@@ -358,7 +362,7 @@ impl Recorder {
         let id = self.push(lane, Kind::Invoked, words);
         self.event(id).path = path;
         self.asked.insert((lane, ticket), id);
-        self.handles(vec![id]);
+        self.set_causes(vec![id]);
     }
 
     /// A client receives the result of a request.
@@ -384,8 +388,8 @@ impl Recorder {
 
     /// The lanes with events in this step.
     pub fn touched(&self) -> Vec<LaneId> {
-        let here = &self.trace.events[self.step_began..];
-        let mut lanes: Vec<LaneId> = here.iter().map(|event| event.lane).collect();
+        let step_events = &self.trace.events[self.step_first_event..];
+        let mut lanes: Vec<LaneId> = step_events.iter().map(|event| event.lane).collect();
         collections::sort(&mut lanes);
         lanes.dedup();
         lanes
@@ -400,9 +404,9 @@ impl Recorder {
         LaneId::try_from(node).map_or(self.global_lane(), |lane| lane.min(self.global_lane()))
     }
 
-    fn handles(&mut self, events: Vec<EventId>) {
-        self.batch.extend(&events);
-        self.current = events;
+    fn set_causes(&mut self, events: Vec<EventId>) {
+        self.step_inputs.extend(&events);
+        self.current_causes = events;
     }
 
     fn latest_of(&self, lane: LaneId, kind: Kind) -> Option<EventId> {
@@ -422,7 +426,7 @@ impl Recorder {
     }
 
     pub(super) fn push(&mut self, lane: LaneId, kind: Kind, words: String) -> EventId {
-        let from = self.current.len().saturating_sub(CAUSES_MAX);
+        let from = self.current_causes.len().saturating_sub(CAUSES_MAX);
         let id = EventId::try_from(self.trace.events.len()).expect("fewer than 2^32 events");
         self.trace.events.push(TraceEvent {
             time: self.now,
@@ -435,7 +439,7 @@ impl Recorder {
             session: None,
             path: None,
             state: None,
-            causes: self.current[from..].to_vec(),
+            causes: self.current_causes[from..].to_vec(),
         });
         id
     }

@@ -72,6 +72,7 @@ struct Data<'c> {
     causes: Vec<Vec<u32>>,
     /// The event, and the changed rows of its lane's state with their values.
     states: Vec<(u32, Vec<(usize, i64)>)>,
+    /// Crashes, pauses and partitions: the lane, the first and last event, and the kind.
     bands: Vec<(u16, u32, Option<u32>, usize)>,
 }
 
@@ -109,7 +110,7 @@ impl<'c> Data<'c> {
         let mut strings = Strings::default();
         let events = &trace.events;
         let mut rows = Vec::new();
-        let states = states(trace, &mut rows, &mut strings);
+        let states = state_changes(trace, &mut rows, &mut strings);
         Data {
             header: &trace.header,
             lanes: trace.lanes.iter().map(lane_data).collect(),
@@ -117,8 +118,8 @@ impl<'c> Data<'c> {
             violation: trace.violation,
             kinds: crate::trace::Kind::ALL.map(|kind| kind.name()).to_vec(),
             rows,
-            time: differences(events.iter().map(|event| event.time)),
-            step: differences(events.iter().map(|event| event.step)),
+            time: delta_encode(events.iter().map(|event| event.time)),
+            step: delta_encode(events.iter().map(|event| event.step)),
             lane: events.iter().map(|event| event.lane).collect(),
             kind: events.iter().map(|event| kind_index(event.kind)).collect(),
             words: events
@@ -177,7 +178,7 @@ fn kind_index(kind: crate::trace::Kind) -> usize {
     found.expect("every kind is listed")
 }
 
-fn differences(numbers: impl Iterator<Item = u64>) -> Vec<u64> {
+fn delta_encode(numbers: impl Iterator<Item = u64>) -> Vec<u64> {
     let mut before = 0;
     numbers
         .map(|number| {
@@ -188,7 +189,7 @@ fn differences(numbers: impl Iterator<Item = u64>) -> Vec<u64> {
         .collect()
 }
 
-fn states(
+fn state_changes(
     trace: &Trace,
     rows: &mut Vec<&'static str>,
     strings: &mut Strings,

@@ -28,8 +28,8 @@ const CELL_MIN: usize = 4;
 const CELL_MAX: usize = 8;
 
 pub fn ladder(trace: &Trace, options: &Ladder) -> String {
-    let cone = trace.violation_cone();
-    let rows = rows(trace, &cone, options);
+    let causes = trace.violation_cone();
+    let rows = rows(trace, &causes, options);
     let servers: Vec<LaneId> = (0u16..)
         .zip(&trace.lanes)
         .filter(|(_, lane)| lane.kind == LaneKind::Server)
@@ -37,13 +37,13 @@ pub fn ladder(trace: &Trace, options: &Ladder) -> String {
         .collect();
     let cell = cell_width(options.width, servers.len());
     let mut text = String::new();
-    write_head(&mut text, trace, &servers, cell, options);
+    write_header(&mut text, trace, &servers, cell, options);
     let mut glyphs = vec![Glyph::Down; servers.len()];
     let mut from = trace.first;
     for id in rows {
         update_glyphs(trace, &servers, from..id + 1, &mut glyphs);
         from = id + 1;
-        let is_cause = cone.contains(&id);
+        let is_cause = causes.contains(&id);
         let event = trace.event(id).expect("rows are events");
         let mut line = format!("{} #{id:<6} ", clock(event.time));
         line.push(if is_cause { '*' } else { ' ' });
@@ -53,21 +53,22 @@ pub fn ladder(trace: &Trace, options: &Ladder) -> String {
             } else {
                 glyphs[column].text()
             };
-            write!(line, " {}", fitted(cell_text, cell)).expect("writing to a string cannot fail");
+            write!(line, " {}", pad_to_width(cell_text, cell))
+                .expect("writing to a string cannot fail");
         }
         let describe = describe(trace, id, event);
         let room = options.width.saturating_sub(line.chars().count() + 2);
-        write!(line, "  {}", shortened(&describe, room.max(24)))
+        write!(line, "  {}", truncate(&describe, room.max(24)))
             .expect("writing to a string cannot fail");
-        text.push_str(&painted(line.trim_end(), event, is_cause, options.paint));
+        text.push_str(&colourize(line.trim_end(), event, is_cause, options.paint));
         text.push('\n');
     }
     text
 }
 
-fn rows(trace: &Trace, cone: &BTreeSet<EventId>, options: &Ladder) -> Vec<EventId> {
+fn rows(trace: &Trace, causes: &BTreeSet<EventId>, options: &Ladder) -> Vec<EventId> {
     let is_row = |(id, event): &(EventId, &TraceEvent)| {
-        let is_cause = cone.contains(id);
+        let is_cause = causes.contains(id);
         if options.only_causes {
             return is_cause && !event.is_heartbeat() && event.kind != Kind::Disk;
         }
@@ -93,14 +94,20 @@ fn cell_width(width: usize, servers: usize) -> usize {
         .clamp(CELL_MIN, CELL_MAX)
 }
 
-fn write_head(text: &mut String, trace: &Trace, servers: &[LaneId], cell: usize, options: &Ladder) {
+fn write_header(
+    text: &mut String,
+    trace: &Trace,
+    servers: &[LaneId],
+    cell: usize,
+    options: &Ladder,
+) {
     let mut head = " ".repeat(GUTTER - 1);
     for server in servers {
-        write!(head, " {}", fitted(trace.name(*server), cell))
+        write!(head, " {}", pad_to_width(trace.name(*server), cell))
             .expect("writing to a string cannot fail");
     }
     head.push_str("  event [resulting state]");
-    text.push_str(&shortened(&head, options.width));
+    text.push_str(&truncate(&head, options.width));
     text.push('\n');
 }
 
@@ -196,11 +203,11 @@ fn describe(trace: &Trace, id: EventId, event: &TraceEvent) -> String {
     what + &state
 }
 
-fn fitted(text: &str, width: usize) -> String {
-    format!("{:<width$}", shortened(text, width))
+fn pad_to_width(text: &str, width: usize) -> String {
+    format!("{:<width$}", truncate(text, width))
 }
 
-fn shortened(text: &str, width: usize) -> String {
+fn truncate(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();
     }
@@ -208,7 +215,7 @@ fn shortened(text: &str, width: usize) -> String {
     kept + "…"
 }
 
-fn painted(line: &str, event: &TraceEvent, is_cause: bool, paint: Paint) -> String {
+fn colourize(line: &str, event: &TraceEvent, is_cause: bool, paint: Paint) -> String {
     let code = match (paint, event.kind) {
         (Paint::Plain, _) => return line.to_owned(),
         (Paint::Colours, Kind::Violation) => "1;31",

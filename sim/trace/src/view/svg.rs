@@ -6,43 +6,44 @@ use crate::view::html::escaped;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-const ROW: usize = 19;
+const ROW_HEIGHT: usize = 19;
 const TOP: usize = 58;
 const LEFT: usize = 92;
-const LANE: usize = 112;
-const WORDS_MAX: usize = 52;
+const LANE_WIDTH: usize = 112;
+const LABEL_CHARS_MAX: usize = 52;
 
 /// Draws the last `rows` events that matter: the causes of the violation, and the states of the servers meanwhile.
 pub fn drawing(trace: &Trace, rows: usize) -> String {
-    let rows = chosen(trace, rows);
+    let rows = select_rows(trace, rows);
     let lanes = lanes(trace, &rows);
-    let sheet = Sheet {
+    let sheet = Diagram {
         trace,
-        cone: trace.violation_cone(),
+        violation_causes: trace.violation_cone(),
         rows,
         lanes,
     };
     sheet.draw()
 }
 
-struct Sheet<'c> {
+struct Diagram<'c> {
     trace: &'c Trace,
-    cone: BTreeSet<EventId>,
+    violation_causes: BTreeSet<EventId>,
     /// By event, its row.
     rows: BTreeMap<EventId, usize>,
     /// By lane, its column.
     lanes: BTreeMap<LaneId, usize>,
 }
 
-fn chosen(trace: &Trace, limit: usize) -> BTreeMap<EventId, usize> {
-    let cone = trace.violation_cone();
+fn select_rows(trace: &Trace, limit: usize) -> BTreeMap<EventId, usize> {
+    let violation_causes = trace.violation_cone();
     let matters = |(id, event): &(EventId, &TraceEvent)| {
         let is_major = matches!(
             event.kind,
             Kind::Became | Kind::Crash | Kind::Start | Kind::Pause | Kind::Cut | Kind::Violation
         );
-        let is_cause = cone.contains(id) && event.kind != Kind::Disk;
-        !event.is_heartbeat() && (is_major || is_cause || (cone.is_empty() && is_shown(event)))
+        let is_cause = violation_causes.contains(id) && event.kind != Kind::Disk;
+        !event.is_heartbeat()
+            && (is_major || is_cause || (violation_causes.is_empty() && is_shown(event)))
     };
     let mut found: Vec<EventId> = trace
         .numbered()
@@ -72,23 +73,25 @@ fn lanes(trace: &Trace, rows: &BTreeMap<EventId, usize>) -> BTreeMap<LaneId, usi
     shown.map(|(number, _)| number).zip(0..).collect()
 }
 
-impl Sheet<'_> {
+impl Diagram<'_> {
     fn width(&self) -> usize {
-        LEFT + LANE * self.lanes.len() + 320
+        LEFT + LANE_WIDTH * self.lanes.len() + 320
     }
 
     fn height(&self) -> usize {
-        TOP + ROW * self.rows.len() + 24
+        TOP + ROW_HEIGHT * self.rows.len() + 24
     }
 
     fn x(&self, lane: LaneId) -> Option<usize> {
         self.lanes
             .get(&lane)
-            .map(|column| LEFT + LANE * column + LANE / 2)
+            .map(|column| LEFT + LANE_WIDTH * column + LANE_WIDTH / 2)
     }
 
     fn y(&self, id: EventId) -> Option<usize> {
-        self.rows.get(&id).map(|row| TOP + ROW * row + ROW / 2)
+        self.rows
+            .get(&id)
+            .map(|row| TOP + ROW_HEIGHT * row + ROW_HEIGHT / 2)
     }
 
     fn draw(&self) -> String {
@@ -155,9 +158,9 @@ impl Sheet<'_> {
             return;
         }
         let row_at = |id: EventId| self.rows.range(id..).next().map(|(_, row)| *row);
-        let from = TOP + ROW * row_at(band.from).unwrap_or(0);
+        let from = TOP + ROW_HEIGHT * row_at(band.from).unwrap_or(0);
         let to = band.to.and_then(row_at).unwrap_or(self.rows.len());
-        let tall = (TOP + ROW * to).saturating_sub(from).max(4);
+        let tall = (TOP + ROW_HEIGHT * to).saturating_sub(from).max(4);
         let (class, word) = if band.kind == Kind::Crash {
             ("down", "down")
         } else if band.kind == Kind::Pause {
@@ -198,7 +201,7 @@ impl Sheet<'_> {
         else {
             return;
         };
-        let class = if self.cone.contains(&id) {
+        let class = if self.violation_causes.contains(&id) {
             "hot"
         } else {
             "arrow"
@@ -227,12 +230,12 @@ impl Sheet<'_> {
             );
             *last = event.time;
         }
-        let class = if self.cone.contains(&id) || self.cone.is_empty() {
+        let class = if self.violation_causes.contains(&id) || self.violation_causes.is_empty() {
             "hot"
         } else {
             "cool"
         };
-        let right = LEFT + LANE * self.lanes.len() + 8;
+        let right = LEFT + LANE_WIDTH * self.lanes.len() + 8;
         let name = self.trace.name(event.lane);
         let words = match (event.kind, event.peer) {
             (Kind::Sent, Some(peer)) => {
@@ -244,9 +247,9 @@ impl Sheet<'_> {
             (Kind::Invoked, _) => format!("{name} asks: {}", event.words),
             _ => format!("{name} {}", event.words),
         };
-        let words: String = words.chars().take(WORDS_MAX).collect();
+        let words: String = words.chars().take(LABEL_CHARS_MAX).collect();
         let x = self.x(event.lane).unwrap_or(LEFT);
-        let sign = sign(event.kind, x, y);
+        let sign = event_symbol(event.kind, x, y);
         add(
             svg,
             format_args!("<g class=\"{class} {}\">{sign}</g>\n", event.kind.name()),
@@ -262,7 +265,7 @@ impl Sheet<'_> {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "most kinds are dots")]
-fn sign(kind: Kind, x: usize, y: usize) -> String {
+fn event_symbol(kind: Kind, x: usize, y: usize) -> String {
     match kind {
         Kind::Violation => format!("<circle cx=\"{x}\" cy=\"{y}\" r=\"8\" class=\"ring\"/>"),
         Kind::Crash => format!(

@@ -20,7 +20,7 @@ pub(crate) struct Findings {
     pub(crate) failures: Vec<Failure>,
 }
 
-/// The failures with the same signature, and the shortest run among them.
+/// The failures with the same signature (a fingerprint of the cause), and the shortest run among them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Failure {
     pub(crate) signature: String,

@@ -38,7 +38,7 @@ pub(super) fn page(found: &Findings, statistics: &Statistics, elapsed: Duration)
     for failure in &found.failures {
         failure_section(&mut page, failure);
     }
-    pace(&mut page, statistics, elapsed);
+    throughput_chart(&mut page, statistics, elapsed);
     recovery(&mut page, statistics);
     rule_table(&mut page, statistics);
     counters(&mut page, statistics);
@@ -125,8 +125,8 @@ fn failure_section(page: &mut String, failure: &Failure) {
     );
 }
 
-/// How many runs ended in each second.
-fn pace(page: &mut String, statistics: &Statistics, elapsed: Duration) {
+/// Charts how many runs ended in each tenth of a minute.
+fn throughput_chart(page: &mut String, statistics: &Statistics, elapsed: Duration) {
     let seconds = elapsed.as_secs_f64().max(1.0);
     let most = statistics.pace.iter().copied().max().unwrap_or(1).max(1);
     let mut points = String::new();
@@ -158,16 +158,15 @@ fn recovery(page: &mut String, statistics: &Statistics) {
     page.push_str("</table>\n");
 }
 
-/// Counters of faults, and further counters.
 fn counters(page: &mut String, statistics: &Statistics) {
     let mut sums = statistics.counters.clone();
     let mut faults = String::new();
     for name in FaultKind::names() {
-        line(&mut faults, name, sums.remove(name).unwrap_or_default());
+        counter_row(&mut faults, name, sums.remove(name).unwrap_or_default());
     }
     let mut others = String::new();
     for (name, counter) in sums {
-        line(&mut others, name, counter);
+        counter_row(&mut others, name, counter);
     }
     let head = "<tr><th></th><th class=\"number\">times</th><th class=\"number\">runs</th></tr>";
     for (title, lines) in [("Faults", faults), ("Other events", others)] {
@@ -180,7 +179,7 @@ fn counters(page: &mut String, statistics: &Statistics) {
     }
 }
 
-fn line(lines: &mut String, name: &str, counter: Counter) {
+fn counter_row(lines: &mut String, name: &str, counter: Counter) {
     let class = if counter.times == 0 { "missed" } else { "" };
     append(
         lines,
