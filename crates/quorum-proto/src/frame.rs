@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zab_core::Notification;
 use zab_core::io::Message;
-use zk_types::Membership;
+use zk_types::{Membership, ServerId};
 
 pub(crate) const KIND_HANDSHAKE: u8 = 1;
 pub(crate) const KIND_MESSAGE: u8 = 2;
@@ -52,6 +52,15 @@ impl PeerFrame {
         let voters = members.clone().without_observers();
         let text = voters.to_string();
         read_members(text.as_bytes()).map(PeerFrame::Members)
+    }
+
+    /// Like [`PeerFrame::members`], but keeps the line of `recipient` even if it is an observer.
+    pub fn members_for(members: &Membership, recipient: ServerId) -> Option<PeerFrame> {
+        let mut listed = members.clone().without_observers();
+        if let Some(member) = members.get(recipient) {
+            listed = listed.with_member(recipient, member.clone());
+        }
+        read_members(listed.to_string().as_bytes()).map(PeerFrame::Members)
     }
 
     /// Appends the frame to `out`.

@@ -187,7 +187,14 @@ impl Links {
         // The log may not have the operator's edits yet.
         let edited = self.addresses.newest.as_ref();
         let edited = edited.filter(|edited| edited.version() == self.newest.version());
-        if let Some(frame) = PeerFrame::members(edited.unwrap_or(&self.newest)) {
+        let members = edited.unwrap_or(&self.newest);
+        // An observer that does not know this server only accepts a list that includes both of them.
+        let frame = if let Purpose::Announcement { to } = self.links[&id].purpose {
+            PeerFrame::members_for(members, to)
+        } else {
+            PeerFrame::members(members)
+        };
+        if let Some(frame) = frame {
             frame.encode(&mut self.links.get_mut(&id).expect("it sent a frame").out);
             self.unflushed.insert(id);
         }
