@@ -3,8 +3,8 @@
 use crate::event::Event;
 use crate::net::Net;
 use sim_core::internal::{Micros, Noise, Queue};
-use sim_oracles::collections::SortedMap;
-use sim_oracles::wire::Tap;
+use sim_model::collections::SortedMap;
+use sim_model::wire::Tap;
 use sim_script::fault::Fault;
 use sim_script::names::Machine;
 use sim_script::options::Tracing;

@@ -39,8 +39,8 @@ use sim_core::internal::{
     Clock, ConnNumber, DiskError, Domain, Micros, Noise, Queue, Rng, SECOND, Side, SimDisk,
     SocketEvent,
 };
+use sim_model::collections::SortedMap;
 use sim_oracles::checks::Oracles;
-use sim_oracles::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;

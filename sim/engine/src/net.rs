@@ -5,7 +5,7 @@ mod location;
 pub(crate) use self::location::{AddressChanges, Location};
 use replica::{ListenAddress, PortRole};
 use sim_core::internal::{ConnKey, ConnNumber, NetKnobs, Network, Node, Noise, Port};
-use sim_oracles::collections::SortedSet;
+use sim_model::collections::SortedSet;
 use sim_script::names::{ConnName, Machine};
 use std::ops::{Deref, DerefMut};
 

@@ -1,13 +1,13 @@
 //! Checks the replies that do not depend on the tree: those to authentication, to unauthenticated clients, and to
 //! throttled requests. A [`Tap`] is the recorded traffic of one client connection.
 
-use crate::bytes::Bytes;
-use crate::collections::SortedSet;
-use crate::login::{Expected, nonce_in};
-use crate::model::code;
 use crate::rule::Rule;
 use crate::violation::Violation;
-use crate::wire::{Exchange, Request, Tap};
+use sim_model::bytes::Bytes;
+use sim_model::collections::SortedSet;
+use sim_model::login::{Expected, nonce_in};
+use sim_model::model::code;
+use sim_model::wire::{Exchange, Request, Tap};
 
 /// Checks every reply against the model of authentication. `may_throttle` says whether servers are configured to fail
 /// requests that waited too long.

@@ -4,11 +4,11 @@
 mod persistent;
 
 use self::persistent::{Event, PersistentWatch};
-use crate::collections::SortedMap;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
+use sim_model::collections::SortedMap;
 use sim_script::names::zxid_name;
 use zk_types::{ErrorCode, Zxid};
 

@@ -1,14 +1,14 @@
 //! Compares elections with the notifications that reached the servers. A server leads only if a quorum agrees. A server
 //! follows only a leader on which a quorum agrees, or a server that claims to lead.
 
-use crate::collections::SortedMap;
-use crate::image::VoterState;
 use crate::links::Links;
-use crate::peer_frames::{Notification, PeerMessage, PeerState, Reader};
 use crate::quorum_model::{Known, QuorumModel, Servers, bit, index_of, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::ConnNumber;
+use sim_model::collections::SortedMap;
+use sim_model::image::VoterState;
+use sim_model::peer_frames::{Notification, PeerMessage, PeerState, Reader};
 use sim_script::names::server_name;
 use zab_core::{Role, Summary};
 use zk_types::Standing;

@@ -1,13 +1,13 @@
 //! Checks fast failover, from the messages that each server has read. A follower that misses its leader's heartbeats
 //! must ask the other voters, and must leave the leader if, and only if, a quorum has lost it too.
 
-use crate::collections::SortedMap;
-use crate::image::VoterState;
-use crate::peer_frames::{Notification, PeerState};
 use crate::quorum_model::{QuorumRule, Servers, all_agree, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{ConnNumber, Micros};
+use sim_model::collections::SortedMap;
+use sim_model::image::VoterState;
+use sim_model::peer_frames::{Notification, PeerState};
 use sim_script::names::server_name;
 
 /// The heartbeats of all servers.

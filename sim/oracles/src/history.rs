@@ -12,21 +12,21 @@ use self::past::{
     SeenZxids, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen,
     writes_keep_their_order,
 };
-use crate::acl::Caller;
-use crate::collections;
-use crate::collections::SortedMap;
-use crate::evidence::FEATURES;
-use crate::keeper::possible_stamps;
 use crate::ledger::Ledger;
-use crate::model::{Writer, code};
-use crate::query::Query;
 use crate::reads::Reader;
 use crate::rule::Rule;
 use crate::timeline::{QUOTA_CHANGING, Replay, Timeline};
-use crate::txn::Change;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, Tap};
 use core::cell::Cell;
+use sim_model::acl::Caller;
+use sim_model::collections;
+use sim_model::collections::SortedMap;
+use sim_model::evidence::FEATURES;
+use sim_model::keeper::possible_stamps;
+use sim_model::model::{Writer, code};
+use sim_model::query::Query;
+use sim_model::txn::Change;
+use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 use sim_script::settings::Locality;
 use std::collections::VecDeque;

@@ -3,7 +3,7 @@
 
 use crate::rule::Rule;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, Tap};
+use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 use std::collections::VecDeque;
 

@@ -1,12 +1,13 @@
 //! The committed records, in order: the records that any server ever applied. The first server that applies a record
 //! defines its contents; the remaining servers must agree.
 
-use crate::collections::SortedMap;
-use crate::log_matching::{chain_after, follows};
+use crate::log_matching::follows;
 use crate::memory::DataLimits;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
+use sim_model::chain::chain_after;
+use sim_model::collections::SortedMap;
 use sim_script::names::{server_name, zxid_name};
 use zk_types::{Chain, Record, RecordBody, Zxid};
 

@@ -1,11 +1,11 @@
 //! Liveness: how soon service returns after the faults end, and how little an idle ensemble does.
 
-use crate::collections;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use core::fmt;
 use serde::Serialize;
 use sim_core::internal::Micros;
+use sim_model::collections;
 use sim_script::settings::Settings;
 
 /// The stages of recovery that hold at one moment.

@@ -1,11 +1,10 @@
 //! Checks that a zxid has the same history wherever it appears: in a message, on a disk or when applied. Histories are
 //! compared by their *chain*, a running hash of all records.
 
-use crate::collections::SortedMap;
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::collections::SortedMap;
 use sim_script::names::{server_name, zxid_name};
-use xxhash_rust::xxh3::Xxh3Default;
 
 /// By zxid, the hash of the history up to the zxid, and the first server with that history.
 #[derive(Clone, Debug, Default)]
@@ -48,17 +47,6 @@ impl Chains {
         }
         self.known.get(&zxid).map(|(chain, _)| *chain)
     }
-}
-
-/// The hash of a history that ends with a record: `kind` is 0 for a marker, 1 for a transaction, 2
-/// for a configuration.
-pub fn chain_after(previous: u64, (zxid, committed): (u64, u64), kind: u64, body: &[u8]) -> u64 {
-    let mut hasher = Xxh3Default::new();
-    for word in [previous, zxid, committed, kind] {
-        hasher.update(&word.to_be_bytes());
-    }
-    hasher.update(body);
-    hasher.digest()
 }
 
 /// Whether a record may follow another one: the next of its epoch, or the first of a later one.

@@ -1,10 +1,10 @@
 //! Checks that the data does not grow beyond the memory limit, and that the limit causes no other refusals.
 
-use crate::acl::{Acl, perms};
-use crate::model::{CONFIG, Model, Node, QUOTAS, Writer, code};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use crate::wire::{Request, Tap};
+use sim_model::acl::{Acl, perms};
+use sim_model::model::{CONFIG, Model, Node, QUOTAS, Writer, code};
+use sim_model::wire::{Request, Tap};
 use sim_script::names::zxid_name;
 use sim_script::settings::Settings;
 

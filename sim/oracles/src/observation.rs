@@ -109,7 +109,7 @@ pub enum Notice<'s> {
 
 /// A client at the end of a run.
 pub trait Client {
-    /// The index of the [`Tap`](crate::wire::Tap) that records the client's open connection.
+    /// The index of the [`Tap`](sim_model::wire::Tap) that records the client's open connection.
     fn open_tap(&self) -> Option<usize>;
 
     fn watches(&self) -> &Watches;

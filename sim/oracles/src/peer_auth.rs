@@ -1,14 +1,12 @@
 //! Checks that servers which require peer authentication reject peers without it. See `docs/formats/peer-wire.md`.
 
-use crate::bytes::Bytes;
-use crate::collections::SortedSet;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::ConnNumber;
+use sim_model::bytes::Bytes;
+use sim_model::collections::SortedSet;
+use sim_model::peer_frames::AUTH_MAGIC;
 use sim_script::names::server_name;
-
-/// The first bytes of every packet. As the length of a frame it would be too long.
-pub(crate) const MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
 
 pub const IN_PROGRESS: i32 = 0;
 pub const SUCCESS: i32 = 1;
@@ -16,7 +14,7 @@ pub const SUCCESS: i32 = 1;
 pub fn packet(status: i32, token: &[u8]) -> Vec<u8> {
     let length = i32::try_from(token.len()).expect("a short token");
     [
-        &MAGIC[..],
+        &AUTH_MAGIC[..],
         &status.to_be_bytes(),
         &length.to_be_bytes(),
         token,
@@ -27,9 +25,9 @@ pub fn packet(status: i32, token: &[u8]) -> Vec<u8> {
 /// Checks everything that a server has sent to a peer without valid credentials, and returns the first token.
 pub fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]>, Violation> {
     let (mut bytes, mut first) = (Bytes(sent), None);
-    while let (Ok(magic), Ok(status)) = (bytes.take(MAGIC.len()), bytes.int()) {
+    while let (Ok(magic), Ok(status)) = (bytes.take(AUTH_MAGIC.len()), bytes.int()) {
         Rule::PeerAuthentication.checked();
-        if magic != MAGIC || status == SUCCESS {
+        if magic != AUTH_MAGIC || status == SUCCESS {
             let what = "accepted an intruder";
             return Err(Rule::PeerAuthentication.violated_by(server, what));
         }
@@ -49,7 +47,7 @@ pub(crate) struct Unauthenticated {
 impl Unauthenticated {
     /// A server reads bytes from a peer that connected to it.
     pub(crate) fn on_read(&mut self, conn: ConnNumber, bytes: &[u8]) {
-        if !bytes.is_empty() && self.with_input.insert(conn) && bytes[0] != MAGIC[0] {
+        if !bytes.is_empty() && self.with_input.insert(conn) && bytes[0] != AUTH_MAGIC[0] {
             Rule::PeerAuthentication.checked();
             self.must_close.push(conn);
         }

@@ -2,8 +2,8 @@
 //! introduced it, or 0 for the initial config files. A *step* is one batch of a server's inputs. To *refound* is to
 //! start a new ensemble from one survivor's data.
 
-use crate::collections::{SortedMap, SortedSet};
-use crate::image::{Image, LogPoint};
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::image::{Image, LogPoint};
 use sim_script::members::id;
 use sim_script::names::{server_name, zxid_name};
 use std::fmt;

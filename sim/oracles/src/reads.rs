@@ -2,14 +2,14 @@
 
 mod lists;
 
-use crate::acl::{Acl, Caller, perms};
-use crate::bytes::{Bytes, Malformed};
-use crate::collections;
-use crate::evidence::{FEATURES, KEEPER_FLAGS};
-use crate::model::{CONFIG, Node, code, is_valid_path};
-use crate::query::Query;
 use crate::timeline::Timeline;
-use crate::wire::{Request, opcode, stat};
+use sim_model::acl::{Acl, Caller, perms};
+use sim_model::bytes::{Bytes, Malformed};
+use sim_model::collections;
+use sim_model::evidence::{FEATURES, KEEPER_FLAGS};
+use sim_model::model::{CONFIG, Node, code, is_valid_path};
+use sim_model::query::Query;
+use sim_model::wire::{Request, opcode, stat};
 
 /// A client that reads the tree as it was at the zxid `stamp`.
 #[derive(Clone, Copy)]

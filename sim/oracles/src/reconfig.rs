@@ -1,8 +1,8 @@
 //! Checks that the membership changes only as a valid `reconfig` request has asked.
 
-use crate::collections::SortedSet;
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::collections::SortedSet;
 use sim_script::members::listed;
 use sim_script::names::zxid_name;
 use sim_script::settings::Settings;

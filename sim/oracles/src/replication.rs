@@ -11,15 +11,15 @@ use self::claims::{
     check_truncation, check_vote, check_voter_state,
 };
 use self::leaders::Leaders;
-use crate::collections::{SortedMap, SortedSet};
 use crate::durability::{DAMAGED, Durability};
 use crate::failover::Failover;
-use crate::image::{Image, VoterState};
 use crate::log_matching::is_marker;
-use crate::peer_frames::{PeerMessage, Reader};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{ConnNumber, Micros, Side};
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::image::{Image, VoterState};
+use sim_model::peer_frames::{PeerMessage, Reader};
 use sim_script::names::{server_name, zxid_name};
 
 /// Bytes that one server is about to send to another.

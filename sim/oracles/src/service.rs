@@ -15,11 +15,11 @@ use self::connection::Connection;
 use self::expiry::Session;
 use self::idle::IdleMoment;
 use self::limits::Attempt;
-use crate::collections::SortedMap;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use core::net::IpAddr;
 use sim_core::internal::{ConnNumber, Micros, SECOND};
+use sim_model::collections::SortedMap;
 use sim_script::settings::Settings;
 use zab_core::Role;
 

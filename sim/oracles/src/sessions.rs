@@ -4,14 +4,14 @@ pub(crate) mod handshakes;
 mod lifetimes;
 
 pub use self::lifetimes::Lifetimes;
-use crate::collections::SortedMap;
-use crate::model::code;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
-use crate::txn::Change;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, Tap};
 use sim_core::internal::Micros;
+use sim_model::collections::SortedMap;
+use sim_model::model::code;
+use sim_model::txn::Change;
+use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::names::{server_name, zxid_name};
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;

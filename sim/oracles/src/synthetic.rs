@@ -3,14 +3,14 @@
 #[cfg(test)]
 mod tests;
 
-use crate::acl::{Acl, Caller};
 use crate::history;
 use crate::history::Writes;
 use crate::ledger::Ledger;
-use crate::model::{Answer, Model, Writer, code};
-use crate::txn::{Change, Created};
-use crate::wire::{Frame, FrameKind, Request, Tap, WireStat, opcode};
 use sim_core::internal::Rng;
+use sim_model::acl::{Acl, Caller};
+use sim_model::model::{Answer, Model, Writer, code};
+use sim_model::txn::{Change, Created};
+use sim_model::wire::{Frame, FrameKind, Request, Tap, WireStat, opcode};
 use sim_script::draws::Stream;
 use sim_script::settings::Locality;
 use smol_str::{SmolStr, format_smolstr};

@@ -1,19 +1,19 @@
 //! Replays the committed records (the *ledger*) to find the tree at any zxid, and the correct reply to each write.
 
 mod below;
-mod describe;
 
-use crate::acl::{Acl, Caller, perms};
 use crate::history::Writes;
 use crate::ledger::{Committed, Ledger};
+use crate::memory;
 use crate::memory::DataLimits;
-use crate::model::code::{SESSION_EXPIRED, SESSION_MOVED, THROTTLED, UNKNOWN_SESSION};
-use crate::model::{Answer, Effect, Impossible, Model, Node, QUOTAS, Writer, split};
 use crate::rule::Rule;
-use crate::txn::{Change, Entry};
 use crate::violation::Violation;
-use crate::wire::Request;
-use crate::{memory, txn};
+use sim_model::acl::{Acl, Caller, perms};
+use sim_model::model::code::{SESSION_EXPIRED, SESSION_MOVED, THROTTLED, UNKNOWN_SESSION};
+use sim_model::model::{Answer, Effect, Impossible, Model, Node, QUOTAS, Writer, split};
+use sim_model::txn;
+use sim_model::txn::{Change, Entry};
+use sim_model::wire::Request;
 use sim_script::names::zxid_name;
 use sim_script::settings::Locality;
 use std::ops::RangeInclusive;
@@ -359,7 +359,7 @@ fn error_code(change: &Change) -> Option<i32> {
         Change::Multi(parts) => parts
             .iter()
             .filter_map(error_code)
-            .find(|code| *code != 0 && *code != crate::model::code::LATER_OPERATION),
+            .find(|code| *code != 0 && *code != sim_model::model::code::LATER_OPERATION),
         Change::CreateSession { .. }
         | Change::CloseSession { .. }
         | Change::Create(_)

@@ -1,7 +1,7 @@
 //! A violation of a rule, with the details that explain it.
 
-use crate::collections;
 use crate::rule::Rule;
+use sim_model::collections;
 use sim_script::names::{client_name, server_name};
 use sim_script::scenario::Verdict;
 use std::cmp::Ordering;

@@ -4,15 +4,15 @@
 mod restore;
 
 pub use self::restore::History;
-use crate::acl::{Acl, Caller, perms};
-use crate::collections::SortedMap;
-use crate::model::{Effect, EffectKind, code, split};
-use crate::query::Query;
 use crate::reads::Reader;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, Tap};
+use sim_model::acl::{Acl, Caller, perms};
+use sim_model::collections::SortedMap;
+use sim_model::model::{Effect, EffectKind, code, split};
+use sim_model::query::Query;
+use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 use smol_str::SmolStr;
 use std::collections::VecDeque;

@@ -3,7 +3,8 @@
 use super::{Conversation, Evidence, Sender};
 use crate::real::logs::committed;
 use sim_core::internal::Micros;
-use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::history::Writes;
 use sim_oracles::history::search::cross_check;
 use sim_oracles::ledger::Ledger;
@@ -11,7 +12,6 @@ use sim_oracles::rule::Rule;
 use sim_oracles::sessions::{Lifetimes, Term};
 use sim_oracles::violation::Violation;
 use sim_oracles::watches::AtEnd;
-use sim_oracles::wire::{FrameKind, Tap};
 use sim_oracles::{history, sessions, watches};
 use sim_script::names::{client_name, server_name};
 use sim_script::scenario::Verdict;

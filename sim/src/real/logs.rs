@@ -2,12 +2,13 @@
 //! Each Vivarium record has a `chain`, a hash of the history up to it. A marker is the record that opens an epoch.
 
 use super::{LogFile, Target};
-use sim_oracles::bytes::{Bytes, Malformed};
-use sim_oracles::collections::{SortedMap, SortedSet};
-use sim_oracles::image::{newest_slot, sealed};
-use sim_oracles::log_matching::{chain_after, follows};
+use sim_model::bytes::{Bytes, Malformed};
+use sim_model::chain::chain_after;
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::image::{newest_slot, sealed};
+use sim_model::txn;
+use sim_oracles::log_matching::follows;
 use sim_oracles::rule::Rule;
-use sim_oracles::txn;
 use sim_oracles::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 use zk_types::{Chain, Record, RecordBody, Zxid};

@@ -5,7 +5,7 @@ use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
 use sim_core::internal::{Domain, Key, Rule};
 use sim_engine::run::run_script_with_tape;
-use sim_oracles::collections::SortedSet;
+use sim_model::collections::SortedSet;
 
 /// A domain with more draws is not shrunk draw by draw.
 const DRAWS_MAX: usize = 4_000;

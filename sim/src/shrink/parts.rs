@@ -3,7 +3,7 @@
 use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
 use client_core::ClientRequest;
-use sim_oracles::collections::SortedSet;
+use sim_model::collections::SortedSet;
 use sim_script::fault::Fault;
 use sim_script::script::{Ask, Script};
 

@@ -146,8 +146,9 @@ const BANNED_LIBRARIES: [(&str, &str, &str); 15] = [
 ];
 
 /// Dependencies that a crate must not have, even indirectly.
-const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 6] = [
+const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 7] = [
     // The oracles must not share the server's bugs, and must also work on real servers.
+    ("sim-model", &["replica"]),
     ("sim-oracles", &["replica"]),
     ("sim-script", &["replica"]),
     ("sim-trace", &["replica"]),
@@ -157,9 +158,10 @@ const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 6] = [
 ];
 
 /// Unpublished packages, which libraries may use only in their tests.
-const TOOLS: [&str; 8] = [
+const TOOLS: [&str; 9] = [
     "sim",
     "sim-engine",
+    "sim-model",
     "sim-oracles",
     "sim-script",
     "sim-trace",

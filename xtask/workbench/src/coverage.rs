@@ -25,9 +25,10 @@ const CRATES: [&str; 8] = [
 ];
 
 /// Generic and inlined code is counted only if the crate that instantiates it is instrumented too.
-const CALLERS: [&str; 7] = [
+const CALLERS: [&str; 8] = [
     "sim",
     "sim-engine",
+    "sim-model",
     "sim-oracles",
     "sim-script",
     "sim-trace",

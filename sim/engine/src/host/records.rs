@@ -6,7 +6,7 @@ use recording::{RecordTo, Recorder, record};
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
 use sim_core::internal::{SocketEvent, SocketIo};
-use sim_oracles::collections::SortedSet;
+use sim_model::collections::SortedSet;
 use sim_oracles::violation::Violation;
 use std::io;
 use std::path::PathBuf;

@@ -5,8 +5,8 @@ use crate::net::Net;
 use replica::auth::{AfterFailure, AuthRules, EnsembleNames, Password, PrincipalShape, SaslRules};
 use replica::{KerberosAnswer, LargeRequestLimits, RandomDrops, WhenStale};
 use sim_core::internal::ConnNumber;
-use sim_oracles::login::Logins;
-use sim_oracles::login::digest_id;
+use sim_model::login::Logins;
+use sim_model::login::digest_id;
 use sim_script::members::address;
 use sim_script::names::Machine;
 use sim_script::policy::{

@@ -14,7 +14,7 @@ use crate::host::context;
 use crate::migration::apache::Apache;
 use ops_core::finish::{Error, Obstacle};
 use sim_core::internal::{Micros, Node, Resolution, Rng, SocketEvent, Survival};
-use sim_oracles::collections::SortedMap;
+use sim_model::collections::SortedMap;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::{Crash, CrashKind};

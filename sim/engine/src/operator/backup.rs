@@ -175,7 +175,7 @@ impl Operator {
         // The model knows only quotas that have both of their znodes.
         paths.retain(|path| !path.contains("/zookeeper_"));
         let is_orphan = |path: &String| {
-            let parent = sim_oracles::model::split(path);
+            let parent = sim_model::model::split(path);
             parent.is_some_and(|(parent, _)| live.stat(parent).is_none())
         };
         if paths.iter().any(is_orphan) && rng.percent(60) {

@@ -2,13 +2,13 @@
 //! lists all committed transactions. A marker is a znode below [`MARKERS`] that flags an incomplete restore.
 
 use ops_core::restore::{Failure, Input, Output, Restore};
-use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::model::{CONFIG, split};
+use sim_model::txn::{Change, Created};
+use sim_model::{collections, txn};
 use sim_oracles::ledger::Ledger;
-use sim_oracles::model::{CONFIG, split};
 use sim_oracles::rule::Rule;
-use sim_oracles::txn::{Change, Created};
 use sim_oracles::violation::Violation;
-use sim_oracles::{collections, txn};
 use sim_script::names::server_name;
 use std::rc::Rc;
 use zk_types::{Identity, Instant, RecordBody, SessionId, Stat};

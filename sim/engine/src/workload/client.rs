@@ -21,11 +21,11 @@ use rand_chacha::rand_core::SeedableRng;
 use sim_core::internal::{
     ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
 };
+use sim_model::collections::SortedMap;
+use sim_model::wire::Tap;
 use sim_oracles::clients::Watches;
-use sim_oracles::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_oracles::wire::Tap;
 use sim_script::draws::Stream;
 use sim_script::names::client_name;
 use sim_script::policy::SASL_USERS;

@@ -1,9 +1,9 @@
 //! What a client has learned about the tree from replies. The workload uses it to draw requests that can succeed.
 
 use client_core::{ClientRequest, PageEnd, Response};
-use sim_oracles::collections;
-use sim_oracles::collections::SortedMap;
-use sim_oracles::evidence::FEATURES;
+use sim_model::collections;
+use sim_model::collections::SortedMap;
+use sim_model::evidence::FEATURES;
 
 /// How many child names are kept per znode.
 const CHILDREN_MAX: usize = 32;

@@ -6,7 +6,7 @@ use client_core::{
     AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, MultiReadOp, Watcher,
     WatcherType,
 };
-use sim_oracles::evidence::FEATURES;
+use sim_model::evidence::FEATURES;
 use sim_script::settings::patterns::Pattern;
 use zk_types::{Acl, Perms};
 
@@ -408,7 +408,7 @@ mod tests {
     use super::*;
     use crate::workload::{Known, next};
     use sim_core::internal::Rng;
-    use sim_oracles::collections::SortedSet;
+    use sim_model::collections::SortedSet;
     use sim_script::draws::Stream;
     use sim_script::script::Ask;
     use sim_script::settings::patterns::Patterns;

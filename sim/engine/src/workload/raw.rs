@@ -6,9 +6,9 @@ mod message;
 pub(super) use self::message::Message;
 use crate::host::{Context, logins};
 use sim_core::internal::{ConnNumber, Side};
+use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_oracles::wire::{FrameKind, Tap};
 
 /// Where the password is in the reply to a handshake.
 const PASSWORD: std::ops::Range<usize> = 24..40;

@@ -18,7 +18,7 @@ use recipes::{
     Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
 };
 use sim_core::internal::Rng;
-use sim_oracles::collections::SortedMap;
+use sim_model::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use std::collections::VecDeque;
 use zk_types::{Instant, Zxid};

@@ -17,11 +17,11 @@ use crate::workload::recipe_client::{
 use recipes::Claim;
 use replica::Replica;
 use sim_core::internal::{Micros, Rng};
-use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::txn::{Change, Entry};
+use sim_model::{collections, txn};
 use sim_oracles::rule::Rule;
-use sim_oracles::txn::{Change, Entry};
 use sim_oracles::violation::Violation;
-use sim_oracles::{collections, txn};
 use sim_script::draws::Stream;
 use sim_script::names::client_name;
 use sim_script::script::Ask;

@@ -4,12 +4,12 @@
 //! A misapplied write leaves a negative `mtime` on `/zookeeper`, its *mark*. Snapshots carry it to other servers.
 
 use super::Oracles;
-use crate::collections::SortedMap;
 use crate::durability::Durability;
 use crate::observation::{Notice, Observation, Server};
 use crate::quorum_model::{QuorumRule, Servers, bit, index_of, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::collections::SortedMap;
 use sim_script::names::server_name;
 use sim_script::settings::Settings;
 use zab_core::Role;

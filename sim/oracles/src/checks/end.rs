@@ -2,20 +2,20 @@
 //! and compare that with the servers' trees and the recorded client connections (*taps*).
 
 use super::Oracles;
-use crate::acl::Id;
 use crate::admission::check_admission;
 use crate::history::Writes;
 use crate::history::search::cross_check;
-use crate::model::{CONFIG, QUOTAS};
 use crate::observation::{Client, Server};
 use crate::rule::Rule;
 use crate::sessions::{Lifetimes, LocalServers, Move, handshakes};
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use crate::watches::{AtEnd, History};
-use crate::wire::Tap;
 use crate::{history, memory, sessions, watches};
 use sim_core::internal::Micros;
+use sim_model::acl::Id;
+use sim_model::model::{CONFIG, QUOTAS};
+use sim_model::wire::Tap;
 use sim_script::names::server_name;
 use zk_types::{ErrorCode, Identity, Zxid};
 

@@ -2,10 +2,10 @@
 //! ahead*: apply committed records that its own disk does not have yet, up to `backlog_bytes`.
 
 use super::Oracles;
-use crate::peer_frames::RECORD_OVERHEAD_BYTES;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
+use sim_model::peer_frames::RECORD_OVERHEAD_BYTES;
 use sim_script::names::zxid_name;
 use zab_core::{Role, Summary};
 use zk_types::{Record, Standing, Zxid};

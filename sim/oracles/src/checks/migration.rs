@@ -3,11 +3,11 @@
 
 use super::Oracles;
 use crate::ledger::State;
-use crate::model::CONFIG;
 use crate::observation::{Observation, hash_sessions};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{Micros, SimDisk};
+use sim_model::model::CONFIG;
 use sim_script::names::zxid_name;
 use zk_types::{Bytes, Chain, ErrorCode, Record, RecordBody, Txn, TxnHeader, Zxid};
 

@@ -3,11 +3,11 @@
 
 use super::Oracles;
 use crate::durability::DAMAGED;
-use crate::image::is_snapshot;
 use crate::observation::{Notice, Observation, Server};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::SimDisk;
+use sim_model::image::is_snapshot;
 use sim_script::names::server_name;
 use wal::{DiskOp, DiskTask, File};
 use xxhash_rust::xxh3::xxh3_64;

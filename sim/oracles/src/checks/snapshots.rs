@@ -2,10 +2,10 @@
 
 use super::Oracles;
 use crate::durability::DAMAGED;
-use crate::image::is_snapshot;
 use crate::observation::{Notice, Observation, Server};
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::image::is_snapshot;
 use sim_script::names::server_name;
 use zk_types::Zxid;
 

@@ -1,12 +1,12 @@
 //! Checks the admin console: the ensemble status (*view*) that each server shows, and the eviction of sessions.
 
-use crate::collections::SortedMap;
 use crate::observation::Server;
 use crate::quorum_model::index_of;
 use crate::rule::Rule;
 use crate::sessions::Term;
 use crate::violation::Violation;
 use server_metrics::status::{EnsembleView, MemberRole, MemberView};
+use sim_model::collections::SortedMap;
 use sim_script::names::server_name;
 use zab_core::Role;
 use zk_types::SessionId;

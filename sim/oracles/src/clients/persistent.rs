@@ -1,11 +1,11 @@
 //! Checks that the client library delivers each change to a persistent watch once and in order, across reconnections.
 //! The exception is a *gap*: a period for which the library reports that it may have missed events.
 
-use crate::model::{EffectKind, split};
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use client_core::{AddWatchMode, EventKind};
+use sim_model::model::{EffectKind, split};
 use sim_script::names::zxid_name;
 use smol_str::SmolStr;
 

@@ -2,11 +2,11 @@
 //! [`LogPoint`] is a zxid and the hash (*chain*) of the log up to it. An epoch's *marker* is its first record.
 
 use super::Durability;
-use crate::collections::SortedMap;
-use crate::image::{LogPoint, VoterState};
 use crate::quorum_model::{QuorumRule, Servers, all_agree, bit, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::collections::SortedMap;
+use sim_model::image::{LogPoint, VoterState};
 use sim_script::names::{server_name, zxid_name};
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};

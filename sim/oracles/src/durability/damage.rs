@@ -2,10 +2,10 @@
 //! *proven* if later data on the disk shows that it was durable, so that its loss cannot pass for a torn write.
 
 use super::Durability;
-use crate::evidence::DurableDisk;
-use crate::image::Image;
 use crate::quorum_model::{QuorumRule, Servers, all_agree, bit};
 use crate::violation::Violation;
+use sim_model::evidence::DurableDisk;
+use sim_model::image::Image;
 use wal::File;
 
 impl Durability {

@@ -2,12 +2,12 @@
 //! it starts from. A *plan* is the truncation, snapshot and records with which a leader synchronises a learner.
 
 use super::{DAMAGED, Durability};
-use crate::collections::SortedSet;
-use crate::image::{Change, LogPoint};
 use crate::log_matching::follows;
 use crate::quorum_model::bit;
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::collections::SortedSet;
+use sim_model::image::{Change, LogPoint};
 use sim_script::names::{server_name, zxid_name};
 use zab_core::Summary;
 

@@ -2,9 +2,9 @@
 //! server knows that it has lost its promise, and is exempt.
 
 use super::Durability;
-use crate::image::{DurablePromise, VoterState};
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::image::{DurablePromise, VoterState};
 use sim_script::names::zxid_name;
 
 impl Durability {

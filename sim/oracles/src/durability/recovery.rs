@@ -2,11 +2,11 @@
 //! Its *promise* is its `acceptedEpoch`; its *standing* records whether it has lost log records or that promise.
 
 use super::{DAMAGED, Damage, Durability, Expected, promise_of};
-use crate::evidence::DurableDisk;
-use crate::image::Image;
 use crate::quorum_model::bit;
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::evidence::DurableDisk;
+use sim_model::image::Image;
 use sim_script::names::{server_name, zxid_name};
 use wal::Finding;
 use zab_core::Summary;

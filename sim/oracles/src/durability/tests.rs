@@ -1,7 +1,7 @@
 //! Tests that the durability oracle reports the right rule for each illegal change of a disk.
 
 use super::*;
-use crate::image::Change;
+use sim_model::image::Change;
 
 // The zxids of the marker records that start epochs 1 and 2.
 const E1: u64 = 1 << 32;

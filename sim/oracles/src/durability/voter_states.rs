@@ -1,8 +1,8 @@
 //! Queries on the [`VoterState`] stored on each disk. A *fresh* server has never been part of an ensemble.
 
 use super::Durability;
-use crate::image::VoterState;
 use crate::quorum_model::{Servers, bit};
+use sim_model::image::VoterState;
 
 impl Durability {
     /// The servers in this voter state. A server with another server's disk does not start, and is left out.

@@ -1,10 +1,10 @@
 //! Compares the bytes of a reply with the model's prediction.
 
-use crate::acl::{Caller, perms};
-use crate::bytes::{Bytes, Malformed};
-use crate::model::{Answer, Node};
 use crate::reads::announcement;
-use crate::wire::{Request, WireStat, opcode, stat};
+use sim_model::acl::{Caller, perms};
+use sim_model::bytes::{Bytes, Malformed};
+use sim_model::model::{Answer, Node};
+use sim_model::wire::{Request, WireStat, opcode, stat};
 
 /// Whether the zxids and times in a `Stat` are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -157,7 +157,7 @@ pub(super) fn read_matches(
     }
     let mut bytes = Bytes(body);
     let Some(node) = node else {
-        return Ok(error == crate::model::code::NO_NODE);
+        return Ok(error == sim_model::model::code::NO_NODE);
     };
     if let Err(refusal) = node.allows(perms::READ, caller) {
         return Ok(error == refusal);

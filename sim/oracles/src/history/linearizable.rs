@@ -1,10 +1,10 @@
 //! Checks reads under `vivarium.linearizableReads`. A [`Tap`] is the recorded traffic of one client connection.
 
 use crate::history::past::in_order;
-use crate::model::code;
 use crate::rule::Rule;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, Tap};
+use sim_model::model::code;
+use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 use std::collections::VecDeque;
 

@@ -1,15 +1,15 @@
 //! Checks the order of writes, and of the states that a session sees, on the recorded client connections (*taps*).
 
 use super::Writes;
-use crate::collections;
-use crate::collections::{SortedMap, SortedSet};
 use crate::history::answers::failure;
-use crate::model::code;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
-use crate::txn::Change;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, Tap};
+use sim_model::collections;
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::model::code;
+use sim_model::txn::Change;
+use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 use std::cmp::Reverse;
 use std::collections::binary_heap::{BinaryHeap, PeekMut};

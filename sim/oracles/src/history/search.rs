@@ -2,17 +2,17 @@
 //! first operations. A write takes effect between its request and its reply, or at any later time if it has no reply.
 //! The requests of one connection, which a [`Tap`] has recorded, take effect in order.
 
-use crate::acl::Caller;
-use crate::collections;
-use crate::collections::SortedSet;
 use crate::history::answers::{Stamps, answer_matches, read_matches};
-use crate::model::code::NOT_READ_ONLY;
-use crate::model::{Answer, Model, QUOTAS, Writer};
 use crate::rule::Rule;
 use crate::timeline::{REFUSALS, Timeline};
-use crate::txn::Change;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, Tap};
+use sim_model::acl::Caller;
+use sim_model::collections;
+use sim_model::collections::SortedSet;
+use sim_model::model::code::NOT_READ_ONLY;
+use sim_model::model::{Answer, Model, QUOTAS, Writer};
+use sim_model::txn::Change;
+use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::settings::Locality;
 use std::collections::VecDeque;
 

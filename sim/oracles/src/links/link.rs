@@ -1,9 +1,9 @@
 //! The state of one quorum link, as one of its ends knows it.
 
-use crate::image::VoterState;
 use crate::observation::PeerLink;
-use crate::peer_frames::{PeerMessage, Reader};
 use sim_core::internal::{ConnNumber, Micros, Side};
+use sim_model::image::VoterState;
+use sim_model::peer_frames::{PeerMessage, Reader};
 use sim_script::names::server_name;
 use std::collections::VecDeque;
 

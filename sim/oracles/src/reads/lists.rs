@@ -1,13 +1,13 @@
 //! Checks the replies that list children or descendants against the model's tree at the reply's zxid (`stamp`).
 
 use super::{Reader, is_same_set};
-use crate::acl::perms;
-use crate::bytes::{Bytes, Malformed};
-use crate::collections;
-use crate::collections::SortedSet;
-use crate::keeper::List;
-use crate::model::{Node, split};
-use crate::wire::stat;
+use sim_model::acl::perms;
+use sim_model::bytes::{Bytes, Malformed};
+use sim_model::collections;
+use sim_model::collections::SortedSet;
+use sim_model::keeper::List;
+use sim_model::model::{Node, split};
+use sim_model::wire::stat;
 
 impl<'t> Reader<'t> {
     fn child(&self, parent: &str, name: &str) -> Option<&'t Node> {

@@ -3,11 +3,11 @@
 
 use super::{DiskState, Link, Sending, name, violation};
 use crate::durability::{Commit, DAMAGED, Durability};
-use crate::image::VoterState;
 use crate::log_matching::{follows, is_marker};
-use crate::peer_frames::{Notification, PeerState};
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::image::VoterState;
+use sim_model::peer_frames::{Notification, PeerState};
 use sim_script::names::{server_name, zxid_name};
 
 /// A leader sends its log in order, without holes, and nothing of an epoch after its own.

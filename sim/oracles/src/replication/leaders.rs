@@ -2,12 +2,12 @@
 //! it as its `acceptedEpoch`. An epoch's *marker* is its first record, with counter 0.
 
 use super::{Sending, name, violation};
-use crate::collections::{SortedMap, SortedSet};
 use crate::durability::Durability;
-use crate::image::VoterState;
 use crate::quorum_model::{Servers, all_agree, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::image::VoterState;
 use sim_script::names::{server_name, zxid_name};
 
 /// The promises and acknowledgements sent to each leader, by epoch.

@@ -1,9 +1,9 @@
 //! Tests that the replication oracle reports the right rule for each illegal message between servers.
 
 use super::*;
-use crate::image::DurablePromise;
-use crate::peer_frames::{Notification, PeerState};
 use crate::quorum_model::QuorumRule;
+use sim_model::image::DurablePromise;
+use sim_model::peer_frames::{Notification, PeerState};
 use zk_types::Membership;
 
 // The zxids of the marker records that start epochs 1 and 2.

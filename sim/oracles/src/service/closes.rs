@@ -4,14 +4,14 @@
 use super::connection::{Connection, OtherInput};
 use super::deadlines::{LEADER_WAIT, MIGRATING, SLOT_WAIT};
 use super::{ClientPort, Service};
-use crate::collections::SortedSet;
-use crate::model::code;
 use crate::rule::Rule;
 use crate::sessions::{Lifetimes, home_of};
 use crate::timeline::Timeline;
 use crate::violation::Violation;
-use crate::wire::opcode;
 use sim_core::internal::Micros;
+use sim_model::collections::SortedSet;
+use sim_model::model::code;
+use sim_model::wire::opcode;
 use sim_script::settings::{Locality, Settings};
 
 /// A server closed a connection that had a session.

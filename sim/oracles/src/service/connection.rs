@@ -1,12 +1,12 @@
 //! Tracks one client connection as its server sees it. Only frame headers are decoded, so any input is acceptable.
 
 use super::deadlines::LeaderLoss;
-use crate::bytes::{Bytes, Malformed};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, connect, connected, opcode};
 use core::net::IpAddr;
 use sim_core::internal::{ConnNumber, Micros};
+use sim_model::bytes::{Bytes, Malformed};
+use sim_model::wire::{FrameKind, connect, connected, opcode};
 use sim_script::settings::Settings;
 use std::collections::VecDeque;
 

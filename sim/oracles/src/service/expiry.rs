@@ -3,12 +3,12 @@
 
 use super::idle::IdleMoment;
 use super::{Process, Service};
-use crate::collections::SortedSet;
 use crate::quorum_model::bit;
 use crate::rule::Rule;
 use crate::sessions::Lifetimes;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
+use sim_model::collections::SortedSet;
 
 #[derive(Clone, Copy)]
 pub(super) struct Session {

@@ -2,14 +2,14 @@
 
 use super::connection::{Connection, Request};
 use super::{ClientPort, Clock, Service};
-use crate::collections::{self, SortedSet};
-use crate::model::code;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
-use crate::wire::opcode;
 use core::net::IpAddr;
 use sim_core::internal::{ConnNumber, Micros};
+use sim_model::collections::{self, SortedSet};
+use sim_model::model::code;
+use sim_model::wire::opcode;
 use sim_script::settings::Settings;
 use sim_script::settings::security::LARGE_REQUEST_BYTES;
 

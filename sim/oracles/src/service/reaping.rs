@@ -2,13 +2,13 @@
 //! *idle moments*, when the leader and a quorum have no work left.
 
 use super::Service;
-use crate::collections::SortedSet;
-use crate::model::EffectKind;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
-use crate::txn::Mortality;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
+use sim_model::collections::SortedSet;
+use sim_model::model::EffectKind;
+use sim_model::txn::Mortality;
 
 /// The default rate limit delays the next scan by this much for each deletion.
 const DELETION_TIME: Micros = 6_000;

@@ -1,11 +1,11 @@
 //! Checks the replies to connect requests. A [`Tap`] is the recorded traffic of one client connection.
 
-use crate::collections::SortedMap;
 use crate::rule::Rule;
 use crate::sessions::Lifetimes;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Tap};
 use sim_core::internal::Micros;
+use sim_model::collections::SortedMap;
+use sim_model::wire::{FrameKind, Tap};
 use sim_script::names::server_name;
 use std::ops::RangeInclusive;
 

@@ -1,14 +1,14 @@
 //! Derives from the log when each session began and ended, and checks replies such as `SessionExpired` against that.
 
-use crate::collections::{SortedMap, SortedSet};
 use crate::history::{Writes, failure};
-use crate::model::code;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
-use crate::txn::Change;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, Tap};
 use sim_core::internal::Micros;
+use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::model::code;
+use sim_model::txn::Change;
+use sim_model::wire::{FrameKind, Request, Tap};
 
 #[derive(Default)]
 pub struct Lifetimes {

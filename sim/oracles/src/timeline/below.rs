@@ -1,7 +1,7 @@
 //! Subtrees at a given zxid.
 
 use super::Timeline;
-use crate::model::{Node, split};
+use sim_model::model::{Node, split};
 
 impl Timeline {
     /// All nodes below `path` after everything through `zxid`.

@@ -3,11 +3,11 @@
 use super::{
     CHANGED, CHILDREN, CREATED, Connection, DELETED, ExpectedEvent, WatchKinds, event_name, words,
 };
-use crate::acl::{Acl, perms};
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
-use crate::wire::SetWatches;
+use sim_model::acl::{Acl, perms};
+use sim_model::wire::SetWatches;
 use sim_script::names::zxid_name;
 use smol_str::SmolStr;
 

@@ -1,11 +1,11 @@
 //! Completes a trace with transaction details, the violation, and the intervals of faults.
 
 use super::{Band, EventId, Kind, LaneId, Recorder, Trace, TraceEvent};
-use sim_oracles::collections::SortedMap;
+use sim_model::collections::SortedMap;
+use sim_model::txn::Change;
+use sim_model::{collections, txn};
 use sim_oracles::ledger::Ledger;
-use sim_oracles::txn::Change;
 use sim_oracles::violation::Violation;
-use sim_oracles::{collections, txn};
 use zk_types::RecordBody;
 
 /// The greatest number of events per lane that count as causes of a violation.

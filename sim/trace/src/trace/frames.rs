@@ -1,7 +1,7 @@
 //! Decodes protocol frames into the short descriptions that a trace shows, such as `commit 1.2`.
 
-use sim_oracles::peer_frames::{PeerMessage, PeerState, Reader};
-use sim_oracles::wire::{FrameKind, Request, Tap};
+use sim_model::peer_frames::{PeerMessage, PeerState, Reader};
+use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,8 +4,8 @@
 use super::EventId;
 use crate::trace::frames::{Description, between_servers, with_client};
 use sim_core::internal::{ConnNumber, Node, Port, Side};
-use sim_oracles::collections::SortedMap;
-use sim_oracles::wire::Tap;
+use sim_model::collections::SortedMap;
+use sim_model::wire::Tap;
 use std::collections::VecDeque;
 
 /// Sizes of a frame's length prefix, and of the checksum after a peer frame.

@@ -2,7 +2,7 @@
 
 use crate::trace::{Header, LaneKind, State, Trace};
 use serde::Serialize;
-use sim_oracles::collections::SortedMap;
+use sim_model::collections::SortedMap;
 
 const PAGE: &str = include_str!("page/page.html");
 const STYLE: &str = include_str!("page/page.css");

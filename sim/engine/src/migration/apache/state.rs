@@ -1,7 +1,7 @@
 //! The tree, sessions and transactions of the simulated Apache ensemble from which a migration starts.
 
 use apache_files::{OPEN_ACCESS, SnapshotWriter, write_transaction};
-use sim_oracles::collections::SortedMap;
+use sim_model::collections::SortedMap;
 use sim_script::settings::migration::{Release, Setup, VOTERS, host};
 use zk_types::{Acl, ErrorCode, Op, SessionId, Txn, TxnHeader, WallTime, Zxid};
 use znode_tree::{Applied, Pending, Refusal, Requester, Tree, TreeConfig};

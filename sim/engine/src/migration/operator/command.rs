@@ -8,7 +8,7 @@ use crate::migration::operator::arguments::resolve;
 use crate::migration::operator::call::Call;
 use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
-use sim_oracles::collections::SortedMap;
+use sim_model::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::client_name;

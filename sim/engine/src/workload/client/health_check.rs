@@ -3,8 +3,8 @@
 use super::{ClientMode, SimClient};
 use crate::host::Context;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, Ticket, Watcher};
+use sim_model::wire::Tap;
 use sim_oracles::violation::Violation;
-use sim_oracles::wire::Tap;
 use zk_types::{Acl, Perms};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,9 +3,9 @@
 use super::{PERSISTENT, create, exists};
 use crate::workload::raw::Message;
 use sim_core::internal::Rng;
-use sim_oracles::acl::perms;
-use sim_oracles::evidence::KEEPER_FLAGS;
-use sim_oracles::wire::opcode;
+use sim_model::acl::perms;
+use sim_model::evidence::KEEPER_FLAGS;
+use sim_model::wire::opcode;
 use sim_script::policy::{ACL_ENTRIES_MAX, DATA_REPLY_BYTES, IDENTITIES_MAX};
 use sim_script::settings::Settings;
 use sim_script::settings::security::LARGE_REQUEST_BYTES;

@@ -2,9 +2,9 @@
 
 use crate::workload::raw::Message;
 use sim_core::internal::Rng;
-use sim_oracles::evidence::KEEPER_FLAGS;
-use sim_oracles::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response};
-use sim_oracles::wire::{Tap, opcode};
+use sim_model::evidence::KEEPER_FLAGS;
+use sim_model::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response};
+use sim_model::wire::{Tap, opcode};
 use sim_script::policy::{ENSEMBLE, Policy, SASL_SUPER, SASL_USERS, SUPER_LOGIN, TICKET};
 use std::collections::VecDeque;
 

@@ -4,10 +4,10 @@
 use crate::workload::probe::credentials::LOGINS;
 use crate::workload::raw::Message;
 use sim_core::internal::Rng;
-use sim_oracles::acl::perms;
-use sim_oracles::login::digest_id;
-use sim_oracles::model::QUOTAS;
-use sim_oracles::wire::{Request, Tap};
+use sim_model::acl::perms;
+use sim_model::login::digest_id;
+use sim_model::model::QUOTAS;
+use sim_model::wire::{Request, Tap};
 use sim_script::policy::SASL_WILDCARD;
 use zk_proto::OpCode as Op;
 

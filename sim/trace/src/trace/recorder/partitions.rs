@@ -3,7 +3,7 @@
 use super::{Recorder, port_name};
 use crate::trace::Kind;
 use sim_core::internal::{Node, Port};
-use sim_oracles::collections::SortedMap;
+use sim_model::collections::SortedMap;
 
 impl Recorder {
     /// Partitions may have changed: updates the machines that servers cannot receive from or send to.

@@ -86,7 +86,7 @@ pub struct SetWatches {
 
 impl Request {
     /// Whether it goes through the log.
-    pub(crate) fn is_write(&self) -> bool {
+    pub fn is_write(&self) -> bool {
         match self {
             Request::Create { .. }
             | Request::Delete { .. }
@@ -111,7 +111,7 @@ impl Request {
 
     /// Whether only ClickHouse Keeper has the request's opcode.
     #[expect(clippy::wildcard_enum_match_arm, reason = "Apache has all others")]
-    pub(crate) fn is_keeper_only(&self) -> bool {
+    pub fn is_keeper_only(&self) -> bool {
         match self {
             Request::Create { may_exist, .. } => *may_exist,
             Request::Keeper(_) => true,
@@ -126,7 +126,7 @@ impl Request {
     }
 
     /// Whether the application sent it, rather than the client library.
-    pub(crate) fn is_from_application(&self) -> bool {
+    pub fn is_from_application(&self) -> bool {
         match self {
             Request::Ping | Request::SetWatches(_) | Request::CloseSession | Request::Login(_) => {
                 false

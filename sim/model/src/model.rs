@@ -19,26 +19,26 @@ use std::rc::Rc;
 
 /// Error codes that the model gives.
 pub mod code {
-    pub(crate) const LATER_OPERATION: i32 = -2;
-    pub(crate) const MARSHALLING: i32 = -5;
-    pub(crate) const UNIMPLEMENTED: i32 = -6;
-    pub(crate) const BAD_ARGUMENTS: i32 = -8;
-    pub(crate) const NO_NODE: i32 = -101;
+    pub const LATER_OPERATION: i32 = -2;
+    pub const MARSHALLING: i32 = -5;
+    pub const UNIMPLEMENTED: i32 = -6;
+    pub const BAD_ARGUMENTS: i32 = -8;
+    pub const NO_NODE: i32 = -101;
     pub(crate) const NO_AUTH: i32 = -102;
-    pub(crate) const BAD_VERSION: i32 = -103;
+    pub const BAD_VERSION: i32 = -103;
     pub(crate) const NO_CHILDREN_FOR_EPHEMERALS: i32 = -108;
     pub(crate) const NODE_EXISTS: i32 = -110;
     pub(crate) const NOT_EMPTY: i32 = -111;
-    pub(crate) const SESSION_EXPIRED: i32 = -112;
+    pub const SESSION_EXPIRED: i32 = -112;
     pub(crate) const INVALID_ACL: i32 = -114;
-    pub(crate) const AUTH_FAILED: i32 = -115;
-    pub(crate) const SESSION_MOVED: i32 = -118;
-    pub(crate) const NOT_READ_ONLY: i32 = -119;
+    pub const AUTH_FAILED: i32 = -115;
+    pub const SESSION_MOVED: i32 = -118;
+    pub const NOT_READ_ONLY: i32 = -119;
     pub(crate) const EPHEMERAL_ON_LOCAL_SESSION: i32 = -120;
-    pub(crate) const AUTH_REQUIRED: i32 = -124;
-    pub(crate) const QUOTA_EXCEEDED: i32 = -125;
-    pub(crate) const UNKNOWN_SESSION: i32 = -12;
-    pub(crate) const THROTTLED: i32 = -127;
+    pub const AUTH_REQUIRED: i32 = -124;
+    pub const QUOTA_EXCEEDED: i32 = -125;
+    pub const UNKNOWN_SESSION: i32 = -12;
+    pub const THROTTLED: i32 = -127;
 }
 
 /// The built-in nodes, which are never deleted.
@@ -129,7 +129,7 @@ impl Node {
     }
 
     /// Whether the leader may delete it at this wall-clock time, provided that it has no children.
-    pub(crate) fn is_due(&self, now_ms: i64) -> bool {
+    pub fn is_due(&self, now_ms: i64) -> bool {
         match self.mortality {
             Mortality::Never => false,
             Mortality::Emptied => self.creations > 0,
@@ -222,7 +222,7 @@ impl Model {
     }
 
     /// The node at a path as of `zxid`.
-    pub(crate) fn node_at(&self, path: &str, zxid: u64) -> Option<&Node> {
+    pub fn node_at(&self, path: &str, zxid: u64) -> Option<&Node> {
         self.paths.at(path, zxid)
     }
 
@@ -241,12 +241,12 @@ impl Model {
     }
 
     /// When the node at a path was created, deleted or changed, ascending.
-    pub(crate) fn changes_of(&self, path: &str) -> &[u64] {
+    pub fn changes_of(&self, path: &str) -> &[u64] {
         self.paths.changes_of(path)
     }
 
     /// The zxids at which a path's children changed or it was deleted, ascending.
-    pub(crate) fn changes_below(&self, path: &str) -> &[u64] {
+    pub fn changes_below(&self, path: &str) -> &[u64] {
         self.paths.changes_below(path)
     }
 
@@ -266,7 +266,7 @@ impl Model {
     }
 
     /// How many sessions are open as of `zxid`.
-    pub(crate) fn sessions_at(&self, zxid: u64) -> usize {
+    pub fn sessions_at(&self, zxid: u64) -> usize {
         let later = self.session_counts.partition_point(|(at, _)| *at <= zxid);
         self.session_counts[later - 1].1
     }
@@ -481,7 +481,7 @@ fn next_version(version: i32) -> i32 {
 }
 
 /// Whether a node can have this path.
-pub(crate) fn is_valid_path(path: &str) -> bool {
+pub fn is_valid_path(path: &str) -> bool {
     let is_name = |name| !matches!(name, "" | "." | "..");
     let names = path.strip_prefix('/');
     path == "/" || names.is_some_and(|names| names.split('/').all(is_name))

@@ -60,7 +60,7 @@ impl Guard {
 /// The zxids and times that a leader may have given to a write that it refused after the transaction `after`. They are
 /// recorded nowhere, and matter only if a `checkStat` follows a change in the same multi. So it is enough to try the
 /// values that the guards name, and one that they do not.
-pub(crate) fn possible_stamps(request: &Request, after: u64) -> Vec<(u64, i64)> {
+pub fn possible_stamps(request: &Request, after: u64) -> Vec<(u64, i64)> {
     let (mut zxids, mut times) = (vec![u64::MAX], vec![0]);
     if let Request::Multi(parts) = request {
         for part in parts {

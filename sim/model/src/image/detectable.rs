@@ -9,7 +9,7 @@ const SECTOR_BYTES: usize = 512;
 
 impl Image {
     /// The last record that a later record or the manifest states to be durable.
-    pub(crate) fn stated_durable(&self) -> u64 {
+    pub fn stated_durable(&self) -> u64 {
         self.manifest
             .as_ref()
             .map_or(0, |manifest| manifest.durable_upto)
@@ -18,7 +18,7 @@ impl Image {
 
     /// A position in a record that is stated to be durable, so that recovery must report its loss. `choose(n)`
     /// returns a number below `n`.
-    pub(crate) fn position_in_proven_record(
+    pub fn position_in_proven_record(
         &self,
         mut choose: impl FnMut(usize) -> usize,
     ) -> Option<(File, usize)> {
@@ -38,7 +38,7 @@ impl Image {
     }
 
     /// Whether a position is in a record whose loss would be noticed.
-    pub(crate) fn is_in_proven_record(&self, file: &File, offset: usize) -> bool {
+    pub fn is_in_proven_record(&self, file: &File, offset: usize) -> bool {
         let proven = self
             .positions
             .iter()

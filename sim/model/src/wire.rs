@@ -253,7 +253,7 @@ impl Stream {
     }
 }
 
-pub(crate) fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
+pub fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
     let mut bytes = Bytes(frame);
     let _protocol_version = bytes.int()?;
     Ok(FrameKind::Connect {
@@ -264,7 +264,7 @@ pub(crate) fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
     })
 }
 
-pub(crate) fn connected(frame: &[u8]) -> Result<FrameKind, Malformed> {
+pub fn connected(frame: &[u8]) -> Result<FrameKind, Malformed> {
     let mut bytes = Bytes(frame);
     let _protocol_version = bytes.int()?;
     let timeout_ms = bytes.int()?;

@@ -2,10 +2,12 @@
 
 use crate::bytes::{Bytes, Malformed};
 use crate::image::VoterState;
-use crate::peer_auth::MAGIC;
+
+/// The first bytes of every authentication packet. As the length of a frame it would be too long.
+pub const AUTH_MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
 
 /// The bytes that a server counts for a record in memory, in addition to its body.
-pub(crate) const RECORD_OVERHEAD_BYTES: usize = 96;
+pub const RECORD_OVERHEAD_BYTES: usize = 96;
 
 /// A message between two servers, with the fields that rules need.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,7 +128,7 @@ impl Reader {
 
 /// Skips the authentication packets at the start of a link.
 fn skip_authentication(mut bytes: &[u8]) -> &[u8] {
-    while let Some(packet) = bytes.strip_prefix(&MAGIC) {
+    while let Some(packet) = bytes.strip_prefix(&AUTH_MAGIC) {
         let Some((head, rest)) = packet.split_first_chunk::<8>() else {
             break;
         };

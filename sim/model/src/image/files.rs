@@ -3,7 +3,7 @@
 
 use super::{DurablePromise, LogPoint, VoterState};
 use crate::bytes::{Bytes, Malformed};
-use crate::log_matching::chain_after;
+use crate::chain::chain_after;
 
 pub(super) const SLOT_BYTES: usize = 4096;
 const SLOT_HEAD_BYTES: usize = 24;

@@ -42,7 +42,7 @@ pub(super) fn check(limits: &Node, used: impl Fn() -> Usage, change: Usage) -> R
 
 impl Model {
     /// The node at `path` with the usage that servers write into it, if it belongs to a quota.
-    pub(crate) fn usage_node(&self, path: &str, zxid: u64) -> Option<Node> {
+    pub fn usage_node(&self, path: &str, zxid: u64) -> Option<Node> {
         let root = path.strip_prefix(QUOTAS)?;
         let root = root.strip_suffix("/zookeeper_stats")?;
         self.node_at(&limits_path(root), zxid)?;

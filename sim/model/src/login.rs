@@ -254,6 +254,6 @@ pub fn digest_id(login: &str) -> String {
 }
 
 /// The nonce in the body of a SASL reply.
-pub(super) fn nonce_in(body: &[u8]) -> Option<&str> {
+pub fn nonce_in(body: &[u8]) -> Option<&str> {
     directive(Bytes(body).buffer().ok()??, "nonce")
 }

@@ -128,7 +128,7 @@ impl Acl {
     }
 
     /// The entries in a reply to `getACL`: only callers with ADMIN see password hashes.
-    pub(crate) fn shown_to(&self, caller: &Caller) -> Vec<(i32, Id)> {
+    pub fn shown_to(&self, caller: &Caller) -> Vec<(i32, Id)> {
         let mut entries = self.0.to_vec();
         if !self.allows(perms::ADMIN, caller) {
             for (_, subject) in entries

@@ -46,18 +46,13 @@ impl Model {
     }
 
     /// Like [`Self::expect`], in the state at the zxid `as_of`.
-    pub(crate) fn expect_at(
-        &self,
-        as_of: u64,
-        writer: Writer<'_>,
-        request: &Request,
-    ) -> (Change, Answer) {
+    pub fn expect_at(&self, as_of: u64, writer: Writer<'_>, request: &Request) -> (Change, Answer) {
         let outcome = self.overlay(as_of, writer).execute(request);
         outcome.unwrap_or_else(|code| (Change::Error(code), Answer::Error(code)))
     }
 
     /// The nodes that a write would change in the state at the zxid `as_of`, or `None` if it would fail.
-    pub(crate) fn changes_at(
+    pub fn changes_at(
         &self,
         as_of: u64,
         writer: Writer<'_>,

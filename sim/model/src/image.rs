@@ -195,12 +195,12 @@ impl Image {
     }
 
     /// Whether the image is up to date with the disk.
-    pub(crate) fn is_of(&self, disk: &impl DurableDisk) -> bool {
+    pub fn is_of(&self, disk: &impl DurableDisk) -> bool {
         self.version == Some(disk.durable_version())
     }
 
     /// Whether a fault has changed the disk since it was last read.
-    pub(crate) fn was_changed_by_fault(&self, disk: &impl DurableDisk) -> bool {
+    pub fn was_changed_by_fault(&self, disk: &impl DurableDisk) -> bool {
         self.external_changes != disk.external_changes()
     }
 
@@ -209,7 +209,7 @@ impl Image {
     }
 
     /// The last record with the hash of everything up to it.
-    pub(crate) fn last_point(&self) -> LogPoint {
+    pub fn last_point(&self) -> LogPoint {
         self.records.last().copied().unwrap_or(self.base)
     }
 
@@ -233,14 +233,14 @@ impl Image {
     }
 
     /// How many snapshots the manifest lists.
-    pub(crate) fn snapshot_count(&self) -> usize {
+    pub fn snapshot_count(&self) -> usize {
         self.manifest
             .as_ref()
             .map_or(0, |manifest| manifest.snapshots.len())
     }
 
     /// The last record of each epoch after the base.
-    pub(crate) fn outline(&self) -> Vec<u64> {
+    pub fn outline(&self) -> Vec<u64> {
         let mut outline: Vec<u64> = Vec::new();
         for (zxid, _) in &self.records {
             match outline.last_mut() {
@@ -252,7 +252,7 @@ impl Image {
     }
 
     /// The last record that a later record states to be durable.
-    pub(crate) fn proven(&self) -> u64 {
+    pub fn proven(&self) -> u64 {
         self.proven
     }
 
@@ -262,17 +262,17 @@ impl Image {
     }
 
     /// The first record that wrongly claims that it, or a later record, was already durable when it was written.
-    pub(crate) fn overclaims(&self) -> Option<u64> {
+    pub fn overclaims(&self) -> Option<u64> {
         self.overclaims
     }
 
     /// A truncated record that remains after the end of a closed segment.
-    pub(crate) fn stale_record(&self) -> Option<u64> {
+    pub fn stale_record(&self) -> Option<u64> {
         self.stale_record
     }
 
     /// A valid record after the end of the log with the log's current incarnation. A later recovery could accept it.
-    pub(crate) fn record_after_end(&self, disk: &impl DurableDisk) -> Option<u64> {
+    pub fn record_after_end(&self, disk: &impl DurableDisk) -> Option<u64> {
         let (tail, manifest) = (self.tail?, self.manifest.as_ref()?);
         let bytes = disk.durable_file(&segment(tail.generation))?;
         let seed = (self.storage_id?, tail.generation);
@@ -293,7 +293,7 @@ impl Image {
     }
 
     /// An obsolete file: a spare segment, or a snapshot older than the newest.
-    pub(crate) fn obsolete_file(&self, disk: &impl DurableDisk) -> Option<File> {
+    pub fn obsolete_file(&self, disk: &impl DurableDisk) -> Option<File> {
         let snapshots = &self.manifest.as_ref()?.snapshots;
         let newest = snapshots
             .last()
@@ -310,7 +310,7 @@ impl Image {
     }
 
     /// The records from the start of the log to the first gap, even if no snapshot precedes them.
-    pub(crate) fn first_records(&self, disk: &impl DurableDisk) -> Vec<LogPoint> {
+    pub fn first_records(&self, disk: &impl DurableDisk) -> Vec<LogPoint> {
         let manifest = self.manifest.as_ref();
         let first =
             manifest.and_then(|manifest| segments(disk, manifest, self.storage_id, 0).next());
@@ -333,11 +333,7 @@ impl Image {
 
     /// The zxid of the newest snapshot that a server can load, or 0. That may not be the base, of which only the header
     /// is verified.
-    pub(crate) fn newest_sound_snapshot(
-        &self,
-        disk: &impl DurableDisk,
-        corrupt: &SortedSet<File>,
-    ) -> u64 {
+    pub fn newest_sound_snapshot(&self, disk: &impl DurableDisk, corrupt: &SortedSet<File>) -> u64 {
         let named = self
             .manifest
             .iter()

@@ -1,0 +1,18 @@
+#![doc = include_str!("../README.md")]
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "only the simulator uses this crate")]
+
+pub mod acl;
+pub mod bytes;
+pub mod chain;
+pub mod collections;
+mod describe;
+pub mod evidence;
+pub mod image;
+pub mod keeper;
+pub mod login;
+pub mod model;
+pub mod peer_frames;
+pub mod query;
+pub mod txn;
+pub mod wire;
