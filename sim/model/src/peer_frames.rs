@@ -9,6 +9,9 @@ pub const AUTH_MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
 /// The bytes that a server counts for a record in memory, in addition to its body.
 pub const RECORD_OVERHEAD_BYTES: usize = 96;
 
+/// From a leader or an observer master: the answer to a rejoin.
+pub const REJOINED: PeerMessage = PeerMessage::App { kind: Some(3) };
+
 /// A message between two servers, with the fields that rules need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerMessage {
@@ -67,6 +70,10 @@ pub enum PeerMessage {
     },
     SyncDone {
         serial: u64,
+    },
+    /// A message of the layer above. `kind` is its first byte, whose meaning depends on the direction.
+    App {
+        kind: Option<u8>,
     },
     Heartbeat {
         timeout_ms: u64,
@@ -219,6 +226,9 @@ fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
         },
         18 => PeerMessage::SyncDone {
             serial: bytes.number()?,
+        },
+        19 => PeerMessage::App {
+            kind: bytes.number().and_then(|_length| bytes.byte()).ok(),
         },
         20 => PeerMessage::Heartbeat {
             timeout_ms: bytes.number()?,

@@ -123,18 +123,19 @@ impl Links {
         })
     }
 
-    pub(crate) fn on_read(&mut self, link: PeerLink, bytes: &[u8]) {
+    /// Returns the messages that these bytes complete on a quorum link.
+    pub(crate) fn on_read(&mut self, link: PeerLink, bytes: &[u8]) -> Vec<PeerMessage> {
         let Some(peer) = link.peer else {
             if link.side == Side::Accepter {
                 self.impostors.insert(link.conn, true);
                 self.informed = Servers::MAX;
             }
-            return;
+            return Vec::new();
         };
         if link.port != Port::Quorum {
             // Any message from the peer resets the back-off for its election port.
             self.dials.remove(&(peer, false));
-            return;
+            return Vec::new();
         }
         let index = self.find_or_add_link(link, peer);
         let link = &mut self.links[index];
@@ -142,15 +143,17 @@ impl Links {
         if timeout.is_some_and(|timeout| self.now - link.message_at > timeout) {
             link.resumed_at = self.now;
         }
-        for message in link.read(bytes, self.now) {
+        let messages = link.read(bytes, self.now);
+        for message in &messages {
             if let PeerMessage::FollowerInfo { .. } = message {
                 self.informed |= bit(peer);
             } else if let PeerMessage::Ack { .. } = message {
                 self.locked_out.remove(&peer);
             }
-            self.step.was_readmitted |= message == PeerMessage::Readmitted;
-            link.record(&message, self.now, 0);
+            self.step.was_readmitted |= *message == PeerMessage::Readmitted;
+            link.record(message, self.now, 0);
         }
+        messages
     }
 
     /// Checks a message that is about to leave as event number `order`.

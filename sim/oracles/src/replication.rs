@@ -232,6 +232,7 @@ impl Peers {
             | PeerMessage::Readmitted
             | PeerMessage::Sync { .. }
             | PeerMessage::SyncDone { .. }
+            | PeerMessage::App { .. }
             | PeerMessage::Other => Ok(()),
         }
     }

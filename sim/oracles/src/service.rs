@@ -106,6 +106,8 @@ struct ClientPort {
     status: Status,
     role: Option<Role>,
     role_since: Micros,
+    /// The last epoch whose leader answered a rejoin, or was this server. The answer shows that it logs session moves.
+    rejoined_epoch: Option<u32>,
     /// When the server started or lost its leader.
     leaderless_since: Micros,
     /// Whether handshakes wait for the next leader, because the server served clients under the last one.
@@ -133,6 +135,8 @@ struct ClientPort {
 struct Term {
     server: usize,
     since: Micros,
+    /// The leader's [`ClientPort::rejoined_epoch`] before this term.
+    rejoined_epoch: Option<u32>,
     /// For how long the leader must not expire the sessions of its predecessor.
     grace: Micros,
 }
@@ -218,9 +222,18 @@ impl Service {
                 Term {
                     server,
                     since: now,
+                    rejoined_epoch: port.rejoined_epoch.replace(epoch.0),
                     grace,
                 },
             );
+        }
+    }
+
+    /// A server has read the answer to its rejoin.
+    pub(crate) fn on_rejoined(&mut self, server: usize) {
+        let port = &mut self.ports[server];
+        if let Some(Role::Following { epoch, .. }) = port.role {
+            port.rejoined_epoch = Some(epoch.0);
         }
     }
 
@@ -332,6 +345,7 @@ impl Service {
             self.all_idle_at = None;
         }
         if std::mem::replace(&mut port.snapshots_received, snapshots) != snapshots {
+            port.rejoined_epoch = None;
             port.history_start = None;
         }
         port.wall_min_ms = port.wall_min_ms.min(status.wall_ms);

@@ -7,6 +7,7 @@ use crate::replication::Sending;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side, SimDisk};
+use sim_model::peer_frames::REJOINED;
 use zab_core::io::Note;
 use zab_core::{Role, Summary};
 use zk_types::Standing;
@@ -62,9 +63,12 @@ impl Oracles {
     }
 
     pub fn on_peer_read(&mut self, server: usize, now: Micros, link: PeerLink, bytes: &[u8]) {
-        self.links_at(server, now).on_read(link, bytes);
+        let messages = self.links_at(server, now).on_read(link, bytes);
         self.peers.failover.on_read(server, link.conn, now);
         if link.side == Side::Dialler {
+            if messages.contains(&REJOINED) {
+                self.service.on_rejoined(server);
+            }
             return;
         }
         if let Some(unauthenticated) = &mut self.unauthenticated {

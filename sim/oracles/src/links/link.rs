@@ -201,7 +201,10 @@ impl Link {
             }),
             PeerMessage::SyncDone { serial } => self.syncs.retain(|sync| sync.serial != serial),
             PeerMessage::Heartbeat { .. } => self.heartbeat_at = Some(now),
-            PeerMessage::Readmitted | PeerMessage::Notification(_) | PeerMessage::Other => {}
+            PeerMessage::Readmitted
+            | PeerMessage::Notification(_)
+            | PeerMessage::App { .. }
+            | PeerMessage::Other => {}
         }
         if self.stage != stage {
             self.stage_since = now;

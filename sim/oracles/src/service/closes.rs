@@ -212,6 +212,16 @@ impl Service {
                 .any(|loss| has_waited(loss.hold_limit(timeout), loss.time))
     }
 
+    /// Whether the leader of `epoch` was replaced before it answered a rejoin of this server or of its successor.
+    /// Neither can then rule out that it moved the session without logging the move.
+    fn was_replaced_before_rejoin(&self, close: &Close, epoch: u32) -> bool {
+        let losses = &self.past[close.connection].leader_losses;
+        let current = u32::try_from(close.applied >> 32).expect("an epoch has 32 bits");
+        let successor = self.terms.get(&current).filter(|_| current > epoch);
+        successor.is_some_and(|term| term.rejoined_epoch != Some(epoch))
+            && losses.iter().all(|loss| loss.rejoined_epoch != Some(epoch))
+    }
+
     fn why_outcome_is_unknown(&self, close: &Close, timeline: &Timeline) -> Option<&'static str> {
         let connection = &self.past[close.connection];
         let epoch = connection.leader_losses.first()?.epoch;
@@ -231,6 +241,8 @@ impl Service {
             > 1
         {
             Some("because the server may have missed a leader during the hold")
+        } else if self.was_replaced_before_rejoin(close, epoch) {
+            Some("because the leader was replaced before it answered a rejoin")
         } else if self.settings.observer_masters
             && connection
                 .pending

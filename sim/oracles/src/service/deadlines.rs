@@ -19,6 +19,7 @@ pub(super) const MIGRATING: &str = "because the connection began while its serve
 pub(super) struct LeaderLoss {
     pub time: Micros,
     pub epoch: u32,
+    pub rejoined_epoch: Option<u32>,
     unconfirmed: Micros,
 }
 
@@ -58,6 +59,7 @@ impl ClientPort {
         let loss = LeaderLoss {
             time: now,
             epoch,
+            rejoined_epoch: self.rejoined_epoch,
             unconfirmed: change.unconfirmed,
         };
         for connection in self.open.values_mut().chain(&mut self.closing) {
