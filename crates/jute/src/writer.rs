@@ -1,8 +1,8 @@
-//! Writing: appends to the caller's buffer, which can serve a whole connection.
+//! Encodes values by appending to the caller's `Vec`, so that many messages can share one allocation.
 
 use alloc::vec::Vec;
 
-/// A large buffer leaves room for the fields that follow it, so that they do not cause a reallocation.
+/// A field of this size also reserves `FOLLOWING_BYTES`, so that the next fields cause no reallocation.
 const LARGE_BYTES: usize = 16 << 10;
 const FOLLOWING_BYTES: usize = 512;
 
@@ -43,7 +43,7 @@ impl<'a> Writer<'a> {
     /// Appends a buffer; `None` has the length −1.
     ///
     /// # Panics
-    /// When the buffer is longer than 2³¹−1 bytes, which no bounded caller holds.
+    /// When the buffer is longer than 2³¹−1 bytes.
     pub fn buffer(&mut self, value: Option<&[u8]>) {
         match value {
             None => self.int(-1),

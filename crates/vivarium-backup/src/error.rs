@@ -81,15 +81,15 @@ pub enum BackupError {
     /// The data directory cannot be read.
     #[error("{0}")]
     Directory(String),
-    /// The data directory does not have the requested moment.
+    /// The log does not cover the requested point in time.
     #[error("{moment} is out of reach; {available}")]
     OutOfReach {
-        /// The moment.
+        /// The requested point in time.
         moment: String,
         /// A description of the available range.
         available: String,
     },
-    /// The server does not know the options.
+    /// The server is too old for `--dry-run` and `--to`.
     #[error(
         "{server} runs an older version without --dry-run and --to, so nothing was changed; upgrade it, or name \
          an upgraded server with -s"

@@ -46,7 +46,7 @@ pub struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Whether the caller has READ on a child of a node of the same tree.
+    /// Whether the client may read `child`, which must come from the same tree.
     pub fn may_read(&mut self, child: Child<'_>) -> bool {
         let id = child.node.acl;
         *self.readable_acls.entry(id).or_insert_with(|| {
@@ -59,11 +59,11 @@ impl Reader<'_> {
 /// One page of a node's children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page<'t> {
-    /// Their names, the latest first.
+    /// Their names, newest first.
     pub names: Vec<&'t str>,
     /// The node's metadata.
     pub stat: Stat,
-    /// The transaction that created the last name, if older children follow.
+    /// The czxid of the oldest child on this page, if there is another page.
     pub next: Option<Zxid>,
     /// How many children were visited.
     pub looked_at: usize,

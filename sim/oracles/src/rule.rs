@@ -1,4 +1,4 @@
-//! The rules. A check reports its outcome with [`Rule::checked`], [`Rule::excused`] or [`Rule::violated`].
+//! The invariants of a run. A check reports [`Rule::checked`], [`Rule::violated`], or [`Rule::excused`] if the rule does not apply.
 
 mod former;
 #[cfg(test)]
@@ -17,6 +17,7 @@ use std::fmt;
 pub enum Family {
     Safety,
     Disks,
+    /// For runs with more disk faults than the protocol tolerates.
     Beyond,
     Liveness,
     Clients,

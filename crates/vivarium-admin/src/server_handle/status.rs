@@ -15,13 +15,13 @@ impl ServerHandle {
         self.query_briefly(Replica::ensemble).await
     }
 
-    /// The load of all servers, which they sample for a while after each call. For the super user only.
+    /// The load of all servers. Each call keeps their load sampling on for a while. For the super user only.
     pub(crate) async fn top(&self) -> Result<Top, Unavailable> {
         self.command(Command::SampleLoad);
         self.query_privileged(Replica::top).await
     }
 
-    /// Ends a session on any server, and audits that as the act of `user`. For the super user only.
+    /// Ends a session on any server, and names `user` in the audit log. For the super user only.
     pub(crate) async fn evict(
         &self,
         session: SessionId,

@@ -55,12 +55,12 @@ impl<'a> ChildrenDetails<'a> {
     }
 }
 
-/// The result of a part of a multi or `multiRead` that only ClickHouse Keeper knows.
+/// The result of one of ClickHouse Keeper's own operations within a multi or `multiRead`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeeperResult<'a> {
     /// The node does not exist.
     CheckNotExists,
-    /// The node exists, created or not.
+    /// The node was created, or already existed.
     CreateIfNotExists {
         /// Its path.
         path: Cow<'a, str>,
@@ -69,7 +69,7 @@ pub enum KeeperResult<'a> {
     DeleteRecursive,
     /// The Stat matched.
     CheckStat,
-    /// The node was deleted, or could not be.
+    /// The delete was attempted; a failure is not reported.
     TryDelete,
     /// Children were listed.
     ListWithStatsAndData(ChildrenDetails<'a>),

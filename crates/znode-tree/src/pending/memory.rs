@@ -1,4 +1,4 @@
-//! How pending transactions change [`Tree::memory_bytes`], and the limit on that.
+//! Predicts [`Tree::memory_bytes`] after the pending transactions, to enforce the memory limit.
 
 use super::{Note, Pending};
 use crate::{AccessList, Tree};
@@ -10,7 +10,7 @@ use zk_types::{Zxid, mutant};
 pub(super) struct Memory {
     bytes_max: Option<u64>,
     pub(super) growth: i64,
-    /// Changes of the number of nodes by ACL; none is zero.
+    /// For each ACL, the change in the number of nodes that use it. Zero entries are removed.
     acl_nodes: BTreeMap<AccessList, i64>,
     refusals: u64,
 }
@@ -37,7 +37,7 @@ impl Pending {
         core::mem::take(&mut self.memory.refusals)
     }
 
-    /// How many sessions pending transactions close.
+    /// The number of sessions with a pending `CloseSession`.
     pub fn closing_sessions(&self) -> usize {
         self.closing.len()
     }

@@ -1,5 +1,5 @@
 //! Cross-checks the zxid-based oracle with a linearizability search (Wing and Gong, with Lowe's memoisation) over the
-//! first operations. A write takes effect between its request and its reply, or at any later time if it has no reply.
+//! start of a run. A write takes effect between its request and its reply, or at any later time if it has no reply.
 //! The requests of one connection, which a [`Tap`] has recorded, take effect in order.
 
 use crate::history::answers::{Stamps, answer_matches, read_matches};

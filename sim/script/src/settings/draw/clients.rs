@@ -42,7 +42,7 @@ fn patterns(rng: &mut Rng) -> Patterns {
 
 /// In some runs the root's counters start just below 2³¹, or below −1, which as a version means "any".
 fn root_age(seed: u64) -> i32 {
-    let rng = &mut Substream::RootAge.rng(seed);
+    let rng = &mut Substream::RootCversion.rng(seed);
     let before = i32::try_from(rng.range(1, 12)).expect("small");
     match rng.below(100) {
         0..10 => i32::MAX - before,
@@ -77,7 +77,7 @@ pub(super) fn linearizable_reads(seed: u64, servers: usize) -> bool {
 
 /// Which servers keep client connections open during an election. `Mixed` models a rolling upgrade.
 pub(super) fn holding(seed: u64) -> Rollout {
-    match Substream::Holding.rng(seed).below(100) {
+    match Substream::HeldConnections.rng(seed).below(100) {
         0..10 => Rollout::Nowhere,
         10..25 => Rollout::Mixed,
         _ => Rollout::Everywhere,
@@ -85,7 +85,7 @@ pub(super) fn holding(seed: u64) -> Rollout {
 }
 
 pub(super) fn roaming(seed: u64, servers: usize) -> u32 {
-    let rng = &mut Substream::Roaming.rng(seed);
+    let rng = &mut Substream::RoamingClients.rng(seed);
     if servers > 1 && rng.percent(8) {
         rate(rng, 10_000, 100_000)
     } else {
