@@ -279,7 +279,7 @@ impl Service {
                 }
             }
             Traffic::Flushed(bytes) => {
-                connection.unflushed_bytes = connection.unflushed_bytes.saturating_sub(bytes)
+                connection.unflushed_bytes = connection.unflushed_bytes.saturating_sub(bytes);
             }
             Traffic::Paused => connection.is_paused = true,
             Traffic::Resumed => connection.is_paused = false,

@@ -106,7 +106,7 @@ impl Host {
                 reading: Reading::Paused,
             } => self.observe_traffic(*conn, Traffic::Paused, cx)?,
             Output::ClientReading { conn, .. } => {
-                self.observe_traffic(*conn, Traffic::Resumed, cx)?
+                self.observe_traffic(*conn, Traffic::Resumed, cx)?;
             }
             Output::PeerSend { link, bytes } => {
                 if let Some(&(conn, side)) = self.links.get(link) {

@@ -90,7 +90,7 @@ impl Known {
                 self.created.push(path.clone());
             }
             (ClientRequest::Delete { path, .. }, _) => {
-                self.created.retain(|created| created != path)
+                self.created.retain(|created| created != path);
             }
             _ => {}
         }

@@ -190,10 +190,7 @@ fn check_final_tree(
     };
     Rule::FinalTree.checked();
     let tree = observed.tree;
-    let violation = |seen: String| {
-        let what = format!("{seen}");
-        Err(Rule::FinalTree.violated_by(server, &what))
-    };
+    let violation = |seen: String| Err(Rule::FinalTree.violated_by(server, &seen));
     let model = &timeline.last;
     if tree.node_count() != model.count() {
         let seen = format!("has {} nodes of {}", tree.node_count(), model.count());
