@@ -5,22 +5,23 @@ mod catalogue;
 mod mutant;
 pub mod real;
 mod recordings;
+mod run;
 mod shrink;
 
 pub use self::catalogue::{CatalogueEntry, catalogue};
 pub use self::mutant::{activate, kills, shrink_with_mutant};
 pub use self::recordings::replay_recording;
+pub use self::run::{
+    record, run, run_scenario, run_script, run_script_with_tape, run_twice, run_with_hash_salt,
+};
 pub use self::shrink::{Shrunk, Size, shrink};
 pub use sim_core::internal::{
     Dials, Domain, IoFault, Key, LieKind, Micros, NetKnobs, NoiseRules, Port, Rule as NoiseRule,
     Side, Survival, Tape, Volume,
 };
 pub use sim_engine::report::Report;
-pub use sim_engine::run::{
-    drawn, record, record_servers, run, run_script, run_script_with_tape, run_twice,
-    run_with_hash_salt,
-};
-pub use sim_engine::scenario::{Outcome, run_scenario};
+pub use sim_engine::run::{drawn, record_servers};
+pub use sim_engine::scenario::Outcome;
 pub use sim_engine::stage::{Stage, StageOptions};
 pub use sim_engine::sweep::{Boundary, CrashRun, Place, Sweep, SweepCounts, Unsynced};
 pub use sim_engine::world::checkpoint::Checkpoint;

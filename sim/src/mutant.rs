@@ -1,8 +1,8 @@
 //! Searches for runs that detect ("kill") a mutant: a deliberate bug from `sim/mutants.md` that can be switched on.
 
+use crate::run::{record, run, run_script};
 use crate::shrink::{Shrunk, shrink};
 use sim_engine::report::Report;
-use sim_engine::run::{record, run, run_script};
 use sim_script::options::{Options, Tracing};
 
 /// The reports of those `runs` that fail with the mutant and pass without it. The active mutant is global, so no other

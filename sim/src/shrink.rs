@@ -8,9 +8,9 @@ mod knobs;
 mod noise;
 mod parts;
 
+use crate::run::{run_script, run_script_with_tape};
 use sim_core::internal::NoiseRules;
 use sim_engine::report::Report;
-use sim_engine::run::{run_script, run_script_with_tape};
 use sim_script::options::{Options, Tracing};
 use sim_script::scenario::{Expect, Scenario, Verdict};
 use sim_script::script::Script;
@@ -221,7 +221,7 @@ impl Shrinker<'_> {
                 profile: self.best.profile,
                 trace: Tracing::Off,
             };
-            let (report, mut script) = sim_engine::run::record(&options);
+            let (report, mut script) = crate::run::record(&options);
             self.tries += 1;
             events += report.events.max(100);
             if signature(&report) != self.signature {
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn a_run_that_passes_is_not_shrunk() {
-        let (_, script) = sim_engine::run::record(&Options {
+        let (_, script) = crate::run::record(&Options {
             seed: 1,
             profile: crate::Profile::Lite,
             trace: Tracing::Off,

@@ -11,6 +11,7 @@ fn the_operator_completes_each_kind_of_command_and_makes_each_kind_of_mistake() 
         "reconfig accepted",
         "invalid reconfig rejected",
         "backup taken",
+        "backup of a lost ensemble",
         "restore completed",
         "restore incomplete",
         "restore marked",

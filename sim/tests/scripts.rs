@@ -15,9 +15,11 @@ fn a_recorded_script_is_the_same_run() {
         let seeds = if is_cheap { 4 } else { 1 };
         for seed in 0..seeds {
             let (mut report, script) = sim::record(&options(seed, profile));
-            let again = sim::run_script(&script, Tracing::Off);
-            // A script does not contain the faults that were skipped.
-            report.faults.remove("spared by the budget");
+            let mut again = sim::run_script(&script, Tracing::Off);
+            // A script does not contain the faults that were skipped as a whole.
+            for report in [&mut report, &mut again] {
+                report.faults.remove("spared by the budget");
+            }
             assert_eq!(report, again);
         }
     }

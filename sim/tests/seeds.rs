@@ -2,7 +2,7 @@
 
 use crate::helpers::options;
 use sim::{Checkpoint, Options, Profile, Report, Tracing};
-use sim_oracles::rule::Rule;
+use sim_oracles::rule::{Family, Rule};
 
 #[test]
 fn the_same_seed_is_the_same_run() {
@@ -58,6 +58,20 @@ fn lite_runs_check_access_linearizable_reads_and_moved_servers() {
 #[test]
 fn operator_runs_check_removed_leaders_and_pre_votes() {
     search(Profile::Operator, &[Rule::RemovedLeader, Rule::PreVote]);
+}
+
+#[test]
+fn neighbours_runs_check_all_identity_rules() {
+    let mut rules = Rule::ALL.to_vec();
+    rules.retain(|rule| rule.family() == Family::Identity);
+    search(Profile::Neighbours, &rules);
+}
+
+#[test]
+fn crowd_runs_check_all_load_rules() {
+    let mut rules = Rule::ALL.to_vec();
+    rules.retain(|rule| rule.family() == Family::Load);
+    search(Profile::Crowd, &rules);
 }
 
 #[test]

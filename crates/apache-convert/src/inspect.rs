@@ -56,7 +56,9 @@ pub fn run_inspect(
     let printed = if path.is_dir() {
         let past = read_past(path, options.log_dir.as_deref(), log);
         let past = past.map_err(InspectError::Directory)?;
-        print_records(past.records().cloned(), printer)
+        let id = past.history_id();
+        id.map_or(Ok(()), |id| printer.note(format_args!("history {id}")))
+            .and_then(|()| print_records(past.records().cloned(), printer))
     } else {
         print_file(path, printer)
     };

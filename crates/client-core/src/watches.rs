@@ -184,8 +184,14 @@ impl Watches {
         core::mem::take(&mut self.own).into_keys().collect()
     }
 
-    /// `SetWatches` requests for all watches, each of about [`BATCH_BYTES_MAX`].
-    pub(crate) fn batches(&self, relative_zxid: i64) -> Vec<SetWatches<'_>> {
+    /// `SetWatches` requests for all watches, each of about [`BATCH_BYTES_MAX`], or less if frames are limited to less.
+    pub(crate) fn batches(
+        &self,
+        relative_zxid: i64,
+        frame_bytes_max: usize,
+    ) -> Vec<SetWatches<'_>> {
+        // This leaves room for the length prefixes, and for the path that fills a batch.
+        let bytes_max = BATCH_BYTES_MAX.min(frame_bytes_max / 4);
         let mut batches = Vec::new();
         let mut batch = empty(relative_zxid);
         let mut bytes = 0;
@@ -193,7 +199,7 @@ impl Watches {
             for path in self.tables[table.index()].keys() {
                 table.list_of(&mut batch).push(Cow::Borrowed(path));
                 bytes += path.len();
-                if bytes > BATCH_BYTES_MAX {
+                if bytes > bytes_max {
                     batches.push(core::mem::replace(&mut batch, empty(relative_zxid)));
                     bytes = 0;
                 }

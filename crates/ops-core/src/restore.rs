@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
-use zk_types::{ErrorCode, Instant, mutant};
+use zk_types::{ErrorCode, Instant, Zxid, mutant};
 use znode_tree::{Restoration, RestoreCounts, RestoreStep, Tree};
 
 /// The response to the last request, or a timeout.
@@ -145,7 +145,11 @@ impl Restore {
     /// Starts a restore.
     pub fn new(now: Instant, restoration: Restoration, limits: Limits) -> Restore {
         let mut restore = Restore::idle(restoration, limits);
-        // A lagging or partitioned server would compare a stale tree and miss differences. Once it has applied an empty
+        let zxid = restore.restoration.backup_zxid();
+        if zxid != Zxid::ZERO {
+            restore.batch.push(RestoreStep::ContinueAfter(zxid));
+        }
+        // A lagging or partitioned server would compare a stale tree and miss differences. Once it has applied this first
         // batch, it has every write that was committed before the restore began.
         mutant!(
             "restore-compares-a-stale-tree",
@@ -200,6 +204,13 @@ impl Restore {
                 self.is_uncertain = false;
                 self.advance(now);
             }
+            // The leader runs an earlier release, which can restore but cannot skip epochs.
+            (State::Submitted(_), Input::Rejected(ErrorCode::MarshallingError))
+                if matches!(self.batch[..], [RestoreStep::ContinueAfter(_)]) =>
+            {
+                self.batch.clear();
+                self.submit(now);
+            }
             (State::Submitted(_), Input::Rejected(code)) => self.fail(explain(code)),
             (State::Submitted(_), Input::Unknown) => self.retry(now),
             (State::Submitted(until), Input::Timeout) if until <= now => self.retry(now),
@@ -251,7 +262,7 @@ impl Restore {
 
     /// Schedules the batch again. Its steps are idempotent, so applying it twice is harmless.
     fn retry(&mut self, now: Instant) {
-        self.is_uncertain = !self.batch.is_empty();
+        self.is_uncertain = !matches!(self.batch[..], [] | [RestoreStep::ContinueAfter(_)]);
         if self.attempts >= self.limits.attempts {
             return self.fail("the server has no leader, or the leader does not answer".to_owned());
         }

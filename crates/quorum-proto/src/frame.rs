@@ -31,7 +31,7 @@ const MEMBERS_MAX: usize = 255;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PeerFrame {
-    /// The first frame, from the side that dialled.
+    /// The first frame, from the side that dialled. The other side sends one only before it closes the link.
     Handshake(Handshake),
     /// A message of the quorum port.
     Message(Message),
@@ -147,7 +147,7 @@ fn read_members(body: &[u8]) -> Option<Membership> {
         .then_some(members)
 }
 
-fn serialize(value: &impl Serialize, out: &mut Vec<u8>) {
+pub(crate) fn serialize(value: &impl Serialize, out: &mut Vec<u8>) {
     let taken = core::mem::take(out);
     *out = postcard::to_extend(value, taken).expect("writing to a vector cannot fail");
 }

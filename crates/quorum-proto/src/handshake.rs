@@ -3,6 +3,7 @@
 use crate::decoder::DecodeError;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
 use zab_core::DiskMark;
 use zk_types::ServerId;
 
@@ -100,12 +101,43 @@ pub struct Handshake {
     pub former_address: Option<String>,
     /// Whether the sender understands [`zab_core::io::Message::Heartbeat`]. Version 5 says this, and adds no bytes.
     pub reads_heartbeats: bool,
-    /// Further addresses that the sender has left. Since version 6. Those that do not fit into
-    /// [`Handshake::ADDRESS_BYTES_MAX`], together with [`Handshake::former_address`], are left out.
-    pub other_former_addresses: Vec<String>,
+    /// The sending process. Since version 6, so it also says that the sender understands a handshake in reply.
+    pub process: Option<Process>,
+    /// Identifies the sender's history. Opaque to this crate, and at most [`Handshake::HISTORY_BYTES_MAX`] long. It is only
+    /// sent together with [`Handshake::process`].
+    pub history: Vec<u8>,
+}
+
+/// The process that sent a handshake, and where it runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Process {
+    /// A random number, drawn at each start.
+    pub incarnation: u64,
+    /// Whether the link only asks which process listens at the dialled address.
+    pub is_callback: bool,
+    /// Whether the sender runs at another address than its data did.
+    pub has_moved: bool,
+    /// The sender's peer addresses as in a `server.N` line, or nothing.
+    pub address: String,
+    /// Checksums of the addresses in the sender's configuration.
+    pub configured: Vec<[u8; 4]>,
+}
+
+impl Process {
+    /// The entry in [`Process::configured`] for an address of `server`.
+    pub fn checksum(server: ServerId, address: &str) -> [u8; 4] {
+        let mut sum = crc32fast::Hasher::new();
+        sum.update(&server.0.to_be_bytes());
+        sum.update(address.as_bytes());
+        sum.finalize().to_be_bytes()
+    }
 }
 
 impl Handshake {
+    /// The share of [`Handshake::history`] in the 1 KiB that servers accept for a handshake.
+    pub const HISTORY_BYTES_MAX: usize = 400;
+
     /// The longest [`Handshake::former_address`]; a longer one is left out.
     pub const ADDRESS_BYTES_MAX: usize = 512;
 
@@ -118,12 +150,13 @@ impl Handshake {
             members_version: None,
             former_address: None,
             reads_heartbeats: false,
-            other_former_addresses: Vec::new(),
+            process: None,
+            history: Vec::new(),
         }
     }
 
     fn version(&self) -> u16 {
-        if !self.other_former_addresses.is_empty() {
+        if self.process.is_some() {
             6
         } else if self.reads_heartbeats {
             5
@@ -160,17 +193,10 @@ impl Handshake {
             out.extend_from_slice(&self.members_version.unwrap_or(0).to_be_bytes());
             let address = self.former_address.as_deref();
             let address = address.filter(|address| address.len() <= Self::ADDRESS_BYTES_MAX);
-            let address = address.unwrap_or_default();
-            put_text(out, address);
-            if version >= 6 {
-                let mut lines = String::new();
-                for other in &self.other_former_addresses {
-                    if address.len() + lines.len() + other.len() < Self::ADDRESS_BYTES_MAX {
-                        lines.extend([other, "\n"]);
-                    }
-                }
-                put_text(out, &lines);
-            }
+            put_text(out, address.unwrap_or_default());
+        }
+        if let Some(process) = &self.process {
+            crate::frame::serialize(&(process, &self.history), out);
         }
     }
 
@@ -206,11 +232,10 @@ impl Handshake {
             handshake.former_address = (!address.is_empty()).then(|| address.into());
         }
         handshake.reads_heartbeats = version >= 5;
-        if version >= 6 {
-            let lines = take_text(&mut rest)
-                .unwrap_or_default()
-                .split_terminator('\n');
-            handshake.other_former_addresses = lines.map(String::from).collect();
+        if version >= 6
+            && let Ok((process, history)) = postcard::from_bytes(rest)
+        {
+            (handshake.process, handshake.history) = (Some(process), history);
         }
         Ok(handshake)
     }

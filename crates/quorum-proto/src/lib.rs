@@ -15,7 +15,7 @@ mod handshake;
 pub use compat::{Frame, encode_greeting, encode_hello, encode_message, encode_notification};
 pub use decoder::{DecodeError, Decoder};
 pub use frame::PeerFrame;
-pub use handshake::{Handshake, Hello, MembersSum, PROTOCOL_VERSION, PortKind};
+pub use handshake::{Handshake, Hello, MembersSum, PROTOCOL_VERSION, PortKind, Process};
 
 #[cfg(test)]
 mod tests;

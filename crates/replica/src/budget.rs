@@ -1,7 +1,5 @@
-//! How a server divides its memory limit.
-//!
-//! The shares add up to more than the limit, because no server needs all of them at once: one that loads a leader's
-//! snapshot beside its own tree serves no clients, and one that reads its log at startup has no peers yet.
+//! How a server divides its memory limit: the data may take half, and its clients share half of what the data leaves.
+//! The rest is for the log, snapshots and the allocator. Source: ADR 0022.
 
 use crate::api::Config;
 use session::Sessions;
@@ -10,30 +8,27 @@ use znode_tree::Tree;
 /// The memory charged for a session, including its deadline and owner at the leader.
 const SESSION_BYTES: u64 = 128;
 
-/// Buffers are sized for at least this limit, so that they hold a request or reply of the usual maximum size.
-const BUFFERED_LIMIT_MIN: u64 = 64 << 20;
+/// Buffers are sized for a limit of at least this many frames, counting at most the default `jute.maxbuffer` for each.
+const FRAMES_MIN: u64 = 64;
 
-/// The shares of [`crate::Settings::memory_limit`], in bytes. Without a limit, each is `usize::MAX` or `None`.
+/// The limit on the unread bytes of all clients together, however much memory there is.
+pub(crate) const TOTAL_OUTPUT_BYTES_MAX: usize = 1 << 30;
+
+/// The sizes that follow from [`crate::Settings::memory_limit`], in bytes.
 #[derive(Clone, Copy)]
 pub(crate) struct MemoryBudget {
     limit: Option<u64>,
-    /// These two shares are precomputed, because every request is checked against them.
-    requests: usize,
-    output: usize,
-}
-
-impl Default for MemoryBudget {
-    fn default() -> Self {
-        MemoryBudget::new(None)
-    }
+    /// The limit by which buffers are sized; `usize::MAX` without one.
+    bytes: usize,
 }
 
 impl MemoryBudget {
-    pub(crate) fn new(limit: Option<u64>) -> Self {
+    pub(crate) fn new(limit: Option<u64>, frame_bytes_max: usize) -> Self {
+        let frame = (frame_bytes_max as u64).saturating_add(1).min(1 << 20);
+        let bytes = limit.and_then(|limit| usize::try_from(limit.max(FRAMES_MIN * frame)).ok());
         MemoryBudget {
             limit,
-            requests: share(limit, 64),
-            output: share(limit, 16),
+            bytes: bytes.unwrap_or(usize::MAX),
         }
     }
 
@@ -41,49 +36,58 @@ impl MemoryBudget {
         self.limit
     }
 
-    /// Znodes, ACLs and sessions. There can be two copies: a leader's snapshot is loaded beside the old tree, and a
-    /// server's own snapshot keeps the old version of each znode that changes meanwhile.
+    /// Znodes, ACLs and sessions.
     pub(crate) fn data(self) -> Option<u64> {
-        self.limit.map(|limit| limit / 20 * 7)
+        self.limit.map(|limit| limit / 2)
     }
 
-    /// Watches. The second half is a reserve; see `order/reads/watch_limit.rs`.
-    pub(crate) fn watches(self) -> usize {
-        share(self.limit, 8)
+    /// The memory for watches, identities, input, output and cached replies. A server whose data is far above its limit
+    /// still has some, so that clients can delete znodes.
+    pub(crate) fn pool(self, data: u64, connections: usize) -> usize {
+        let data = usize::try_from(data).unwrap_or(usize::MAX);
+        let taken = data.saturating_add(connections * self.connection());
+        (self.bytes.saturating_sub(taken) / 2).max(self.bytes / 8)
+    }
+
+    /// The fixed cost of a connection. Like the two thresholds below, it shrinks with the tiny limits of simulations.
+    fn connection(self) -> usize {
+        (self.bytes >> 12).clamp(1, 2 << 10)
+    }
+
+    /// A reply up to this size never waits for memory, and this much of a socket's queue is not counted: a shell need
+    /// not report smaller amounts as sent.
+    pub(crate) fn small_output(self) -> usize {
+        (self.bytes / 256).min(32 << 10)
+    }
+
+    /// Requests of at least this size wait for memory.
+    pub(crate) fn large_request(self) -> usize {
+        self.small_output() / 8
+    }
+
+    pub(crate) fn connections_max(self) -> usize {
+        self.bytes / 8 / self.connection()
+    }
+
+    /// The longest reply to a `multiRead`, which can repeat one znode any number of times.
+    pub(crate) fn multi_read(self) -> usize {
+        self.bytes / 16
     }
 
     /// Recent changes for persistent watches.
     pub(crate) fn watch_history(self) -> usize {
-        share(self.limit, 48)
+        self.log_share(48)
     }
 
     /// The total size of the requests in progress above which large requests wait. It is small because a leader keeps several
     /// copies of every server's requests.
     pub(crate) fn requests(self) -> usize {
-        self.requests
-    }
-
-    /// Bytes that clients have sent and that are not decoded yet, above which connections are closed. The same share
-    /// applies to requests in progress.
-    pub(crate) fn input(self) -> usize {
-        share(self.limit, 16)
-    }
-
-    /// Replies and events that clients have not read, above which connections are closed. They take up to twice as
-    /// much, because a buffer keeps the part that has been sent.
-    pub(crate) fn output(self) -> usize {
-        self.output
-    }
-
-    /// The higher output limit that applies if only one client has a backlog. It lets a client list the children of a huge znode,
-    /// which it must do before it can delete them.
-    pub(crate) fn single_client_output(self) -> usize {
-        share(self.limit, 3)
+        self.bytes / 64
     }
 
     /// The log that a learner needs after the snapshot that it is receiving.
     pub(crate) fn pinned_log(self) -> usize {
-        share(self.limit, 5)
+        self.log_share(6)
     }
 
     /// See [`zab_node::store::SnapshotPolicy::log_lead_bytes`].
@@ -91,10 +95,15 @@ impl MemoryBudget {
         self.limit.map(|limit| limit / 32)
     }
 
+    /// The largest tree beside which a leader's snapshot is loaded.
+    pub(crate) fn kept_tree(self) -> Option<u64> {
+        self.limit.map(|limit| limit / 5)
+    }
+
     /// Lowers the configured sizes of the log to their shares.
     pub(crate) fn fit(self, config: &mut Config) {
-        config.window_bytes_max = config.window_bytes_max.min(share(self.limit, 24));
-        config.backlog_bytes_max = config.backlog_bytes_max.min(share(self.limit, 24));
+        config.window_bytes_max = config.window_bytes_max.min(self.log_share(24));
+        config.backlog_bytes_max = config.backlog_bytes_max.min(self.log_share(24));
         // A start reads the whole log since the last snapshot into memory.
         if let Some(share) = self.limit.map(|limit| limit / 8)
             && !(1..share).contains(&config.snapshot_log_bytes)
@@ -102,11 +111,12 @@ impl MemoryBudget {
             config.snapshot_log_bytes = share;
         }
     }
-}
 
-fn share(limit: Option<u64>, divisor: u64) -> usize {
-    let share = |limit: u64| usize::try_from(limit.max(BUFFERED_LIMIT_MIN) / divisor).ok();
-    limit.and_then(share).unwrap_or(usize::MAX)
+    /// The log's buffers hold batches and snapshot chunks, which do not shrink with `jute.maxbuffer`.
+    fn log_share(self, divisor: usize) -> usize {
+        let share = |_| self.bytes.max(64 << 20) / divisor;
+        self.limit.map_or(usize::MAX, share)
+    }
 }
 
 /// The bytes that count against [`MemoryBudget::data`].

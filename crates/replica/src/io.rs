@@ -224,6 +224,9 @@ pub enum Output {
     /// Stop the server: its log cannot advance until this directory has space, and the other members can go on without
     /// it. Follows an [`Input::DiskFull`].
     OutOfSpace(Directory),
+    /// Stop the server: it has dropped its tree to load this snapshot, and cannot. The next start deals with the file.
+    /// Requires [`crate::Settings::memory_limit`].
+    SnapshotUnreadable(wal::File),
     /// The outcome of an [`Input::Restore`]: the zxid of its transaction, or why there is none.
     Restored(Result<Zxid, RestoreError>),
     /// The outcome of an [`Input::Evict`].

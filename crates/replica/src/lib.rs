@@ -6,6 +6,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod activity;
 mod addresses;
 mod api;
 mod audit;
@@ -36,6 +37,7 @@ mod state;
 mod status;
 mod view;
 mod watch_history;
+mod work;
 
 pub use addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress, PortRole};
 pub use api::{Config, ConnId, Facts, FourLetterWords, Reading, Unproven};
@@ -51,7 +53,7 @@ pub use limits::{ConnectLimits, LargeRequestLimits, Limits, RandomDrops, WhenSta
 pub use migration::is_old_server;
 pub use notice::{HoldFailure, MemoryPressure, Migration, Notice, Unserved};
 #[doc(hidden)]
-pub use replica::Hooks;
+pub use replica::{ClientMemory, Hooks};
 pub use replica::{Observation, Replica, StartError};
 pub use report::{ClientConnection, Distribution, Durations, Metric, MetricValue};
 pub use rules::{

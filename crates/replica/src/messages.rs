@@ -1,6 +1,7 @@
 //! Application messages between a server and its leader: forwarded writes, their errors, and session tracking. `zab-core` carries them as opaque
 //! bytes.
 
+use crate::activity::ActivityTable;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -76,9 +77,21 @@ pub(crate) const TTL_NODES: i32 = 1 << 30;
 /// The internal opcode for a batch of [`znode_tree::RestoreStep`]s. Clients cannot send it. An older leader answers `Unimplemented`.
 pub(crate) const RESTORE: i32 = -1_000;
 
-/// The internal opcode with which a server asks a new leader to renew the sessions that stayed connected through the election. The
-/// body lists them with timeouts in milliseconds. A leader that does not log session moves answers `Unimplemented`.
+/// The internal opcode of a server's first request to a leader. The body lists the sessions that stayed connected through the election,
+/// with timeouts in milliseconds. `true` follows if the server uses [`RENEW`]; otherwise the leader renews all these sessions. A leader
+/// that does not log session moves answers `Unimplemented`.
 pub(crate) const REJOIN: i32 = -1_001;
+
+/// The internal opcode that asks the leader to confirm the preceding [`ToLeader::Touched`]. An older leader answers `Unimplemented`.
+pub(crate) const RENEW: i32 = -1_002;
+
+/// The body of [`RENEW`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Renewal {
+    pub(crate) has_clients: bool,
+    /// In a term's first report: the last table that the server has.
+    pub(crate) table: Option<ActivityTable>,
+}
 
 /// The session that an operation evicts, if it is the delete of that session's virtual znode.
 #[inline]
@@ -136,7 +149,7 @@ pub(crate) enum FromLeader {
     },
     /// Another server serves this session now.
     Moved { session: SessionId },
-    /// The answer to [`REJOIN`]: the sessions are renewed.
+    /// The answer to [`REJOIN`].
     Rejoined {
         tag: RequestTag,
         /// This leader, and all leaders since this epoch, log session moves.
@@ -144,6 +157,12 @@ pub(crate) enum FromLeader {
         /// The last record that was proposed.
         after: Zxid,
     },
+    /// The answer to [`RENEW`]: a quorum knows of the reported activity.
+    Renewed { tag: RequestTag },
+    /// The whole table, once per link. Older servers skip this message and the next.
+    Activity(ActivityTable),
+    /// The table with only the sessions whose entries have changed.
+    ActivityChanges(ActivityTable),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! The events that a server reports for its log.
 
 use crate::addresses::FileUpdate;
-use crate::api::Unproven;
+use crate::api::{ConnId, Unproven};
 use crate::audit_entry::AuditEntry;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -188,6 +188,11 @@ pub enum Notice {
         /// The reason, as a sentence.
         why: String,
     },
+    /// A leader's snapshot was not proven to continue the log, so the files that it replaced were renamed instead of deleted.
+    ReplacedFilesKept {
+        /// The prefix of their new names.
+        prefix: String,
+    },
 }
 
 impl Notice {
@@ -214,6 +219,9 @@ impl Notice {
             Rejection::NotAMember { server, .. } => {
                 format!("{why}: no line `server.{server}` names it here")
             }
+            Rejection::OtherHistory { .. } => {
+                format!("{why} (`vivarium-1` in `dataDir` and `dataLogDir`)")
+            }
             Rejection::Other(_) | _ => why.to_string(),
         };
         Notice::PeerRejected { link, why }
@@ -229,7 +237,7 @@ impl Notice {
     }
 }
 
-/// An effect of the memory limit. Refusals and closed connections are reported at most once a minute.
+/// An effect of the memory limit. Refused writes are reported at most once a minute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum MemoryPressure {
@@ -249,18 +257,38 @@ pub enum MemoryPressure {
         /// The server with the smallest limit.
         server: ServerId,
     },
-    /// This server refused to set watches.
+    /// No longer reported.
+    #[deprecated(note = "watches are never refused; see `Disconnected`")]
     WatchesRefused,
-    /// This server closed connections whose buffers were full.
+    /// No longer reported.
+    #[deprecated(note = "see `Disconnected`")]
     ConnectionsClosed,
+    /// This server is cutting a connection to free its memory. The session stays open.
+    #[non_exhaustive]
+    Disconnected {
+        /// The connection.
+        conn: ConnId,
+        /// Its session, if it has one.
+        session: Option<SessionId>,
+        /// The client's address.
+        ip: IpAddr,
+        /// The client's port.
+        port: u16,
+        /// The memory of its watches, identities, requests and unread replies.
+        bytes: usize,
+        /// The part of that which is watches.
+        watch_bytes: usize,
+    },
 }
 
 /// Why a connection was not kept through a change of leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[non_exhaustive]
 pub enum HoldFailure {
-    /// The connection's deadline came.
-    #[error("this server was without a leader for too much of the session timeout")]
+    /// No leader confirmed the session lease in time.
+    #[error(
+        "this server was out of contact with a leader and its quorum for too much of the session timeout"
+    )]
     Timeout,
     /// A snapshot does not show what became of requests.
     #[error("this server caught up from a snapshot, which does not show the outcomes of requests")]

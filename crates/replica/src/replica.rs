@@ -3,18 +3,24 @@
 //! Each machine (`clients`, `order`, `leader`, `state`, `links`, `endpoints`) owns its state, receives events as method calls, and queues effects.
 //! No machine calls another: this module routes the effects between them.
 
+mod applying;
 mod commands;
 mod compat;
 mod digests;
 mod endpoints;
 mod evicting;
+mod fencing;
 mod holding;
 mod hooks;
 mod inspect;
+mod leasing;
+mod listeners;
 mod members;
 mod memory;
 mod migration;
 mod observe;
+mod pool;
+mod preparing;
 mod protocol;
 mod readiness;
 mod relaying;
@@ -22,9 +28,12 @@ mod requests;
 mod restoring;
 mod start;
 mod status;
+mod turns;
+mod words;
 
 pub use hooks::Hooks;
 pub use observe::Observation;
+pub use pool::ClientMemory;
 pub use start::StartError;
 
 use crate::api::{Config, ConnId};
@@ -55,7 +64,7 @@ use zab_core::io::Input as ZabInput;
 use zab_core::{Role, Zab};
 use zab_node::links::Links;
 use zab_node::reconfiguration::ReadinessChecks;
-use zk_types::{Instant, Membership, SessionId, WallTime};
+use zk_types::{Instant, Membership, SessionId, Standing, WallTime};
 
 /// One whole server, as a state machine. The crate's front page describes how to drive it.
 #[derive(Clone)]
@@ -80,6 +89,8 @@ pub struct Replica {
     /// The settings for `zab`, without the values that come from recovery.
     zab_settings: zab_core::Settings,
     routes: Routes,
+    fence: fencing::Fence,
+    listeners: listeners::Listeners,
     readiness: ReadinessChecks<Submission>,
     links: Links,
     endpoints: Endpoints,
@@ -97,6 +108,9 @@ pub struct Replica {
     memory: Memory,
     findings: Vec<Finding>,
     work: VecDeque<Work>,
+    submissions: preparing::Submissions,
+    words: words::Words,
+    commits: applying::Commits,
     /// Paused connections that may have room again.
     resumable: VecDeque<ConnId>,
     outputs: VecDeque<Output>,
@@ -211,7 +225,7 @@ impl Replica {
     /// When [`Input::Timeout`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
         let zab = self.zab.next_deadline().filter(|_| !self.is_zab_paused);
-        let has_work = self.order.awaits_turn() || self.state.has_watches_to_remove();
+        let has_work = self.is_turn_due() || self.state.has_watches_to_remove();
         earliest(&[
             zab,
             self.migrator.as_ref().map(Migrator::next_deadline),
@@ -222,7 +236,8 @@ impl Replica {
             self.leader.next_deadline(),
             self.readiness.next_deadline(),
             has_work.then_some(self.now),
-            self.order.hold_deadline(),
+            self.order.lease_deadline(),
+            self.order.memory_deadline(self.now),
             self.stop_serving_at,
             self.status_deadline(),
         ])
@@ -246,7 +261,8 @@ impl Replica {
     fn notify(&mut self, notice: Notice) {
         if let Notice::Role(Role::Leading { .. } | Role::Following { .. }) = notice {
             self.update_endpoints();
-            self.endpoints.on_serving();
+            self.endpoints.on_serving(self.zab.members());
+            self.update_address_book();
         }
         self.outputs.push_back(Output::Notice(notice));
     }
@@ -278,16 +294,15 @@ impl Replica {
         self.state.on_timeout(now);
         self.compare_digests_if_due();
         self.clients.on_timeout(now);
-        self.order.close_overdue(now);
+        self.close_unconfirmed_if_due();
         self.route_effects();
-        let (order, mut view) = self.order();
-        order.begin_turn(&mut view);
-        if self.leader.leads() || self.clients.is_touch_report_due(now) {
-            self.report_sessions();
-        }
+        self.begin_turn();
+        self.report_sessions_if_due();
+        self.report_received_events();
         let zab = &self.zab;
-        self.clients
-            .enter_read_only_if_due(now, || zab.summary().standing);
+        self.clients.enter_read_only_if_due(now, || {
+            zab.summary().standing == Standing::Member && !self.state.is_loading()
+        });
         if self.clients.mode() == Mode::ReadOnly {
             self.order.close_held(HoldFailure::NotServing);
         }
@@ -305,6 +320,9 @@ impl Replica {
             self.route_effects();
         }
         self.links.resume_authentication(self.now);
+        let (order, mut view) = self.order();
+        order.resume_large_reads(&mut view);
+        self.route_effects();
         self.resume_waiting_requests();
         self.state.remove_closed_watches();
         self.report_memory();
@@ -313,10 +331,12 @@ impl Replica {
             self.links.announce_members(self.now);
         }
         self.update_status();
+        self.renew_leases();
         self.report.on_batch_end(self.now);
         self.state.flush();
         self.links.flush();
-        self.order.flush();
+        self.order.flush(self.now);
+        self.resize_pool();
         let waits = self.clients.mode() != Mode::Open || self.is_bootstrapping();
         if waits && !self.is_zab_paused {
             let sync_age = self.state.sync_age(self.now);
@@ -330,6 +350,8 @@ impl Replica {
     fn settle(&mut self) {
         loop {
             self.route_and_resume();
+            self.links.update_history(&self.zab);
+            self.links.update_first_members(&mut self.zab);
             while let Some(output) = self.zab.poll() {
                 if !self.is_zab_paused {
                     self.on_zab_output(output);
@@ -346,6 +368,9 @@ impl Replica {
                 continue;
             }
             if self.work.is_empty() {
+                if self.prepare_next() {
+                    continue;
+                }
                 self.report_pongs();
                 self.order.request_confirmation();
                 self.route_effects();
@@ -422,11 +447,7 @@ impl Replica {
             order::Effect::HoldEnded => self.audit_abandoned(),
             order::Effect::Refused(tag) => self.audit.on_refused(tag),
             order::Effect::Sync(tag) => self.sync(tag),
-            order::Effect::UpgradeSession(conn) => {
-                if let Some(message) = self.clients.upgrade_session(conn) {
-                    self.send_to_leader(message);
-                }
-            }
+            order::Effect::UpgradeSession(conn) => self.upgrade_session(conn),
             order::Effect::EndSession(session) => self.clients.end_session(session),
             order::Effect::SetFrameLimit(conn, max) => self.clients.set_frame_limit(conn, max),
             order::Effect::LongAnswer(conn, path, bytes) => {
@@ -436,8 +457,13 @@ impl Replica {
             order::Effect::Expired(conn) => self.clients.on_expired(conn),
             order::Effect::Resume(conn) => self.resumable.push_back(conn),
             order::Effect::TopRead => self.on_top_read(),
+            order::Effect::WatchesAdded(conn) => self.listeners.on_watches_added(self.now, conn),
+            order::Effect::Pinged(conn, session) => self.on_client_ping(conn, session),
+            order::Effect::Aborted(conn, bytes) => self.on_aborted(conn, bytes),
             order::Effect::Closed(conn) => {
+                self.listeners.on_closed(conn);
                 self.clients.on_closed(conn);
+                self.words.waiting.remove(&conn);
                 self.state.drop_watches(conn);
             }
         }
@@ -459,6 +485,7 @@ impl Replica {
             }
             clients::Effect::OpenSession(conn, identities, session, timeout_ms) => {
                 order.open_session(conn, &identities, session, timeout_ms);
+                order.extend_lease(conn, view.now, timeout_ms);
             }
             clients::Effect::ResumeSession(conn, session, timeout_ms, scope) => {
                 order.resume_session(conn, session, timeout_ms, scope);
@@ -468,6 +495,12 @@ impl Replica {
             }
             clients::Effect::ConfirmExpiry(conn, after) => {
                 order.on_session_unknown(conn, after, &mut view);
+            }
+            clients::Effect::SessionBegan(session) => {
+                let applied = self.state.applied();
+                self.state
+                    .watch_history_mut()
+                    .begin_session(session, applied);
             }
             clients::Effect::AcceptSession(conn, frame) => {
                 order.on_session_accepted(conn, &frame, &view);
@@ -479,6 +512,7 @@ impl Replica {
     fn on_leader(&mut self, effect: leader::Effect) {
         match effect {
             leader::Effect::Propose(payload) => {
+                self.note_standalone_write(&payload);
                 self.zab.step(self.now, ZabInput::Propose { payload });
             }
             leader::Effect::ProposeMembers(members, payload) => {
@@ -486,11 +520,20 @@ impl Replica {
                 self.zab
                     .step(self.now, ZabInput::ProposeMembers { members, payload });
             }
+            leader::Effect::SkipEpochs(last) => {
+                self.zab.step(self.now, ZabInput::SkipEpochs { last });
+            }
             leader::Effect::CheckReadiness(members, submission) => {
                 self.begin_readiness_check(members, submission);
             }
             leader::Effect::Submit(submission) => self.work.push_back(Work::Submit(submission)),
             leader::Effect::Notice(notice) => self.notify(notice),
+            leader::Effect::PingLearners => self.work.push_back(Work::Zab(ZabInput::PingLearners)),
+            leader::Effect::SendDirectly(to, message) => {
+                let bytes = encode(&message);
+                self.work
+                    .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
+            }
             leader::Effect::Send(to, answer) if to == self.config.me => {
                 self.on_leader_reply(answer);
             }
@@ -507,20 +550,26 @@ impl Replica {
             state::Effect::Output(output) => self.outputs.push_back(output),
             state::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
             state::Effect::Bootstrapped(durable) => self.on_bootstrapped(durable),
+            state::Effect::Unloaded => self.dismiss_clients(),
             state::Effect::Replaced => {
-                self.order.on_state_replaced();
+                self.dismiss_clients();
                 self.digests.on_state_replaced(self.state.applied());
-                if self.clients.mode() == Mode::ReadOnly {
-                    self.order.end_term();
-                }
-                let sessions = self.state.sessions();
-                self.clients.on_state_replaced(self.now, sessions);
                 match self.state.members().cloned() {
                     Some(members) => self.adopt_members(&members),
                     None => self.state.publish_members(&self.members, self.wall),
                 }
             }
         }
+    }
+
+    /// Closes the held and read-only connections, whose tree is gone.
+    fn dismiss_clients(&mut self) {
+        self.order.on_state_replaced();
+        if self.clients.mode() == Mode::ReadOnly {
+            self.order.end_term();
+        }
+        self.clients
+            .on_state_replaced(self.now, self.state.sessions());
     }
 
     /// Borrows `order` together with the state that it reads.

@@ -64,7 +64,7 @@ pub struct Settings {
     #[serde(default = "watch_history_default")]
     pub watch_history_bytes: usize,
     /// The bytes of memory that the process should stay below (`vivarium.memoryLimit`); no limit by default. The data may
-    /// grow to 35 % of the smallest limit among the voters, and watches and buffers get shares of the rest.
+    /// grow to half of the smallest limit among the voters, and clients share half of what the data leaves.
     #[serde(default)]
     pub memory_limit: Option<u64>,
     /// The initial value of the root znode's counters, for overflow tests. It must be equal on all servers; zero by default.
@@ -90,6 +90,13 @@ pub struct Settings {
     /// of earlier releases.
     #[serde(default)]
     pub shares_status: bool,
+    /// Whether this server, as the leader, refuses writes at the memory limit with `BadArguments`, which every client
+    /// knows, instead of `QuotaExceeded` (`vivarium.legacyErrorCodes`). Off by default.
+    #[serde(default)]
+    pub legacy_error_codes: bool,
+    /// Whether probes and the super user may exceed the limit on all connections by up to 50. Off by default.
+    #[serde(default)]
+    pub has_spare_connections: bool,
     /// Whether every read waits until a quorum has confirmed that this server's data is current
     /// (`vivarium.linearizableReads`); off by default. It disables read-only mode.
     #[serde(default)]
@@ -102,10 +109,18 @@ pub struct Settings {
     /// by default.
     #[serde(default)]
     pub scrub_interval: Option<Duration>,
+    /// The units of [`crate::Replica::work`] after which each kind of work waits for the next turn. The default of
+    /// 65,536 is about 3 ms.
+    #[serde(default = "turn_budget_default")]
+    pub turn_budget: usize,
 }
 
 fn observer_snapshots_default() -> NonZeroUsize {
     NonZeroUsize::new(10).expect("ten is not zero")
+}
+
+fn turn_budget_default() -> usize {
+    1 << 16
 }
 
 fn watch_history_default() -> usize {
@@ -137,12 +152,15 @@ impl From<Config> for Settings {
             address_history: Vec::new(),
             watch_history_bytes: watch_history_default(),
             memory_limit: None,
+            turn_budget: turn_budget_default(),
             root_age: 0,
             first_counter: None,
             failover_timeout: Some(Duration::from_secs(1)),
             applies_ahead_of_disk: true,
             holds_connections: true,
             shares_status: true,
+            legacy_error_codes: false,
+            has_spare_connections: false,
             linearizable_reads: false,
             compares_digests: true,
             scrub_interval: Some(Duration::from_secs(86_400)),

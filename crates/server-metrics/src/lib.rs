@@ -35,6 +35,7 @@ pub use summary::Percentiles;
 pub use table::ProcessCounts;
 pub use times::{Durations, Times};
 pub use words::lists_connections;
+pub use words::sessions::dump_frame;
 
 use alloc::string::String;
 use alloc::vec::Vec;

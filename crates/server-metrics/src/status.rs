@@ -4,13 +4,16 @@
 
 mod ensemble;
 mod meter;
+mod shortage;
 mod top;
 pub mod wire;
 
 pub use ensemble::{
-    ENSEMBLE_QUERY, Election, EnsembleView, MemberRole, MemberStatus, MemberView, client_address,
+    ENSEMBLE_QUERY, Election, EnsembleReport, EnsembleView, MemberRole, MemberStatus, MemberView,
+    client_address,
 };
 pub use meter::Meter;
+pub use shortage::MemoryShortage;
 pub use top::{
     PathLoad, SESSIONS_PATH, ServerLoad, ServerSample, SessionLoad, Subtree, TOP_PATH, Top,
     largest_subtrees, parse_session,

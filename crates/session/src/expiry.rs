@@ -218,12 +218,10 @@ impl Expiry {
         expired
     }
 
-    /// Replaces all sessions, with full timeouts. A new leader calls this when it starts to serve.
+    /// Replaces all sessions, with full timeouts. This is always safe for a new leader.
     pub fn restart_all(&mut self, sessions: &Sessions, now: Instant) {
         *self = Expiry::new(Duration::from_micros(self.tick_micros), now);
-        let skipped = mutant!("new-leader-forgets-a-session", 0, 1);
-        for (id, timeout_ms) in sessions.iter().skip(skipped) {
-            let timeout_ms = mutant!("new-leader-in-a-hurry", timeout_ms, timeout_ms / 4);
+        for (id, timeout_ms) in sessions.iter() {
             self.track(id, timeout_ms, now);
         }
     }

@@ -14,7 +14,7 @@ use crate::settings::{KerberosHandler, ServerSettings};
 use crate::socket_map::SocketMap;
 use recording::Recorded;
 use replica::io::{Input, Output};
-use replica::{ConnId, KerberosAnswer, PeerKerberosAnswer, PeerPort, accepted_link};
+use replica::{ConnId, KerberosAnswer, PeerKerberosAnswer, PeerPort, Replica, accepted_link};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::mem;
@@ -42,10 +42,13 @@ pub struct ServerLoop<I: Io> {
     restores: VecDeque<RestoreCallback>,
     /// The callback for each [`Output::Evicted`], oldest first.
     evictions: Vec<(SessionId, EvictCallback)>,
+    /// Queries that wait until the tree is between two transactions.
+    queries: Vec<Query>,
     /// Whether disconnects must be reported without delay; see [`Output::ClientsWaiting`].
     has_waiting_clients: bool,
     /// Whether the replica has asked to stop for lack of disk space. The next `DiskReport::Full` supplies the error.
     is_out_of_space: bool,
+    unreadable_snapshot: Option<String>,
     sockets: SocketMap<I::Connection>,
     dialling: BTreeMap<LinkId, (ServerId, PeerPort)>,
     /// Sockets that may have more to read, and get no further readiness event for it.
@@ -58,6 +61,8 @@ pub struct ServerLoop<I: Io> {
     clients_accepted: u64,
     peers_accepted: u64,
 }
+
+type Query = Box<dyn FnOnce(&Replica) + Send>;
 
 pub(crate) type Reporter = Box<dyn FnMut(ServerEvent) + Send>;
 
@@ -87,8 +92,10 @@ impl<I: Io> ServerLoop<I> {
             deferred_inputs: Vec::new(),
             restores: VecDeque::new(),
             evictions: Vec::new(),
+            queries: Vec::new(),
             has_waiting_clients: false,
             is_out_of_space: false,
+            unreadable_snapshot: None,
             sockets: SocketMap::default(),
             dialling: BTreeMap::new(),
             to_read: Vec::new(),
@@ -130,6 +137,9 @@ impl<I: Io> ServerLoop<I> {
             Content::Kerberos(link, answer) => self.peer_kerberos_answered(link, answer),
             Content::FileUpdated(outcome) => self.file_updated(outcome),
             Content::Descriptors { open, limit } => self.descriptors(open, limit),
+            Content::Inspect(query) if self.replica.replica().is_applying() => {
+                self.queries.push(query);
+            }
             Content::Inspect(query) => {
                 query(self.replica.replica());
                 // A query may take long, so read the clock again.
@@ -245,7 +255,9 @@ impl<I: Io> ServerLoop<I> {
 
     /// Handles a connection that the peer closed, or that failed.
     pub fn gone(&mut self, id: SocketId) {
-        self.closed.push(id);
+        if !matches!(id, SocketId::Client(conn) if self.replica.replica().is_answering_word(conn)) {
+            self.closed.push(id);
+        }
     }
 
     /// Closes all links to other servers.
@@ -277,6 +289,13 @@ impl<I: Io> ServerLoop<I> {
             }
             DiskReport::Failed(error) => return Err(error.into()),
         }
+        if let Some(name) = self.unreadable_snapshot.take() {
+            return Err(ServerFailure::Disk(wal_fs::DiskError {
+                action: "load",
+                path: name.into(),
+                source: io::ErrorKind::InvalidData.into(),
+            }));
+        }
         Ok(())
     }
 
@@ -305,6 +324,11 @@ impl<I: Io> ServerLoop<I> {
             self.step(Input::Timeout);
         }
         self.flush_until_idle();
+        if !self.replica.replica().is_applying() {
+            for query in self.queries.drain(..) {
+                query(self.replica.replica());
+            }
+        }
         if let Some(why) = self.replica.take_reason() {
             self.report(ServerEvent::NotRecorded(why));
         }
@@ -449,6 +473,7 @@ impl<I: Io> ServerLoop<I> {
                 }),
             },
             Output::Disk(task) => self.io.push(task),
+            Output::SnapshotUnreadable(file) => self.unreadable_snapshot = Some(file.name),
             Output::OutOfSpace(_) => self.is_out_of_space = true,
             Output::ClientsWaiting(is_waiting) => self.has_waiting_clients = is_waiting,
             Output::ClientKerberos(token) => {

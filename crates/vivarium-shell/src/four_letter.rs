@@ -1,7 +1,7 @@
 //! Requests on the client port that need no session: four-letter words, and the view of the ensemble.
 
 use crate::connection::Connection;
-use server_metrics::status::{ENSEMBLE_QUERY, EnsembleView};
+use server_metrics::status::{ENSEMBLE_QUERY, EnsembleReport};
 use std::io::{self, Read, Write};
 use std::time::Duration;
 use vivarium_client::tls::{Connector, wants_tls};
@@ -32,9 +32,9 @@ pub(crate) fn ask_ensemble(
     tls: Option<&Connector>,
     server: &str,
     timeout: Duration,
-) -> io::Result<EnsembleView> {
+) -> io::Result<EnsembleReport> {
     let answer = request(tls, server, ENSEMBLE_QUERY, timeout)?;
-    let view = EnsembleView::from_frame(&answer);
+    let view = EnsembleReport::from_frame(&answer);
     view.ok_or_else(|| io::Error::other("the server does not report on its ensemble"))
 }
 

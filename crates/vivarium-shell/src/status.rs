@@ -1,4 +1,4 @@
-//! `vivarium status`: sends `srvr` to each server on the command line. It also requests each server's [`EnsembleView`],
+//! `vivarium status`: sends `srvr` to each server on the command line. It also requests each server's [`EnsembleReport`],
 //! so that it can list the remaining members.
 
 mod rows;
@@ -6,8 +6,9 @@ mod rows;
 use crate::arguments::StatusArguments;
 use crate::four_letter;
 use crate::options::SessionOptions;
+use crate::table::printable;
 use rows::{Row, as_json, as_table};
-use server_metrics::status::{EnsembleView, MemberRole};
+use server_metrics::status::{EnsembleReport, MemberRole, MemoryShortage};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::process::ExitCode;
@@ -37,14 +38,18 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
             let is_apache = status
                 .as_ref()
                 .is_ok_and(|it| !it.version.contains("vivarium"));
-            let view = (is_alive && !is_probe && !is_apache)
+            let report = (is_alive && !is_probe && !is_apache)
                 .then(|| four_letter::ask_ensemble(tls.as_ref(), &server, timeout).ok())
                 .flatten();
-            (is_alive, Row::queried(server, status, view.as_ref()), view)
+            (
+                is_alive,
+                Row::queried(server, status, report.as_ref()),
+                report,
+            )
         })
     };
     let threads: Vec<_> = servers.into_iter().map(spawn_query).collect();
-    let (alive, mut rows, views): (Vec<bool>, Vec<Row>, Vec<_>) = threads
+    let (alive, mut rows, reports): (Vec<bool>, Vec<Row>, Vec<_>) = threads
         .into_iter()
         .map(|thread| thread.join().expect("asking does not panic"))
         .collect();
@@ -53,11 +58,15 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     } else {
         rows.iter().all(|row| row.status.is_ok())
     };
-    rows.extend(other_members(&views));
+    rows.extend(other_members(&reports));
+    let shortage = rows.iter().find_map(|row| row.memory_shortage.as_ref());
+    let warning = shortage.map(|shortage| format!("\n{}", memory_warning(shortage)));
     let text = if arguments.json {
         as_json(&rows, tls.is_some())
     } else {
-        as_table(&rows) + &restore_warnings(rows.iter().flat_map(|row| &row.status))
+        as_table(&rows)
+            + &restore_warnings(rows.iter().flat_map(|row| &row.status))
+            + &warning.unwrap_or_default()
     };
     // A closed standard output is not an error.
     let _ = writeln!(io::stdout(), "{text}");
@@ -70,18 +79,18 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
 
 /// Rows for the members that were not queried directly. Returns none if any queried server sent no view, because its ID
 /// is then unknown and it would be listed twice.
-fn other_members(views: &[Option<EnsembleView>]) -> Vec<Row> {
-    let views: Option<Vec<&EnsembleView>> = views.iter().map(Option::as_ref).collect();
-    let views = views.unwrap_or_default();
-    let unknown_count = |view: &&&EnsembleView| {
-        let members = view.members.iter();
+fn other_members(reports: &[Option<EnsembleReport>]) -> Vec<Row> {
+    let reports: Option<Vec<&EnsembleReport>> = reports.iter().map(Option::as_ref).collect();
+    let reports = reports.unwrap_or_default();
+    let unknown_count = |report: &&&EnsembleReport| {
+        let members = report.view.members.iter();
         members.filter(|it| it.role == MemberRole::Unknown).count()
     };
-    let Some(best) = views.iter().min_by_key(unknown_count) else {
+    let Some(best) = reports.iter().min_by_key(unknown_count) else {
         return Vec::new();
     };
-    let members = best.members.iter();
-    let others = members.filter(|member| views.iter().all(|view| view.server != member.id));
+    let members = best.view.members.iter();
+    let others = members.filter(|member| reports.iter().all(|it| it.view.server != member.id));
     others.map(|member| Row::of_member(member, best)).collect()
 }
 
@@ -174,6 +183,11 @@ pub fn read(answer: &str) -> Result<Status, String> {
             .filter_map(|line| Some(line.strip_prefix("Incomplete restore: ")?.to_owned()))
             .collect(),
     })
+}
+
+pub(crate) fn memory_warning(shortage: &MemoryShortage) -> String {
+    let lines: Vec<String> = shortage.to_string().lines().map(printable).collect();
+    format!("WARNING: {}", lines.join("\n"))
 }
 
 /// One line for each subtree that any server reports as partly restored.

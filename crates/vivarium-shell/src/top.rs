@@ -10,10 +10,11 @@ mod screen;
 
 use crate::arguments::SERVERS_HELP;
 use crate::options::SessionOptions;
+use crate::status::memory_warning;
 use crate::{duration, four_letter};
 use clap::Args;
 use serde_json::json;
-use server_metrics::status::{SESSIONS_PATH, TOP_PATH, Top, parse_session, wire};
+use server_metrics::status::{MemoryShortage, SESSIONS_PATH, TOP_PATH, Top, parse_session, wire};
 use std::io::{self, IsTerminal, Write};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -96,13 +97,22 @@ fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), S
         let waited = started.elapsed();
         let may_wait = waited < FIRST_VIEW_TIMEOUT;
         let text = match read_sample(client) {
-            Ok(Some(top)) if !top.complete && may_wait => None,
+            Ok(Some((top, _))) if !top.complete && may_wait => None,
             Ok(Some(_)) if once && waited < SAMPLE_AGE_MAX => None,
-            Ok(Some(top)) if as_json => Some(serde_json::to_string(&top).expect("it has no maps")),
-            Ok(Some(top)) => {
+            Ok(Some((top, shortage))) if as_json => {
+                let mut json = json!(top);
+                json["memory_shortage"] = json!(shortage);
+                Some(json.to_string())
+            }
+            Ok(Some((top, shortage))) => {
+                let warning = shortage.map_or_else(String::new, |it| memory_warning(&it) + "\n\n");
                 let size = terminal_size::terminal_size().filter(|_| is_live);
-                let size = size.map(|(width, height)| (width.0.into(), height.0.into()));
-                Some(screen::render(&top, size))
+                let size = size.map(|(width, height)| {
+                    let width = usize::from(width.0).max(1);
+                    let taken = warning.lines().map(|line| line.len() / width + 1).sum();
+                    (width, usize::from(height.0).saturating_sub(taken))
+                });
+                Some(warning + &screen::render(&top, size))
             }
             Ok(None) => None,
             // The client reconnects by itself.
@@ -130,7 +140,7 @@ fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), S
 }
 
 /// `None` until the server has a first sample.
-fn read_sample(client: &BlockingClient) -> Result<Option<Top>, Error> {
+fn read_sample(client: &BlockingClient) -> Result<Option<(Top, Option<MemoryShortage>)>, Error> {
     let node = client.wait(client.get_data(TOP_PATH))?;
     Ok(wire::decode(&node.data))
 }

@@ -50,6 +50,7 @@ impl Transport {
     /// Asks a server what it knows about all members.
     pub fn ask_ensemble(&self, server: &str) -> io::Result<EnsembleView> {
         four_letter::ask_ensemble(self.connector.as_ref(), server, WORD_TIMEOUT)
+            .map(|report| report.view)
     }
 
     /// Opens a session on one of `servers`, with the SASL login and the values of `--auth`.

@@ -15,6 +15,9 @@ use vivarium_sim::{Fault, Simulation};
 
 const SERVERS: usize = 3;
 const CLIENTS: usize = 3;
+/// Enough for a leader and a follower to be a minority.
+const LOCK_SERVERS: usize = 5;
+const TICK: Duration = Duration::from_secs(2);
 const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
 
 proptest! {
@@ -42,6 +45,19 @@ proptest! {
     #[test]
     fn a_watch_fires_before_the_new_data_is_seen(seed: u64, faults in faults()) {
         a_watch_fires_first_under(seed, &faults);
+    }
+
+    /// A lock's holder has lost its connection before another client gets the lock, whichever servers are cut off or paused.
+    #[test]
+    fn a_lock_has_one_holder(seed: u64, outages in prop::collection::vec(outage(), 1..6)) {
+        a_lock_has_one_holder_under(seed, &outages);
+    }
+
+    /// Elections do not restart the timeout of a dead client's session.
+    #[test]
+    fn a_dead_holders_lock_is_freed_in_time(seed: u64, term_ms in 4_000..9_000_u64, pauses: bool) {
+        let depose = if pauses { Fault::Pause } else { Fault::Isolate };
+        a_dead_holders_lock_is_freed_under(seed, Duration::from_millis(term_ms), depose);
     }
 }
 
@@ -183,6 +199,126 @@ fn a_watch_fires_first_under(seed: u64, faults: &[Fault]) {
         );
         Ok(())
     });
+}
+
+/// The server of the lock's holder is cut off from the other servers, but not from its clients.
+#[derive(Clone, Debug)]
+struct Outage {
+    includes_leader: bool,
+    /// When the server also pauses, so that it cannot close connections.
+    pause_after_ms: Option<u64>,
+}
+
+fn outage() -> impl Strategy<Value = Outage> {
+    (any::<bool>(), prop::option::of(0..4_000_u64)).prop_map(|(includes_leader, pause_after_ms)| {
+        Outage {
+            includes_leader,
+            pause_after_ms,
+        }
+    })
+}
+
+fn a_lock_has_one_holder_under(seed: u64, outages: &[Outage]) {
+    let mut simulation = Simulation::new(seed, LOCK_SERVERS);
+    let servers = simulation.connect_string();
+    // Each client that has had the lock, and its server. None ever releases it.
+    let holders = Rc::new(RefCell::new(Vec::<(Client, usize)>::new()));
+    for (server, address) in servers.split(',').enumerate() {
+        let (address, holders) = (address.to_owned(), Rc::clone(&holders));
+        simulation.spawn(move || {
+            let (address, holders) = (address.clone(), Rc::clone(&holders));
+            async move {
+                loop {
+                    let client = start(&address);
+                    if lock(&client).await.is_ok() {
+                        for (earlier, _) in holders.borrow().iter() {
+                            assert_ne!(
+                                earlier.session().state,
+                                ConnectionState::Connected,
+                                "the lock has two holders"
+                            );
+                        }
+                        holders.borrow_mut().push((client, server));
+                    } else {
+                        client.close().await;
+                    }
+                    pause().await;
+                }
+            }
+        });
+    }
+    for outage in outages {
+        simulation.run_for(SESSION_TIMEOUT);
+        let count = holders.borrow().len();
+        let server = holders.borrow()[count - 1].1;
+        let leader = simulation.leader().filter(|_| outage.includes_leader);
+        let minority = [server, leader.unwrap_or(server)];
+        for other in (0..LOCK_SERVERS).filter(|it| !minority.contains(it)) {
+            for member in minority {
+                simulation.inflict(Fault::Partition(member, other));
+            }
+        }
+        if let Some(ms) = outage.pause_after_ms {
+            simulation.run_for(Duration::from_millis(ms));
+            simulation.inflict(Fault::Pause(server));
+        }
+        simulation.run_for(SESSION_TIMEOUT * 5);
+        assert!(holders.borrow().len() > count, "nobody took over the lock");
+        simulation.settle();
+    }
+}
+
+fn a_dead_holders_lock_is_freed_under(seed: u64, term: Duration, depose: fn(usize) -> Fault) {
+    let timeout = SESSION_TIMEOUT * 5;
+    let mut simulation = Simulation::new(seed, SERVERS);
+    // Healing restarts the machine, which must not take the lock again.
+    let mut servers = Some(simulation.connect_string());
+    let holder = simulation.spawn(move || {
+        let servers = servers.take();
+        async move {
+            let Some(servers) = servers else { return };
+            let mut settings = ConnectSettings::default();
+            settings.session_timeout = timeout;
+            let client = Client::start(&servers, settings).unwrap();
+            lock(&client).await.unwrap();
+            // Dropping the client would close its session.
+            std::future::pending::<()>().await;
+        }
+    });
+    let is_locked = |simulation: &mut Simulation| {
+        let servers = simulation.connect_string();
+        let stat = simulation.block_on(async move { start(&servers).exists("/lock").await });
+        stat.unwrap().is_some()
+    };
+    simulation.run_for(TICK);
+    simulation.inflict(Fault::Crash(holder));
+    assert!(is_locked(&mut simulation));
+    // The time without a leader does not count, nor does the last half tick of a term.
+    let mut counted = Duration::ZERO;
+    while counted < timeout + TICK * 2 {
+        let leader = simulation.leader().unwrap();
+        simulation.inflict(depose(leader));
+        simulation.run_for(TICK);
+        simulation.settle();
+        simulation.run_for(term);
+        counted += term.saturating_sub(TICK / 2);
+    }
+    assert!(!is_locked(&mut simulation), "the lock outlives its holder");
+}
+
+/// Waits until the client has created the ephemeral znode `/lock`.
+async fn lock(client: &Client) -> Result<(), Error> {
+    loop {
+        match client
+            .create("/lock", b"", CreateMode::Ephemeral, &Acl::open())
+            .await
+        {
+            Err(error) if error.code() == Some(ErrorCode::NodeExists) => {
+                client.get_data_and_watch("/lock").await?.1.next().await;
+            }
+            result => return result.map(drop),
+        }
+    }
 }
 
 /// A few cases, unless `PROPTEST_CASES` asks for more.

@@ -18,6 +18,14 @@ pub(crate) fn configure() {
     #[cfg(target_os = "linux")]
     let _ = nix::sys::prctl::set_thp_disable(true);
 
+    // glibc's allocator is hardly used, but would reserve 64 MiB per thread, which counts against `ulimit -v`.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    #[expect(unsafe_code, reason = "mallopt has no safe wrapper")]
+    // SAFETY: the call only sets an option, and there is no other thread yet.
+    unsafe {
+        nix::libc::mallopt(nix::libc::M_ARENA_MAX, 1);
+    }
+
     // By default freed memory goes back to the kernel after 10 ms, so large values are mostly copied into fresh pages,
     // and page faults take a third of their time.
     #[expect(unsafe_code, reason = "mimalloc has no safe way to set an option")]

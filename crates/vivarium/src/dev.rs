@@ -146,6 +146,7 @@ fn configure(
     let environment = facts::environment(&version);
     // Override the builder's defaults, which are meant for tests.
     let adjust = move |settings: &mut ServerSettings| {
+        settings.replica.has_spare_connections = true;
         let config = &mut settings.replica.config;
         config.init_limit = 10;
         config.sync_limit = 5;

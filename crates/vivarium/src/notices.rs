@@ -54,6 +54,8 @@ struct EventFormatter {
     auth_failures: RepeatCounts,
     /// By address.
     connections_refused: RepeatCounts,
+    /// By address.
+    clients_disconnected: RepeatCounts,
     /// By address and reason.
     clients_closed: RepeatCounts,
     /// By path.
@@ -172,7 +174,7 @@ impl EventFormatter {
             Notice::AddressesEdited { servers: edited } => {
                 let text = format!(
                     "the config file gives {} a different address than the ensemble's membership does; using the \
-                     config file's, which becomes part of the membership when a leader has the same edit",
+                     config file's, which becomes part of the membership when the leader and one more server have it",
                     servers(edited)
                 );
                 (Level::Warn, text)
@@ -251,6 +253,14 @@ impl EventFormatter {
                 );
                 (Level::Warn, text)
             }
+            Notice::ReplacedFilesKept { prefix } => {
+                let text = format!(
+                    "kept its previous log and snapshots as `{prefix}*`, because it cannot verify that the leader's snapshot \
+                     continues them; this is normal during an upgrade; if the volume belongs to this ensemble, delete \
+                     them to free their space; see \"Files that were set aside\" in docs/backup.md"
+                );
+                (Level::Warn, text)
+            }
             Notice::FileCorrupt(file) => {
                 let text = format!(
                     "the scrub found {file} corrupt or unreadable; writing a new snapshot from memory; check the disk"
@@ -271,6 +281,10 @@ impl EventFormatter {
                 let level = self.quotas_exceeded.level(&passed.path);
                 (level, quota_message(passed))
             }
+            Notice::Memory(pressure @ replica::MemoryPressure::Disconnected { ip, .. }) => (
+                self.clients_disconnected.level(ip),
+                memory::message(*pressure).1,
+            ),
             Notice::Memory(pressure) => memory::message(*pressure),
             Notice::ClientAuthFailed { ip, what } => {
                 let what = auth_failure_message(*what);

@@ -51,6 +51,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
         io_threads,
         watch_history_kib,
         memory_limit,
+        legacy_error_codes,
         path,
         ..
     } = configured;
@@ -92,6 +93,10 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
         settings.replica.watch_history_bytes = kib.saturating_mul(1024);
     }
     settings.replica.memory_limit = memory_limit;
+    settings.replica.legacy_error_codes = legacy_error_codes;
+    // `maxCnxns` is exact, as in Apache.
+    settings.replica.has_spare_connections =
+        settings.replica.config.connections_max == connections_max(0);
     settings.observer_port = observer_port;
     settings.election_port_tries = election_port_tries;
     let refused = |error: KerberosError| ServeError::Arguments(error.to_string());
@@ -121,7 +126,23 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     if let Some(threads) = io_threads.and_then(|threads| usize::try_from(threads).ok()) {
         settings.io_threads = threads.min(IO_THREADS_MAX);
     }
+    check_address_space(settings.io_threads)?;
     Ok(settings)
+}
+
+/// Rejects a `ulimit -v` under which an allocation would soon abort the process.
+fn check_address_space(io_threads: usize) -> Result<(), ServeError> {
+    // The allocator maps 32 MiB for each thread, however little the thread uses.
+    const THREAD_MIB: u64 = 36;
+    const BASE_MIB: u64 = 16 * THREAD_MIB;
+    let needed = BASE_MIB + THREAD_MIB * io_threads as u64;
+    match rlimit::Resource::AS.get().map(|(bytes, _)| bytes >> 20) {
+        Ok(limit) if limit < needed => Err(ServeError::Arguments(format!(
+            "cannot start with {limit} MiB of address space, because threads reserve much more memory than they use; \
+             raise `ulimit -v` (LimitAS) to at least {needed} MiB, or use vivarium.memoryLimit or a cgroup instead"
+        ))),
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 /// Waits up to `tries` seconds (forever for `None`) until this server's host name resolves to a local address. A

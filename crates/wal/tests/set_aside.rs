@@ -2,9 +2,11 @@
 
 use crate::scrub::{LAST, log_with_snapshots, run, used_files};
 use crate::support::disk::{Crash, MemDisk};
-use crate::support::harness::{Harness, config, recover};
+use crate::support::harness::{Harness, config, recover, snapshot_file};
+use crate::support::model::State;
 use crate::truncation::queued_log;
-use wal::{Disk, File, Settled, Ticket};
+use wal::{Directory, Disk, File, FreeSpace, Settled, Ticket, Wal};
+use zk_types::{Epoch, RecordBody, Zxid};
 
 /// The files with a prefix, as a directory of their own.
 fn without_prefix(disk: &MemDisk, prefix: &str) -> MemDisk {
@@ -65,7 +67,7 @@ fn after_any_crash_the_whole_history_is_in_the_log_or_set_aside() {
 }
 
 #[test]
-fn the_log_starts_over_with_its_promise_and_never_touches_the_files_again() {
+fn the_log_starts_over_with_its_promise_and_keeps_the_files() {
     let Harness {
         mut wal,
         mut disk,
@@ -93,4 +95,103 @@ fn the_log_starts_over_with_its_promise_and_never_touches_the_files_again() {
         .filter(|file| file.name.ends_with(".manifest"));
     assert_eq!(manifests.count(), 3);
     assert_eq!(used_files(&without_prefix(&disk, &first)).len(), 4);
+}
+
+/// Queues the install of a snapshot of an unrelated history.
+fn replace(wal: &mut Wal, epoch: u32) {
+    let mut other = State::empty();
+    other
+        .records
+        .push(other.next(Epoch(epoch), RecordBody::Marker));
+    let (id, meta, bytes) = snapshot_file(&other);
+    wal.stage(id, 0, &bytes);
+    wal.keep_replaced_files();
+    wal.install(Ticket(0), id, &meta);
+    wal.flush();
+}
+
+fn replaced_prefixes(disk: &MemDisk) -> Vec<String> {
+    let names = disk.files().into_iter().map(|file| file.name);
+    let replaced = names.filter(|name| name.starts_with("replaced-"));
+    let mut prefixes: Vec<String> = replaced
+        .map(|name| name[..=name.find('.').unwrap()].to_owned())
+        .collect();
+    prefixes.sort();
+    prefixes.dedup();
+    prefixes
+}
+
+#[test]
+fn after_any_crash_of_an_install_the_old_history_is_in_the_log_or_set_aside() {
+    let Harness {
+        mut wal,
+        mut disk,
+        mut rng,
+        ..
+    } = log_with_snapshots();
+    replace(&mut wal, 9);
+    let mut outcomes = [0, 0];
+    while let Some(task) = wal.poll_task() {
+        for how in [Crash::PowerLost, Crash::ProcessKilled, Crash::Torn] {
+            let mut crashed = disk.crash(how, &mut rng, Some(&task.op));
+            let is_installed = recover(&config(), &mut crashed).1.committed.epoch() == Epoch(9);
+            outcomes[usize::from(is_installed)] += 1;
+            if is_installed {
+                crashed = without_prefix(&crashed, &replaced_prefixes(&crashed)[0]);
+            }
+            let (_, kept, _) = recover(&config(), &mut crashed);
+            assert_eq!(kept.records.last().unwrap().zxid, LAST);
+        }
+        let bytes = disk.run(&task.op).unwrap();
+        if let Some(id) = task.id {
+            wal.try_on_done(id, bytes).unwrap();
+        }
+    }
+    assert!(!outcomes.contains(&0), "{outcomes:?}");
+}
+
+#[test]
+fn the_oldest_copy_and_the_two_newest_are_kept_across_restarts() {
+    let Harness {
+        mut wal, mut disk, ..
+    } = log_with_snapshots();
+    let mut prefixes = Vec::new();
+    for epoch in 4..10 {
+        replace(&mut wal, epoch);
+        run(&mut wal, &mut disk);
+        prefixes.extend(wal.take_replaced_prefix());
+        if epoch == 6 {
+            (wal, _, _) = recover(&config(), &mut disk);
+        }
+    }
+    prefixes.drain(1..4);
+    assert_eq!(replaced_prefixes(&disk), prefixes);
+}
+
+#[test]
+fn a_full_volume_takes_only_the_older_snapshots_of_a_replaced_copy() {
+    let Harness {
+        mut wal, mut disk, ..
+    } = log_with_snapshots();
+    let fill = |wal: &mut Wal| {
+        for directory in [Directory::Log, Directory::Data] {
+            wal.on_free_space(FreeSpace::new(directory, 1, 0));
+        }
+    };
+    fill(&mut wal);
+    replace(&mut wal, 9);
+    run(&mut wal, &mut disk);
+    for _ in 0..4 {
+        fill(&mut wal);
+        wal.make_room(Zxid::marker(Epoch(9)), 1_000);
+        run(&mut wal, &mut disk);
+    }
+    let mut copy = without_prefix(&disk, &replaced_prefixes(&disk)[0]);
+    let snapshots = copy
+        .files()
+        .into_iter()
+        .filter(|file| file.name.starts_with("snapshot."));
+    assert_eq!(snapshots.count(), 1);
+    let (_, kept, _) = recover(&config(), &mut copy);
+    assert_eq!(kept.records.last().unwrap().zxid, LAST);
 }

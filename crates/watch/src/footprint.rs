@@ -14,6 +14,18 @@ impl<W: Copy + Ord> WatchTable<W> {
         self.paths.bytes() + self.paths.len() * PATH_BYTES + self.watches * WATCH_BYTES
     }
 
+    /// The memory of a watcher's paths, as if no other watcher shared them.
+    pub fn bytes_of(&self, watcher: W) -> usize {
+        self.by_watcher
+            .get(&watcher)
+            .map_or(0, |watched| watched.bytes)
+    }
+
+    /// [`WatchTable::memory_bytes`] without the [`WatchTable::bytes_of`] the closed watchers that await removal.
+    pub fn open_bytes(&self) -> usize {
+        self.memory_bytes().saturating_sub(self.closed_bytes)
+    }
+
     /// How much a watch on a previously unwatched `path` adds to [`WatchTable::memory_bytes`].
     pub fn first_watch_bytes(path: &str) -> usize {
         path.len() + PATH_BYTES + WATCH_BYTES

@@ -13,10 +13,12 @@ mod modes;
 mod names;
 mod paths;
 mod report;
+mod scan;
 mod table;
 mod triggers;
 mod watchers;
 
 pub use kinds::{EventKind, RemoveKind, Table};
 pub use report::DataWatches;
+pub use scan::Scan;
 pub use table::WatchTable;

@@ -152,6 +152,11 @@ impl<W: Copy + Ord> Paths<W> {
         ids.filter(|id| !self.watchers(*id).is_empty())
     }
 
+    /// The numbers after `last`, including free ones.
+    pub(crate) fn ids_after(&self, last: Option<PathId>) -> impl Iterator<Item = PathId> {
+        (last.map_or(0, |id| id.0 + 1)..self.entries.rows()).map(PathId)
+    }
+
     fn entry(&self, id: PathId) -> &Entry<W> {
         &self.entries.row(id.0)[0]
     }

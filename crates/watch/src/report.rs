@@ -35,14 +35,17 @@ impl<W: Copy + Ord> WatchTable<W> {
 
     /// Number of paths on which a watcher has watches of any kind.
     pub fn paths_of(&self, watcher: W) -> usize {
-        self.by_watcher.get(&watcher).map_or(0, |paths| paths.len())
+        self.by_watcher
+            .get(&watcher)
+            .map_or(0, |watched| watched.ids.len())
     }
 
     /// Size of the data table.
     pub fn data_watches(&self) -> DataWatches {
         let (mut watchers, mut pairs) = (0, 0);
-        for (&watcher, ids) in &self.by_watcher {
-            let own = ids
+        for (&watcher, watched) in &self.by_watcher {
+            let own = watched
+                .ids
                 .iter()
                 .filter(|&&id| self.watches_data(id, watcher))
                 .count();
@@ -57,15 +60,18 @@ impl<W: Copy + Ord> WatchTable<W> {
         }
     }
 
-    fn watches_data(&self, id: PathId, watcher: W) -> bool {
+    pub(crate) fn watches_data(&self, id: PathId, watcher: W) -> bool {
         let modes = self.paths.watchers(id).modes_of(watcher);
         modes.intersects(Modes::DATA_TABLE)
     }
 
     /// Watchers in the data table with their paths, in ascending order, for `wchc`.
     pub fn by_watcher(&self) -> impl Iterator<Item = (W, Vec<&str>)> + '_ {
-        self.by_watcher.iter().filter_map(|(&watcher, ids)| {
-            let ids = ids.iter().filter(|&&id| self.watches_data(id, watcher));
+        self.by_watcher.iter().filter_map(|(&watcher, watched)| {
+            let ids = watched
+                .ids
+                .iter()
+                .filter(|&&id| self.watches_data(id, watcher));
             let mut paths: Vec<&str> = ids.map(|&id| self.paths.path(id)).collect();
             paths.sort_unstable();
             (!paths.is_empty()).then_some((watcher, paths))

@@ -15,15 +15,26 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub struct WatchTable<W> {
     pub(crate) paths: Paths<W>,
-    pub(crate) by_watcher: BTreeMap<W, BTreeSet<PathId>>,
+    pub(crate) by_watcher: BTreeMap<W, Watched>,
     /// Watchers that get no events any more, and whose watches are still to be removed.
     pub(crate) closed: BTreeSet<W>,
+    /// The sum of their [`Watched::bytes`].
+    pub(crate) closed_bytes: usize,
     /// Pairs of path and watcher in the data table plus those in the child table.
     pub(crate) watches: usize,
     /// Number of recursive watches; without any, triggers skip the ancestors.
     pub(crate) recursive: usize,
     /// The watchers notified of the current event. Reused to avoid allocation.
     pub(crate) notified: Vec<W>,
+}
+
+/// The paths of one watcher.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Watched {
+    pub(crate) ids: BTreeSet<PathId>,
+    /// Their memory, as if no other watcher shared them.
+    pub(crate) bytes: usize,
+    is_closed: bool,
 }
 
 impl<W: Copy + Ord> WatchTable<W> {
@@ -33,6 +44,7 @@ impl<W: Copy + Ord> WatchTable<W> {
             paths: Paths::new(hash_key),
             by_watcher: BTreeMap::new(),
             closed: BTreeSet::new(),
+            closed_bytes: 0,
             watches: 0,
             recursive: 0,
             notified: Vec::new(),
@@ -81,8 +93,11 @@ impl<W: Copy + Ord> WatchTable<W> {
     /// Ends the events for a closed connection at once. Its watches still count, and appear in reports, until
     /// [`WatchTable::remove_closed`] has reached them. The watcher must not register again.
     pub fn close_watcher(&mut self, watcher: W) {
-        if self.by_watcher.contains_key(&watcher) {
-            self.closed.insert(watcher);
+        if let Some(watched) = self.by_watcher.get_mut(&watcher)
+            && self.closed.insert(watcher)
+        {
+            watched.is_closed = true;
+            self.closed_bytes += watched.bytes;
         }
     }
 
@@ -109,7 +124,7 @@ impl<W: Copy + Ord> WatchTable<W> {
         let id = self
             .by_watcher
             .get(&watcher)
-            .and_then(BTreeSet::first)
+            .and_then(|watched| watched.ids.first())
             .copied();
         id.is_some_and(|id| self.take(id, watcher, Modes::matching(RemoveKind::Any)))
     }
@@ -122,7 +137,9 @@ impl<W: Copy + Ord> WatchTable<W> {
         let before = watchers.modes_of(watcher);
         watchers.add(watcher, modes);
         if before.is_empty() {
-            self.by_watcher.entry(watcher).or_default().insert(id);
+            let watched = self.by_watcher.entry(watcher).or_default();
+            watched.ids.insert(id);
+            watched.bytes += Self::first_watch_bytes(path);
         }
         let after = before.union(modes);
         self.watches += after.tables() - before.tables();
@@ -139,7 +156,8 @@ impl<W: Copy + Ord> WatchTable<W> {
         let kept = before.without(modes);
         self.uncount(before.intersection(modes), kept);
         if kept.is_empty() {
-            forget(&mut self.by_watcher, watcher, id);
+            let bytes = Self::first_watch_bytes(self.paths.path(id));
+            self.closed_bytes -= forget(&mut self.by_watcher, watcher, id, bytes);
             self.paths.release_if_unwatched(id);
         }
         true
@@ -147,7 +165,9 @@ impl<W: Copy + Ord> WatchTable<W> {
 
     /// Removes the standard watches of a path after an event.
     pub(crate) fn consume(&mut self, id: PathId, modes: Modes) {
+        let bytes = Self::first_watch_bytes(self.paths.path(id));
         let WatchTable {
+            closed_bytes,
             paths,
             by_watcher,
             watches,
@@ -156,7 +176,7 @@ impl<W: Copy + Ord> WatchTable<W> {
         paths.watchers_mut(id).strip(modes, |watcher, lost, kept| {
             *watches -= lost.union(kept).tables() - kept.tables();
             if kept.is_empty() {
-                forget(by_watcher, watcher, id);
+                *closed_bytes -= forget(by_watcher, watcher, id, bytes);
             }
         });
         self.paths.release_if_unwatched(id);
@@ -168,12 +188,24 @@ impl<W: Copy + Ord> WatchTable<W> {
     }
 }
 
-fn forget<W: Copy + Ord>(by_watcher: &mut BTreeMap<W, BTreeSet<PathId>>, watcher: W, id: PathId) {
-    let ids = by_watcher
+/// Removes a path of `bytes` from a watcher's list, and returns by how much the bytes of closed watchers shrink.
+fn forget<W: Copy + Ord>(
+    by_watcher: &mut BTreeMap<W, Watched>,
+    watcher: W,
+    id: PathId,
+    bytes: usize,
+) -> usize {
+    let watched = by_watcher
         .get_mut(&watcher)
         .expect("a watcher's paths are listed");
-    assert!(ids.remove(&id), "a watched path is listed with its watcher");
-    if ids.is_empty() {
+    assert!(
+        watched.ids.remove(&id),
+        "a watched path is listed with its watcher"
+    );
+    watched.bytes -= bytes;
+    let closed_bytes = if watched.is_closed { bytes } else { 0 };
+    if watched.ids.is_empty() {
         by_watcher.remove(&watcher);
     }
+    closed_bytes
 }

@@ -3,6 +3,7 @@
 
 use crate::configs::Configs;
 use crate::disk_watch::DiskWatch;
+use crate::history::History;
 use crate::interface::{CloseReason, DiskMark, LinkId, Recovered, Role, Ticket};
 use crate::io::{Note, Output};
 use crate::message::{Message, Notification, PeerState, Vote};
@@ -16,7 +17,7 @@ use alloc::collections::BTreeSet;
 use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
-use zk_types::{Epoch, Instant, Promise, ServerId, Standing, Zxid};
+use zk_types::{Epoch, Instant, Membership, Promise, ServerId, Standing, Zxid};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
@@ -25,7 +26,10 @@ pub(crate) struct Context {
     pub(crate) store: Store,
     pub(crate) timers: Timers,
     pub(crate) outbox: Outbox,
-    rng: ChaCha8Rng,
+    pub(crate) rng: ChaCha8Rng,
+    pub(crate) history: History,
+    /// See [`crate::Zab::set_first_members`].
+    pub(crate) first_members: Option<Membership>,
     /// The role in the last [`Output::Role`].
     role: Role,
     /// The election round. It increases with each election, and jumps to any higher round received.
@@ -107,6 +111,7 @@ impl Context {
         store.deliver(&mut outbox);
         Context {
             me: settings.me,
+            history: settings.history.clone().unwrap_or_default(),
             settings,
             store,
             timers: Timers::default(),
@@ -114,6 +119,7 @@ impl Context {
             rng,
             role: Role::Looking,
             round: 0,
+            first_members: None,
             epoch_floor: Epoch(0),
             to_notify: ServerSet::EMPTY,
             links_dialled: 0,
@@ -132,6 +138,14 @@ impl Context {
     /// The voters; without this server if it is an observer.
     pub(crate) fn voters(&self) -> ServerSet {
         self.quorum().voters()
+    }
+
+    pub(crate) fn members_to_change(&self) -> &Membership {
+        let configs = self.store.configs();
+        self.first_members
+            .as_ref()
+            .filter(|_| configs.at() == Zxid::ZERO)
+            .unwrap_or(configs.members())
     }
 
     /// The quorum rule, which is a joint rule during a reconfiguration.
@@ -341,6 +355,11 @@ impl Context {
         self.note(Note::Standing(standing));
     }
 
+    pub(crate) fn write_history(&mut self) {
+        self.store
+            .write_history(&mut self.outbox, self.history.clone());
+    }
+
     /// Discards the history. The loss of the vote is persisted before any record is removed.
     pub(crate) fn set_aside(&mut self) {
         if zk_types::mutant!(
@@ -357,6 +376,14 @@ impl Context {
     pub(crate) fn on_contact(&mut self, theirs: Standing) -> Option<Standing> {
         let log = if self.store.durable() == Zxid::ZERO {
             standing::Log::Empty
+        } else if let Some(run) = self.history.standalone {
+            // The handshake has shown that the peer has no record that this log lacks, so the writes can win the election.
+            let keeps_vote = run.has_writes && run.member == Some(self.me);
+            if zk_types::mutant!("standalone-writes-lose-the-election", keeps_vote, false) {
+                standing::Log::Ensemble
+            } else {
+                standing::Log::Standalone
+            }
         } else if self.settings.ran_standalone {
             standing::Log::Standalone
         } else {

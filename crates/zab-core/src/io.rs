@@ -1,6 +1,7 @@
 //! The inputs and outputs of [`crate::Zab`]. A *link* is a connection on the quorum port, a *ticket* matches a disk request to
 //! its completion, and the *promise* is ZooKeeper's `acceptedEpoch`.
 
+use crate::history::{History, Outline};
 use crate::interface::{CloseReason, DiskMark, LinkId, Role, SyncTag, Ticket};
 use crate::message::Notification;
 use alloc::collections::BTreeSet;
@@ -154,6 +155,23 @@ pub enum Input {
         /// A voter.
         leader: ServerId,
     },
+    /// The learner that dialled this link understands [`Message::History`], and the caller found no
+    /// [conflict](Outline::conflict_with) with it. Precedes the link's messages.
+    LearnerHistory {
+        /// The link.
+        link: LinkId,
+        /// The outline in its handshake.
+        outline: Outline,
+    },
+    /// The next proposal is a client's write. Needed only while [`History::is_replaceable`].
+    ClientWrite,
+    /// [`Outline::is_superseded_by`] holds for a peer. The server sets its log aside, and takes part in the bootstrap as if it were new.
+    Superseded,
+    /// Makes a leader accept a later epoch and step down, so that the ensemble continues above it. Other roles ignore this.
+    SkipEpochs {
+        /// The last epoch to skip.
+        last: zk_types::Epoch,
+    },
 }
 
 /// An action from [`crate::Zab::poll`]. Carry them out in order.
@@ -275,6 +293,17 @@ pub enum Output {
     },
     /// Something an operator should see; changes nothing.
     Note(Note),
+    /// Make the history's id and nonces durable, after all earlier writes and before all later ones; answered by `Persisted`,
+    /// like a promise. Occurs only with [`crate::Settings::history`].
+    WriteHistory {
+        /// The write.
+        ticket: Ticket,
+        /// The value.
+        history: History,
+    },
+    /// Precedes an [`Output::Install`] whose snapshot is not proven to continue the log. Keep a copy of the files that it
+    /// replaces. Has no answer, and occurs only with [`crate::Settings::history`].
+    KeepReplacedFiles,
 }
 
 /// An event for logs and metrics.
@@ -328,5 +357,10 @@ pub enum Note {
     LeaderAbandoned {
         /// The leader.
         leader: ServerId,
+    },
+    /// The leader steps down for [`Input::SkipEpochs`].
+    EpochsSkipped {
+        /// The last epoch that is skipped.
+        last: zk_types::Epoch,
     },
 }

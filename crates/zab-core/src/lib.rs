@@ -13,6 +13,7 @@ mod context;
 mod disk_watch;
 mod election;
 mod follower;
+mod history;
 mod interface;
 pub mod io;
 mod leader;
@@ -36,6 +37,7 @@ mod zab;
 #[expect(deprecated, reason = "the released paths stay")]
 pub use compat::{Config, Input, Message, Note, Output};
 pub use config_record::ConfigRecord;
+pub use history::{Conflict, History, HistoryId, Outline};
 pub use interface::*;
 pub use message::{Notification, PeerState, Vote};
 pub use quorum::{Majority, Quorum, QuorumRule};

@@ -2,6 +2,7 @@
 
 use crate::context::{Context, Next};
 use crate::election::{Election, Recipients, Verdict};
+use crate::history::LearnerHistory;
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
 use crate::learners::Waiting;
@@ -179,7 +180,11 @@ impl Looking {
         }
         let would_follow = |(server, waiting): (&ServerId, &Waiting)| {
             let (_, standing) = waiting.info?;
-            (cx.votes(*server) && counts_among(cx.standing(), standing)).then_some(*server)
+            // A former voter dials every server. If it elected this one, it would promise an epoch that deposes the real leader.
+            let is_demoted = !cx.hinted.is_empty() && !cx.hinted.contains(server);
+            let votes = cx.votes(*server)
+                && !mutant!("former-voters-elect-a-stale-server", is_demoted, false);
+            (votes && counts_among(cx.standing(), standing)).then_some(*server)
         };
         let waiting: Vec<ServerId> = self.waiting.iter().filter_map(would_follow).collect();
         for server in waiting {
@@ -222,9 +227,10 @@ impl Looking {
                     (true, false) | (false, true) => cx.dial_timeout(),
                     (false, false) => cx.dial_timeout() * 3,
                 };
+                // Even if other voters reach this server, their leader may have a wrong address for it.
                 let may_be_unreachable = mutant!(
                     "unreachable-voter-waits-for-votes",
-                    is_alone && cx.standing() != Standing::Fresh,
+                    cx.standing() != Standing::Fresh,
                     false
                 );
                 if (may_be_unreachable || cx.members_may_be_stale())
@@ -265,6 +271,12 @@ impl Looking {
     pub(crate) fn on_reads_heartbeats(&mut self, link: LinkId) {
         for waiting in self.waiting.values_mut() {
             waiting.reads_heartbeats |= waiting.link == link;
+        }
+    }
+
+    pub(crate) fn on_learner_history(&mut self, link: LinkId, history: LearnerHistory) {
+        if let Some(waiting) = self.waiting.values_mut().find(|it| it.link == link) {
+            waiting.history = history;
         }
     }
 

@@ -1,5 +1,6 @@
 //! Messages between servers, with ZooKeeper's names. Each description starts with the sender. Source: `zab.md` §5.
 
+use crate::history::History;
 use serde::{Deserialize, Serialize};
 use zk_types::{
     Bytes, Epoch, EpochSegments, Record, ServerId, SnapshotId, SnapshotMeta, Standing, Zxid,
@@ -177,6 +178,11 @@ pub enum Message {
     },
     /// Voter: acknowledges heartbeats.
     HeartbeatAck,
+    /// Leader: store this before any further record. Sent only after [`crate::io::Input::LearnerHistory`].
+    History {
+        /// The id and the nonces.
+        history: History,
+    },
 }
 
 impl Message {
@@ -205,6 +211,7 @@ impl Message {
             Message::App { .. } => "APP",
             Message::Heartbeat { .. } => "HEARTBEAT",
             Message::HeartbeatAck => "HEARTBEATACK",
+            Message::History { .. } => "HISTORY",
         }
     }
 }

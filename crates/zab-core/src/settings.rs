@@ -1,5 +1,6 @@
 //! The settings of one server.
 
+use crate::history::History;
 use crate::interface::DiskMark;
 use crate::quorum::QuorumRule;
 use core::num::NonZeroUsize;
@@ -37,6 +38,10 @@ pub struct Settings {
     /// Whether a standalone server wrote the log, and the promise was never given to another server. Such a disk is
     /// passed as [`zk_types::Standing::Fresh`]: it can bootstrap an ensemble, but remembers nothing of an existing one.
     pub ran_standalone: bool,
+    /// Whether no other server relies on this one now.
+    pub runs_standalone: bool,
+    /// The value of the last [`crate::io::Output::WriteHistory`], or the default. With `None`, the history gets no id.
+    pub history: Option<History>,
     /// Whether the members may change while this server is away. It then also asks the voters for their leader.
     pub reconfigurable: bool,
     /// Whether followers may feed observers, starting with [`crate::io::Input::FeedObservers`].
@@ -85,6 +90,8 @@ impl Settings {
             snapshot_members: None,
             mark: DiskMark::None,
             ran_standalone: false,
+            runs_standalone: false,
+            history: None,
             reconfigurable: false,
             observer_masters: false,
             observer_snapshots_max: NonZeroUsize::MAX,

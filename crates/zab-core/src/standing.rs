@@ -14,7 +14,8 @@
 //!   a crash during bootstrap could leave fewer members than a quorum for good.
 //! - Empty: the disk may have been wiped. The server becomes [`Standing::Amnesiac`], and counts in no quorum until a leader
 //!   readmits it.
-//! - Written in standalone mode: also amnesiac. (Among fresh voters, such a server bootstraps an ensemble with its data.)
+//! - Written in standalone mode: also amnesiac, unless it is this member's own log, extended by clients' writes. (Among fresh
+//!   voters, such a server bootstraps an ensemble with its data.)
 //!
 //! A [`Standing::Damaged`] server lost records but kept its promise. It still rejects old epochs, so it counts again once it
 //! acknowledges `NEWLEADER`. A diverged server marks itself damaged before it discards its log.

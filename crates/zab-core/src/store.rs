@@ -5,6 +5,7 @@
 //! and a crash discards the store too. Source: `zab.md` §3.
 
 use crate::configs::Configs;
+use crate::history::History;
 use crate::interface::{Recovered, Ticket};
 use crate::io::Output;
 use crate::log::{self, Log};
@@ -229,6 +230,13 @@ impl Store {
         self.promise = promise;
         self.promise_writes.push_back((ticket, promise));
         outbox.push_back(Output::WritePromise { ticket, promise });
+    }
+
+    /// Whatever waits for the promise also waits for this write.
+    pub(crate) fn write_history(&mut self, outbox: &mut Outbox, history: History) {
+        let ticket = self.next_ticket();
+        self.promise_writes.push_back((ticket, self.promise));
+        outbox.push_back(Output::WriteHistory { ticket, history });
     }
 
     pub(crate) fn write_standing(&mut self, outbox: &mut Outbox, standing: Standing) {

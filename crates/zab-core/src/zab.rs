@@ -6,6 +6,7 @@ mod start;
 
 use crate::context::{Context, Next};
 use crate::follower::Follower;
+use crate::history::{History, Outline};
 use crate::interface::LinkId;
 use crate::io::{Input, Note, Output};
 use crate::leader::Leader;
@@ -127,6 +128,31 @@ impl Zab {
     /// The zxid of the last record in the log, durable or not.
     pub fn last_zxid(&self) -> Zxid {
         self.cx.store.log.last()
+    }
+
+    /// The id and the nonces of this server's history.
+    pub fn history(&self) -> &History {
+        &self.cx.history
+    }
+
+    /// Sets the list to log in place of the configured members. Only its addresses may differ from theirs.
+    pub fn set_first_members(&mut self, members: Option<Membership>) {
+        self.cx.first_members = members;
+    }
+
+    /// The list that a reconfiguration starts from: the members, or [`Zab::set_first_members`] while the log has none.
+    pub fn members_to_change(&self) -> &Membership {
+        self.cx.members_to_change()
+    }
+
+    /// Brings this server's outline up to date. Takes constant time within an epoch.
+    pub fn update_outline(&self, outline: &mut Outline) {
+        let cx = &self.cx;
+        outline.update(&cx.history, cx.store.log.segments(), cx.store.log.last());
+        outline.standing = cx.standing();
+        outline.is_voter = cx.votes(cx.me);
+        outline.is_leading = matches!(cx.role(), crate::interface::Role::Leading { .. });
+        outline.committed = cx.store.committed();
     }
 
     /// The members in force. Empty if only a quorum rule was configured.

@@ -15,5 +15,5 @@ pub use node::{
     StateMachine, UnknownCommand,
 };
 pub use wal::{Disk, DiskTask, RecoveryError, TaskId};
-pub use zab_core::{LinkId, Role, Summary};
+pub use zab_core::{HistoryId, LinkId, Role, Summary};
 pub use zk_types::{Instant, MemberAddress, ServerId, Zxid};

@@ -5,14 +5,20 @@
 
 mod authentication;
 mod effect;
+mod first_members;
 mod handshake;
 mod hints;
+mod history;
 mod mesh;
+mod processes;
+mod routes;
+mod saved_routes;
 mod waiting;
 
 pub use authentication::PeerKerberosToken;
 pub use effect::{Effect, PeerPort, Rejection, accepted_link};
 pub use handshake::AddressBook;
+pub use routes::Routes;
 pub use waiting::{Need, Waiting};
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -21,14 +27,15 @@ use alloc::vec::Vec;
 use auth::{PeerAuthRules, PeerKerberosAnswer};
 use authentication::{Authentication, Received};
 use core::time::Duration;
-use handshake::Admission;
 use hints::{Exchange, Hint};
 use mesh::MeshPeer;
+use processes::Processes;
 use quorum_proto::{Decoder, MembersSum, PeerFrame, PortKind};
 use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::Rng;
 use waiting::Wait;
 use zab_core::io::{Input as ZabInput, Message};
-use zab_core::{DiskMark, LinkId, Settings};
+use zab_core::{DiskMark, HistoryId, LinkId, Outline, Settings};
 use zk_types::{Instant, Membership, PeerRole, ServerId};
 
 /// The largest frame between servers, sized for closing a session with very many ephemeral nodes. The decoder allocates only for
@@ -55,12 +62,17 @@ pub struct Links {
     me: ServerId,
     storage: u64,
     mark: DiskMark,
+    /// This server's history, if the caller reports it.
+    outline: Option<Outline>,
     members: Membership,
     /// The proposed members, or else those in force.
     newest: Membership,
     hint: Option<Hint>,
     announced_at: Instant,
     addresses: AddressBook,
+    has_address_change: bool,
+    are_first_members_stale: bool,
+    processes: Processes,
     /// Whether other members are proposed.
     is_changing: bool,
     /// Whether servers outside the members may learn: new servers join before they become members.
@@ -89,6 +101,10 @@ struct Link {
     purpose: Purpose,
     state: LinkState,
     exchange: Exchange,
+    /// The id that the dialling side stated in its handshake.
+    history_id: Option<HistoryId>,
+    /// Whether a message of the protocol has arrived.
+    has_message: bool,
     decoder: Decoder,
     out: Vec<u8>,
 }
@@ -100,6 +116,10 @@ enum Purpose {
     },
     /// A link to an observer's election port, which only offers the members.
     Announcement {
+        to: ServerId,
+    },
+    /// A link to an election port, which only asks which process listens there.
+    Callback {
         to: ServerId,
     },
     ElectionIn {
@@ -122,13 +142,22 @@ enum LinkState {
 }
 
 impl Link {
+    /// The server that dialled this link, once it is admitted.
+    fn sender(&self) -> Option<ServerId> {
+        let (Purpose::ElectionIn { from } | Purpose::QuorumIn { from, .. }) = self.purpose else {
+            return None;
+        };
+        from
+    }
+
     /// Whether an accepted link lacks its handshake.
     fn awaits_handshake(&self) -> bool {
         match self.purpose {
             Purpose::ElectionIn { from } | Purpose::QuorumIn { from, .. } => from.is_none(),
             Purpose::ElectionOut { .. }
             | Purpose::QuorumOut { .. }
-            | Purpose::Announcement { .. } => false,
+            | Purpose::Announcement { .. }
+            | Purpose::Callback { .. } => false,
         }
     }
 }
@@ -139,18 +168,22 @@ impl Links {
         settings: &Settings,
         storage_id: u64,
         members: &Membership,
-        (auth, nonces): (PeerAuthRules, ChaCha8Rng),
+        (auth, mut nonces): (PeerAuthRules, ChaCha8Rng),
         now: Instant,
     ) -> Self {
         let mut links = Links {
             me: settings.me,
             storage: storage_id,
             mark: settings.mark,
+            outline: None,
             members: Membership::default(),
             newest: Membership::default(),
             hint: None,
             announced_at: now,
             addresses: AddressBook::default(),
+            has_address_change: false,
+            are_first_members_stale: false,
+            processes: Processes::new(nonces.next_u64(), settings.tick),
             is_changing: false,
             admits_non_members: settings.reconfigurable,
             differing: BTreeMap::new(),
@@ -173,15 +206,17 @@ impl Links {
     /// Updates the members. Notifications go to both the current and the pending voters.
     pub fn set_members(&mut self, members: &Membership, pending: Option<&Membership>) {
         self.is_changing = pending.is_some();
+        self.are_first_members_stale = true;
         let proposed = pending.into_iter().flat_map(Membership::voters);
         let voters = members.voters().chain(proposed).map(|(id, _)| id);
         let voters: BTreeSet<ServerId> = voters.filter(|id| *id != self.me).collect();
         let is_unused = |link: &Link| match link.purpose {
             Purpose::ElectionOut { to } => !voters.contains(&to),
             Purpose::Announcement { .. } => true,
-            Purpose::ElectionIn { .. } | Purpose::QuorumOut { .. } | Purpose::QuorumIn { .. } => {
-                false
-            }
+            Purpose::Callback { .. }
+            | Purpose::ElectionIn { .. }
+            | Purpose::QuorumOut { .. }
+            | Purpose::QuorumIn { .. } => false,
         };
         let unused = self.links.iter().filter(|(_, link)| is_unused(link));
         let unused: Vec<LinkId> = unused.map(|(id, _)| *id).collect();
@@ -201,6 +236,12 @@ impl Links {
     /// Sets the addresses that handshakes state and check.
     pub fn set_addresses(&mut self, addresses: AddressBook) {
         self.addresses = addresses;
+        self.has_address_change = true;
+    }
+
+    /// Whether this server's addresses, or those that a peer states, may have changed since the last call.
+    pub fn take_address_change(&mut self) -> bool {
+        core::mem::take(&mut self.has_address_change)
     }
 
     /// Whether this server has no vote.
@@ -220,6 +261,7 @@ impl Links {
         let handshake = self.unadmitted.first().map(|(until, _)| *until);
         redial
             .chain(handshake)
+            .chain(self.processes.next_deadline())
             .chain(self.auth.next_deadline())
             .min()
     }
@@ -234,6 +276,7 @@ impl Links {
         while let Some((id, why)) = self.auth.timed_out(now) {
             self.reject(id, why.into());
         }
+        self.end_unanswered_callbacks(now);
         self.drop_expired_hint(now);
         self.redial_due(now);
     }
@@ -295,6 +338,8 @@ impl Links {
                 purpose,
                 state,
                 exchange: Exchange::Closed,
+                history_id: None,
+                has_message: false,
                 decoder: decoder(port, HANDSHAKE_BYTES_MAX),
                 out: Vec::new(),
             },
@@ -307,7 +352,8 @@ impl Links {
             Some(
                 Purpose::ElectionOut { to }
                 | Purpose::QuorumOut { to, .. }
-                | Purpose::Announcement { to },
+                | Purpose::Announcement { to }
+                | Purpose::Callback { to },
             ) => to,
             Some(Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. }) | None => return,
         };
@@ -342,6 +388,7 @@ impl Links {
             Purpose::ElectionIn { .. }
             | Purpose::QuorumIn { from: None, .. }
             | Purpose::Announcement { .. } => {}
+            Purpose::Callback { to } => self.on_callback_failed(now, to),
         }
     }
 
@@ -385,6 +432,7 @@ impl Links {
     }
 
     fn on_frame_bytes(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
+        self.note_bytes(id, bytes.len());
         let awaits_handshake = self.links.get(&id).is_some_and(Link::awaits_handshake);
         let (head, rest) = bytes.split_at(if awaits_handshake {
             bytes.len().min(HANDSHAKE_BYTES_MAX)
@@ -395,7 +443,9 @@ impl Links {
         if rest.is_empty() {
             return;
         }
-        if self.links.get(&id).is_some_and(Link::awaits_handshake) {
+        if self.links.get(&id).is_some_and(Link::awaits_handshake)
+            && !self.processes.held.contains_key(&id)
+        {
             return self.reject(id, "its handshake is too long".into());
         }
         self.decode(now, id, rest);
@@ -406,7 +456,7 @@ impl Links {
             link.decoder.push(bytes);
         }
         let mut is_partial = !bytes.is_empty();
-        loop {
+        while !self.processes.held.contains_key(&id) {
             let Some(link) = self.links.get_mut(&id) else {
                 return;
             };
@@ -457,50 +507,13 @@ impl Links {
             .get_mut(&id)
             .expect("a link that sent a frame exists");
         match (link.purpose, frame) {
-            (Purpose::ElectionIn { from: None }, PeerFrame::Handshake(handshake)) => {
-                let hello = handshake.hello;
-                if self.admit(&handshake)? == Admission::Known {
-                    self.compare_members(&handshake);
-                    self.unadmitted.retain(|(_, link)| *link != id);
-                }
-                self.compare_versions(id, &handshake);
-                self.replace_election_link(hello.sender);
-                let link = self.links.get_mut(&id).expect("the link is open");
-                link.purpose = Purpose::ElectionIn {
-                    from: Some(hello.sender),
-                };
-                self.redial_at_once(hello.sender);
-            }
             (
-                Purpose::QuorumIn {
-                    from: None,
-                    protocol,
-                },
+                Purpose::ElectionIn { from: None } | Purpose::QuorumIn { from: None, .. },
                 PeerFrame::Handshake(handshake),
-            ) => {
-                let hello = handshake.hello;
-                self.admit(&handshake)?;
-                self.compare_versions(id, &handshake);
-                self.compare_members(&handshake);
-                let link = self.links.get_mut(&id).expect("the link is open");
-                link.purpose = Purpose::QuorumIn {
-                    from: Some(hello.sender),
-                    protocol,
-                };
-                link.decoder.set_frame_bytes_max(LEARNER_FRAME_BYTES_MAX);
-                self.unadmitted.retain(|(_, link)| *link != id);
-                self.by_protocol.insert(protocol, id);
-                let (server, mark) = (hello.sender, handshake.mark);
-                self.effects
-                    .push_back(Effect::Zab(ZabInput::DiskMarked { server, mark }));
-                self.effects.push_back(Effect::Zab(ZabInput::Connected {
-                    link: protocol,
-                    peer: hello.sender,
-                }));
-                if handshake.reads_heartbeats {
-                    let input = ZabInput::ReadsHeartbeats { link: protocol };
-                    self.effects.push_back(Effect::Zab(input));
-                }
+            ) => self.on_handshake(now, id, &handshake)?,
+            (Purpose::Callback { to }, PeerFrame::Handshake(reply)) => {
+                self.close(id);
+                self.on_callback_reply(now, to, &reply);
             }
             (Purpose::ElectionIn { from: Some(from) }, PeerFrame::Notification(notification)) => {
                 if self.mesh.contains_key(&from) {
@@ -517,11 +530,18 @@ impl Links {
                 | Purpose::QuorumOut { protocol, .. },
                 PeerFrame::Message(message),
             ) => {
+                link.has_message = true;
                 self.effects.push_back(Effect::Zab(ZabInput::Message {
                     link: protocol,
                     message,
                 }));
             }
+            (
+                Purpose::ElectionOut { .. }
+                | Purpose::QuorumOut { .. }
+                | Purpose::Announcement { .. },
+                PeerFrame::Handshake(reply),
+            ) => self.on_reply(now, id, &reply),
             (_, PeerFrame::Members(voters)) => self.on_members(now, id, voters)?,
             (_, PeerFrame::MembersWanted) => self.on_members_wanted(id)?,
             (_, PeerFrame::Handshake(_)) => return Err("an unexpected handshake".into()),
@@ -552,7 +572,8 @@ impl Links {
             }
             Purpose::ElectionIn { .. }
             | Purpose::QuorumIn { from: None, .. }
-            | Purpose::Announcement { .. } => {}
+            | Purpose::Announcement { .. }
+            | Purpose::Callback { .. } => {}
         }
     }
 
@@ -563,12 +584,20 @@ impl Links {
             purpose,
             state: LinkState::Dialling,
             exchange: Exchange::Open,
+            history_id: None,
+            has_message: false,
             decoder: decoder(port, PEER_FRAME_BYTES_MAX),
             out: Vec::new(),
         };
         self.links.insert(id, link);
         self.effects.push_back(Effect::Dial { link: id, to, port });
         id
+    }
+
+    /// Closes a link as if the peer had.
+    fn disconnect(&mut self, now: Instant, id: LinkId) {
+        self.effects.push_back(Effect::Close { link: id });
+        self.on_closed(now, id);
     }
 
     /// Closes a link without notifying the protocol, which asked for it or does not know the link.
@@ -590,6 +619,7 @@ impl Links {
     fn forget(&mut self, id: LinkId) -> Option<Link> {
         let link = self.links.remove(&id)?;
         self.auth.forget(id);
+        self.processes.held.remove(&id);
         self.unflushed.remove(&id);
         self.unadmitted.retain(|(_, link)| *link != id);
         match link.purpose {
@@ -598,7 +628,8 @@ impl Links {
             }
             Purpose::ElectionOut { .. }
             | Purpose::ElectionIn { .. }
-            | Purpose::Announcement { .. } => {}
+            | Purpose::Announcement { .. }
+            | Purpose::Callback { .. } => {}
         }
         Some(link)
     }

@@ -1,5 +1,6 @@
 //! One node of a replicated state machine: carries effects between the protocol, the store, the links and the state.
 
+mod dialling;
 mod io;
 mod machine;
 mod members;
@@ -11,17 +12,18 @@ pub use io::{Input, Notice, Output, RequestError, RequestId, UnknownCommand};
 pub use machine::{Snapshot, StateMachine};
 pub use settings::{Settings, StartError};
 
-use crate::links::{self, Links, PeerPort};
+use crate::links::{self, Links, Routes};
 use crate::store::{self, Copies, SnapshotPolicy, Store};
 use alloc::collections::VecDeque;
 use auth::PeerAuthRules;
+use dialling::Dials;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use requests::{Proposal, Requests, Submission};
 use state::{State, StateLoader, length_of};
 use wal::Disk;
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
-use zab_core::{ConfigRecord, LinkId, Role, Summary, Zab};
+use zab_core::{ConfigRecord, HistoryId, Role, Summary, Zab};
 use zk_types::{Instant, Membership, Record, RecordBody, ServerId};
 
 /// One node of a cluster that replicates the state machine `M`. It does no I/O.
@@ -36,6 +38,8 @@ pub struct Node<M: StateMachine> {
     role: Role,
     store: Store,
     links: Links,
+    routes: Routes,
+    dials: Dials,
     /// Voters that a peer reported from a newer configuration than the log's.
     hinted_voters: Option<Membership>,
     state: State<M>,
@@ -79,6 +83,7 @@ impl<M: StateMachine> Node<M> {
         let members = state.members.as_ref().unwrap_or(&listed);
         let auth = (PeerAuthRules::default(), ChaCha8Rng::from_rng(&mut rng));
         let links = Links::new(&protocol, recovered.identity.storage_id, members, auth, now);
+        protocol.history = Some(store.recovered_history());
         protocol.snapshot_members.clone_from(&state.members);
         let history = zab_core::Recovered {
             promise: recovered.promise,
@@ -87,10 +92,14 @@ impl<M: StateMachine> Node<M> {
             committed: recovered.committed,
         };
         let findings = recovered.findings.into_iter().map(Notice::Recovery);
+        let zab = Zab::start(protocol, history, rng, now);
+        let logged = zab.pending_members().unwrap_or(zab.members());
         let mut node = Node {
+            routes: Routes::new(settings.me, &listed, &[], logged),
+            dials: Dials::default(),
             settings,
             now,
-            zab: Zab::start(protocol, history, rng, now),
+            zab,
             role: Role::Looking,
             store,
             links,
@@ -102,6 +111,7 @@ impl<M: StateMachine> Node<M> {
             outputs: findings.map(Output::Notice).collect(),
             is_stopped: false,
         };
+        node.update_routes();
         node.drain_zab();
         node.step(now, Input::BatchEnd);
         Ok(node)
@@ -135,7 +145,10 @@ impl<M: StateMachine> Node<M> {
                 assert!(link.0 % 2 == 1, "number accepted links with accepted_link");
                 self.links.on_accepted(now, link, port);
             }
-            Input::Connected { link } => self.links.on_connected(now, link),
+            Input::Connected { link } => {
+                self.dials.on_connected(link);
+                self.links.on_connected(now, link);
+            }
             Input::Bytes { link, bytes } => self.links.on_bytes(now, link, bytes),
             Input::Closed { link } => self.links.on_closed(now, link),
             Input::DiskDone { id, bytes } => drop(self.store.on_disk_done(now, id, bytes)),
@@ -183,7 +196,13 @@ impl<M: StateMachine> Node<M> {
         self.zab.summary()
     }
 
+    /// The id that all nodes of this cluster share. `None` until a quorum has stored it.
+    pub fn history_id(&self) -> Option<HistoryId> {
+        self.zab.history().id()
+    }
+
     fn end_batch(&mut self) {
+        self.propose_edited_addresses();
         self.store.flush();
         self.links.flush();
         if self.leader().is_none() {
@@ -233,12 +252,15 @@ impl<M: StateMachine> Node<M> {
         reason = "all other outputs are for the disk"
     )]
     fn drain_zab(&mut self) {
+        self.links.update_history(&self.zab);
+        self.links.update_first_members(&mut self.zab);
         while !self.is_stopped
             && let Some(output) = self.zab.poll()
         {
             match output {
                 ZabOutput::Members { members, pending } => {
                     self.links.set_members(&members, pending.as_ref());
+                    self.update_routes();
                 }
                 ZabOutput::Notify { to, notification } => {
                     self.links.notify(self.now, to, notification);
@@ -296,6 +318,7 @@ impl<M: StateMachine> Node<M> {
         self.role = role;
         self.abandon_requests();
         self.store.on_role(role, &mut self.loader);
+        self.update_routes();
         self.notify(Notice::Role(role));
         self.report_members();
     }
@@ -304,7 +327,7 @@ impl<M: StateMachine> Node<M> {
     fn report_members(&mut self) {
         let members = self.state.members.as_ref();
         if let Some(members) = members.filter(|_| self.leader().is_some())
-            && let addresses = members::to_addresses(members)
+            && let addresses = members::to_addresses(&self.routes.apply(members))
             && addresses != self.settings.members
         {
             self.settings.members.clone_from(&addresses);
@@ -327,34 +350,21 @@ impl<M: StateMachine> Node<M> {
             }
             links::Effect::Close { link } => self.outputs.push_back(Output::Close { link }),
             links::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
-            links::Effect::Hint(voters) => self.hinted_voters = voters,
+            links::Effect::Hint(voters) => {
+                self.hinted_voters = voters;
+                self.update_routes();
+            }
+            links::Effect::Refused { to, port } => self.dials.on_refused(to, port),
             links::Effect::Rejected { why, .. } => self.notify(Notice::PeerRejected(why)),
             links::Effect::MembersDiffer { server } => self.notify(Notice::MembersDiffer(server)),
         }
     }
 
-    /// Dials the address in the newest list that has one.
-    fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
-        let lists = [
-            self.hinted_voters.as_ref(),
-            self.zab.pending_members(),
-            Some(self.zab.members()),
-        ];
-        let mut lists = lists.into_iter().flatten();
-        let logged = lists.find_map(|members| members.get(to)?.addresses.first());
-        let Some(address) = logged.or_else(|| self.settings.members.get(&to)) else {
-            return self.links.on_closed(self.now, link);
-        };
-        let port = match port {
-            PeerPort::Election => address.election_port,
-            PeerPort::Quorum => address.quorum_port,
-        };
-        let address = (address.host.clone(), port);
-        self.outputs.push_back(Output::Dial { link, to, address });
-    }
-
     fn on_store_effect(&mut self, effect: store::Effect) {
         match effect {
+            store::Effect::Unload | store::Effect::ReloadFailed(_) => {
+                unreachable!("a node keeps its state while it loads a snapshot")
+            }
             store::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
             store::Effect::Installed => {
                 let loaded = self.loader.loaded.take();
@@ -362,6 +372,9 @@ impl<M: StateMachine> Node<M> {
                 self.notify(Notice::SnapshotInstalled(self.store.applied()));
             }
             store::Effect::SnapshotTaken { zxid, .. } => self.notify(Notice::SnapshotTaken(zxid)),
+            store::Effect::ReplacedFilesKept { prefix } => {
+                self.notify(Notice::ReplacedFilesKept { prefix });
+            }
             store::Effect::BaseWritten { .. }
             | store::Effect::SetAside { .. }
             | store::Effect::Corrupt(_) => {

@@ -4,7 +4,9 @@
 //! The caller owns the state, and lends it as a [`SnapshotSource`] and a [`Loader`].
 
 mod copies;
+mod history;
 mod installing;
+mod reloading;
 mod scrubbing;
 mod set_aside;
 mod snapshots;
@@ -18,6 +20,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 use installing::Staged;
+use reloading::{RELOAD_TICKET, Reload};
 use scrubbing::Scrubbing;
 use set_aside::SetAside;
 use snapshots::{BASE_TICKET, PROMISE_TICKET, SnapshotState};
@@ -52,6 +55,9 @@ pub struct Store {
     staged: Option<Staged>,
     /// The history that replaces `applied` once the disk has its snapshot.
     installing: Option<(WalTicket, SnapshotMeta)>,
+    /// The snapshot being installed, if it was not loaded while it arrived.
+    unloaded: Option<SnapshotId>,
+    reload: Option<Reload>,
     set_aside: SetAside,
     scrubbing: Scrubbing,
     /// When each sync under way began.
@@ -67,6 +73,10 @@ pub enum Effect {
     Zab(ZabInput),
     /// A leader's snapshot is durable: replace the state with the one in the [`Loader`].
     Installed,
+    /// Free the state, and serve nothing until [`Effect::Installed`]. Requires [`SnapshotPolicy::kept_state_bytes_max`].
+    Unload,
+    /// The snapshot that should follow [`Effect::Unload`] is unreadable. Stop, so that recovery deals with the file.
+    ReloadFailed(File),
     /// A snapshot of the state is durable.
     SnapshotTaken {
         /// The last record in it.
@@ -88,6 +98,11 @@ pub enum Effect {
     },
     /// The background scrub found a corrupt file. A new snapshot follows, so that recovery will not need that file.
     Corrupt(File),
+    /// A leader's snapshot was not proven to continue the log, so the files that it replaced were renamed instead of deleted.
+    ReplacedFilesKept {
+        /// The prefix of their new names.
+        prefix: String,
+    },
 }
 
 impl Store {
@@ -119,6 +134,8 @@ impl Store {
             sent_at: None,
             staged: None,
             installing: None,
+            unloaded: None,
+            reload: None,
             set_aside: SetAside::default(),
             scrubbing: Scrubbing::default(),
             syncs: BTreeMap::new(),
@@ -182,6 +199,10 @@ impl Store {
             ZabOutput::WritePromise { ticket, promise } => {
                 self.wal.write_promise(WalTicket(ticket.0), promise);
             }
+            ZabOutput::WriteHistory { ticket, history } => {
+                self.wal
+                    .write_history(WalTicket(ticket.0), history::encode(&history));
+            }
             ZabOutput::Append { ticket, record } => self
                 .wal
                 .try_append(WalTicket(ticket.0), record)
@@ -209,8 +230,9 @@ impl Store {
                 if offset == 0 && self.wal.lacks_room_for(id.bytes) {
                     self.abandon_snapshot(source);
                 }
-                self.stage(id, offset, &bytes, loader);
+                self.stage(id, offset, &bytes, source, loader);
             }
+            ZabOutput::KeepReplacedFiles => self.wal.keep_replaced_files(),
             ZabOutput::Install { ticket, id, meta } => {
                 self.install(ticket, id, meta, source, loader);
             }
@@ -280,6 +302,13 @@ impl Store {
                 Settled::Written(ticket) => ZabInput::Persisted {
                     ticket: Ticket(ticket.0),
                 },
+                Settled::Read {
+                    ticket: RELOAD_TICKET,
+                    bytes,
+                } => {
+                    self.reload.as_mut().expect("a reload is under way").chunk = Some(bytes);
+                    continue;
+                }
                 Settled::Read { ticket, bytes } => ZabInput::SnapshotRead {
                     ticket: Ticket(ticket.0),
                     bytes: Bytes::from(bytes),
@@ -290,6 +319,10 @@ impl Store {
                 }
                 Settled::Staged => ZabInput::Staged,
                 Settled::Installed(ticket) => {
+                    if let Some(id) = self.unloaded.take() {
+                        self.begin_reload(ticket, id);
+                        continue;
+                    }
                     self.on_installed(ticket);
                     ZabInput::Installed {
                         ticket: Ticket(ticket.0),
@@ -298,12 +331,16 @@ impl Store {
                 }
                 Settled::InstallFailed(ticket) => {
                     self.installing = None;
+                    self.unloaded = None;
                     ZabInput::InstallFailed {
                         ticket: Ticket(ticket.0),
                     }
                 }
             };
-            self.effects.push_back(Effect::Zab(input));
+            match &mut self.reload {
+                Some(reload) => reload.later.push(input),
+                None => self.effects.push_back(Effect::Zab(input)),
+            }
         }
         self.poll_scrub(now);
     }

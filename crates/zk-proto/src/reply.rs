@@ -79,6 +79,8 @@ pub fn stat(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, stat: &Stat) {
 /// Data and the Stat of its node.
 pub fn data(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, data: Option<&[u8]>, stat: &Stat) {
     success(out, xid, zxid, |out| {
+        // Without room for the Stat, a large value would be copied again when the buffer grows.
+        out.reserve(size_of::<i32>() + data.map_or(0, <[u8]>::len) + size_of::<Stat>());
         let mut writer = Writer::new(out);
         writer.buffer(data);
         write_stat(&mut writer, stat);
@@ -118,6 +120,17 @@ pub fn names_stat<N: AsRef<str>>(
     stat: &Stat,
 ) {
     names_stat_with(out, xid, zxid, |list| list.extend(names), stat);
+}
+
+/// [`names`] or [`names_stat`], with the encoded list of an earlier reply.
+pub fn encoded_names(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, names: &[u8], stat: Option<&Stat>) {
+    success(out, xid, zxid, |out| {
+        out.reserve(names.len() + size_of::<Stat>());
+        out.extend_from_slice(names);
+        if let Some(stat) = stat {
+            write_stat(&mut Writer::new(out), stat);
+        }
+    });
 }
 
 /// Like [`names_stat`], but a callback pushes the names.

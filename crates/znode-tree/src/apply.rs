@@ -3,9 +3,9 @@
 use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, is_later, owner_of_kind};
 use crate::path::{or_root, split};
+use crate::progress::deleted_paths;
 use crate::usage::Usage;
 use crate::{Applied, Change, ChangeKind, Tree};
-use alloc::boxed::Box;
 use zk_types::{Acl, Bytes, CreateTxn, KeeperTxn, Stat, Txn, TxnHeader};
 
 /// The panic message for a transaction that does not fit the tree.
@@ -51,8 +51,10 @@ impl Tree {
             Txn::SetAcl { path, acl, version } => {
                 Applied::AclSet(self.set_acl(path, acl, *version))
             }
-            Txn::CloseSession { paths } => {
-                self.delete_ephemerals(header, paths, changed);
+            Txn::CloseSession { .. } => {
+                for path in deleted_paths(txn).unwrap_or_default() {
+                    self.delete(header, path, changed);
+                }
                 Applied::Done
             }
             Txn::Check { .. } | Txn::CreateSession { .. } => Applied::Done,
@@ -123,7 +125,12 @@ impl Tree {
         }
     }
 
-    fn delete(&mut self, header: &TxnHeader, path: &str, changed: &mut dyn FnMut(Change<'_>)) {
+    pub(crate) fn delete(
+        &mut self,
+        header: &TxnHeader,
+        path: &str,
+        changed: &mut dyn FnMut(Change<'_>),
+    ) {
         let index = self.find(path).expect(PREPARED);
         let parent_path = or_root(split(path).expect("the root is never deleted").0);
         let parent = self.nodes[index].parent;
@@ -197,20 +204,6 @@ impl Tree {
             | KeeperTxn::TryDelete { deletes: false, .. } => {}
         }
         Applied::Done
-    }
-
-    fn delete_ephemerals(
-        &mut self,
-        header: &TxnHeader,
-        paths: &[Box<str>],
-        changed: &mut dyn FnMut(Change<'_>),
-    ) {
-        let paths = zk_types::mutant!("ephemeral-kept-after-expiry", paths, {
-            &paths[..paths.len().saturating_sub(1)]
-        });
-        for path in paths {
-            self.delete(header, path, changed);
-        }
     }
 
     fn notify(

@@ -3,12 +3,16 @@
 //! Each change is a *note* in a queue, and links to the previous note for the same node. Applied transactions are
 //! removed from the front. A failed multi is undone from the back.
 
+mod ephemerals;
 mod memory;
+
+pub(crate) use ephemerals::Ephemerals;
 
 use crate::AccessList;
 use crate::node::{kind_of_owner, reported_cversion, reported_owner};
 use crate::path_index::spread;
 use crate::usage::Usage;
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use core::fmt;
@@ -39,6 +43,8 @@ pub struct Pending {
     usage: BTreeMap<Arc<str>, Usage>,
     memory: Memory,
     visits: VisitCount,
+    prepared: VisitCount,
+    ephemerals: Option<Box<Ephemerals>>,
 }
 
 /// Counts node visits by requests whose cost is not bounded by their size, such as recursive deletes.
@@ -208,6 +214,8 @@ impl Pending {
         if self.is_empty() {
             self.sorted.0 = None;
         }
+        self.ephemerals
+            .take_if(|kept| kept.next_note != self.notes.next());
     }
 
     fn settle_node(&mut self, number: u64, note: &NodeNote) {
@@ -238,6 +246,15 @@ impl Pending {
     /// Charges node visits to the budget.
     pub(crate) fn charge_visits(&mut self, nodes: usize) {
         self.visits.0 += nodes;
+    }
+
+    pub(crate) fn count_prepared(&mut self, nodes: usize) {
+        self.prepared.0 = self.prepared.0.saturating_add(nodes);
+    }
+
+    /// How many nodes requests have examined since the last call, as a measure of CPU time. Rejected requests count too.
+    pub fn take_prepared_nodes(&mut self) -> usize {
+        core::mem::take(&mut self.prepared.0)
     }
 
     /// Forgets everything.
@@ -331,15 +348,6 @@ impl Pending {
         self.notes
             .list
             .push_back((zxid, Note::EphemeralCreated(session)));
-    }
-
-    /// Paths of ephemeral nodes that the session creates, some perhaps deleted again or repeated.
-    pub(crate) fn created_by(&self, session: SessionId) -> impl Iterator<Item = &str> {
-        self.created
-            .get(&session)
-            .into_iter()
-            .flatten()
-            .map(|path| &**path)
     }
 
     pub(crate) fn note_closing(&mut self, zxid: Zxid, session: SessionId) {

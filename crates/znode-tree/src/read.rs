@@ -4,6 +4,7 @@ use crate::access::redacted_id;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
 use crate::{AccessList, Tree};
 use alloc::borrow::Cow;
+use alloc::string::String;
 use core::iter::FusedIterator;
 use zk_types::{Acl, Bytes, ErrorCode, Identity, Perms, SessionId, Stat};
 
@@ -144,6 +145,18 @@ impl Tree {
         owned.nodes.len()
     }
 
+    /// The next ephemeral node and its owner, by ascending session. The tree may change between calls.
+    pub fn next_ephemeral(&self, cursor: &mut EphemeralCursor) -> Option<(SessionId, String)> {
+        let start = self.ephemerals.keys().next().map(|session| (*session, 0));
+        let (from, next) = cursor.0.or(start)?;
+        self.ephemerals.range(from..).find_map(|(&session, owned)| {
+            let first = if session == from { next } else { 0 };
+            let index = *owned.nodes.range(first..).next()?;
+            cursor.0 = Some((session, index + 1));
+            Some((session, self.path_of(index)))
+        })
+    }
+
     /// Whether another ephemeral node would make the session's close transaction, which lists all paths, too large.
     pub(crate) fn has_too_many_ephemerals(&self, session: SessionId, path: &str) -> bool {
         let owned = self.ephemerals.get(&session);
@@ -195,6 +208,10 @@ impl Tree {
 
 /// See [`Tree::has_too_many_ephemerals`]: a session may have half a million with paths of 64 bytes.
 const EPHEMERALS_BYTES_MAX: usize = 32 << 20;
+
+/// A position for [`Tree::next_ephemeral`]. The default is the start.
+#[derive(Clone, Debug, Default)]
+pub struct EphemeralCursor(Option<(SessionId, NodeIndex)>);
 
 /// An iterator over the names of a node's children.
 #[derive(Clone, Debug)]

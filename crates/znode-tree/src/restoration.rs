@@ -16,7 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use marker::MARKERS;
 use step::Blob;
-use zk_types::{ErrorCode, Identity, NodeKind, ZnodePath};
+use zk_types::{ErrorCode, Identity, NodeKind, ZnodePath, Zxid};
 
 /// How many nodes a restore creates, changes and deletes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -125,6 +125,11 @@ impl Restoration {
         }
         self.target = String::from(target);
         Ok(self)
+    }
+
+    /// The last transaction in the backup.
+    pub fn backup_zxid(&self) -> Zxid {
+        self.backup.last_zxid()
     }
 
     /// The effect of the steps found so far.

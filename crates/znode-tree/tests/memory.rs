@@ -140,3 +140,62 @@ fn the_slots_of_deleted_znodes_are_reused() {
         assert_eq!(load(&server.snapshot()).memory_bytes(), empty);
     }
 }
+
+#[test]
+fn leaks_leave_the_reserve_to_locks_and_repairs() {
+    let root = superuser();
+    for (flags, sessions, identities) in [
+        (PERSISTENT, 1, &[][..]),
+        (PERSISTENT, 300, &[]),
+        (PERSISTENT, 1, &root),
+        (EPHEMERAL, 1, &[]),
+        (EPHEMERAL, 5, &[]),
+    ] {
+        let mut server = Server::new();
+        server.make("/leak");
+        leave_room(&mut server, 0);
+        server.pending.reserve_memory(64 << 10);
+        for index in 0..300 {
+            let leaker = Requester::new(SessionId(100 + index % sessions), identities);
+            let outcome = server.prepare(&leaker, &create(&format!("/leak/{index}"), flags));
+            assert!(index < 250 || outcome == Err(Refusal::Error(FULL)));
+            if index % 4 == 0 {
+                server.apply_all();
+            }
+        }
+        server.apply_all();
+        server.make("/locks");
+        server
+            .write(&Op::Multi(vec![
+                check("/locks", -1),
+                create("/locks/a", EPHEMERAL),
+            ]))
+            .unwrap();
+        server.rejects(&create_with("/locks/data", "1"), FULL);
+        server.rejects(&create(&format!("/{}", "x".repeat(4_096)), EPHEMERAL), FULL);
+        let mixed = Op::Multi(vec![create("/locks/b", EPHEMERAL), set("/leak", "1", -1)]);
+        assert!(server.write(&mixed).is_err());
+        let fence = set_acl("/leak", &[acl(9, "world", "anyone")], -1);
+        server.rejects(&fence, FULL);
+        server
+            .write_as(&Requester::new(SessionId(2), &root), &fence)
+            .unwrap();
+    }
+}
+
+/// Curator creates the container of each refused znode, and a container that never had a child is not reaped.
+#[test]
+fn a_leak_of_containers_leaves_room_for_the_parents_of_locks() {
+    let mut server = Server::new();
+    server.make("/leak");
+    leave_room(&mut server, 0);
+    server.pending.reserve_memory(1 << 20);
+    let leak = |index: &u32| {
+        server
+            .write(&create(&format!("/leak/{index}"), CONTAINER))
+            .is_ok()
+    };
+    assert!((0..5_000).take_while(leak).count() < 1_500);
+    server.make("/locks");
+    server.write(&create("/locks/a", CONTAINER)).unwrap();
+}

@@ -6,8 +6,8 @@ use std::path::Path;
 
 const KEY: &str = "vivarium.memoryLimit";
 
-/// A smaller value probably lacks its unit.
-const BYTES_MIN: u64 = 1 << 20;
+/// An empty server needs about this much. A smaller limit on one voter would also stop writes on all the others.
+const BYTES_MIN: u64 = 16 << 20;
 
 /// With less, the program and its buffers may not fit beside the data.
 const ADVISED_BYTES_MIN: u64 = 128 << 20;
@@ -18,7 +18,7 @@ pub(crate) fn memory_limit(
     read: ReadFile<'_>,
     warnings: &mut Vec<Warning>,
 ) -> Result<Option<u64>, ConfigError> {
-    let expected = "a size of at least 1MiB, such as 512MiB or 2GiB; auto; or off";
+    let expected = "a size of at least 16MiB, such as 512MiB or 2GiB; auto; or off";
     let found = settings.parsed(KEY, expected, |text| match text.to_lowercase().as_str() {
         "auto" => Some(system_limit(read)),
         "off" | "0" => Some(None),
@@ -78,7 +78,7 @@ fn system_limit(read: ReadFile<'_>) -> Option<(u64, &'static str)> {
     ];
     let known = limits
         .into_iter()
-        .filter_map(|(bytes, source)| Some((bytes?, source)));
+        .filter_map(|(bytes, source)| Some((bytes?.max(BYTES_MIN), source)));
     known.min()
 }
 
@@ -87,18 +87,19 @@ fn cgroup_limit(text: &dyn Fn(&Path) -> String) -> Option<u64> {
     let of_line = |line: &str| {
         let (_, rest) = line.split_once(':')?;
         let (controllers, cgroup) = rest.split_once(":/")?;
-        let (mount, file) = if controllers.is_empty() {
-            ("/sys/fs/cgroup", "memory.max")
+        let (mount, files): (_, &[&str]) = if controllers.is_empty() {
+            ("/sys/fs/cgroup", &["memory.max", "memory.high"])
         } else if controllers.split(',').any(|name| name == "memory") {
-            ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+            ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"])
         } else {
             return None;
         };
         let limit = |cgroup: &Path| {
-            text(&Path::new(mount).join(cgroup).join(file))
-                .trim()
-                .parse()
-                .ok()
+            let directory = Path::new(mount).join(cgroup);
+            files
+                .iter()
+                .filter_map(|file| text(&directory.join(file)).trim().parse::<u64>().ok())
+                .min()
         };
         Path::new(cgroup).ancestors().filter_map(limit).min()
     };
@@ -150,6 +151,7 @@ mod tests {
         }
         for wrong in [
             "512",
+            "2m",
             "-1",
             "GiB",
             "2GiBs",
@@ -175,6 +177,8 @@ mod tests {
         ];
         assert_eq!(default(&nested), Some(1 << 30));
         assert_eq!(default(&nested[..2]), Some(8 << 30));
+        let high = ("/sys/fs/cgroup/pods/zk/memory.high", "268435456\n");
+        assert_eq!(default(&[&nested[..], &[high]].concat()), Some(256 << 20));
         let version_1 = |limit| {
             let cgroups = (
                 "/proc/self/cgroup",

@@ -69,6 +69,8 @@ pub struct Configured {
     pub watch_history_kib: Option<u32>,
     /// The bytes of memory that the process should stay below; `None` for no limit (`vivarium.memoryLimit`).
     pub memory_limit: Option<u64>,
+    /// Whether writes at the memory limit fail with a code that old clients know (`vivarium.legacyErrorCodes`).
+    pub legacy_error_codes: bool,
     /// The ports for Prometheus.
     pub metrics: Vec<MetricsPort>,
     /// The admin port.
@@ -162,6 +164,9 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         },
         election_port_tries: Some(tries.unwrap_or(3)).filter(|tries| *tries > 0),
         io_threads: settings.count("vivarium.ioThreads"),
+        legacy_error_codes: strict_boolean(&settings, "vivarium.legacyErrorCodes")
+            .map_err(invalid)?
+            == Some(true),
         memory_limit: memory_limit(&settings, &read, &mut warnings).map_err(invalid)?,
         metrics,
         admin,

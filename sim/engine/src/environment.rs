@@ -45,6 +45,8 @@ pub(crate) struct Environment {
     pub(crate) phase: Phase,
     pub(crate) queue: Queue<Event>,
     pub(crate) net: Net,
+    /// When the last bytes that a healed fault has delayed will leave their sender.
+    pub(crate) delayed_until: Micros,
     pub(crate) effects: VecDeque<Effect>,
     /// The traffic of all client connections.
     pub(crate) taps: Vec<Tap>,
@@ -64,6 +66,7 @@ impl Environment {
             phase: Phase::Faults,
             queue: Queue::new(noise.clone()),
             net: Net::new(noise.clone(), machines, settings.net.clone()),
+            delayed_until: 0,
             effects: VecDeque::new(),
             taps: Vec::new(),
             trace_hash: TraceHash::default(),

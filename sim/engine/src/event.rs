@@ -15,6 +15,8 @@ pub(crate) enum Event {
     Misbehaving(ConnNumber),
     /// A probe's pause is over.
     Probe(ConnNumber),
+    /// A lock holder's timer may be due.
+    Holder(usize),
     /// New probes connect.
     SendProbes,
     DrawRequests(usize),
@@ -69,11 +71,13 @@ impl Named for Event {
                     ClientEvent::HealthCheck => 1,
                     ClientEvent::NewSession => 2,
                     ClientEvent::Resume => 3,
+                    ClientEvent::TakeLock => 9,
                 };
                 2 << 60 | number(index) << 8 | event
             }
             Event::Misbehaving(conn) | Event::Probe(conn) => 3 << 60 | number(conn),
             Event::Net(_, name) => 4 << 60 | name,
+            Event::Holder(index) => 5 << 60 | number(index),
             Event::Migration(_) => 7 << 60,
         }
     }
@@ -100,6 +104,8 @@ pub(crate) enum ClientEvent {
     /// The client opens a new session, since the last session is over.
     NewSession,
     Resume,
+    /// The bystander's next lock is due.
+    TakeLock,
 }
 
 #[derive(Clone, Copy, Debug)]

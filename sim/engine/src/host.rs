@@ -4,14 +4,15 @@
 
 mod admin;
 mod client_port;
-mod config;
+pub(crate) mod config;
 mod disk_lanes;
 mod faults;
 mod files;
 mod hooks;
 mod inputs;
+mod load;
 mod mounts;
-mod notices;
+pub(crate) mod notices;
 mod observation;
 mod outputs;
 mod peer_auth;
@@ -144,8 +145,14 @@ pub(crate) struct Host {
     tokens: Vec<PeerKerberosToken>,
     /// The full directory because of which the server asked to be stopped.
     out_of_space: Option<Directory>,
+    /// Whether the server has asked to be stopped because of an unreadable snapshot.
+    must_stop: bool,
     is_batch_scheduled: bool,
     busy_until: Micros,
+    /// The part of the process's work that `busy_until` includes.
+    charged_work: u64,
+    /// The size of its largest tree so far, in a run with a crowd.
+    peak_nodes: usize,
     timer_due: Option<Micros>,
     clock: Clock,
     paused: bool,
@@ -201,8 +208,11 @@ impl Host {
             inbox: VecDeque::new(),
             tokens: Vec::new(),
             out_of_space: None,
+            must_stop: false,
             is_batch_scheduled: false,
             busy_until: 0,
+            charged_work: 0,
+            peak_nodes: 0,
             timer_due: None,
             clock: Clock {
                 boot: 0,
@@ -344,6 +354,7 @@ impl Host {
             }
         };
         replica.hooks().record_applied();
+        self.charged_work = replica.work();
         self.replica = Some(replica);
         cx.net.up(self.index, self.process);
         cx.trace_hash
@@ -406,6 +417,7 @@ impl Host {
         self.restores = admin::Restores::default();
         self.tokens.clear();
         self.out_of_space = None;
+        self.must_stop = false;
         self.is_batch_scheduled = false;
         self.timer_due = None;
         self.paused = false;

@@ -12,7 +12,7 @@ mod migration;
 mod nemesis;
 mod net;
 mod operator;
-mod panics;
+pub mod panics;
 pub mod report;
 pub mod run;
 pub mod scenario;
@@ -20,3 +20,8 @@ pub mod stage;
 pub mod sweep;
 mod workload;
 pub mod world;
+
+pub use self::host::config::server_settings;
+pub use self::host::notices::notice_text;
+pub use self::workload::raw::message::Message;
+pub use self::world::sampling::running_state;

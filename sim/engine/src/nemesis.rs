@@ -9,6 +9,7 @@
 )]
 
 mod clients;
+mod crowd;
 mod disks;
 mod draw;
 mod injector;
@@ -49,7 +50,7 @@ impl Nemesis {
     pub(crate) fn begin(&mut self, env: &mut Environment) {
         let settings = &env.settings;
         self.awaits_service = self.rng.percent(80);
-        if !settings.faults.is_empty() {
+        if !settings.faults.is_empty() || settings.crowd.is_some() {
             env.queue
                 .at(self.rng.below(settings.tick), Event::DrawFault);
         }
@@ -86,6 +87,7 @@ impl Nemesis {
             Family::Disks => disks::draw(kind, draw)?,
             Family::Members => members::draw(kind, draw),
             Family::Clients => clients::draw(kind, draw),
+            Family::Neighbours => unreachable!("the family has no kinds"),
         };
         for (delay, fault) in std::mem::take(&mut draw.follow_ups) {
             cx.env.queue.after(delay, Event::FollowUp(Box::new(fault)));

@@ -3,10 +3,11 @@
 use serde::Serialize;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
+use sim_oracles::violation::Violation;
 use sim_script::options::{Options, Profile};
 use sim_script::scenario::Verdict;
 use sim_trace::story::command;
-use sim_trace::trace::Trace;
+use sim_trace::trace::{Header, Trace};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -66,6 +67,27 @@ impl Report {
             story: vec![format!("the simulator panicked: {what}"), command(options)],
             trace: None,
         }
+    }
+
+    /// Adds the run's trace, with this report as its header.
+    pub fn attach(
+        &mut self,
+        mut trace: Box<Trace>,
+        options: &Options,
+        violation: Option<&Violation>,
+    ) {
+        trace.header = Header {
+            seed: self.seed,
+            profile: self.profile.name().to_owned(),
+            drawn: self.drawn.clone(),
+            verdict: format!("{:?}", self.verdict).to_lowercase(),
+            rule: self.rule.clone(),
+            seen: violation.map(|it| it.seen.clone()).unwrap_or_default(),
+            commit: String::new(),
+            command: command(options),
+            story: self.story.clone(),
+        };
+        self.trace = Some(trace);
     }
 
     pub fn passed(&self) -> bool {

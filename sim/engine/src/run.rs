@@ -15,7 +15,6 @@ use sim_script::script::Script;
 use sim_script::settings::Settings;
 use sim_trace::hash::Link;
 use sim_trace::story;
-use sim_trace::trace::Header;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -191,25 +190,10 @@ pub(crate) fn report(
             (violation.verdict, Some(violation.rule.to_string()), story)
         }
     };
-    let trace = world.take_trace(violation).map(|mut trace| {
-        trace.header = Header {
-            seed: options.seed,
-            profile: options.profile.name().to_owned(),
-            drawn: drawn.clone(),
-            verdict: format!("{verdict:?}").to_lowercase(),
-            rule: rule.clone(),
-            seen: violation
-                .map(|violation| violation.seen.clone())
-                .unwrap_or_default(),
-            commit: String::new(),
-            command: story::command(options),
-            story: story.clone(),
-        };
-        trace
-    });
+    let trace = world.take_trace(violation);
     let rules = Tally::take();
     let clients = &world.workload.clients;
-    Report {
+    let mut report = Report {
         seed: options.seed,
         profile: options.profile,
         verdict,
@@ -226,8 +210,12 @@ pub(crate) fn report(
         rules,
         drawn,
         story,
-        trace,
+        trace: None,
+    };
+    if let Some(trace) = trace {
+        report.attach(trace, options, violation);
     }
+    report
 }
 
 /// Runs a script that passes, and returns the committed records and the servers' disks.

@@ -68,7 +68,8 @@ fn perform(world: &mut World, what: &What) -> Result<(), Violation> {
     }
 }
 
-fn surprise(expect: &Expect, report: &Report) -> Option<String> {
+/// How the result differs from the expected one, if it does.
+pub fn surprise(expect: &Expect, report: &Report) -> Option<String> {
     let seen = match &report.rule {
         None => "no rule was broken".to_owned(),
         Some(rule) => format!("violated {rule}"),

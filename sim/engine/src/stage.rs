@@ -312,11 +312,16 @@ impl Stage {
             .start_after(server, 0, &mut self.world.env);
     }
 
-    /// Waits until every server serves and has applied everything that was committed.
+    /// Waits until every member serves, and every server has applied everything that was committed.
     pub fn settle(&mut self) {
+        let is_ready = |replica: &replica::Replica| {
+            replica.is_serving() || replica.members().get(replica.config().me).is_none()
+        };
         self.run_until("servers agree", |world| {
             let Ensemble { oracles, hosts, .. } = &world.ensemble;
-            hosts.iter().all(|host| host.replica().is_some())
+            hosts
+                .iter()
+                .all(|host| host.replica().is_some_and(is_ready))
                 && world.ensemble.leader().is_some()
                 && oracles.disagreement(hosts).is_none()
         });

@@ -3,12 +3,14 @@
 
 mod actor;
 pub(crate) mod client;
+mod holders;
 pub(crate) mod hostile;
 mod known;
+pub(crate) mod load;
 pub(crate) mod misbehaving;
 mod patterns;
 pub(crate) mod probe;
-mod raw;
+pub(crate) mod raw;
 pub(crate) mod recipe_client;
 pub(crate) mod recipe_workload;
 

@@ -5,7 +5,7 @@ pub mod checkpoint;
 mod director;
 mod ending;
 mod idle;
-mod sampling;
+pub(crate) mod sampling;
 
 use self::director::Director;
 use crate::console;
@@ -92,6 +92,7 @@ impl World {
     }
 
     fn build(noise: Noise, profile: Profile, settings: Settings, trace: Tracing) -> Self {
+        assert!(!settings.neighbours, "`sim-neighbours` runs two ensembles");
         Tally::default().resume();
         let seed = noise.seed();
         let mut machines: Vec<Machine> = (0..settings.servers).map(Machine::Server).collect();
@@ -222,6 +223,9 @@ impl World {
             Event::DrawFault => self.draw_fault()?,
             Event::FollowUp(ref fault) => {
                 self.inject(Fault::clone(fault), None)?;
+            }
+            Event::Holder(index) => {
+                self.workload.holders[index].on_timer(&mut self.env.taps, context!(self));
             }
             Event::SendProbes => self.workload.probes.schedule(&mut self.env),
             Event::ChangeAddresses => self.nemesis.change_addresses(lend!(self)),

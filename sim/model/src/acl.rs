@@ -53,7 +53,7 @@ pub struct Caller {
 }
 
 impl Caller {
-    pub(crate) fn has_scheme(&self, scheme: &str) -> bool {
+    pub fn has_scheme(&self, scheme: &str) -> bool {
         self.ids.iter().any(|own| own.scheme == scheme)
     }
 

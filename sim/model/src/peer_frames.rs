@@ -15,6 +15,12 @@ pub const REJOINED: PeerMessage = PeerMessage::App { kind: Some(3) };
 /// A message between two servers, with the fields that rules need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerMessage {
+    /// Version 6 or later.
+    Handshake {
+        incarnation: u64,
+        is_callback: bool,
+        has_moved: bool,
+    },
     FollowerInfo {
         standing: VoterState,
     },
@@ -151,12 +157,24 @@ fn skip_authentication(mut bytes: &[u8]) -> &[u8] {
 fn read(payload: &[u8]) -> Result<PeerMessage, Malformed> {
     let mut bytes = Bytes(payload);
     match bytes.byte()? {
-        // A handshake, a member list, or a request for that list.
-        1 | 4 | 5 => Ok(PeerMessage::Other),
+        1 => Ok(handshake(&mut bytes).unwrap_or(PeerMessage::Other)),
+        // A member list, or a request for that list.
+        4 | 5 => Ok(PeerMessage::Other),
         2 => message(&mut bytes),
         3 => notification(&mut bytes).map(PeerMessage::Notification),
         _ => Err(Malformed),
     }
+}
+
+fn handshake(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
+    bytes.take(45)?;
+    let former_address = u16::from_be_bytes([bytes.byte()?, bytes.byte()?]);
+    bytes.take(former_address.into())?;
+    Ok(PeerMessage::Handshake {
+        incarnation: bytes.number()?,
+        is_callback: bytes.byte()? == 1,
+        has_moved: bytes.byte()? == 1,
+    })
 }
 
 fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {

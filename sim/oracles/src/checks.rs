@@ -23,6 +23,7 @@ use crate::election::Votes;
 use crate::leader_confirmation::Confirmations;
 use crate::ledger::Ledger;
 use crate::links::Links;
+use crate::load::Load;
 use crate::memory::DataLimits;
 use crate::observation::{Notice, Observation, Server};
 use crate::peer_auth::Unauthenticated;
@@ -50,7 +51,7 @@ pub struct Oracles {
     /// By server, from its first start on.
     links: Vec<Option<Links>>,
     confirmations: Confirmations,
-    /// Epochs that had to end: their counter ran out, or one of their servers diverged.
+    /// Epochs that had to end: their counter ran out, a restore ended them, or one of their servers diverged.
     expired_epochs: SortedSet<u32>,
     snapshots_taken: Vec<SnapshotsTaken>,
     votes: Votes,
@@ -64,6 +65,7 @@ pub struct Oracles {
     /// When each server started.
     starts: Vec<Vec<Micros>>,
     pub service: Service,
+    pub load: Load,
     /// The sessions that an operator has tried to evict.
     pub evicted: SortedSet<i64>,
     /// Whether the servers migrate from an Apache ensemble, and what that ensemble has committed.
@@ -95,6 +97,7 @@ impl Oracles {
             unauthenticated: (settings.peer_auth != PeerAuth::Off).then(Unauthenticated::default),
             starts: vec![Vec::new(); servers],
             service: Service::new(settings),
+            load: Load::new(settings),
             evicted: SortedSet::new(),
             migrates: settings.migration.is_some(),
             old_history: Vec::new(),
@@ -156,6 +159,9 @@ impl Oracles {
         observed: &Observation<'_>,
         notice: Notice<'_>,
     ) -> Result<(), Violation> {
+        if let Notice::Role { role } = notice {
+            self.load.on_role(server, role)?;
+        }
         self.check_protocol_notice(server, now, &observed.zab, notice)?;
         self.check_retention(server, observed, notice)?;
         self.check_digest_notice(server, observed, notice)?;
@@ -290,7 +296,7 @@ impl Oracles {
         self.divergence.observe(server, &observed, &self.durability);
         if self.divergence.is_wrong(server) {
             Rule::StateDeterminism.excused("because a fault made this server misapply a write");
-        } else {
+        } else if !observed.is_applying {
             self.ledger
                 .check_state(server, observed.applied, observed.state)?;
         }

@@ -59,6 +59,11 @@ impl Votes {
         self.inboxes[server].replaced.clear();
     }
 
+    /// The notifications of `peer` may be waiting for a callback, so its earlier ones may still count.
+    pub(crate) fn on_peer_held(&mut self, server: usize, peer: usize) {
+        self.inboxes[server].replaced.retain(|from| *from != peer);
+    }
+
     pub(crate) fn on_leader_suggested(&mut self, server: usize) {
         self.inboxes[server].was_suggested = true;
     }

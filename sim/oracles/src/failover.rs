@@ -133,6 +133,13 @@ impl Failover {
         }
     }
 
+    /// The notifications of `peer` may be waiting for a callback.
+    pub(crate) fn on_peer_held(&mut self, server: usize, peer: usize) {
+        if let Some(link) = self.leader_links.get_mut(&server) {
+            link.silence.agreed &= !bit(peer);
+        }
+    }
+
     /// A server rejects a peer, so the notifications that it has read may not count.
     pub(crate) fn on_peer_rejected(&mut self, server: usize) {
         if let Some(link) = self.leader_links.get_mut(&server) {

@@ -13,6 +13,7 @@ mod leader_confirmation;
 pub mod ledger;
 mod links;
 pub mod liveness;
+pub mod load;
 pub mod log_matching;
 mod memory;
 pub mod observation;

@@ -6,6 +6,7 @@
 
 mod flow_control;
 mod link;
+mod processes;
 mod progress;
 mod quorums;
 mod stability;
@@ -13,6 +14,7 @@ mod timeouts;
 
 use self::flow_control::Dials;
 use self::link::{ClosedBy, Link};
+use self::processes::Processes;
 use self::timeouts::Stall;
 use crate::observation::{Limits, Notice, PeerLink};
 use crate::quorum_model::{QuorumModel, Servers, bit, index_of};
@@ -34,6 +36,7 @@ pub(crate) struct Links {
     clock: Clock,
     now: Micros,
     links: Vec<Link>,
+    processes: Processes,
     /// Accepted connections that come from no server, and whether each is still open.
     impostors: SortedMap<ConnNumber, bool>,
     role: Role,
@@ -87,6 +90,7 @@ impl Links {
             clock,
             now: 0,
             links: Vec::new(),
+            processes: Processes::default(),
             impostors: SortedMap::new(),
             role: Role::Looking,
             role_since: 0,
@@ -132,6 +136,7 @@ impl Links {
             }
             return Vec::new();
         };
+        self.processes.on_read(link, peer, bytes, self.now);
         if link.port != Port::Quorum {
             // Any message from the peer resets the back-off for its election port.
             self.dials.remove(&(peer, false));
@@ -147,6 +152,7 @@ impl Links {
         for message in &messages {
             if let PeerMessage::FollowerInfo { .. } = message {
                 self.informed |= bit(peer);
+                link.may_be_held = self.processes.may_hold(peer, self.now);
             } else if let PeerMessage::Ack { .. } = message {
                 self.locked_out.remove(&peer);
             }
@@ -183,14 +189,23 @@ impl Links {
 
     pub(crate) fn on_close(&mut self, conn: ConnNumber, is_own: bool) {
         if let Some(link) = self.links.iter_mut().find(|link| link.conn == conn) {
-            link.closed_by = Some(if is_own {
-                ClosedBy::Server
-            } else {
-                ClosedBy::Peer
-            });
+            // The link of a process that has ended is as good as closed by it.
+            link.closed_by = Some(
+                if is_own && !self.processes.is_superseded(conn, link.peer) {
+                    ClosedBy::Server
+                } else {
+                    ClosedBy::Peer
+                },
+            );
         } else if let Some(is_open) = self.impostors.get_mut(&conn) {
             *is_open = false;
         }
+        self.processes.on_close(conn);
+    }
+
+    /// Whether the server may not have looked at the messages that it has read from `peer`.
+    pub(crate) fn may_hold(&self, peer: usize) -> bool {
+        self.processes.may_hold(peer, self.now)
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "no rule needs the others")]
@@ -231,7 +246,8 @@ impl Links {
             Notice::Protocol(Note::LockedOut { learner }) if self.leads() => {
                 self.locked_out.insert(index_of(*learner));
             }
-            Notice::Protocol(Note::LeaderAbandoned { .. }) | Notice::Diverged => {
+            Notice::Protocol(Note::LeaderAbandoned { .. } | Note::EpochsSkipped { .. })
+            | Notice::Diverged => {
                 self.step.has_reported_cause = true;
             }
             Notice::Protocol(Note::IllegalMessage { from, what }) => {

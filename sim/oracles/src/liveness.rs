@@ -181,9 +181,8 @@ fn idle_messages_max(settings: &Settings, span: Micros) -> u64 {
     let heartbeats = settings
         .failover_timeout
         .map_or(0, |timeout| 3 * learners * times(timeout / 4));
-    // A server that holds connections confirms its leader with a sync, perhaps relayed, and a round of pings.
-    let holders = count(&|server| settings.holding.is_on_at(server));
-    let confirmations = holders * (4 + 2 * learners) * times(settings.tick / 3);
+    // Each server's renewal and its answer, perhaps relayed, with the table's changes and a round of pings.
+    let confirmations = (learners + 1) * (4 + 3 * learners) * times(settings.tick / 2);
     // A report and a table about once per second, and the table again from an observer master.
     let status = 3 * count(&|server| settings.shares_status(server)) * times(950_000);
     pings + heartbeats + confirmations + status

@@ -4,18 +4,20 @@ use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_model::acl::{Acl, perms};
 use sim_model::model::{CONFIG, Model, Node, QUOTAS, Writer, code};
+use sim_model::txn::Change;
 use sim_model::wire::{Request, Tap};
 use sim_script::names::zxid_name;
 use sim_script::settings::Settings;
 
 /// No run has this much data. A higher limit must refuse nothing, and needs no costly count per transaction.
 const REACHABLE_BYTES: usize = 64 << 20;
+const SMALL_GROWTH_MAX: usize = 4 << 10;
 const NODE_BYTES: usize = 192;
 const ACL_BYTES: usize = 256;
 const ACL_ENTRY_BYTES: usize = 128;
 const SESSION_BYTES: usize = 128;
-/// A watch on a path of this length is never among the few that may use the reserve.
-const LONG_PATH_BYTES: usize = 64 << 10;
+/// No znode has a path of this length, so a watch on one never fires.
+const LONG_PATH_BYTES: usize = 15_000;
 
 /// An upper bound on the znode data that servers write themselves: the configuration and the quota statistics.
 const SELF_WRITTEN_BYTES_MAX: usize = 768;
@@ -47,13 +49,16 @@ impl DataLimits {
         zxid: u64,
         before: usize,
         after: usize,
+        may_use_reserve: bool,
     ) -> Result<(), Violation> {
         let used = after + SESSION_BYTES * model.sessions.len();
         if after > before {
             Rule::MemoryLimit.checked();
         }
+        let is_reserved = may_use_reserve && after <= before + SMALL_GROWTH_MAX;
+        let reserve = if is_reserved { self.largest / 8 } else { 0 };
         // One session of slack: the leader subtracts a session again if it is closed a second time.
-        if after <= before || used <= self.largest + SESSION_BYTES {
+        if after <= before || used <= self.largest + reserve + SESSION_BYTES {
             return Ok(());
         }
         let seen = format!(
@@ -92,6 +97,17 @@ impl DataLimits {
     }
 }
 
+/// Whether a change adds nothing but ephemerals and empty znodes, for which any client may use the reserve.
+pub(crate) fn is_coordination(change: &Change) -> bool {
+    if let Change::Multi(parts) = change {
+        parts.iter().all(is_coordination)
+    } else if let Change::Create(created) = change {
+        created.owner != 0 || created.data.as_deref().is_none_or(<[u8]>::is_empty)
+    } else {
+        matches!(change, Change::Delete { .. } | Change::Check)
+    }
+}
+
 /// The tree's accounted size at the zxid `state`, without the data that servers write themselves.
 pub(crate) fn bytes_at(model: &Model, state: u64) -> usize {
     tree_bytes(model.within(String::new(), state))
@@ -122,9 +138,8 @@ fn tree_bytes<'n>(nodes: impl Iterator<Item = (&'n str, &'n Node)>) -> usize {
     bytes
 }
 
-/// Checks the memory share of watches. Only watches on very long paths fill it, and those never fire.
-pub(crate) fn check_watch_share(taps: &[Tap], share: Option<usize>) -> Result<(), Violation> {
-    let share = share.unwrap_or(usize::MAX);
+/// Checks that no read fails for lack of memory, and that no connection keeps more watches than the pool allows.
+pub(crate) fn check_watch_share(taps: &[Tap], settings: &Settings) -> Result<(), Violation> {
     let watch_bytes = |request: &Request| {
         if let Request::Exists { path, watch: true } = request
             && path.len() >= LONG_PATH_BYTES
@@ -147,42 +162,28 @@ pub(crate) fn check_watch_share(taps: &[Tap], share: Option<usize>) -> Result<()
                 .client(tap.client)
                 .server(tap.server))
         };
-        let mut watched = 0;
-        let mut restored = 0;
+        let limit = settings
+            .client_memory_limit(tap.server)
+            .unwrap_or(usize::MAX);
+        let (mut watched, mut restored) = (0, 0);
         for exchange in tap.exchanges().filter(|it| !it.request.is_write()) {
-            let bytes = watch_bytes(exchange.request);
             if exchange.error == code::QUOTA_EXCEEDED {
-                Rule::MemoryShare.checked();
-                let at_server = taps
-                    .iter()
-                    .filter(|other| other.server == tap.server)
-                    .flat_map(Tap::requests);
-                let requested: usize = at_server
-                    .map(|(_, (_, request))| watch_bytes(request))
-                    .sum();
-                if bytes == 0 || requested < share / 10 * 9 {
-                    return violation(format!(
-                        "read {} failed for lack of memory, although there was room",
-                        exchange.xid
-                    ));
-                }
-            } else if let Request::SetWatches(_) = exchange.request
-                && exchange.error == 0
-            {
+                return violation(format!("read {} failed for lack of memory", exchange.xid));
+            }
+            let bytes = watch_bytes(exchange.request);
+            if bytes == 0 || ![0, code::NO_NODE].contains(&exchange.error) {
+                continue;
+            }
+            Rule::MemoryShare.checked();
+            watched += bytes;
+            if let Request::SetWatches(_) = exchange.request {
                 restored += bytes;
-                // Restored watches may also use a reserve of the same size.
-                if restored / 2 > share {
-                    return violation(format!(
-                        "{restored} bytes of watches were restored; their share and its reserve are {share} each"
-                    ));
-                }
-            } else if exchange.error == code::NO_NODE {
-                watched += bytes;
-                if watched > share {
-                    return violation(format!(
-                        "one connection has {watched} bytes of watches; their share is {share}"
-                    ));
-                }
+            }
+            let max = limit / 4 + restored.min(limit / 8);
+            if watched > max {
+                return violation(format!(
+                    "one connection has {watched} bytes of watches; the pool has room for {max}"
+                ));
             }
         }
     }

@@ -48,6 +48,8 @@ pub struct Observation<'s> {
     pub delivery_waits_for_space: bool,
     /// Whether any timer is set.
     pub has_deadline: bool,
+    /// Whether `tree` and `state` have only a part of the record `applied`.
+    pub is_applying: bool,
     pub is_migrating: bool,
 }
 

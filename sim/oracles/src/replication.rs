@@ -233,6 +233,7 @@ impl Peers {
             | PeerMessage::Sync { .. }
             | PeerMessage::SyncDone { .. }
             | PeerMessage::App { .. }
+            | PeerMessage::Handshake { .. }
             | PeerMessage::Other => Ok(()),
         }
     }

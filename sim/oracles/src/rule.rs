@@ -27,6 +27,8 @@ pub enum Family {
     Connections,
     Access,
     Addresses,
+    Identity,
+    Load,
     Migration,
     Recipes,
     Operator,
@@ -48,6 +50,8 @@ impl Family {
             Family::Connections => "Connections",
             Family::Access => "Access",
             Family::Addresses => "Addresses",
+            Family::Identity => "Identity",
+            Family::Load => "Load",
             Family::Migration => "Migration",
             Family::Recipes => "Recipes",
             Family::Operator => "Operator",
@@ -146,7 +150,7 @@ impl Rule {
     }
 
     /// A violation by one server. The message is the server's name, followed by `what`.
-    pub(crate) fn violated_by(self, server: usize, what: &str) -> Violation {
+    pub fn violated_by(self, server: usize, what: &str) -> Violation {
         let name = sim_script::names::server_name(server);
         self.violated(format!("{name} {what}")).server(server)
     }

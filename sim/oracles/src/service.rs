@@ -8,6 +8,7 @@ mod deadlines;
 mod expiry;
 mod idle;
 mod limits;
+mod locks;
 mod reaping;
 
 use self::closes::Close;
@@ -15,11 +16,13 @@ use self::connection::Connection;
 use self::expiry::Session;
 use self::idle::IdleMoment;
 use self::limits::Attempt;
+use self::locks::Outage;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use core::net::IpAddr;
 use sim_core::internal::{ConnNumber, Micros, SECOND};
 use sim_model::collections::SortedMap;
+use sim_model::wire::opcode;
 use sim_script::settings::Settings;
 use zab_core::Role;
 
@@ -48,6 +51,8 @@ pub trait Process {
 #[derive(Clone, Copy, Default)]
 pub struct Status {
     pub applied: u64,
+    /// Whether only a part of the record `applied` is applied.
+    pub is_applying: bool,
     pub wall_ms: i64,
     pub is_member: bool,
     pub is_migrating: bool,
@@ -63,6 +68,8 @@ pub enum Traffic<'b> {
     Flushed(usize),
     Paused,
     Resumed,
+    /// The server is about to cut the connection, to free this many bytes.
+    Evicted(usize),
     ClosedByServer,
     ClosedByClient,
 }
@@ -71,10 +78,9 @@ pub enum Traffic<'b> {
 pub struct RoleChange {
     pub role: Role,
     pub applied: u64,
-    /// The time since a quorum last confirmed the server's leader; 0 for a standalone server.
+    /// The time since the server sent its last confirmed report; 0 for a standalone server.
     pub unconfirmed: Micros,
     pub voters: usize,
-    pub sync_limit: u32,
     pub outstanding_max: u32,
 }
 
@@ -91,6 +97,7 @@ pub struct Service {
     unexplained: Vec<Close>,
     sessions: SortedMap<i64, Session>,
     terms: SortedMap<u32, Term>,
+    outages: Vec<Outage>,
     /// By quorum connection: the bytes that one end has sent and the other has not read.
     in_flight: SortedMap<ConnNumber, usize>,
     idle_moments: Vec<IdleMoment>,
@@ -129,6 +136,10 @@ struct ClientPort {
     /// The watch history begins at or before this zxid; `None` from a start or a snapshot until there is a leader.
     history_start: Option<u64>,
     snapshots_received: usize,
+    /// The last idle moment that included this server. All its reports were confirmed by then.
+    idle_at: Micros,
+    /// The first epoch in which this process is known to have received the sessions' deadlines.
+    first_idle_epoch: Option<u32>,
 }
 
 #[derive(Clone, Copy)]
@@ -137,7 +148,7 @@ struct Term {
     since: Micros,
     /// The leader's [`ClientPort::rejoined_epoch`] before this term.
     rejoined_epoch: Option<u32>,
-    /// For how long the leader must not expire the sessions of its predecessor.
+    /// What the leader adds to every session timeout: a tick, unless it is standalone.
     grace: Micros,
 }
 
@@ -178,6 +189,7 @@ impl Service {
             unexplained: Vec::new(),
             sessions: SortedMap::new(),
             terms: SortedMap::new(),
+            outages: Vec::new(),
             in_flight: SortedMap::new(),
             idle_moments: Vec::new(),
             all_idle_at: None,
@@ -209,14 +221,24 @@ impl Service {
         self.all_idle_at = None;
         if port.has_leader() {
             port.history_start.get_or_insert(change.applied);
+            if let Some(outage) = self.outages.iter_mut().rfind(|it| it.server == server) {
+                outage.end.get_or_insert(now);
+            }
         } else if had_leader {
             port.on_leader_lost(now, change);
+            self.outages.push(Outage {
+                server,
+                start: now.saturating_sub(change.unconfirmed * SECOND / port.clock.0),
+                end: None,
+            });
             port.may_close_all |= !self.settings.holding.is_on_at(server);
         }
         if let Role::Leading { epoch } = change.role {
-            let sync_timeout = self.settings.tick * u64::from(change.sync_limit);
-            let applies = |timeout: &Micros| *timeout < sync_timeout && change.voters > 1;
-            let grace = 4 * self.settings.failover_timeout.filter(applies).unwrap_or(0);
+            let grace = if change.voters > 0 {
+                self.settings.tick
+            } else {
+                0
+            };
             self.terms.insert(
                 epoch.0,
                 Term {
@@ -255,6 +277,9 @@ impl Service {
             connection.is_migrating = port.status.is_migrating;
             port.accept(settings, connection);
         }
+        if let Traffic::Evicted(bytes) = traffic {
+            port.check_eviction(settings, conn, bytes)?;
+        }
         if let Traffic::Resumed | Traffic::Sent(_) = traffic {
             port.check_admission(settings, conn, now)?;
         }
@@ -264,9 +289,11 @@ impl Service {
         };
         let (answered, had_grant) = (connection.exchanges.len(), connection.grant.is_some());
         match traffic {
-            Traffic::Accepted(_) | Traffic::ClosedByClient => {}
+            Traffic::Accepted(_) => {}
+            Traffic::ClosedByClient => connection.closed = Some(now),
             Traffic::Received(bytes) => {
-                connection.on_received(settings, now, port.status.applied, bytes);
+                let complete = port.status.applied - u64::from(port.status.is_applying);
+                connection.on_received(settings, now, complete, bytes);
             }
             Traffic::Sent(bytes) => {
                 connection.on_sent(now, bytes).map_err(|_| {
@@ -281,9 +308,11 @@ impl Service {
             Traffic::Flushed(bytes) => {
                 connection.unflushed_bytes = connection.unflushed_bytes.saturating_sub(bytes);
             }
+            Traffic::Evicted(_) => connection.is_over_byte_limit = true,
             Traffic::Paused => connection.is_paused = true,
             Traffic::Resumed => connection.is_paused = false,
             Traffic::ClosedByServer => {
+                connection.closed = Some(now);
                 connection.closed_without_leader = !(has_leader
                     || port.must_serve_readers && connection.is_new_read_only_client());
             }
@@ -296,13 +325,15 @@ impl Service {
             .filter(|_| is_granted || !is_only_output)
         {
             let timeout = connection.timeout();
-            self.sessions
+            let session = self
+                .sessions
                 .entry(id)
-                .or_insert(Session::new(timeout, now))
-                .on_activity(timeout, now);
+                .or_insert(Session::new(timeout, now));
+            session.on_activity(timeout, now);
+            session.silence.on_activity(server, now);
         }
         match traffic {
-            Traffic::Received(_) => port.mark_overloads(settings),
+            Traffic::Received(_) => port.mark_overloads(settings, server),
             Traffic::Sent(_) if is_granted => {
                 port.check_read_only(settings, conn, now)?;
                 port.check_session_rate(settings, conn, now)?;
@@ -318,6 +349,7 @@ impl Service {
             Traffic::Accepted(_)
             | Traffic::Sent(_)
             | Traffic::Flushed(_)
+            | Traffic::Evicted(_)
             | Traffic::Paused
             | Traffic::Resumed => {}
         }
@@ -363,6 +395,17 @@ impl Service {
         self.connections()
             .filter_map(|it| Some((it.number, it.history_start?)))
             .collect()
+    }
+
+    /// Whether a server may have restored a client's persistent watches in its current step.
+    pub fn may_replay_watches(&self, server: usize, now: Micros) -> bool {
+        let port = &self.ports[server];
+        port.open.values().chain(&port.closing).any(|connection| {
+            let recent = connection.exchanges.iter().rev();
+            let answered = recent.take_while(|it| it.answered == now);
+            let mut requests = answered.map(|it| &it.request).chain(&connection.pending);
+            requests.any(|it| it.opcode == opcode::SET_WATCHES2)
+        })
     }
 
     pub(crate) fn open_connections(&self, server: usize) -> usize {

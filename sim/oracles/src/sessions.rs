@@ -71,8 +71,8 @@ pub(crate) fn check_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Vio
     Ok(())
 }
 
-/// A session expires no earlier than a timeout after the leader's election, or after a request that the leader itself
-/// answered. `bounds_ms` are the limits of session timeouts.
+/// A session expires no earlier than a timeout after a request that the leader itself answered.
+/// `bounds_ms` are the limits of session timeouts.
 pub fn check_expiry(
     lifetimes: &Lifetimes,
     taps: &[Tap],
@@ -85,16 +85,11 @@ pub fn check_expiry(
                 .excused("because the old ensemble of a migration expired the session");
             continue;
         };
-        let opened_ms = i32::try_from(expiry.timeout / 1_000).expect("it came from an i32");
-        let elected = expiry.is_inherited.then_some((term.since, opened_ms));
         let resumed_ms = shortest_resumed(expiry.session, taps, term.since, expiry.time, bounds_ms);
         let own = taps
             .iter()
             .filter(|tap| tap.session == Some(expiry.session));
-        for (renewed, timeout_ms) in own
-            .filter_map(|tap| last_renewal(tap, term, expiry.time))
-            .chain(elected)
-        {
+        for (renewed, timeout_ms) in own.filter_map(|tap| last_renewal(tap, term, expiry.time)) {
             Rule::NoEarlyExpiry.checked();
             let timeout_ms = resumed_ms.map_or(timeout_ms, |resumed_ms| resumed_ms.min(timeout_ms));
             let passed = expiry.time.saturating_sub(renewed) * term.clock_rate / 1_000_000;

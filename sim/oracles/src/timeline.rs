@@ -248,7 +248,18 @@ impl Timeline {
             })?;
         if let Some(limits) = self.data_limits {
             let bytes = |state| memory::bytes_at(&self.last, state);
-            limits.check_growth(&self.last, zxid, bytes(zxid - 1), bytes(zxid))?;
+            let requests = writes.of(entry.session, entry.cxid);
+            let may_use_reserve = memory::is_coordination(change)
+                || requests
+                    .iter()
+                    .any(|(_, _, caller)| caller.has_scheme("super"));
+            limits.check_growth(
+                &self.last,
+                zxid,
+                bytes(zxid - 1),
+                bytes(zxid),
+                may_use_reserve,
+            )?;
         }
         Ok(Moment {
             zxid,

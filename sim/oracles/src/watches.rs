@@ -37,7 +37,7 @@ pub fn check(
     timeline: &Timeline,
     tap: &Tap,
     at_end: AtEnd,
-    history: Option<History>,
+    history: Option<History<'_>>,
 ) -> Result<usize, Violation> {
     let mut connection = Connection::new(timeline, tap, tap.logins.caller(0));
     connection.history = history;
@@ -125,7 +125,7 @@ struct Connection<'t> {
     fired_on_restore: Vec<(i32, SmolStr)>,
     /// Past events that came before the reply to a `setWatches`.
     replayed: Vec<ExpectedEvent>,
-    history: Option<History>,
+    history: Option<History<'t>>,
 }
 
 impl<'t> Connection<'t> {
@@ -183,7 +183,9 @@ impl<'t> Connection<'t> {
         if !self.watches.is_empty() {
             Rule::EventBeforeReply.checked();
         }
-        if !self.owed.is_empty() {
+        // Between the slices of a long transaction, a ping is answered with the previous zxid.
+        let is_due = |owed: &ExpectedEvent| owed.zxid <= zxid || *request != Request::Ping;
+        if self.owed.front().is_some_and(is_due) {
             self.check_no_event_is_missing(&format!("the reply to {}", request.words()))?;
         }
         if let Request::SetWatches(set) = request

@@ -5,9 +5,11 @@ mod arguments;
 mod syntax;
 mod table;
 
-pub use self::arguments::{Crash, CrashKind, Limits, MemberRole, Mount, Partition, StormKind};
+pub use self::arguments::{
+    Crash, CrashKind, Limits, LoadKind, MemberRole, Mount, Partition, StormKind,
+};
 use self::syntax::{
-    AndCrash, Client, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time,
+    AndCrash, Client, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time, Unedited,
 };
 use self::table::{fault_kinds, faults};
 use crate::names::{ConnName, Machine};
@@ -23,6 +25,8 @@ pub enum Family {
     Disks,
     Members,
     Clients,
+    /// Applied by `sim/neighbours` instead.
+    Neighbours,
 }
 
 /// A fault at its time in a script.
@@ -155,6 +159,10 @@ faults! {
     Clients {
         /// Freezes a client.
         PauseClient = "pause" { client: Client, "for" duration: Time }
+        /// Makes each of these clients send N operations of one kind without waiting for replies.
+        Load = "load" { first: Client, "to" last: Client, kind: LoadKind, count: Number<u16> }
+        /// Resets the connections of these clients, and freezes the clients.
+        Disconnect = "disconnect" { first: Client, "to" last: Client, "for" duration: Time }
         /// Sends a server N silent sessions, watchers of one znode, or pipelined requests.
         Storm = "storm" { server: Server, kind: StormKind, count: Number<u32> }
         /// Connects a client that uses a session twice, or after closing it.
@@ -163,6 +171,28 @@ faults! {
         Probes = "probes" { "key" key: Number<u64> }
         /// Sends malformed bytes to any port.
         MalformedTraffic = "malformed traffic" { "key" key: Number<u64> }
+    }
+    Neighbours {
+        /// Replaces a server's volume with a copy from the other ensemble that has no history id, as from an earlier release.
+        VolumeWithoutId = "volume without id" { server: Server, "for" duration: Time }
+        /// Restarts a server whose config file has the third server's address in the second server's line.
+        Misaddress = "misaddress" { server: Server, "line" line: Server, "to" instead: Server, "for" duration: Time }
+        /// Fails all dials of other servers to a server, and stops its leader for a tick.
+        Unreachable = "unreachable" { server: Server, "for" duration: Time }
+        /// The same, for one port.
+        UnreachablePort = "unreachable" { server: Server, port: Port, "for" duration: Time }
+        /// Runs a copy of a server on a spare machine, with its own line corrected unless `unedited`.
+        CloneServer = "clone" { server: Server, unedited: Unedited, "for" duration: Time }
+        /// Runs a copy of a server's ensemble on the spare machines, with all lines corrected unless `unedited`.
+        CloneEnsemble = "clone ensemble of" { server: Server, unedited: Unedited, "for" duration: Time }
+        /// Runs a member standalone, while the others go on.
+        Standalone = "standalone" { server: Server, "for" duration: Time }
+        /// Runs every member of a server's ensemble standalone. Their clients only open sessions.
+        StandaloneEnsemble = "standalone ensemble of" { server: Server, "for" duration: Time }
+        /// Runs a member standalone while the others are stopped. They return with their old volumes.
+        ShrinkTo = "shrink to" { server: Server, "for" duration: Time }
+        /// Runs new standalone servers on the first N spare machines, and then joins all spare machines into an ensemble.
+        Grow = "grow from" { count: Number<usize>, "standalone after" duration: Time }
     }
 }
 

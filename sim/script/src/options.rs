@@ -46,10 +46,14 @@ pub enum Profile {
     Operator,
     /// A few ticks of request bursts and faults, aimed at one mechanism.
     Focus,
+    /// Two ensembles with the same server ids on one network, whose volumes and addresses get mixed up.
+    Neighbours,
+    /// Dozens of clients overload servers with small budgets, beside one client that takes locks.
+    Crowd,
 }
 
 impl Profile {
-    pub const ALL: [Profile; 9] = [
+    pub const ALL: [Profile; 11] = [
         Profile::Focus,
         Profile::Swarm,
         Profile::Quiet,
@@ -59,6 +63,8 @@ impl Profile {
         Profile::Recipes,
         Profile::Migration,
         Profile::Operator,
+        Profile::Neighbours,
+        Profile::Crowd,
     ];
 
     /// The profile's name on a command line.
@@ -73,6 +79,8 @@ impl Profile {
             Profile::Recipes => "recipes",
             Profile::Migration => "migration",
             Profile::Operator => "operator",
+            Profile::Neighbours => "neighbours",
+            Profile::Crowd => "crowd",
         }
     }
 }
@@ -85,7 +93,7 @@ impl fmt::Display for Profile {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "there is no profile {0:?}; there are focus, swarm, quiet, lite, hostile, beyond, recipes, migration and operator"
+    "there is no profile {0:?}; there are focus, swarm, quiet, lite, hostile, beyond, recipes, migration, operator, neighbours and crowd"
 )]
 pub struct UnknownProfile(pub String);
 

@@ -15,6 +15,7 @@
 
 mod compat;
 mod fact;
+mod neighbours;
 mod print;
 mod rare;
 mod read;

@@ -87,6 +87,8 @@ pub struct Settings {
     /// The last N servers start late, when the others may have bootstrapped already.
     pub late_servers: usize,
     pub clients: usize,
+    /// Further clients, which compete for a lock with the timing of the Java, C and kazoo libraries.
+    pub lock_holders: usize,
     /// How often a client's server list changes, per million requests.
     pub roaming: u32,
     pub member_lists: MemberLists,
@@ -169,9 +171,22 @@ pub struct Settings {
     pub has_scripted_faults: bool,
     /// Whether disk damage may exceed what an ensemble must survive.
     pub beyond: bool,
+    /// Whether a second ensemble and as many spare machines share the network. [`Settings::servers`] counts one ensemble.
+    pub neighbours: bool,
+    /// If set, a server's work takes simulated time, and the first client only takes locks.
+    pub crowd: Option<Crowd>,
     /// The Apache ensemble that the servers migrate from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migration: Option<Setup>,
+}
+
+/// The scaled-down CPU of a server under load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Crowd {
+    /// The budget of one turn of the event loop, in the server's units of work.
+    pub turn_work: u64,
+    /// How long that much work takes.
+    pub turn_time: Micros,
 }
 
 /// A disk's latencies, crash behaviour and volume.
@@ -221,9 +236,10 @@ impl Settings {
             + 1
     }
 
-    /// The memory for watches, and for incomplete requests. Servers size both for a limit of at least 64 MiB.
-    pub fn memory_share(&self) -> Option<usize> {
-        usize::try_from(*self.memory_limits.iter().max()?.max(&(64 << 20)) / 16).ok()
+    /// The limit by which a server sizes its clients' memory: at least 64 frames.
+    pub fn client_memory_limit(&self, server: usize) -> Option<usize> {
+        let limit = usize::try_from(*self.memory_limits.get(server)?).ok()?;
+        Some(limit.max(64 * (self.frame_bytes_max + 1).min(1 << 20)))
     }
 
     pub fn reaper_interval(&self) -> u64 {
@@ -244,7 +260,7 @@ impl Settings {
 
     /// The size to which a server lets the data grow.
     pub fn data_limit(&self, server: usize) -> Option<usize> {
-        usize::try_from(self.memory_limits.get(server)? / 20 * 7).ok()
+        usize::try_from(self.memory_limits.get(server)? / 2).ok()
     }
 
     /// Whether a server may be made to apply a write incorrectly. That requires that no client reads the affected
@@ -260,6 +276,11 @@ impl Settings {
 
     pub fn servers(&self) -> usize {
         self.servers
+    }
+
+    /// The number of machines that can run a server.
+    pub fn server_machines(&self) -> usize {
+        self.servers * if self.neighbours { 3 } else { 1 }
     }
 
     /// The voters are the first servers.

@@ -6,13 +6,15 @@ use serde_json::Value;
 use sim_script::settings::Settings;
 
 /// The script's names and times depend on these settings.
-const NEVER_RESET: [&str; 6] = [
+const NEVER_RESET: [&str; 8] = [
     "servers",
     "clients",
     "tick",
     "session_timeout",
     "faults_end",
     "migration",
+    "neighbours",
+    "crowd",
 ];
 
 impl Shrinker<'_> {

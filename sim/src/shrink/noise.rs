@@ -2,9 +2,9 @@
 //! (categories of random choice), then single choices. The tape lists the choices that a run made.
 
 use super::Shrinker;
+use crate::run::run_script_with_tape;
 use crate::shrink::ddmin::ddmin;
 use sim_core::internal::{Domain, Key, Rule};
-use sim_engine::run::run_script_with_tape;
 use sim_model::collections::SortedSet;
 
 /// A domain with more draws is not shrunk draw by draw.

@@ -106,6 +106,8 @@ spec:
             failureThreshold: 6
           resources:
             requests: { cpu: 250m, memory: 512Mi }
+            # The server takes its memory limit from this. Half of it is for znodes.
+            limits: { memory: 512Mi }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: configuration, mountPath: /conf }

@@ -158,10 +158,11 @@ const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 7] = [
 ];
 
 /// Unpublished packages, which libraries may use only in their tests.
-const TOOLS: [&str; 9] = [
+const TOOLS: [&str; 10] = [
     "sim",
     "sim-engine",
     "sim-model",
+    "sim-neighbours",
     "sim-oracles",
     "sim-script",
     "sim-trace",

@@ -93,7 +93,7 @@ impl Options {
         let is_selected = |case: &Case| {
             let is_standard = is_all || self.goals && !case.goals.is_empty();
             match case.group {
-                Group::Standard => is_standard,
+                Group::Standard | Group::Overload => is_standard,
                 Group::Failure => is_standard || self.failures.is_some(),
                 Group::Size => self.size,
                 Group::Soak => self.soak_minutes() > 0,
@@ -225,7 +225,12 @@ mod tests {
 
     #[test]
     fn size_and_soak_tests_run_only_on_request() {
-        let is_standard = |case: &Case| matches!(case.group, Group::Standard | Group::Failure);
+        let is_standard = |case: &Case| {
+            matches!(
+                case.group,
+                Group::Standard | Group::Overload | Group::Failure
+            )
+        };
         assert!(cases("").iter().all(is_standard));
         assert!(cases("--goals").iter().all(is_standard));
         assert_eq!(cases("--size").len(), 2);

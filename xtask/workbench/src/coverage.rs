@@ -25,10 +25,11 @@ const CRATES: [&str; 8] = [
 ];
 
 /// Generic and inlined code is counted only if the crate that instantiates it is instrumented too.
-const CALLERS: [&str; 8] = [
+const CALLERS: [&str; 9] = [
     "sim",
     "sim-engine",
     "sim-model",
+    "sim-neighbours",
     "sim-oracles",
     "sim-script",
     "sim-trace",

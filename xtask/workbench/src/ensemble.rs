@@ -155,6 +155,19 @@ impl Ensemble {
         Ok(())
     }
 
+    /// Lists a server as an observer in every `zoo.cfg`.
+    pub(crate) fn make_observer(&self, index: usize) -> Result<()> {
+        let key = format!("server.{}=", index + 1);
+        for server in &self.servers {
+            let file = server.folder.join("zoo.cfg");
+            let text = fs::read_to_string(&file)?;
+            let line = text.lines().find(|line| line.starts_with(&key));
+            let line = line.context("the server is not listed")?;
+            fs::write(file, text.replace(line, &format!("{line}:observer")))?;
+        }
+        Ok(())
+    }
+
     /// Sets an environment variable for servers that start from now on.
     pub(crate) fn set_variable(&mut self, name: &str, value: &OsStr) {
         let mut assignment = OsString::from(format!("{name}="));

@@ -58,9 +58,11 @@ enum Suite {
     Kazoo,
     /// A lock, election, queue and group shared by kazoo, Curator and vivarium-client.
     Shared,
+    /// No lock of kazoo or Curator has two holders while servers are partitioned or frozen.
+    Locks,
     /// Every server is replaced while clients write.
     Members,
-    /// A rolling upgrade from the last release, or from the binary in `RELEASED`, while clients write.
+    /// A rolling upgrade from each release, or from the binary in `RELEASED`, while clients write.
     Upgrade,
     /// Three servers stay below a memory limit of 192 MiB, whatever they are offered.
     Memory,
@@ -128,6 +130,7 @@ impl Suite {
         match self {
             Suite::Kazoo => suites::kazoo::run(options.against, report),
             Suite::Shared => suites::shared::run(options.shared_seconds, report),
+            Suite::Locks => suites::locks::run(options.against, report),
             Suite::Members => suites::members::run(report),
             Suite::Upgrade => suites::upgrade::run(options.against, report),
             Suite::Memory => suites::memory::run(options.against, report),

@@ -36,9 +36,9 @@ const QUICK: [&str; 20] = [
     "promise-from-log",
     "promise-not-durable",
     "read-overtakes-writes",
+    "renewal-ignored",
     "snapshot-forgets-a-session",
     "stale-follower-elected",
-    "touch-ignored",
 ];
 
 /// Which mutants to try, and how.

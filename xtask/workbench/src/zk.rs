@@ -7,6 +7,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 use xtask::codec::{EVENT_XID, Frame, Reader, opcode};
 
+pub(crate) const EPHEMERAL_SEQUENTIAL: i32 = 3;
 const ANY_VERSION: i32 = -1;
 
 const FRAME_BYTES_MAX: usize = 64 << 20;
@@ -17,7 +18,7 @@ pub(crate) struct Session {
     id: i64,
     password: Vec<u8>,
     /// The last zxid seen.
-    zxid: i64,
+    pub(crate) zxid: i64,
 }
 
 impl Session {
@@ -134,6 +135,26 @@ impl Zk {
         })
     }
 
+    /// Creates empty ephemeral sequential znodes in one multi.
+    pub(crate) fn create_ephemerals(&mut self, prefixes: &[String]) -> Result<(), Failure> {
+        self.multi(prefixes, |frame, prefix| {
+            frame
+                .multi_op(opcode::CREATE)
+                .create(prefix, &[], EPHEMERAL_SEQUENTIAL)
+        })
+    }
+
+    /// Empties znodes in one multi.
+    pub(crate) fn clear_all(&mut self, paths: &[String]) -> Result<(), Failure> {
+        self.multi(paths, |frame, path| {
+            frame
+                .multi_op(opcode::SET_DATA)
+                .bytes(path.as_bytes())
+                .bytes(&[])
+                .int(ANY_VERSION)
+        })
+    }
+
     /// Deletes znodes in one multi.
     pub(crate) fn delete_all(&mut self, paths: &[String]) -> Result<(), Failure> {
         self.multi(paths, |frame, path| {
@@ -230,6 +251,27 @@ impl Zk {
         const PERSISTENT_RECURSIVE: i32 = 1;
         self.send(opcode::ADD_WATCH, |frame| {
             frame.bytes(path.as_bytes()).int(PERSISTENT_RECURSIVE)
+        })
+    }
+
+    /// Sends a `getChildren` that sets a watch.
+    pub(crate) fn send_child_watch(&mut self, path: &str) -> Result<(), Failure> {
+        self.send(opcode::GET_CHILDREN, |frame| {
+            frame.bytes(path.as_bytes()).bool(true)
+        })
+    }
+
+    /// Sends a `setWatches2` with one recursive watch, as a client that last saw the zxid `since`.
+    pub(crate) fn send_restored_watch(&mut self, path: &str, since: i64) -> Result<(), Failure> {
+        self.send(opcode::SET_WATCHES_2, |frame| {
+            frame
+                .long(since)
+                .int(0)
+                .int(0)
+                .int(0)
+                .int(0)
+                .int(1)
+                .bytes(path.as_bytes())
         })
     }
 

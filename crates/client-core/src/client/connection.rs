@@ -116,7 +116,9 @@ impl Client {
         let session = &self.session;
         let delivered = session.replay.resume_after(session.last_zxid_seen);
         let from = session.rearm_from.unwrap_or(delivered);
-        let batches = self.watches.batches(from.0.cast_signed());
+        let batches = self
+            .watches
+            .batches(from.0.cast_signed(), self.config.frame_bytes_max);
         let last = batches.len();
         let requests: Vec<Queued> = batches
             .into_iter()

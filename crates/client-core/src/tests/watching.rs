@@ -162,6 +162,20 @@ fn a_watch_whose_read_failed_is_not_set() {
 }
 
 #[test]
+fn batches_of_watches_respect_a_small_frame_limit() {
+    let mut config = config();
+    config.frame_bytes_max = 1_000;
+    let mut harness = Harness::connected(config);
+    for at in 0..6 {
+        harness.exchange(watch_data(&std::format!("/{at:0200}")), reply_data("x"));
+    }
+    let sent = harness.reconnect();
+    let batches = set_watches(&sent);
+    let sizes: Vec<_> = batches.iter().map(|batch| batch.data.len()).collect();
+    assert_eq!(sizes, [2, 2, 2]);
+}
+
+#[test]
 fn many_watches_are_restored_in_batches_from_the_same_zxid() {
     let mut harness = Harness::connected(config());
     let long = "x".repeat(50_000);

@@ -96,3 +96,16 @@ fn a_dry_run_counts_and_submits_nothing() {
     };
     assert_eq!((progress, counts.changed), (Progress::default(), 1));
 }
+
+#[test]
+fn a_leader_that_cannot_skip_epochs_still_restores() {
+    let mut backup = empty();
+    backup.advance(Zxid(7));
+    let restoration = Restoration::new(backup, "/").unwrap();
+    let mut restore = Restore::new(Instant::ZERO, restoration, Limits::default());
+    let first = Output::Submit(Vec::from([RestoreStep::ContinueAfter(Zxid(7))]));
+    assert_eq!(restore.poll_output(), Some(first));
+    let rejected = Input::Rejected(ErrorCode::MarshallingError);
+    assert_eq!(feed(&mut restore, rejected), Output::Submit(Vec::new()));
+    assert!(message(feed(&mut restore, rejected)).ends_with("nothing was changed"));
+}

@@ -18,7 +18,7 @@ use zk_types::{Instant, WallTime};
 const WAIT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// How many connections may wait beyond `maxCnxns`. Shells reserve about 200 descriptors for files.
-const OVER_LIMIT_MAX: usize = 50;
+pub(super) const OVER_LIMIT_MAX: usize = 50;
 
 /// Connections that wait for a free slot, oldest first.
 #[derive(Clone, Default)]
@@ -84,7 +84,7 @@ impl Clients {
         port: u16,
     ) -> bool {
         self.counts.connected += 1;
-        if !self.is_at_limit(ip) {
+        if !self.is_at_limit(ip) || self.take_spare(now, conn, ip) {
             self.admit(now, wall, conn, ip, port);
             return true;
         }
@@ -195,12 +195,14 @@ impl Clients {
     }
 
     /// The limits on open connections: per address, and in total.
-    fn connection_limits(&self) -> (u32, usize) {
+    pub(super) fn connection_limits(&self) -> (u32, usize) {
         let limit = |limit: u32| if limit == 0 { u32::MAX } else { limit };
         let total = limit(self.config.connections_max);
         (
             limit(self.config.connections_per_ip_max),
-            usize::try_from(total).unwrap_or(usize::MAX),
+            usize::try_from(total)
+                .unwrap_or(usize::MAX)
+                .min(self.budget.connections_max()),
         )
     }
 }

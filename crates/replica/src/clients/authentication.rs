@@ -52,7 +52,9 @@ impl Clients {
                 .iter()
                 .any(|identity| identity.scheme == "x509");
         let is_authenticated = match outcome {
-            Proof::Proven(identities) => connection.add_identities(identities),
+            Proof::Proven(identities) => {
+                connection.add_identities(identities, &mut self.identity_memory)
+            }
             Proof::Nothing => is_certified,
             Proof::Ensemble(verdict) => {
                 self.counts.ensemble.count(verdict);
@@ -111,7 +113,7 @@ impl Clients {
                 AfterAnswer::KeepOpen
             }
             SaslAnswer::Proven { token, identities } => {
-                if connection.add_identities(identities) {
+                if connection.add_identities(identities, &mut self.identity_memory) {
                     reply::sasl(&mut reply, xid, Zxid::ZERO, Some(&token));
                     AfterAnswer::KeepOpen
                 } else {
@@ -142,6 +144,10 @@ impl Clients {
     pub(crate) fn is_admitted(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(conn);
         connection.is_some_and(|connection| self.authenticator.admits(&connection.identities))
+    }
+
+    pub(crate) fn admits_anonymous(&self) -> bool {
+        self.authenticator.admits(&[])
     }
 
     /// Fails a request from a client that had to authenticate first, and closes the connection.

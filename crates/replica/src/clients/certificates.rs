@@ -30,6 +30,6 @@ impl Clients {
             authenticated.push(identity("super"));
         }
         // A subject that exceeds the size limit for identities is ignored.
-        connection.add_identities(authenticated);
+        connection.add_identities(authenticated, &mut self.identity_memory);
     }
 }

@@ -17,6 +17,9 @@ const IDENTITIES_MAX: usize = 64;
 /// The limit on their total size.
 const IDENTITY_BYTES_MAX: usize = 64 << 10;
 
+/// An identity besides its scheme and id.
+const IDENTITY_OVERHEAD_BYTES: usize = 64;
+
 #[derive(Clone)]
 pub(super) struct Connection {
     pub(super) conn: ConnId,
@@ -113,8 +116,17 @@ impl Connection {
         }
     }
 
-    /// Adds identities for later requests. Returns `false`, and adds none, if that would exceed the limits.
-    pub(super) fn add_identities(&mut self, authenticated: Vec<Identity>) -> bool {
+    /// The memory of the identities that the client has added to that of its address.
+    pub(super) fn identity_memory(&self) -> usize {
+        self.identity_bytes + (self.identities.len() - 1) * IDENTITY_OVERHEAD_BYTES
+    }
+
+    /// Adds identities for later requests, and their memory to `total`. Returns `false`, and adds none, if that would exceed the limits.
+    pub(super) fn add_identities(
+        &mut self,
+        authenticated: Vec<Identity>,
+        total: &mut usize,
+    ) -> bool {
         let mut identities = self.identities.to_vec();
         for identity in authenticated {
             if !identities.contains(&identity) {
@@ -128,8 +140,10 @@ impl Connection {
             .sum();
         let fits = identities.len() <= IDENTITIES_MAX && bytes <= IDENTITY_BYTES_MAX;
         if fits {
+            *total -= self.identity_memory();
             self.identities = identities.into();
             self.identity_bytes = bytes;
+            *total += self.identity_memory();
         }
         fits
     }

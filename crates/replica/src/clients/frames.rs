@@ -2,7 +2,6 @@
 //! and the bytes already received are kept. Large frames must also be admitted by `intake.rs`.
 
 use super::connection::{Connection, Phase};
-use super::intake::LARGE_BYTES;
 use super::throttle::Throttled;
 use super::{Clients, Effect};
 use crate::api::{ConnId, Reading};
@@ -15,10 +14,6 @@ use zk_proto::{
     RequestHeader,
 };
 use zk_types::{Instant, SessionId};
-
-/// Limits the incomplete frames of all clients, counting only the bytes beyond `jute.maxbuffer`. ClickHouse Keeper's clients may send much longer
-/// frames, and any client can claim to be one.
-const OVERSIZE_BYTES_MAX: usize = 128 << 20;
 
 /// A connection's undecoded input.
 pub(crate) struct Stream<'b> {
@@ -97,7 +92,7 @@ impl Clients {
         connection.traffic.received_bytes += bytes.len() as u64;
         if !connection.paused_input.is_empty() {
             connection.paused_input.extend_from_slice(bytes);
-            self.enforce_input_limit(conn);
+            self.count_input(conn);
             return None;
         }
         Some(connection.stream(bytes))
@@ -148,42 +143,8 @@ impl Clients {
         decoder.release();
         if let Some(connection) = self.connections.get_mut(conn) {
             connection.decoder = decoder;
-            self.enforce_input_limit(conn);
+            self.count_input(conn);
         }
-    }
-
-    /// Recounts a connection's buffered input. If the total is over its limit, closes the connection with the most.
-    fn enforce_input_limit(&mut self, conn: ConnId) {
-        let connection = self
-            .connections
-            .get_mut(conn)
-            .expect("it has just sent bytes");
-        let after = connection.decoder.held() + connection.paused_input.len();
-        let before = mem::replace(&mut connection.buffered, after);
-        self.count_buffered(before, after);
-        let buffered_max = self.budget.input().max(2 * self.config.frame_bytes_max);
-        let is_full = self.oversize_bytes > OVERSIZE_BYTES_MAX || self.buffered > buffered_max;
-        if after > before && is_full {
-            let all = self.connections.iter_unordered();
-            // The current connection is making progress, so halve its size to prefer closing a stalled one.
-            let most =
-                all.map(|other| (other.buffered >> u8::from(other.conn == conn), other.conn));
-            if let Some((_, conn)) = most.max() {
-                self.counts.closed_for_memory += 1;
-                self.close(conn);
-            }
-        }
-    }
-
-    /// Updates the totals after one connection's buffered input changed from `before` to `after` bytes.
-    pub(super) fn count_buffered(&mut self, before: usize, after: usize) {
-        let long = |bytes: usize| bytes.saturating_sub(self.config.frame_bytes_max);
-        self.oversize_bytes = self.oversize_bytes + long(after) - long(before);
-        self.buffered = self.buffered + after - before;
-    }
-
-    pub(crate) fn closed_for_memory(&self) -> u64 {
-        self.counts.closed_for_memory
     }
 
     /// Whether the next frame may be taken while requests of `in_progress` bytes await their outcome. If not, the
@@ -195,7 +156,8 @@ impl Clients {
         stream: &Stream<'_>,
         in_progress: usize,
     ) -> bool {
-        if let Some(length @ LARGE_BYTES..) = stream.next_length()
+        if let Some(length) = stream.next_length()
+            && length >= self.budget.large_request()
             && let Some(connection) = self.connections.get_mut(stream.conn)
             && length <= connection.frame_bytes_max
         {
@@ -266,7 +228,7 @@ impl Clients {
         awaited: usize,
     ) -> Option<Frame<'r>> {
         self.counts.received += 1;
-        if frame.len() >= LARGE_BYTES {
+        if frame.len() >= self.budget.large_request() {
             self.intake.on_arrived(conn);
         }
         let connection = self.connections.get_mut(conn)?;

@@ -43,6 +43,9 @@ impl Clients {
             self.counts.unserved += 1;
             return self.close(conn);
         }
+        if self.lacks_spare_session(conn, request.session) {
+            return self.reject_spare(conn);
+        }
         if !self.take_tokens(now, request.session) {
             self.counts.rejected += 1;
             return self.close(conn);
@@ -277,6 +280,9 @@ impl Clients {
         let mut frame = Vec::new();
         response.encode(&mut frame);
         self.touch(session, now);
+        if opening.is_new {
+            self.effects.push_back(Effect::SessionBegan(session));
+        }
         self.effects.push_back(Effect::AcceptSession(conn, frame));
     }
 

@@ -6,9 +6,6 @@ use alloc::collections::VecDeque;
 use core::time::Duration;
 use zk_types::Instant;
 
-/// Frames of at least this many bytes are large.
-pub(super) const LARGE_BYTES: usize = 4 << 10;
-
 /// How long a reservation lasts. It expires so that a slow or stalled sender cannot block the others.
 const RESERVATION: Duration = Duration::from_millis(50);
 

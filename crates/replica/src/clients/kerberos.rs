@@ -50,7 +50,9 @@ impl Clients {
                 let identities = self.authenticator.of_principal_in(name, realm);
                 // The Java client treats an empty token as another step, and a null token as the end.
                 reply::sasl(&mut reply, xid, Zxid::ZERO, None);
-                identities.is_some_and(|identities| connection.add_identities(identities))
+                identities.is_some_and(|identities| {
+                    connection.add_identities(identities, &mut self.identity_memory)
+                })
             }
             KerberosAnswer::Refused => false,
         };

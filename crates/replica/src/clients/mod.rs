@@ -14,8 +14,10 @@ mod identities;
 mod intake;
 mod kerberos;
 mod load;
+mod memory;
 mod service;
 mod sessions;
+mod spare;
 mod throttle;
 
 pub(crate) use frames::{Frame, Stream};
@@ -45,6 +47,7 @@ use intake::Intake;
 use rand_chacha::ChaCha8Rng;
 use service::Service;
 use session::{IdGenerator, LocalTable, Touches};
+use spare::SpareConnections;
 use throttle::{Bucket, ReadRounds, ThrottleQueue};
 use zk_proto::{OpCode, RequestHeader};
 use zk_types::{Identity, Instant, SessionId, Zxid};
@@ -60,8 +63,11 @@ pub(crate) struct Clients {
     buffered: usize,
     /// The part of that sum which exceeds `jute.maxbuffer` per connection.
     oversize_bytes: usize,
+    /// The sum of [`Connection::identity_memory`].
+    identity_memory: usize,
     intake: Intake,
     admission: Admission,
+    spare: SpareConnections,
     throttled: ThrottleQueue,
     read_rounds: ReadRounds,
     connect_tokens: Option<Bucket>,
@@ -110,6 +116,8 @@ pub(crate) enum Effect {
     ConfirmExpiry(ConnId, Zxid),
     /// Send this successful connect response.
     AcceptSession(ConnId, Vec<u8>),
+    /// A client got a new session. The log does not show local and read-only ones.
+    SessionBegan(SessionId),
     /// Send this connect response, and close the connection.
     RejectSession(ConnId, Vec<u8>),
 }
@@ -136,8 +144,10 @@ impl Clients {
             budget,
             buffered: 0,
             oversize_bytes: 0,
+            identity_memory: 0,
             intake: Intake::new(budget.requests()),
             admission: Admission::default(),
+            spare: SpareConnections::new(settings.has_spare_connections),
             throttled: ThrottleQueue::new(),
             read_rounds: ReadRounds::new(settings.linearizable_reads),
             connect_tokens: limits.map(|limits| Bucket::new(limits, now)),
@@ -187,6 +197,7 @@ impl Clients {
     pub(crate) fn on_closed(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.remove(conn) {
             self.count_buffered(connection.buffered, 0);
+            self.identity_memory -= connection.identity_memory();
             if connection.awaits_intake {
                 self.intake.forget(conn);
             }
@@ -195,6 +206,7 @@ impl Clients {
             }
         }
         self.digests.remove(&conn);
+        self.spare.forget(conn);
     }
 
     pub(crate) fn identities(&self, conn: ConnId) -> &[Identity] {
@@ -234,6 +246,7 @@ impl Clients {
         earliest(&[
             self.connections.next_deadline(),
             self.admission.next_deadline(),
+            self.spare.next_deadline(),
             self.service.next_deadline(),
             is_open.then_some(self.next_touch_report),
             self.locals.next_deadline().filter(|_| is_open),
@@ -250,6 +263,7 @@ impl Clients {
             self.effects.push_back(Effect::Close(conn));
         }
         self.refuse_timed_out(now);
+        self.expire_spares(now);
         let expired = match &mut self.service {
             Service::Open => self.locals.expire(now),
             Service::ReadOnly(readers) => readers.expire(now),

@@ -11,7 +11,7 @@ use crate::rules::ReadOnlyMode;
 use core::time::Duration;
 use session::{LocalTable, Sessions};
 use zab_core::Role;
-use zk_types::{Instant, Standing};
+use zk_types::Instant;
 
 /// The minimum time without a leader before read-only mode begins.
 const READ_ONLY_DELAY_MIN: Duration = Duration::from_secs(2);
@@ -57,7 +57,6 @@ impl Clients {
     pub(crate) fn on_role(&mut self, now: Instant, role: Role) {
         self.read_rounds.abandon();
         if self.mode() == Mode::Open {
-            self.touches.clear();
             self.delay_handshakes_until = Some(zk_types::mutant!(
                 "handshakes-do-not-wait",
                 now + HANDSHAKE_DELAY,
@@ -100,19 +99,15 @@ impl Clients {
         self.locals.meet(|session| sessions.contains(session));
     }
 
-    /// Enters read-only mode if there has been no quorum for long enough, and `standing` shows that the data is intact.
-    pub(crate) fn enter_read_only_if_due(
-        &mut self,
-        now: Instant,
-        standing: impl FnOnce() -> Standing,
-    ) {
+    /// Enters read-only mode if there has been no quorum for long enough, and the data is intact.
+    pub(crate) fn enter_read_only_if_due(&mut self, now: Instant, has_data: impl FnOnce() -> bool) {
         let Service::WithoutQuorum { until } = self.service else {
             return;
         };
         if until > now {
             return;
         }
-        if standing() == Standing::Member {
+        if has_data() {
             self.service = Service::ReadOnly(LocalTable::new(self.config.tick, now));
         } else {
             self.wait_for_a_quorum(now);

@@ -31,13 +31,19 @@ impl Clients {
         self.locals.knows(session)
     }
 
+    /// Whether a local or read-only session of this server is open.
+    pub(crate) fn has_own_session(&self, session: SessionId) -> bool {
+        self.knows_local(session)
+            || matches!(&self.service, Service::ReadOnly(readers) if readers.contains(session))
+    }
+
     /// Whether a session is local, and not being upgraded.
     pub(crate) fn is_local(&self, session: SessionId) -> bool {
         self.locals.contains(session)
     }
 
     /// The connections that have or await a session, each with the shorter of its current and its original timeout. A new leader
-    /// knows only the original one.
+    /// may know only the original one.
     pub(crate) fn timeouts(&self, sessions: &Sessions) -> impl Iterator<Item = (ConnId, Duration)> {
         self.connections.iter_unordered().filter_map(|connection| {
             let (session, granted_ms) = match connection.phase {
@@ -72,6 +78,17 @@ impl Clients {
             }
         }
         self.touches.take()
+    }
+
+    /// Adds sessions to the next report.
+    pub(crate) fn report_again(&mut self, sessions: impl IntoIterator<Item = SessionId>) {
+        for session in sessions {
+            self.touches.touch(session);
+        }
+    }
+
+    pub(crate) fn session_of(&self, conn: ConnId) -> Option<SessionId> {
+        self.connections.get(conn)?.session()
     }
 
     pub(crate) fn is_touch_report_due(&self, now: Instant) -> bool {

@@ -134,6 +134,11 @@ impl Dials {
         });
     }
 
+    /// The current route leads to a server that refuses this one.
+    pub(crate) fn on_refused(&mut self, to: ServerId, port: PeerPort) {
+        *self.next.entry((to, port)).or_default() += 1;
+    }
+
     /// This server closed the link.
     pub(crate) fn on_abandoned(&mut self, now: Instant, link: LinkId) {
         let attempt = self.unanswered.get(&link);

@@ -1,10 +1,8 @@
 //! Where servers are: the address to dial for each peer, the ports to listen on, and the files that record the members.
 //!
-//! The log decides who is a member. It also decides their addresses, unless the operator has edited an address in the
-//! config file since (`edits`).
+//! The log decides who is a member. [`Routes`] combines its addresses with those of the config file.
 
 mod dial;
-mod edits;
 mod files;
 mod listen;
 #[cfg(test)]
@@ -14,15 +12,14 @@ use crate::addresses::{FileTicket, FileUpdate, ListenAddress, PortRole};
 use crate::io::Output;
 use crate::notice::Notice;
 use crate::settings::Settings;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
 use dial::Dials;
-use edits::Edits;
 use files::Files;
 use listen::Listeners;
 use zab_core::LinkId;
-use zab_node::links::{AddressBook, PeerPort};
+use zab_node::links::{AddressBook, Links, PeerPort, Routes};
 use zk_types::{
     Instant, Member, MemberAddress, Membership, PeerRole, ServerId, is_wildcard_host, mutant,
 };
@@ -62,7 +59,7 @@ pub(crate) struct Endpoints {
     /// What the config file lists, or will once it is written.
     file: Membership,
     versions: Option<Versions>,
-    /// The lists from the log with the operator's edits, newest first.
+    /// The lists from the log, newest first.
     logged: Vec<Membership>,
     /// The one of them that is both committed and applied.
     settled: Option<Membership>,
@@ -70,10 +67,10 @@ pub(crate) struct Endpoints {
     hint: Option<Membership>,
     hosts: Vec<String>,
     has_initialize_file: bool,
-    /// The server started without data, and has neither seen a list in its log nor served yet.
-    is_joining: bool,
     has_written_members: bool,
-    edits: Edits,
+    routes: Routes,
+    /// The contents of the address history file.
+    saved: Vec<u8>,
     dials: Dials,
     listeners: Listeners,
     files: Files,
@@ -84,6 +81,11 @@ impl Endpoints {
     /// `file` is the config file's list, and `lists` is what recovery found.
     pub(crate) fn new(settings: &Settings, file: &Membership, lists: Lists<'_>) -> Endpoints {
         let me = settings.config.me;
+        let newest = if lists.is_bootstrapping {
+            file
+        } else {
+            lists.pending.unwrap_or(lists.in_force)
+        };
         let mut endpoints = Endpoints {
             me,
             file: file.clone(),
@@ -93,9 +95,9 @@ impl Endpoints {
             hint: None,
             hosts: Vec::new(),
             has_initialize_file: settings.is_new,
-            is_joining: lists.is_bootstrapping,
             has_written_members: false,
-            edits: Edits::find(settings, file, lists),
+            routes: Routes::new(me, file, &settings.address_history, newest),
+            saved: settings.address_history.clone(),
             dials: Dials::new(settings.observer_port),
             listeners: Listeners::new(settings.listen.clone()),
             files: Files::new(settings.config.tick),
@@ -103,30 +105,31 @@ impl Endpoints {
         };
         if !file.is_empty() {
             endpoints.report_differences(lists, &settings.listen);
-            let history = endpoints.edits.encode();
-            if history != settings.address_history {
-                endpoints.update_file(FileUpdate::AddressHistory(history));
-            }
         }
         endpoints
     }
 
     /// Reports which lines of the config file override the log, and which the log overrides.
     fn report_differences(&mut self, lists: Lists<'_>, listen: &[ListenAddress]) {
-        let edited = self.edits.servers();
+        let applied = self.routes.apply(lists.in_force);
+        let edited = applied
+            .iter()
+            .filter(|(id, member)| lists.in_force.get(*id) != Some(member));
+        let edited: Vec<ServerId> = edited.map(|(id, _)| id).collect();
         if !edited.is_empty() {
             self.notify(Notice::AddressesEdited { servers: edited });
         }
         if lists.is_bootstrapping || lists.in_force.version() < self.file.version().max(1) {
             return;
         }
-        let current = self
-            .edits
-            .apply(lists.in_force)
-            .for_file_of(self.me, &self.file);
+        let current = applied.for_file_of(self.me, &self.file);
         let line = |list: &Membership, id| {
-            list.get(id)
-                .map(|one| (one.role, edits::text(&one.addresses)))
+            list.get(id).map(|one| {
+                (
+                    one.role,
+                    one.addresses.iter().cloned().collect::<BTreeSet<_>>(),
+                )
+            })
         };
         let ids: BTreeSet<ServerId> = current
             .iter()
@@ -171,42 +174,31 @@ impl Endpoints {
     }
 
     fn adopt(&mut self, lists: Lists<'_>) {
-        let before = self.edits.encode();
-        let previous = self.versions.replace(lists.versions());
-        let has_logged = lists.in_force.version() != 0 && *lists.in_force != self.file;
-        if self.is_joining && !lists.is_bootstrapping && has_logged {
-            self.is_joining = false;
-            self.edits.on_joined(self.me, lists);
-        }
+        self.versions = Some(lists.versions());
         let applied = lists.applied.filter(|_| !lists.is_bootstrapping);
         let settled = applied.filter(|applied| applied.version() == lists.in_force.version());
-        self.edits.on_lists(lists, settled);
         if let Some(settled) = settled {
-            let servers = self.edits.retire(settled);
-            if !servers.is_empty() {
-                self.notify(Notice::ConfigFileOverridden { servers });
-            }
-            if previous.is_some_and(|(applied, ..)| applied < Some(settled.version())) {
-                self.edits
-                    .forget_moves_to(self.me, &self.edits.apply(settled));
-            }
+            self.routes.on_committed(settled);
         }
-        self.settled = settled.map(|list| self.edits.apply(list));
+        self.settled = settled.cloned();
         // While bootstrapping, the file comes first, and the log only helps with servers that the file lacks.
         let in_force =
             Some(lists.in_force).filter(|list| list.version() != 0 || lists.is_bootstrapping);
         let logged = [lists.pending, in_force, lists.applied]
             .into_iter()
             .flatten();
-        self.logged = logged.map(|list| self.edits.apply(list)).collect();
+        self.logged = logged.cloned().collect();
+        self.emit_changes();
+    }
 
+    fn emit_changes(&mut self) {
         self.listen();
-        let members = self.members_to_write();
-        let history = self.edits.encode();
-        if history != before {
-            self.update_file(FileUpdate::AddressHistory(history));
+        let saved = self.routes.save(self.logged.first().unwrap_or(&self.file));
+        if saved != self.saved {
+            self.saved.clone_from(&saved);
+            self.update_file(FileUpdate::AddressHistory(saved));
         }
-        if let Some(members) = members {
+        if let Some(members) = self.members_to_write() {
             self.update_file(members);
         }
         self.announce_hosts();
@@ -215,7 +207,7 @@ impl Endpoints {
     /// Opens the ports that peers may dial. A server that missed a change of its ports learns of them from a hint, and
     /// receives no votes until it listens there.
     fn listen(&mut self) {
-        let own = |list: &'_ Membership| list.get(self.me).cloned();
+        let own = |list: &'_ Membership| self.routes.apply(list).get(self.me).cloned();
         let is_bootstrapping = self
             .versions
             .is_none_or(|(.., is_bootstrapping)| is_bootstrapping);
@@ -229,20 +221,22 @@ impl Endpoints {
 
     fn members_to_write(&mut self) -> Option<FileUpdate> {
         let settled = self.settled.as_ref()?;
-        let members = settled.for_file_of(self.me, &self.file);
+        let members = self.routes.apply(settled).for_file_of(self.me, &self.file);
         let is_member = settled.get(self.me).is_some();
         // Earlier releases left the line of a removed server in its dynamic file.
         if members == self.file && (is_member || self.has_written_members) {
             return None;
         }
         self.has_written_members = true;
-        self.edits.on_written(&members);
         self.file = members.clone();
         Some(FileUpdate::Members { members, is_member })
     }
 
     fn announce_hosts(&mut self) {
-        let members = self.lists().flat_map(Membership::iter);
+        let members = self
+            .lists()
+            .chain([self.routes.configured()])
+            .flat_map(Membership::iter);
         let addresses = members.flat_map(|(_, member)| &member.addresses);
         let hosts = addresses.filter(|address| !is_wildcard(address));
         let hosts: BTreeSet<&String> = hosts.map(|address| &address.host).collect();
@@ -255,7 +249,7 @@ impl Endpoints {
 
     /// A peer sent its member list. It only helps to find servers: the log still decides who is a member.
     pub(crate) fn on_hint(&mut self, members: Option<&Membership>) {
-        self.hint = members.map(|members| self.edits.apply(members));
+        self.hint = members.cloned();
         // When a hint ends, its ports stay open until the next list, which usually has them too.
         if self.hint.is_some() {
             self.listen();
@@ -264,10 +258,10 @@ impl Endpoints {
     }
 
     /// The server serves clients, so its disk is no longer new.
-    pub(crate) fn on_serving(&mut self) {
-        self.is_joining = false;
-        if self.edits.on_caught_up() {
-            self.update_file(FileUpdate::AddressHistory(self.edits.encode()));
+    pub(crate) fn on_serving(&mut self, in_force: &Membership) {
+        if !self.file.is_empty() {
+            self.routes.on_serving(in_force);
+            self.emit_changes();
         }
         if core::mem::take(&mut self.has_initialize_file) {
             self.update_file(FileUpdate::RemoveInitialize);
@@ -284,8 +278,8 @@ impl Endpoints {
     }
 
     /// The list that a leader should propose, so that the log has the operator's edits.
-    pub(crate) fn correction(&self) -> Option<&Membership> {
-        self.settled.as_ref().filter(|_| !self.edits.is_empty())
+    pub(crate) fn correction(&self, links: &Links) -> Option<Membership> {
+        self.routes.correction(self.settled.as_ref()?, links)
     }
 
     /// Every known list, in the order in which to trust their addresses.
@@ -303,66 +297,40 @@ impl Endpoints {
     pub(crate) fn learnt_addresses(&self, server: ServerId) -> Option<&[MemberAddress]> {
         let with_list = |list: &'_ Membership| list.get(server).and_then(dialable).is_some();
         let list = self.learnt().find(|list| with_list(list))?;
-        dialable(list.get(server)?).filter(|_| list.version() != 0)
+        let is_overridden = self.routes.apply(list).get(server) != list.get(server);
+        let source = if is_overridden {
+            self.routes.configured()
+        } else {
+            list
+        };
+        dialable(source.get(server)?).filter(|_| list.version() != 0)
     }
 
-    fn addresses(&self, server: ServerId) -> &[MemberAddress] {
-        let known = self
-            .lists()
-            .filter_map(|list| list.get(server))
-            .find_map(dialable);
-        // Servers on one machine can reach each other at a wildcard address.
-        let listed = || Some(&self.file.get(server)?.addresses[..]);
-        known.or_else(listed).unwrap_or_default()
+    fn addresses(&self, server: ServerId, links: &Links) -> Vec<MemberAddress> {
+        self.routes
+            .addresses(server, &self.lists().collect::<Vec<_>>(), links)
     }
 
-    /// A server's newest addresses, then the other ports that the log has for the same hosts: a proposed change of ports
-    /// may never commit. Other hosts are left out, because the original of a copy may run there.
-    fn addresses_to_try(&self, server: ServerId) -> Vec<MemberAddress> {
-        let mut addresses = self.addresses(server).to_vec();
-        let logged = self.logged.iter().filter_map(|list| list.get(server));
-        for other in logged.flat_map(|member| &member.addresses) {
-            if !addresses.contains(other) && addresses.iter().any(|known| known.host == other.host)
-            {
-                addresses.push(other.clone());
-            }
-        }
-        addresses
+    /// The addresses that peer handshakes state and are checked against.
+    pub(crate) fn address_book(&self, links: &Links) -> AddressBook {
+        self.routes
+            .address_book(&self.learnt().collect::<Vec<_>>(), links)
     }
 
-    /// The addresses that peer handshakes are checked against.
-    pub(crate) fn address_book(&self) -> AddressBook {
-        let ids = self.lists().flat_map(Membership::iter).map(|(id, _)| id);
-        let current: BTreeMap<ServerId, String> = ids
-            .map(|id| (id, edits::text(self.addresses(id))))
-            .collect();
-        let mut book = AddressBook::default();
-        for (&peer, address) in &current {
-            let former = self.edits.former_addresses(self.me, peer, address);
-            if let Some((first, others)) = former.split_first() {
-                book.former.insert(peer, first.clone());
-                book.other_former.insert(peer, others.to_vec());
-            }
-        }
-        book.current = current;
-        book.newest = self.logged.first().cloned();
-        book
-    }
-
-    /// Chooses the address for a dial. `votes_on` is the link on which that server sends its votes here.
+    /// Chooses the address for a dial.
     pub(crate) fn dial(
         &mut self,
         now: Instant,
         link: LinkId,
         to: ServerId,
         port: PeerPort,
-        votes_on: Option<LinkId>,
+        links: &Links,
     ) -> Output {
         let own = self.lists().find_map(|list| list.get(self.me));
         let is_observer = own.is_some_and(|own| own.role == PeerRole::Observer);
         let routes = self
             .dials
-            .routes(&self.addresses_to_try(to), port, is_observer);
+            .routes(&self.addresses(to, links), port, is_observer);
         let mut address = self.dials.choose(now, link, (to, port), routes);
         // Only votes go to the sender's IP address. Any host that can connect could claim to be the leader, so a quorum link never uses the
         // fallback.
@@ -371,7 +339,9 @@ impl Endpoints {
             port == PeerPort::Election,
             false
         ) {
-            address.fallback = votes_on.and_then(|link| self.dials.origin(link));
+            address.fallback = links
+                .election_link_from(to)
+                .and_then(|link| self.dials.origin(link));
         }
         Output::PeerDial {
             link,

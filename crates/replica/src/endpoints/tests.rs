@@ -2,8 +2,12 @@
 
 use super::*;
 use alloc::format;
-use alloc::string::ToString;
+use auth::PeerAuthRules;
 use core::time::Duration;
+use quorum_proto::{Handshake, Hello, PeerFrame, PortKind};
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::SeedableRng;
+use zab_node::links::{Effect, accepted_link};
 
 const ME: ServerId = ServerId(1);
 
@@ -27,6 +31,7 @@ fn settled(list: &Membership) -> Lists<'_> {
 struct Server {
     settings: Settings,
     endpoints: Endpoints,
+    links: Links,
     outputs: Vec<Output>,
 }
 
@@ -38,7 +43,13 @@ impl Server {
     fn with(settings: Settings, file: &Membership, log: &Membership) -> Server {
         let endpoints = Endpoints::new(&settings, file, settled(log));
         let outputs = Vec::new();
+        let protocol = zab_core::Settings::new(
+            settings.config.me,
+            zab_core::Ensemble::Members(file.clone()),
+        );
+        let auth = (PeerAuthRules::default(), ChaCha8Rng::seed_from_u64(0));
         let mut server = Server {
+            links: Links::new(&protocol, 0, log, auth, Instant::ZERO),
             settings,
             endpoints,
             outputs,
@@ -68,22 +79,55 @@ impl Server {
     }
 
     fn dial(&mut self, link: u64, to: u64, port: PeerPort) -> String {
-        let dial = self
-            .endpoints
-            .dial(Instant::ZERO, LinkId(link), ServerId(to), port, None);
+        let dial =
+            self.endpoints
+                .dial(Instant::ZERO, LinkId(link), ServerId(to), port, &self.links);
         let Output::PeerDial { address, .. } = dial else {
             panic!("{dial:?}")
         };
         format!("{}:{}", address.host, address.port)
     }
 
-    fn host_of(&self, server: u64) -> &str {
-        &self.endpoints.addresses(ServerId(server))[0].host
+    fn serving(mut self, log: &Membership) -> Server {
+        self.endpoints.on_serving(log);
+        self.commit(log);
+        self
     }
 
-    fn claims(&self) -> Vec<(u64, String)> {
-        let claims = self.endpoints.address_book().former.into_iter();
-        claims.map(|(peer, address)| (peer.0, address)).collect()
+    fn hosts_of(&self, server: u64) -> Vec<String> {
+        let addresses = self.endpoints.addresses(ServerId(server), &self.links);
+        addresses.into_iter().map(|address| address.host).collect()
+    }
+
+    /// Receives the handshake of a peer with this config file and log.
+    fn accept(&mut self, id: u64, file: &Membership, log: &Membership) {
+        self.accept_peer(Server::with(Settings::new(ServerId(id)), file, log));
+    }
+
+    fn accept_peer(&mut self, mut peer: Server) {
+        let id = peer.settings.config.me.0;
+        for server in [&mut *self, &mut peer] {
+            server
+                .links
+                .set_addresses(server.endpoints.address_book(&server.links));
+        }
+        let (now, accepted) = (Instant::ZERO, accepted_link(id));
+        self.links.on_accepted(now, accepted, PeerPort::Quorum);
+        peer.links.dial_quorum(LinkId(1), ME);
+        while let Some(effect) = peer.links.poll_effect() {
+            if let Effect::Dial { link, .. } = effect {
+                peer.links.on_connected(now, link);
+                peer.links.flush();
+            } else if let Effect::Send { bytes, .. } = effect {
+                self.links.on_bytes(now, accepted, &bytes);
+            }
+        }
+        // The callback is not answered.
+        self.links.on_timeout(now + Duration::from_secs(4));
+    }
+
+    fn correction(&self) -> Option<Membership> {
+        self.endpoints.correction(&self.links)
     }
 
     fn reported(&self, notice: &Notice) -> bool {
@@ -99,19 +143,16 @@ fn a_copy_at_corrected_addresses_dials_only_those_and_proposes_them() {
     let log = list(&["a", "b", "c"], 7);
     let with_history = Server::start(&original, &log).restart(&copy, &log);
     for server in [with_history, Server::start(&copy, &log)] {
-        assert_eq!([server.host_of(2), server.host_of(3)], ["y", "z"]);
-        assert_eq!(server.claims(), []);
-        assert_eq!(
-            server.endpoints.correction(),
-            Some(&list(&["x", "y", "z"], 7))
-        );
+        assert_eq!([server.hosts_of(2), server.hosts_of(3)], [["y"], ["z"]]);
         let servers = [1, 2, 3].map(ServerId).into();
         assert!(server.reported(&Notice::AddressesEdited { servers }));
         // The file is read-only, and the log is not corrected yet.
-        let mut server = server.restart(&copy, &log);
-        assert_eq!(server.host_of(2), "y");
+        let mut server = server.serving(&log).restart(&copy, &log);
+        assert_eq!(server.hosts_of(2), ["y"]);
+        server.accept(2, &copy, &log);
+        assert_eq!(server.correction(), Some(list(&["x", "y", "z"], 7)));
         server.commit(&list(&["x", "y", "z"], 9));
-        assert_eq!(server.endpoints.correction(), None);
+        assert_eq!(server.correction(), None);
     }
 }
 
@@ -119,15 +160,16 @@ fn a_copy_at_corrected_addresses_dials_only_those_and_proposes_them() {
 fn a_stale_file_does_not_undo_a_reconfiguration() {
     let file = list(&["a", "b", "c"], 0);
     for moved in [["a", "y", "c"], ["x", "y", "z"]] {
-        let server = Server::start(&file, &file).restart(&file, &list(&moved, 7));
-        assert_eq!(server.host_of(2), "y");
-        assert_eq!(
-            (server.endpoints.correction(), server.claims()),
-            (None, Vec::new())
-        );
+        let log = list(&moved, 7);
+        let mut server = Server::start(&file, &file)
+            .serving(&file)
+            .restart(&file, &log);
+        assert_eq!(server.hosts_of(2), ["y", "b"]);
+        server.accept(3, &list(&["a", "b", moved[2]], 0), &log);
+        assert_eq!(server.correction(), None);
     }
     let without_history = Server::start(&file, &list(&["a", "y", "c"], 7));
-    assert_eq!(without_history.host_of(2), "y");
+    assert_eq!(without_history.hosts_of(2), ["y", "b"]);
     let servers = [ServerId(2)].into();
     assert!(without_history.reported(&Notice::ConfigFileOverridden { servers }));
 }
@@ -135,60 +177,50 @@ fn a_stale_file_does_not_undo_a_reconfiguration() {
 #[test]
 fn an_edit_lasts_until_a_reconfiguration_gives_that_server_another_address() {
     let log = list(&["a", "b", "c"], 7);
-    let mut server = Server::start(&list(&["a", "y", "c"], 7), &log);
+    let mut server = Server::start(&list(&["a", "y", "c"], 7), &log).serving(&log);
     server.commit(&list(&["a", "b", "c", "d"], 8));
-    assert_eq!(server.host_of(2), "y");
+    assert_eq!(server.hosts_of(2), ["y", "b"]);
     server.commit(&list(&["a", "q", "c", "d"], 9));
-    assert_eq!(server.host_of(2), "q");
-    let servers = [ServerId(2)].into();
-    assert!(server.reported(&Notice::ConfigFileOverridden { servers }));
+    assert_eq!(server.hosts_of(2), ["q"]);
 }
 
 #[test]
-fn a_moved_server_names_its_former_address_also_to_a_peer_that_has_moved() {
-    let (before, moved) = (list(&["a", "b", "c"], 0), list(&["x", "b", "z"], 0));
-    let former = [2, 3].map(|peer| (peer, "a:2888:3888".to_string()));
-    for log in [None, Some(list(&["a", "b", "c"], 7))] {
-        let start =
-            |server: Server, file: &Membership| server.restart(file, log.as_ref().unwrap_or(file));
-        let server = Server::start(&before, log.as_ref().unwrap_or(&before));
-        let server = start(server, &moved);
-        assert_eq!(server.claims(), former);
-        let server = start(server, &moved);
-        assert_eq!(server.claims(), former, "a restart forgets nothing");
-        let server = start(server, &before);
-        assert!(
-            server
-                .claims()
-                .iter()
-                .all(|(_, address)| !address.starts_with("a:"))
+fn an_edit_is_proposed_only_if_a_second_file_has_it_and_its_server_has_not_stayed() {
+    let (log, edited) = (
+        list(&["a", "b", "c", "d"], 7),
+        list(&["a", "y", "c", "d"], 7),
+    );
+    let mut server = Server::start(&edited, &log).serving(&log);
+    server.accept(3, &log, &log);
+    assert_eq!(server.correction(), None);
+    server.accept(4, &edited, &log);
+    assert_eq!(server.correction(), Some(edited));
+    server.accept(2, &log, &log);
+    assert_eq!(server.correction(), None);
+}
+
+#[test]
+fn a_copy_logs_neither_a_typo_nor_an_address_of_the_original() {
+    let (log, copy) = (list(&["a", "b", "c"], 7), list(&["x", "y", "z"], 0));
+    for file in [list(&["x", "y", "typo"], 0), list(&["x", "y"], 0)] {
+        let mut server = Server::start(&file, &log).serving(&log);
+        server.accept(2, &copy, &log);
+        assert_eq!(
+            server.correction(),
+            Some(list(&["x", "y", "server-3.invalid"], 7))
         );
+        server.commit(&list(&["x", "y", "server-3.invalid"], 8));
+        server.accept(3, &copy, &log);
+        assert_eq!(server.correction(), Some(list(&["x", "y", "z"], 8)));
     }
-}
-
-#[test]
-fn a_copy_with_a_wildcard_line_names_its_former_address_to_a_member_that_its_file_lacks() {
-    let log = list(&["a", "b", "c", "d"], 7);
-    let server = Server::start(&list(&["0.0.0.0", "b", "c"], 0), &log);
-    let copy = server.restart(&list(&["0.0.0.0", "y", "z"], 0), &log);
-    assert_eq!(copy.claims(), [(4, "a:2888:3888".to_string())]);
-}
-
-#[test]
-fn a_new_name_for_the_same_socket_is_no_move() {
-    let mut settings = Settings::new(ME);
-    let bound = "10.0.0.1:2888".parse().unwrap();
-    settings.listen = [ListenAddress::new(PortRole::Quorum, bound)].into();
-    let (before, renamed) = (list(&["10.0.0.1", "b"], 0), list(&["a", "b"], 0));
-    let server = Server::with(settings, &before, &before).restart(&renamed, &renamed);
-    assert_eq!(server.claims(), []);
 }
 
 #[test]
 fn an_unreadable_history_counts_as_missing() {
     let file = list(&["a", "b"], 0);
     let history = Server::start(&file, &file).settings.address_history;
-    for length in 0..history.len() {
+    // The last two fields are optional.
+    for length in 0..history.len() - 2 {
         let mut settings = Settings::new(ME);
         settings.address_history = history[..length].to_vec();
         assert_eq!(
@@ -309,67 +341,39 @@ fn a_failed_write_is_retried_with_the_newest_list_and_reported_once() {
 
 #[test]
 fn a_copy_with_a_wildcard_line_takes_its_old_address_out_of_the_log() {
-    let copy = Server::start(&list(&["0.0.0.0", "y", "z"], 0), &list(&["a", "b", "c"], 7));
-    assert_eq!(
-        copy.endpoints.correction(),
-        Some(&list(&["0.0.0.0", "y", "z"], 7))
-    );
+    let log = list(&["a", "b", "c"], 7);
+    let mut copy = Server::start(&list(&["0.0.0.0", "y", "z"], 0), &log);
+    copy.accept(2, &list(&["x", "y", "z"], 0), &log);
+    assert_eq!(copy.correction(), Some(list(&["0.0.0.0", "y", "z"], 7)));
 }
 
 #[test]
 fn a_server_without_data_keeps_its_corrected_addresses_when_the_old_log_arrives() {
-    let (settings, file) = (Settings::new(ME), list(&["x", "y", "z"], 0));
-    let empty = Lists {
-        is_bootstrapping: true,
-        ..settled(&file)
-    };
-    let endpoints = Endpoints::new(&settings, &file, empty);
-    let mut server = Server {
-        settings,
-        endpoints,
-        outputs: Vec::new(),
-    };
-    server.commit(&file);
+    let file = list(&["x", "y", "z"], 0);
+    let mut server = Server::start(&file, &file);
     server.commit(&list(&["a", "b", "c"], 7));
-    assert_eq!(server.host_of(2), "y");
+    assert_eq!(server.hosts_of(2), ["y"]);
 }
 
 #[test]
-fn a_pod_with_a_new_ip_address_and_an_old_template_has_not_moved() {
-    let bound = |ip: &str| {
-        [ListenAddress::new(
-            PortRole::Quorum,
-            format!("{ip}:2888").parse().unwrap(),
-        )]
-        .into()
-    };
+fn a_pod_with_an_old_template_has_not_moved() {
     let (template, log) = (list(&["a", "b", "c"], 0), list(&["a.full", "b", "c"], 5));
-    let mut settings = Settings::new(ME);
-    settings.listen = bound("10.0.0.1");
-    let mut server = Server::with(settings, &log, &log);
-    server.settings.listen = bound("10.0.0.9");
-    let server = server.restart(&template, &log);
-    assert_eq!(
-        (server.endpoints.correction(), server.claims()),
-        (None, Vec::new())
-    );
-}
-
-#[test]
-fn a_reconfiguration_back_to_the_former_address_ends_a_move() {
-    let (log, moved) = (list(&["a", "b", "c"], 7), list(&["x", "b", "c"], 7));
-    let mut server = Server::start(&log, &log).restart(&moved, &log);
-    server.commit(&list(&["x", "b", "c"], 8));
-    assert_eq!(server.claims().len(), 2);
-    server.commit(&list(&["a", "b", "c"], 9));
-    assert_eq!(server.claims(), []);
+    let mut server = Server::start(&log, &log)
+        .serving(&log)
+        .restart(&template, &log);
+    server.accept(2, &template, &log);
+    assert_eq!(server.correction(), None);
 }
 
 #[test]
 fn an_edit_overrides_a_first_list_that_is_not_committed_yet() {
     let (old, edited) = (list(&["a", "b", "c"], 0), list(&["a", "x", "c"], 0));
     let pending = list(&["a", "b", "c"], 7);
-    let mut settings = Server::start(&old, &old).settings;
+    let Server {
+        mut settings,
+        links,
+        ..
+    } = Server::start(&old, &old);
     for _start in 0..2 {
         let lists = Lists {
             pending: Some(&pending),
@@ -377,8 +381,8 @@ fn an_edit_overrides_a_first_list_that_is_not_committed_yet() {
         };
         let mut endpoints = Endpoints::new(&settings, &edited, lists);
         endpoints.on_lists(lists);
-        assert_eq!(endpoints.addresses(ServerId(2))[0].host, "x");
-        settings.address_history = endpoints.edits.encode();
+        assert_eq!(endpoints.addresses(ServerId(2), &links)[0].host, "x");
+        settings.address_history = endpoints.saved;
     }
 }
 
@@ -386,22 +390,167 @@ fn an_edit_overrides_a_first_list_that_is_not_committed_yet() {
 fn a_copy_whose_log_loses_the_new_addresses_does_not_dial_the_original() {
     let (old, log) = (list(&["a", "b", "c"], 0), list(&["a", "b", "c"], 7));
     let copy = list(&["x", "y", "z"], 0);
-    let mut server = Server::start(&old, &log).restart(&copy, &log);
+    let mut server = Server::start(&old, &log).restart(&copy, &log).serving(&log);
     server.commit(&list(&["x", "y", "z"], 8));
     let mut server = server.restart(&copy, &log);
-    assert_eq!(server.host_of(2), "y");
-    assert_eq!(server.endpoints.correction(), None);
+    assert_eq!(server.hosts_of(2), ["y"]);
+    assert_eq!(server.correction(), None);
     server.commit(&list(&["x", "w", "z"], 9));
-    assert_eq!(server.host_of(2), "w");
+    assert_eq!(server.hosts_of(2), ["w", "y"]);
+}
+
+/// The handshake of a process of server 2.
+fn handshake(incarnation: u64) -> Vec<u8> {
+    let hello = Hello {
+        sender: ServerId(2),
+        storage: 0,
+        recipient: ME,
+        port: PortKind::Election,
+    };
+    let mut handshake = Handshake::new(hello);
+    handshake.process.get_or_insert_default().incarnation = incarnation;
+    let mut bytes = Vec::new();
+    PeerFrame::Handshake(handshake).encode(&mut bytes);
+    bytes
+}
+
+#[test]
+fn a_clone_of_the_leader_is_refused_for_as_long_as_the_leader_sends() {
+    let file = list(&["a", "b", "c"], 0);
+    let mut links = Server::start(&file, &file).links;
+    links.dial_quorum(LinkId(1), ServerId(2));
+    let Some(Effect::Dial { link, .. }) = links.poll_effect() else {
+        panic!("the leader is not dialled");
+    };
+    let mut now = Instant::ZERO;
+    links.on_connected(now, link);
+    let mut heartbeat = Vec::new();
+    PeerFrame::Message(zab_core::io::Message::Heartbeat { timeout_ms: 1_000 })
+        .encode(&mut heartbeat);
+    // No callback is answered.
+    let mut is_admitted = |number, dialling, leader_sends| {
+        let accepted = accepted_link(number);
+        links.on_accepted(now, accepted, PeerPort::Election);
+        links.on_bytes(now, accepted, &handshake(dialling));
+        if leader_sends {
+            links.on_bytes(now, link, &heartbeat);
+        }
+        now = Instant::ZERO + Duration::from_secs(4 * number);
+        links.on_timeout(now);
+        links.election_link_from(ServerId(2)) == Some(accepted)
+    };
+    let (leader, clone) = (7, 8);
+    assert!(is_admitted(1, leader, true));
+    assert!(!is_admitted(2, clone, true));
+    assert!(is_admitted(3, clone, false));
+}
+
+#[test]
+fn a_refused_clone_stays_refused_when_its_original_stops_answering() {
+    let file = list(&["a", "b", "c"], 0);
+    let mut links = Server::start(&file, &file).links;
+    let mut now = Instant::ZERO;
+    let mut is_admitted = |number, dialling, answering: Option<u64>| {
+        let accepted = accepted_link(number);
+        links.on_accepted(now, accepted, PeerPort::Election);
+        links.on_bytes(now, accepted, &handshake(dialling));
+        while let Some(effect) = links.poll_effect() {
+            if let (Effect::Dial { link, .. }, Some(answering)) = (effect, answering) {
+                links.on_connected(now, link);
+                links.on_bytes(now, link, &handshake(answering));
+            }
+        }
+        now = Instant::ZERO + Duration::from_secs(4 * number);
+        links.on_timeout(now);
+        links.election_link_from(ServerId(2)) == Some(accepted)
+    };
+    let (original, clone) = (7, 8);
+    assert!(!is_admitted(1, clone, Some(original)));
+    assert!(!is_admitted(2, clone, None));
+    assert!(is_admitted(3, clone, Some(clone)));
 }
 
 #[cfg(mutants)]
 #[test]
-fn a_mutant_that_simulated_runs_seldom_reach_is_killed() {
-    let name = "stale-address-taken-for-an-edit";
-    zk_types::activate_mutant(name);
-    let outcome = std::panic::catch_unwind(a_stale_file_does_not_undo_a_reconfiguration);
-    zk_types::activate_mutant("");
-    assert!(outcome.is_err(), "{name} survives");
-    std::println!("{name}: killed");
+fn mutants_that_simulated_runs_seldom_reach_are_killed() {
+    let tests: [(&str, fn()); 3] = [
+        (
+            "clone-of-the-leader-admitted",
+            a_clone_of_the_leader_is_refused_for_as_long_as_the_leader_sends,
+        ),
+        (
+            "stale-address-taken-for-an-edit",
+            a_stale_file_does_not_undo_a_reconfiguration,
+        ),
+        (
+            "refused-clone-forgotten",
+            a_refused_clone_stays_refused_when_its_original_stops_answering,
+        ),
+    ];
+    for (name, test) in tests {
+        zk_types::activate_mutant(name);
+        let outcome = std::panic::catch_unwind(test);
+        zk_types::activate_mutant("");
+        assert!(outcome.is_err(), "{name} survives");
+        std::println!("{name}: killed");
+    }
+}
+
+#[test]
+fn a_moved_server_states_its_former_address_for_release_9446534() {
+    let (before, moved) = (list(&["a", "b", "c"], 0), list(&["x", "b", "c"], 0));
+    let former = |server: &Server| {
+        server
+            .endpoints
+            .address_book(&server.links)
+            .former
+            .remove(&ServerId(2))
+    };
+    for log in [list(&["a", "b", "c"], 7), moved.clone()] {
+        let mut server = Server::start(&before, &before).serving(&before);
+        assert_eq!(former(&server), None);
+        for _ in 0..2 {
+            server = server.restart(&moved, &log);
+            assert_eq!(former(&server).as_deref(), Some("a:2888:3888"));
+        }
+    }
+}
+
+#[test]
+fn a_link_that_was_admitted_without_a_history_id_is_checked_again() {
+    let members = list(&["a", "b", "c"], 0);
+    let with_id = |id| {
+        let mut settings =
+            zab_core::Settings::new(ME, zab_core::Ensemble::Members(members.clone()));
+        settings.history = Some(zab_core::History::with_id(zab_core::HistoryId(id)));
+        let recovered = zab_core::Recovered {
+            promise: zk_types::Promise {
+                accepted: zk_types::Epoch(0),
+                standing: zk_types::Standing::Fresh,
+            },
+            base: None,
+            records: Vec::new(),
+            committed: zk_types::Zxid::ZERO,
+        };
+        zab_core::Zab::start(
+            settings,
+            recovered,
+            ChaCha8Rng::seed_from_u64(0),
+            Instant::ZERO,
+        )
+    };
+    let mut server = Server::start(&members, &members);
+    for id in [2, 3] {
+        let mut peer = Server::with(Settings::new(ServerId(id)), &members, &members);
+        peer.links.update_history(&with_id(id));
+        server.accept_peer(peer);
+    }
+    server.links.update_history(&with_id(2));
+    let mut rejected = Vec::new();
+    while let Some(effect) = server.links.poll_effect() {
+        if let Effect::Rejected { link, .. } = effect {
+            rejected.push(link);
+        }
+    }
+    assert_eq!(rejected, [accepted_link(3)]);
 }

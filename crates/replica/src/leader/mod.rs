@@ -1,24 +1,29 @@
 //! The leader's work: it turns requests into transactions, expires sessions and deletes empty containers.
 //!
-//! `submit.rs` prepares transactions, `sessions.rs` resumes and renews sessions, `reconfig.rs` validates reconfigurations, and `reaper.rs` paces
-//! the deletion of containers and TTL nodes.
+//! `submit.rs` prepares transactions, `sessions.rs` resumes sessions, `deadlines.rs` expires them, `leases.rs` confirms their renewals,
+//! `reconfig.rs` validates reconfigurations, and `reaper.rs` paces the deletion of containers and TTL nodes.
 
+mod deadlines;
 mod eviction;
+mod leases;
 mod reaper;
 mod reconfig;
+mod restore;
 mod sessions;
 mod submit;
 
 pub(crate) use submit::{Context, Submission};
 
+use crate::activity::ActivityTable;
 use crate::api::Config;
 use crate::envelope::{self, Origin};
-use crate::messages::{FromLeader, ToLeader};
+use crate::messages::{FromLeader, RENEW, ToLeader, decode};
 use crate::notice::Notice;
 use crate::report::{LeaderCounts, LeaderShown, SessionSet};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use leases::Leases;
 use reaper::Reaper;
 use session::{Expiry, Owners, Sessions};
 use zk_types::{
@@ -36,6 +41,10 @@ const PROPOSED_BYTES_MIN: usize = 4 << 20;
 pub(crate) struct Leader {
     config: Arc<Config>,
     term: Option<Term>,
+    /// False for a standalone server.
+    has_peers: bool,
+    legacy_error_codes: bool,
+    last_activity: ActivityTable,
     counts: LeaderCounts,
     effects: VecDeque<Effect>,
 }
@@ -48,7 +57,12 @@ struct Term {
     proposed: VecDeque<Proposed>,
     /// Their approximate size in memory.
     proposed_bytes: usize,
+    activity: ActivityTable,
+    /// The deadlines that follow from `activity`.
     expiry: Expiry,
+    /// Added to every timeout, so that servers can answer a ping before it is confirmed.
+    grace_micros: i64,
+    leases: Leases,
     owners: Owners,
     /// The local sessions that were evicted last. Their servers send requests until they have applied the eviction.
     evicted: VecDeque<SessionId>,
@@ -80,8 +94,14 @@ pub(crate) enum Effect {
     ProposeMembers(Membership, Vec<u8>),
     /// Submit this reconfiguration again once its voters have answered a ping.
     CheckReadiness(Membership, Submission),
+    /// Step down, so that an epoch above this one begins.
+    SkipEpochs(zk_types::Epoch),
     /// A message for a server, which may be the leader's own.
     Send(ServerId, FromLeader),
+    /// A message for a learner's own link, never through an observer master.
+    SendDirectly(ServerId, FromLeader),
+    /// Begin a ping round, after the earlier messages.
+    PingLearners,
     /// Call [`Leader::submit`] once ZAB's outputs are drained.
     Submit(Submission),
     Notice(Notice),
@@ -93,10 +113,13 @@ fn cost(payload: &Bytes) -> usize {
 }
 
 impl Leader {
-    pub(crate) fn new(config: Arc<Config>) -> Self {
+    pub(crate) fn new(config: Arc<Config>, settings: &crate::Settings, has_peers: bool) -> Self {
         Leader {
             config,
             term: None,
+            has_peers,
+            legacy_error_codes: settings.legacy_error_codes,
+            last_activity: ActivityTable::default(),
             counts: LeaderCounts::default(),
             effects: VecDeque::new(),
         }
@@ -111,20 +134,28 @@ impl Leader {
         self.effects.pop_front()
     }
 
-    /// This server leads from now on: sessions have their full timeout, and no owner yet.
+    /// This server leads from now on: sessions have no owner yet, and their full timeout until a table is inherited.
     pub(crate) fn begin_term(
         &mut self,
         now: Instant,
+        epoch: Epoch,
         sessions: &Sessions,
         logged_since: Option<Epoch>,
     ) {
-        let mut expiry = Expiry::new(self.config.tick, now);
-        expiry.restart_all(sessions, now);
+        let tick = self.config.tick;
+        // Finer rounding makes up for most of the extra tick.
+        let (grace, rounding) = match self.has_peers {
+            true => (tick.as_micros(), tick / 4),
+            false => (0, tick),
+        };
         self.term = Some(Term {
             pending: Pending::new(),
             proposed: VecDeque::new(),
             proposed_bytes: 0,
-            expiry,
+            activity: ActivityTable::default(),
+            expiry: Expiry::new(rounding, now),
+            grace_micros: i64::try_from(grace).expect("a tick fits"),
+            leases: Leases::new(epoch, now),
             owners: Owners::new(),
             evicted: VecDeque::new(),
             logged_since,
@@ -133,10 +164,19 @@ impl Leader {
             renew_effort_at: now,
             scratch: Vec::new(),
         });
+        self.term().restart_timeouts(sessions, now);
     }
 
     pub(crate) fn end_term(&mut self) {
-        self.term = None;
+        if let Some(term) = self.term.take()
+            && term.activity.version.is_some()
+        {
+            self.last_activity = term.activity;
+        }
+    }
+
+    pub(crate) fn scan_after_election(&mut self, now: Instant) {
+        self.term().reaper.scan_after_election(now);
     }
 
     pub(crate) fn leads(&self) -> bool {
@@ -164,7 +204,7 @@ impl Leader {
             return;
         };
         if term.expire_from <= now {
-            let expired = term.expiry.expire(now);
+            let expired = term.expire(now);
             let notice = Notice::of_expired(&expired).map(Effect::Notice);
             self.effects.extend(notice);
             for session in expired {
@@ -174,7 +214,7 @@ impl Leader {
             }
         }
         if term.reaper.next_deadline() <= now {
-            let due = tree.expired_containers(wall, term.reaper.limits());
+            let due = tree.expired_containers(term.reaper.cutoff(wall), term.reaper.limits());
             term.reaper.on_scanned(now, due.len());
             for path in zk_types::mutant!("containers-stay", due, Vec::new()) {
                 let reap = Submission::Reap { path };
@@ -191,6 +231,15 @@ impl Leader {
         message: ToLeader,
     ) -> Option<Submission> {
         match message {
+            ToLeader::Request(request) if request.opcode == RENEW => {
+                let origin = Origin {
+                    server: from,
+                    tag: request.tag,
+                };
+                let renewal = decode(&request.body).ok()?;
+                self.term.as_mut()?.on_renewal(origin, renewal, now);
+                None
+            }
             ToLeader::Request(request) => Some(Submission::Request { from, request }),
             ToLeader::Revalidate {
                 tag,
@@ -200,7 +249,7 @@ impl Leader {
             } => {
                 // The submission may wait behind a reconfiguration, and the session must not expire meanwhile.
                 if let Some(term) = &mut self.term {
-                    term.expiry.touch(session, now);
+                    term.renew(session, from, now);
                 }
                 Some(Submission::Revalidate {
                     from,
@@ -213,7 +262,7 @@ impl Leader {
             ToLeader::Touched { sessions } => {
                 if let Some(term) = &mut self.term {
                     for session in sessions {
-                        term.expiry.touch(session, now);
+                        term.renew(session, from, now);
                     }
                 }
                 None
@@ -259,6 +308,9 @@ impl Leader {
 
     /// A transaction is applied: its changes are not pending any more.
     pub(crate) fn on_applied(&mut self, header: &TxnHeader, txn: &Txn) {
+        if let Txn::CloseSession { .. } = txn {
+            self.last_activity.sessions.remove(&header.session);
+        }
         let Some(term) = &mut self.term else {
             return;
         };
@@ -266,6 +318,8 @@ impl Leader {
         term.pending.settle(done);
         if let Txn::CloseSession { .. } = txn {
             term.expiry.forget(header.session);
+            term.activity.sessions.remove(&header.session);
+            term.leases.changed.forget(header.session);
             term.owners.forget(header.session);
         }
     }
@@ -301,7 +355,7 @@ impl Leader {
                 ),
                 (
                     "deadlines of sessions that have ended",
-                    term.expiry.len() != sessions,
+                    term.expiry.len() != sessions || term.activity.sessions.len() != sessions,
                 ),
                 (
                     "owners of sessions that have ended",

@@ -2,7 +2,7 @@
 
 use crate::rules::ReaperRules;
 use core::time::Duration;
-use zk_types::Instant;
+use zk_types::{Instant, WallTime};
 use znode_tree::ReapLimits;
 
 /// The scan schedule within one term.
@@ -13,6 +13,8 @@ use znode_tree::ReapLimits;
 pub(super) struct Reaper {
     rules: ReaperRules,
     next_scan: Instant,
+    /// The next scan spares znodes that expired less than this long ago.
+    grace: Duration,
 }
 
 impl Reaper {
@@ -28,7 +30,20 @@ impl Reaper {
         Reaper {
             rules,
             next_scan: now + rules.interval,
+            grace: Duration::ZERO,
         }
+    }
+
+    /// Scans at once, because every term may be shorter than the interval. Clients could not refresh their TTL znodes during the
+    /// election, so this scan spares those that expired within the last interval.
+    pub(super) fn scan_after_election(&mut self, now: Instant) {
+        self.next_scan = zk_types::mutant!("election-postpones-the-scan", now, self.next_scan);
+        self.grace = self.rules.interval;
+    }
+
+    /// The time by which a znode must have expired for the next scan to delete it.
+    pub(super) fn cutoff(&self, wall: WallTime) -> WallTime {
+        WallTime(wall.0.saturating_sub(as_ms(self.grace)))
     }
 
     pub(super) fn next_deadline(&self) -> Instant {
@@ -36,7 +51,6 @@ impl Reaper {
     }
 
     pub(super) fn limits(&self) -> ReapLimits {
-        let as_ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
         ReapLimits {
             never_used_ms: self.rules.never_used.map(as_ms),
             count_max: usize::try_from(self.batch_size()).expect("a u32 fits"),
@@ -53,11 +67,18 @@ impl Reaper {
             spent.max(self.rules.interval)
         };
         self.next_scan = now + wait;
+        if found < self.batch_size() {
+            self.grace = Duration::ZERO;
+        }
     }
 
     fn batch_size(&self) -> u32 {
         (self.rules.per_minute_max / 60).max(1)
     }
+}
+
+fn as_ms(time: Duration) -> i64 {
+    i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]
@@ -84,6 +105,15 @@ mod tests {
                 return now.as_millis();
             }
         }
+    }
+
+    #[test]
+    fn the_scan_after_an_election_spares_recently_expired_znodes() {
+        let mut reaper = reaper(6_000);
+        reaper.scan_after_election(Instant::ZERO);
+        assert_eq!(reaper.cutoff(WallTime(50_000)), WallTime(40_000));
+        assert_eq!(drain(&mut reaper, 1), 0);
+        assert_eq!(reaper.cutoff(WallTime(60_000)), WallTime(60_000));
     }
 
     #[test]

@@ -1,5 +1,5 @@
 //! The leader's handling of resumed sessions. A session's *owner* is the server that its client is connected to. After an election,
-//! each server sends a *rejoin* request to renew the sessions whose connections it has kept open.
+//! each server sends a *rejoin* request with the sessions whose connections it has kept open.
 
 use super::{Context, Leader};
 use crate::envelope::Origin;
@@ -35,15 +35,20 @@ impl Leader {
         self.send(origin.server, answer);
     }
 
-    /// Renews the sessions in a rejoin request. Their server does not become the owner yet, as it may still close them.
+    /// Adopts the timeouts of the sessions in a rejoin request. Their server does not become the owner yet, as it may still close them.
     pub(super) fn rejoin(&mut self, origin: Origin, body: &[u8], context: &Context<'_>) {
         let term = self.term();
         let sessions = decode::<Vec<(SessionId, i32)>>(body);
         let (Some(logged_since), Ok(sessions)) = (term.logged_since, sessions) else {
             return self.refuse(origin, context, &Refusal::Error(ErrorCode::Unimplemented));
         };
+        let reports_activity =
+            matches!(decode::<(Vec<(SessionId, i32)>, bool)>(body), Ok((_, true)));
         for (session, timeout_ms) in sessions {
-            term.expiry.extend(session, timeout_ms, context.now);
+            term.raise_timeout(session, timeout_ms);
+            if !reports_activity {
+                term.renew(session, origin.server, context.now);
+            }
         }
         let answer = FromLeader::Rejoined {
             tag: origin.tag,
@@ -67,7 +72,7 @@ impl Leader {
         if mutant!("open-session-refused", !is_live, true) {
             return Verdict::Expired;
         }
-        term.expiry.track(session, timeout_ms, context.now);
+        term.start_timeout(session, timeout_ms, Some(to), context.now);
         let before = term.owners.owner(session);
         mutant!(
             "move-does-not-change-the-owner",

@@ -6,9 +6,10 @@ use crate::budget::session_bytes;
 use crate::envelope::{self, Origin};
 use crate::messages::{
     ForwardedRequest, FromLeader, REJOIN, RESTORE, RequestTag, Scope, TTL_NODES, WireRefusal,
-    decode, evicted_by,
+    evicted_by,
 };
 use crate::rules::{LocalSessions, ReconfigRules};
+use crate::work;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
@@ -21,7 +22,7 @@ use zk_types::{
     CreateOp, ErrorCode, Instant, Membership, Op, ServerId, SessionId, Txn, TxnHeader, WallTime,
     Zxid,
 };
-use znode_tree::{EphemeralRight, Pending, Refusal, Requester, RestoreStep, Tree};
+use znode_tree::{EphemeralRight, Pending, Refusal, Requester, Tree};
 
 /// How often the budget for requests that visit many znodes is refilled.
 const EFFORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -99,7 +100,8 @@ impl Leader {
         &self,
         request: &ForwardedRequest,
         tree: &Tree,
-        tree_limit: Option<u64>,
+        data_limit: Option<u64>,
+        sessions: usize,
         zxid: Zxid,
         time: WallTime,
     ) -> Option<Refusal> {
@@ -114,8 +116,57 @@ impl Leader {
             return None;
         }
         let (pending, requester) = (&mut Pending::new(), requester_of(request, Ok(())));
-        pending.limit_memory(tree_limit);
-        prepare(tree, pending, &requester, zxid, time, &op, ttl_nodes).err()
+        limit_memory(pending, data_limit, sessions);
+        let refusal = prepare(tree, pending, &requester, zxid, time, &op, ttl_nodes).err()?;
+        Some(match pending.take_memory_refusals() {
+            0 => refusal,
+            _ => self.memory_refusal(refusal),
+        })
+    }
+
+    /// Applies [`crate::Settings::legacy_error_codes`] to a refusal at the memory limit.
+    fn memory_refusal(&self, mut refusal: Refusal) -> Refusal {
+        let code = match &mut refusal {
+            Refusal::Error(code) => Some(code),
+            Refusal::Multi(codes) => codes.iter_mut().flatten().next(),
+        };
+        if let Some(code) = code.filter(|_| self.legacy_error_codes) {
+            *code = ErrorCode::BadArguments;
+        }
+        refusal
+    }
+
+    /// If the submission closes a session, collects up to `nodes_max` more of its ephemeral znodes. Returns whether the
+    /// submission is ready for [`Leader::submit`].
+    #[inline]
+    pub(crate) fn collect_ephemerals(
+        &mut self,
+        submission: &Submission,
+        tree: &Tree,
+        nodes_max: usize,
+    ) -> bool {
+        let closed = match submission {
+            Submission::Expire { session } => Some(*session),
+            Submission::Request { request, .. } => closed_by(request, self.config.frame_bytes_max),
+            Submission::Members { .. }
+            | Submission::Reap { .. }
+            | Submission::Revalidate { .. } => None,
+        };
+        match (closed, &mut self.term) {
+            (Some(session), Some(term)) => {
+                tree.collect_ephemerals(&mut term.pending, session, nodes_max)
+            }
+            (None, _) | (_, None) => true,
+        }
+    }
+
+    /// The work of the last submission.
+    pub(crate) fn take_work(&mut self) -> usize {
+        let nodes = self
+            .term
+            .as_mut()
+            .map_or(0, |term| term.pending.take_prepared_nodes());
+        nodes.max(1) * work::PREPARED_NODE
     }
 
     /// Proposes a transaction for a submission, or rejects it.
@@ -127,9 +178,7 @@ impl Leader {
             .expiry
             .len()
             .saturating_sub(term.pending.closing_sessions());
-        let tree_limit = |limit: u64| limit.saturating_sub(session_bytes(sessions));
-        term.pending
-            .limit_memory(context.data_limit.map(tree_limit));
+        limit_memory(&mut term.pending, context.data_limit, sessions);
         match submission {
             Submission::Request { from, request } => self.submit_request(from, &request, context),
             Submission::Members { ref list } => {
@@ -206,7 +255,7 @@ impl Leader {
                     // A duplicate: the session's upgrade was sent again after a link failed.
                     return;
                 }
-                term.expiry.track(request.session, timeout_ms, context.now);
+                term.start_timeout(request.session, timeout_ms, Some(from), context.now);
                 term.owners.set(request.session, from);
                 Ok(())
             }
@@ -263,33 +312,6 @@ impl Leader {
             Ok(())
         } else {
             Err(ErrorCode::SessionExpired)
-        }
-    }
-
-    fn submit_restoration(&mut self, origin: Origin, body: &[u8], context: &Context<'_>) {
-        let Ok(steps) = decode::<Vec<RestoreStep>>(body) else {
-            return self.refuse(
-                origin,
-                context,
-                &Refusal::Error(ErrorCode::MarshallingError),
-            );
-        };
-        let moment = (context.next, context.wall);
-        let pending = &mut self.term.as_mut().expect("only a leader proposes").pending;
-        match context.tree.prepare_restoration(pending, moment, &steps) {
-            Ok(txn) => {
-                let header = TxnHeader {
-                    session: SessionId::NONE,
-                    cxid: 0,
-                    zxid: context.next,
-                    time: context.wall,
-                };
-                self.propose_prepared(origin, header, txn, context.now);
-            }
-            Err(code) => {
-                self.counts.memory_refusals += pending.take_memory_refusals();
-                self.refuse(origin, context, &Refusal::Error(code));
-            }
         }
     }
 
@@ -407,10 +429,13 @@ impl Leader {
         let (pending, zxid, time) = (&mut term.pending, header.zxid, header.time);
         match prepare(context.tree, pending, requester, zxid, time, op, ttl_nodes) {
             Ok(txn) => self.propose_prepared(origin, header, txn, context.now),
-            Err(refusal) => {
+            Err(mut refusal) => {
                 match pending.take_memory_refusals() {
                     0 => self.count_quota_refusal(op, &refusal, context.tree),
-                    refusals => self.counts.memory_refusals += refusals,
+                    refusals => {
+                        self.counts.memory_refusals += refusals;
+                        refusal = self.memory_refusal(refusal);
+                    }
                 }
                 self.refuse(origin, context, &refusal);
             }
@@ -475,6 +500,15 @@ impl Leader {
     }
 }
 
+/// Gives the tree what the sessions leave of the data limit, and of the reserve above it.
+fn limit_memory(pending: &mut Pending, data_limit: Option<u64>, sessions: usize) {
+    let left = |limit: u64| limit.saturating_sub(session_bytes(sessions));
+    pending.limit_memory(data_limit.map(left));
+    pending.reserve_memory(data_limit.map_or(0, |limit| {
+        left(limit.saturating_add(limit / 8)) - left(limit)
+    }));
+}
+
 /// The operation of a request, and whether it may create TTL nodes.
 #[inline]
 fn operation_of(request: &ForwardedRequest, bytes_max: usize) -> Result<(Op<'_>, bool), ErrorCode> {
@@ -485,6 +519,20 @@ fn operation_of(request: &ForwardedRequest, bytes_max: usize) -> Result<(Op<'_>,
     let opcode = OpCode::from_code(opcode).ok_or(ErrorCode::Unimplemented)?;
     let op = decode_op(opcode, &request.body, bytes_max);
     Ok((op.map_err(|_| ErrorCode::MarshallingError)?, ttl_nodes))
+}
+
+/// The session that a request asks to close or evict.
+#[inline]
+fn closed_by(request: &ForwardedRequest, bytes_max: usize) -> Option<SessionId> {
+    if request.opcode == OpCode::CloseSession.code() {
+        Some(request.session)
+    } else if request.opcode == OpCode::Delete.code()
+        && request.identities.iter().any(|one| one.scheme == "super")
+    {
+        evicted_by(&operation_of(request, bytes_max).ok()?.0)
+    } else {
+        None
+    }
 }
 
 fn requester_of(request: &ForwardedRequest, session_check: Result<(), ErrorCode>) -> Requester<'_> {

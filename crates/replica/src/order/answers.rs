@@ -5,9 +5,7 @@
 use super::confirmation::CONFIRMATION_TAG;
 use super::namespaces::record_read;
 use super::outcomes::Deferred;
-use super::pipeline::{
-    Entry, OUTPUT_BYTES_MAX, OwnWrites, Pipeline, RequestState, SMALL_BACKLOG_BYTES, closes,
-};
+use super::pipeline::{Entry, OwnWrites, RequestState, closes};
 use super::reads::budget::READ_BYTES_MAX;
 use super::reads::{Reads, operation_name};
 use super::{Effect, Order, replies};
@@ -18,6 +16,7 @@ use crate::notice::Notice;
 use crate::report::{Answers, OrderCounts};
 use crate::request::{AfterAnswer, is_update};
 use crate::view::View;
+use crate::work;
 use alloc::vec::Vec;
 use server_metrics::status::TOP_PATH;
 use zab_core::SyncTag;
@@ -120,7 +119,7 @@ impl Order {
         }
         let tag = RequestTag(tag.0);
         let Some(conn) = self.outcomes.complete(tag) else {
-            return self.on_confirmed(tag, view);
+            return;
         };
         let pipeline = self.pipelines.get_mut(conn);
         let pipeline = pipeline.expect("a pending sync has an open connection");
@@ -138,15 +137,6 @@ impl Order {
     pub(crate) fn request_confirmation(&mut self) {
         if self.unconfirmed.try_begin_sync() {
             self.effects.push_back(Effect::Sync(CONFIRMATION_TAG));
-        }
-    }
-
-    /// Refills the read budget and continues postponed reads, if there are any; see `cost.rs`.
-    pub(crate) fn begin_turn(&mut self, view: &mut View<'_>) {
-        if self.awaits_turn() {
-            for conn in self.cost.begin_turn() {
-                self.send_ready_replies(conn, view);
-            }
         }
     }
 
@@ -244,20 +234,19 @@ impl Order {
     /// Sends replies from the front of the queue, until one is not ready or the client has too much unread.
     pub(super) fn send_ready_replies(&mut self, conn: ConnId, view: &mut View<'_>) {
         loop {
-            let is_large = |pipeline: &Pipeline| pipeline.output_bytes() > SMALL_BACKLOG_BYTES;
-            if self.is_output_full() && self.pipelines.get(conn).is_some_and(is_large) {
-                self.close_slow_readers();
+            if self
+                .pipelines
+                .get(conn)
+                .is_some_and(|it| self.is_overrun(it))
+            {
+                return self.abort(conn);
             }
             let pause_threshold = self.pause_threshold();
             let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 return;
             };
-            if pipeline.output_bytes() > OUTPUT_BYTES_MAX {
-                return self.abort(conn);
-            }
-            let is_spent = self.cost.is_spent_by(pipeline.cost);
-            let is_postponed = is_spent && pipeline.can_postpone_reads();
-            if is_spent && !is_postponed && pipeline.cost.exceeds_limit() {
+            let is_postponed = self.cost.is_postponed(conn) && pipeline.can_postpone_reads();
+            if self.cost.exceeds_limit(pipeline.cost) && !pipeline.can_postpone_reads() {
                 return self.abort(conn);
             }
             let is_ready = pipeline
@@ -273,16 +262,13 @@ impl Order {
                     RequestState::Write(_) | RequestState::Sync { .. } => false,
                 });
             if !is_ready {
-                if is_postponed {
-                    self.cost.postpone(conn);
-                }
                 if pipeline.is_paused {
                     self.effects.push_back(Effect::Resume(conn));
                 }
                 return;
             }
             if !self.answer_next(conn, view) {
-                return self.cost.postpone(conn);
+                return;
             }
         }
     }
@@ -333,6 +319,7 @@ impl Order {
                     pipeline.queue.push_front(Entry { state, ..entry });
                     return false;
                 };
+                self.pipelines.on_read_dequeued(conn, entry.bytes);
                 (after, applied)
             }
             RequestState::Write(_) | RequestState::Sync { .. } => {
@@ -354,6 +341,14 @@ impl Order {
         request: Result<Request<'_>, RequestError>,
         view: &mut View<'_>,
     ) -> Option<AfterAnswer> {
+        if self.postpone_read(conn, &request, identities, view) {
+            return None;
+        }
+        if let Ok(request) = &request
+            && !self.admit_read(conn, request, identities, view)
+        {
+            return None;
+        }
         let pipeline = self.pipelines.expect_mut(conn);
         pipeline.reserve_output();
         if header.opcode == OpCode::CloseSession.code() {
@@ -378,6 +373,11 @@ impl Order {
         if path.as_deref() == Some(TOP_PATH) && header.opcode == OpCode::GetData.code() {
             return Some(self.read_top(conn, header.xid, identities, view.applied));
         }
+        if header.opcode == OpCode::Ping.code() {
+            self.effects.push_back(Effect::Pinged(conn, session));
+        } else if [OpCode::AddWatch.code(), OpCode::SetWatches2.code()].contains(&header.opcode) {
+            self.effects.push_back(Effect::WatchesAdded(conn));
+        }
         let mut reads = Reads {
             tree: view.tree,
             watches: view.watches,
@@ -390,19 +390,22 @@ impl Order {
             frame_bytes_max: self.config.frame_bytes_max,
             is_migrating: view.is_migrating,
             budget: self.budget,
-            watches_refused: &mut self.counts.watches_refused,
+            lists: &mut self.lists,
+            restored_bytes: 0,
             visited_nodes: 0,
             watch_gap: None,
         };
         let (before, was_keeper_client) = (pipeline.out.len(), reads.extensions.keeper);
         let after = reads.answer(header.xid, request, &mut pipeline.out);
+        let restored_bytes = reads.restored_bytes;
         if let Some(since) = reads.watch_gap {
             self.counts.watch_gaps += 1;
             let notice = Output::Notice(Notice::WatchGap { session, since });
             self.effects.push_back(Effect::Output(notice));
         }
-        if reads.visited_nodes > 0 {
-            self.cost.charge(&mut pipeline.cost, reads.visited_nodes);
+        let units = reads.visited_nodes + work::of_bytes(pipeline.out.len() - before);
+        if units > 0 {
+            self.cost.charge(&mut pipeline.cost, units);
         }
         if pipeline.extensions.keeper && !was_keeper_client {
             let accept = Effect::SetFrameLimit(conn, READ_BYTES_MAX);
@@ -421,7 +424,10 @@ impl Order {
             let effect = Effect::LongAnswer(conn, path.into_owned(), bytes);
             self.effects.push_back(effect);
         }
-        self.pipelines.buffered += bytes;
+        if restored_bytes > 0 {
+            self.pipelines.on_watches_restored(conn, restored_bytes);
+        }
+        self.on_reply_buffered(conn, bytes);
         Some(after)
     }
 

@@ -14,15 +14,12 @@ use znode_tree::Walk;
 
 #[derive(Clone)]
 pub(super) struct Descendants {
-    conn: ConnId,
+    pub(super) conn: ConnId,
     walk: Walk,
     /// Listed paths, separated by NUL.
     paths: String,
     count: usize,
 }
-
-/// About five milliseconds of work.
-const NODES_PER_TURN: usize = 1 << 16;
 
 impl Order {
     pub(super) fn forget_descendants(&mut self, conn: ConnId) {
@@ -47,7 +44,10 @@ impl Order {
         let is_busy = unfinished.is_some_and(|caller| self.cost.is_postponed(caller));
         let listing = match self.descendants.take_if(|list| list.conn == conn) {
             Some(listing) => Ok(listing),
-            None if may_wait && is_busy => return None,
+            None if may_wait && is_busy => {
+                self.cost.postpone(conn, self.cost.budget());
+                return None;
+            }
             None => required(path)
                 .and_then(|path| view.tree.begin_walk(path, identities))
                 .map(|walk| Descendants {
@@ -59,7 +59,7 @@ impl Order {
         };
         let result = listing.and_then(|mut listing| {
             let nodes_max = if may_wait {
-                NODES_PER_TURN
+                self.cost.budget()
             } else {
                 NODES_BEFORE_WRITES_MAX
             };
@@ -88,6 +88,7 @@ impl Order {
         match result {
             Ok(listing) if !listing.walk.is_over() => {
                 self.descendants = Some(listing);
+                self.cost.postpone(conn, self.cost.budget());
                 return None;
             }
             Ok(listing) => {
@@ -96,7 +97,8 @@ impl Order {
             }
             Err(code) => reply::error(&mut pipeline.out, xid, view.applied, code),
         }
-        self.pipelines.buffered += pipeline.out.len() - before;
+        let bytes = pipeline.out.len() - before;
+        self.on_reply_buffered(conn, bytes);
         Some(AfterAnswer::KeepOpen)
     }
 }

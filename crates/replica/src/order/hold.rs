@@ -15,14 +15,13 @@ use crate::view::View;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::mem;
-use core::time::Duration;
 use zab_core::SyncTag;
 use zk_types::{Epoch, Instant, ServerId, mutant};
 use znode_tree::Refusal;
 
 #[derive(Clone, Default)]
 pub(super) struct Hold {
-    by_deadline: BTreeSet<(Instant, ConnId)>,
+    conns: BTreeSet<ConnId>,
     since: Instant,
     /// How many were closed for each reason. They are reported together, when none is held any more.
     closed: BTreeMap<HoldFailure, usize>,
@@ -32,18 +31,14 @@ pub(super) struct Hold {
 
 impl Hold {
     fn conns(&self) -> Vec<ConnId> {
-        self.by_deadline.iter().map(|(_, conn)| *conn).collect()
+        self.conns.iter().copied().collect()
     }
 }
 
 impl Order {
     #[inline]
     pub(crate) fn is_holding(&self) -> bool {
-        !self.hold.by_deadline.is_empty()
-    }
-
-    pub(crate) fn hold_deadline(&self) -> Option<Instant> {
-        self.hold.by_deadline.first().map(|(until, _)| *until)
+        !self.hold.conns.is_empty()
     }
 
     /// Records where requests are forwarded from now on: the leader or an observer master, or `None` if this server leads.
@@ -51,20 +46,15 @@ impl Order {
         self.hold.upstream = upstream;
     }
 
-    /// Starts holding these connections, given with their session timeouts, after the leader was lost.
-    pub(crate) fn hold(
-        &mut self,
-        now: Instant,
-        epoch: Epoch,
-        conns: impl Iterator<Item = (ConnId, Duration)>,
-    ) {
-        self.flush();
+    /// Starts holding these connections after the leader was lost. The lease limits for how long.
+    pub(crate) fn hold(&mut self, now: Instant, epoch: Epoch, conns: impl Iterator<Item = ConnId>) {
+        self.flush(now);
         self.outcomes.forget_abandoned();
         if !self.is_holding() {
             self.hold.since = now;
         }
-        let confirmed_at = self.has_peers.then_some(self.leadership.confirmed_at);
-        for (conn, timeout) in conns {
+        self.start_lease_clock(now);
+        for conn in conns {
             let Some(pipeline) = self
                 .pipelines
                 .get_mut(conn)
@@ -72,27 +62,16 @@ impl Order {
             else {
                 continue;
             };
-            let until = deadline(pipeline, timeout, now, confirmed_at.unwrap_or(now));
             pipeline.held = Some(Held {
-                until,
                 epoch,
                 upstream: self.hold.upstream,
                 is_finished: false,
             });
-            self.hold.by_deadline.insert((until, conn));
+            self.hold.conns.insert(conn);
             self.counts.held += 1;
         }
         if !self.leadership.may_log_moves() {
             self.close_held(HoldFailure::UnsupportedLeader);
-        }
-        self.close_overdue(now);
-    }
-
-    pub(crate) fn close_overdue(&mut self, now: Instant) {
-        while let Some(&(until, conn)) = self.hold.by_deadline.first()
-            && until <= now
-        {
-            self.fail_hold(conn, HoldFailure::Timeout);
         }
     }
 
@@ -135,7 +114,6 @@ impl Order {
 
     /// Serves the held connections again. Everything that they sent earlier is applied by now, or lost for good.
     pub(super) fn release_held(&mut self, view: &mut View<'_>) {
-        self.close_overdue(view.now);
         for conn in self.hold.conns() {
             if let Some(why) = self.release_failure(conn, view.applied.epoch()) {
                 self.fail_hold(conn, why);
@@ -145,7 +123,7 @@ impl Order {
         if conns.is_empty() {
             return;
         }
-        self.hold.by_deadline.clear();
+        self.hold.conns.clear();
         let resubmitted = conns.iter().map(|conn| self.release(*conn, view)).sum();
         self.notify(Notice::ConnectionsKept {
             connections: conns.len(),
@@ -157,24 +135,22 @@ impl Order {
 
     /// A connection is closed, for whatever reason.
     pub(super) fn forget_held(&mut self, pipeline: &Pipeline) {
-        if let Some(held) = pipeline.held {
-            self.hold.by_deadline.remove(&(held.until, pipeline.conn));
-            if !self.is_holding() {
-                self.end_hold();
-            }
+        if self.hold.conns.remove(&pipeline.conn) && !self.is_holding() {
+            self.end_hold();
         }
     }
 
+    /// The output that waits for a leader or for the lease.
     pub(super) fn held_bytes(&self) -> usize {
-        let held = self.hold.by_deadline.iter();
-        let pipelines = held.filter_map(|(_, conn)| self.pipelines.get(*conn));
+        let held = self.hold.conns.union(&self.lease.withheld);
+        let pipelines = held.filter_map(|conn| self.pipelines.get(*conn));
         pipelines.map(|pipeline| pipeline.out.len()).sum()
     }
 
     fn release_failure(&self, conn: ConnId, epoch: Epoch) -> Option<HoldFailure> {
         let pipeline = self.pipelines.get(conn)?;
         let held = pipeline.held?;
-        // An observer's earlier master may still be relaying these requests to the same leader.
+        // An observer's earlier master may still be relaying these requests to the same leader, and older leaders accept them.
         let may_still_arrive = held.epoch == epoch
             && held.upstream != self.hold.upstream
             && (pipeline.opening.is_some() || pipeline.writes().next().is_some());
@@ -225,7 +201,7 @@ impl Order {
         count
     }
 
-    fn fail_hold(&mut self, conn: ConnId, why: HoldFailure) {
+    pub(super) fn fail_hold(&mut self, conn: ConnId, why: HoldFailure) {
         *self.hold.closed.entry(why).or_default() += 1;
         self.counts.held_closed += 1;
         self.close(conn);
@@ -242,24 +218,4 @@ impl Order {
         self.effects
             .push_back(Effect::Output(Output::Notice(notice)));
     }
-}
-
-/// Until when a connection may be held. Its client takes the open connection as a sign that the session is alive.
-fn deadline(
-    pipeline: &Pipeline,
-    timeout: Duration,
-    now: Instant,
-    confirmed_at: Instant,
-) -> Instant {
-    // A client pings three times per timeout, so its session was renewed at most a third of a timeout before `confirmed_at`.
-    let cannot_expire_before = confirmed_at + timeout * 2 / 3;
-    // The next leader renews the session, which must not keep a silent client alive for ever.
-    let active_at = match pipeline.opening {
-        Some(_) => now,
-        None => pipeline.answered_at(),
-    };
-    let until = (now + timeout / 3)
-        .min(cannot_expire_before)
-        .min(active_at + timeout);
-    mutant!("held-for-too-long", until, now + timeout)
 }

@@ -1,8 +1,8 @@
 //! Keeps each connection's requests in FIFO order. Writes go to the leader at once, other requests wait for the writes before them, and replies are
 //! sent in request order, interleaved with watch events.
 //!
-//! `requests.rs` queues requests, `answers.rs` produces their replies, `sending.rs` flushes replies and events, and `hold.rs` keeps connections
-//! open through a change of leader.
+//! `requests.rs` queues requests, `answers.rs` produces their replies, `sending.rs` flushes replies and events, `lease.rs` limits for how long,
+//! and `hold.rs` keeps connections open through a change of leader.
 
 mod answers;
 mod confirmation;
@@ -10,6 +10,8 @@ mod cost;
 mod descendants;
 mod hold;
 mod leadership;
+mod lease;
+mod memory;
 mod namespaces;
 mod outcomes;
 mod pipeline;
@@ -35,10 +37,13 @@ use cost::TurnCost;
 use descendants::Descendants;
 use hold::Hold;
 use leadership::Leadership;
+use lease::Lease;
+use memory::ReplyMemory;
 use outcomes::Outcomes;
 use pipeline::Pipeline;
 use pipelines::Pipelines;
 use reads::keeper::VirtualNode;
+use reads::list_cache::ListCache;
 use zab_core::SyncTag;
 use zk_types::{Identity, SessionId};
 
@@ -55,11 +60,14 @@ pub(crate) struct Order {
     /// False for a standalone server, which cannot be deposed.
     has_peers: bool,
     budget: MemoryBudget,
+    memory: ReplyMemory,
+    lists: ListCache,
     pipelines: Pipelines,
     outcomes: Outcomes,
     unconfirmed: Unconfirmed,
     leadership: Leadership,
     hold: Hold,
+    lease: Lease,
     cost: TurnCost,
     /// The recursive listing in progress. There is only one at a time, to bound memory.
     descendants: Option<Descendants>,
@@ -98,6 +106,11 @@ pub(crate) enum Effect {
     Resume(ConnId),
     /// The super user has read the data of `top`.
     TopRead,
+    /// A connection has added or restored persistent watches.
+    WatchesAdded(ConnId),
+    Pinged(ConnId, SessionId),
+    /// Report and cut a connection, which had this many bytes of output and queued reads.
+    Aborted(ConnId, usize),
     Closed(ConnId),
 }
 
@@ -107,23 +120,29 @@ impl Order {
         config: Arc<Config>,
         has_peers: bool,
         budget: MemoryBudget,
+        turn_budget: usize,
         first: RequestTag,
     ) -> Self {
-        Order {
+        let mut order = Order {
             config,
             has_peers,
             budget,
-            pipelines: Pipelines::new(),
+            memory: ReplyMemory::default(),
+            lists: ListCache::new(budget.small_output() / 16),
+            pipelines: Pipelines::new(budget.small_output()),
             outcomes: Outcomes::new(first),
             unconfirmed: Unconfirmed::default(),
             leadership: Leadership::UNKNOWN,
             hold: Hold::default(),
-            cost: TurnCost::new(),
+            lease: Lease::default(),
+            cost: TurnCost::new(turn_budget),
             descendants: None,
             top: VirtualNode(Vec::new().into()),
             counts: OrderCounts::default(),
             effects: VecDeque::new(),
-        }
+        };
+        order.set_pool(budget.pool(0, 0), 0);
+        order
     }
 
     #[inline]
@@ -144,38 +163,38 @@ impl Order {
         let throttled = backlog.total_throttled;
         let awaited = u32::try_from(self.outcomes.len() + throttled.requests).unwrap_or(u32::MAX);
         let is_overloaded = awaited > self.config.outstanding_max
+            || self.has_many_queued_reads()
             || self.outcomes.bytes + throttled.bytes
                 > OUTSTANDING_BYTES_MAX.min(self.budget.requests());
         let pause_threshold = self.pause_threshold();
         let Some(pipeline) = self.pipelines.get_mut(conn) else {
             return false;
         };
-        let is_spent = self.cost.is_spent_by(pipeline.cost);
-        if is_spent {
-            self.cost.postpone(conn);
-        }
         let is_opening = pipeline.opening.is_some();
-        pipeline.is_paused =
-            is_opening || is_spent || !pipeline.has_room(backlog, is_overloaded, pause_threshold);
+        pipeline.is_paused = is_opening
+            || !pipeline.has_room(backlog, is_overloaded, pause_threshold)
+            || !self
+                .cost
+                .admit(conn, &mut pipeline.cost, pipeline.queue.is_empty());
         !pipeline.is_paused
     }
 
     /// Whether a request that was throttled may be taken now.
     pub(crate) fn has_room_for_throttled(&mut self, conn: ConnId, is_read: bool) -> bool {
-        let pipeline = self.pipelines.get(conn);
+        let pipeline = self.pipelines.get_mut(conn);
         let pipeline = pipeline.expect("a throttled request has an open connection");
-        let is_spent = self.cost.is_spent_by(pipeline.cost);
-        if is_spent {
-            self.cost.postpone(conn);
-        }
-        !is_spent
-            && (is_read || !pipeline.has_postponed_read())
+        (is_read || !pipeline.has_postponed_read())
             && pipeline.has_room_for_throttled()
+            && self
+                .cost
+                .admit(conn, &mut pipeline.cost, pipeline.queue.is_empty())
     }
 
-    /// Whether the outstanding requests leave room for more writes.
-    pub(crate) fn accepts_writes(&self) -> bool {
-        self.outcomes.bytes <= (ABANDONED_FACTOR * OUTSTANDING_BYTES_MAX).min(self.budget.input())
+    /// Whether the outstanding requests leave room for a write of this size. Large ones leave half of it to small ones.
+    pub(crate) fn accepts_write(&self, bytes: usize) -> bool {
+        let max = ABANDONED_FACTOR * OUTSTANDING_BYTES_MAX.min(self.budget.requests());
+        self.outcomes.bytes <= max
+            || bytes < self.budget.large_request() && self.outcomes.bytes <= 2 * max
     }
 
     /// The bytes of the requests that await their outcome.
@@ -192,15 +211,16 @@ impl Order {
         self.outcomes.contains(tag)
     }
 
+    /// Whether the socket has yet to accept some of a connection's flushed output.
+    pub(crate) fn has_unsent_output(&self, conn: ConnId) -> bool {
+        let pipeline = self.pipelines.get(conn);
+        pipeline.is_some_and(|pipeline| pipeline.socket_bytes > 0)
+    }
+
     /// Whether a client keeps up with its replies.
     pub(crate) fn is_client_reading(&self, conn: ConnId) -> bool {
         let pipeline = self.pipelines.get(conn);
         pipeline.is_some_and(|pipeline| pipeline.output_bytes() < pipeline::PAUSE_THRESHOLD_BYTES)
-    }
-
-    /// Whether any reads have used up their CPU budget, and wait for [`Order::begin_turn`].
-    pub(crate) fn awaits_turn(&self) -> bool {
-        self.cost.has_postponed()
     }
 
     pub(crate) fn open_session(
@@ -223,6 +243,9 @@ impl Order {
         scope: Scope,
     ) {
         let tag = self.await_session(conn);
+        if scope == Scope::Global {
+            self.await_lease(conn);
+        }
         self.send_to_leader(ToLeader::Revalidate {
             tag,
             session,
@@ -308,7 +331,6 @@ impl Order {
     /// Leak check: names the state that an idle server should not have.
     pub(crate) fn left_over(&self) -> impl Iterator<Item = &'static str> {
         let waits = |pipeline: &Pipeline| pipeline.queue.len() + pipeline.queued_bytes;
-        let unread: usize = self.pipelines.iter().map(Pipeline::output_bytes).sum();
         let has_unconfirmed = !self.outcomes.deferred.is_empty() || !self.unconfirmed.is_empty();
         [
             ("reads that wait for a turn", self.awaits_turn()),
@@ -324,7 +346,7 @@ impl Order {
             ),
             (
                 "bytes that clients have taken",
-                unread != self.pipelines.output_bytes(),
+                !self.pipelines.is_balanced(),
             ),
             ("held connections", self.is_holding()),
             ("connections to close", self.pipelines.has_overrun()),

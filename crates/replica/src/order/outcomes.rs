@@ -29,7 +29,7 @@ pub(super) enum Deferred {
     Reads(ConnId),
     /// The session that a connection tries to resume has expired.
     Expired(ConnId),
-    /// A new leader has renewed the sessions that were *held* (kept connected) through the election.
+    /// A new leader has answered the rejoin for the sessions that were *held* (kept connected) through the election.
     Rejoined(RequestTag),
 }
 

@@ -15,9 +15,6 @@ use zk_types::{Epoch, ErrorCode, Identity, Instant, ServerId, SessionId, Zxid, m
 /// The pending output at which a connection's requests are paused.
 pub(super) const PAUSE_THRESHOLD_BYTES: usize = 4 << 20;
 
-/// The pending output that is allowed even when memory is short. The I/O layer need not report smaller amounts as sent.
-pub(super) const SMALL_BACKLOG_BYTES: usize = 32 << 10;
-
 /// The pending output at which a connection is closed. Pausing is not enough, because watch events and the reads that precede a
 /// write still produce output.
 pub(super) const OUTPUT_BYTES_MAX: usize = 256 << 20;
@@ -43,8 +40,7 @@ pub(super) struct Pipeline {
     last_flush_bytes: usize,
     /// The number of flushed bytes that the socket has not accepted yet.
     pub(super) socket_bytes: usize,
-    /// The number of the last flush that found the socket's queue nearly empty.
-    pub(super) last_drained_flush: u64,
+    pub(super) memory: ConnectionMemory,
     /// Whether the connection's input is buffered until this pipeline has room.
     pub(super) is_paused: bool,
     /// The pending request that creates or revalidates the session.
@@ -58,12 +54,12 @@ pub(super) struct Pipeline {
     pub(super) has_connect_reply: bool,
     /// Set while the connection waits for the next leader.
     pub(super) held: Option<Held>,
+    pub(super) lease: ConnectionLease,
 }
 
 /// The state of a connection that waits for the next leader.
 #[derive(Clone, Copy)]
 pub(super) struct Held {
-    pub(super) until: Instant,
     /// The epoch in which it was last served, and where its requests went.
     pub(super) epoch: Epoch,
     pub(super) upstream: Option<ServerId>,
@@ -136,7 +132,7 @@ impl Pipeline {
             flush: Flush::Done,
             last_flush_bytes: 0,
             socket_bytes: 0,
-            last_drained_flush: 0,
+            memory: ConnectionMemory::default(),
             is_paused: false,
             opening: None,
             extensions: Extensions::default(),
@@ -146,6 +142,7 @@ impl Pipeline {
             answered_before_reset: Instant::ZERO,
             has_connect_reply: false,
             held: None,
+            lease: ConnectionLease::default(),
         }
     }
 
@@ -208,11 +205,13 @@ impl Pipeline {
         self.socket_bytes + self.out.len()
     }
 
-    /// Whether the read at the front must wait, for the session's earlier writes or for the client to read its replies. A read that precedes a
+    /// Whether the read at the front must wait, for the session's earlier writes, for memory, or for the client to read its replies. A read that precedes a
     /// write never waits for the client, because it must not see that write.
     pub(super) fn must_delay_reads(&self, pause_threshold: usize) -> bool {
         let is_slow_reader = self.output_bytes() >= pause_threshold;
-        self.own_writes == OwnWrites::Pending || is_slow_reader && self.can_postpone_reads()
+        self.own_writes == OwnWrites::Pending
+            || self.memory.wait == Wait::Queued
+            || is_slow_reader && self.can_postpone_reads()
     }
 
     /// Whether reads can be postponed safely: no write or sync is queued whose effect they must not see.
@@ -230,6 +229,7 @@ impl Pipeline {
     /// could be applied before the sync is answered, and reads between the two would see it.
     fn can_append(&self) -> bool {
         self.queue.back().is_none_or(|last| match last.state {
+            _ if self.memory.has_large_read => false,
             RequestState::Sync { .. } => false,
             RequestState::Answered { after, .. } => {
                 after == AfterAnswer::KeepOpen && !closes(last.op)
@@ -302,4 +302,34 @@ impl Pipeline {
 
 pub(super) fn closes(op: OpCode) -> bool {
     op == OpCode::CloseSession
+}
+
+/// One connection's part of the lease.
+#[derive(Clone, Copy, Default)]
+pub(super) struct ConnectionLease {
+    pub(super) handshake_at: Instant,
+    /// `None` if the connection has no session that a leader could expire.
+    pub(super) send_until: Option<Instant>,
+    pub(super) flushed_at: Instant,
+}
+
+/// One connection's use of the pool.
+#[derive(Clone, Copy, Default)]
+pub(super) struct ConnectionMemory {
+    pub(super) wait: Wait,
+    /// Whether a queued read has a large reply. No request may follow it, because a read before a write cannot wait.
+    pub(super) has_large_read: bool,
+    pub(super) last_large_reply: usize,
+    pub(super) checks_without_progress: u32,
+    pub(super) read_bytes: usize,
+    pub(super) restored_bytes: usize,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Wait {
+    #[default]
+    No,
+    Queued,
+    /// It has left the queue, and goes before those that are still in it.
+    Woken,
 }

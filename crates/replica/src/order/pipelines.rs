@@ -1,11 +1,14 @@
 //! The pipelines of all connections, and the total of their pending *output*. Output is first `buffered` in its pipeline. A flush
 //! passes it to the I/O layer, where it counts as `socket_bytes` until the socket accepts it.
 
-use super::pipeline::{Flush, Pipeline, SMALL_BACKLOG_BYTES};
+use super::pipeline::{Flush, Pipeline};
 use crate::api::ConnId;
 use crate::by_conn::ByConn;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+
+/// A queued read besides its body.
+const READ_BYTES: usize = 128;
 
 #[derive(Clone)]
 pub(super) struct Pipelines {
@@ -14,22 +17,31 @@ pub(super) struct Pipelines {
     flush_list: Vec<ConnId>,
     /// Connections that have exceeded their output limit, and must be closed.
     overrun: BTreeSet<ConnId>,
-    /// Bytes in the queues of sockets.
+    /// See [`crate::budget::MemoryBudget::small_output`].
+    uncounted_bytes: usize,
+    /// Bytes in the queues of sockets, beyond `uncounted_bytes` each.
     socket_bytes: usize,
-    /// The number of writes to sockets so far.
-    flushes: u64,
+    /// The part of `buffered` that the last flush had to keep.
+    pub(super) held_bytes: usize,
+    /// The memory of queued reads.
+    pub(super) read_bytes: usize,
+    /// The memory of the watches that open connections have restored.
+    pub(super) restored_bytes: usize,
     /// Bytes of answers and events since the last flush.
     pub(super) buffered: usize,
 }
 
 impl Pipelines {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(uncounted_bytes: usize) -> Self {
         Pipelines {
             all: ByConn::new(),
             flush_list: Vec::new(),
             overrun: BTreeSet::new(),
             socket_bytes: 0,
-            flushes: 0,
+            uncounted_bytes,
+            held_bytes: 0,
+            read_bytes: 0,
+            restored_bytes: 0,
             buffered: 0,
         }
     }
@@ -41,7 +53,9 @@ impl Pipelines {
     pub(super) fn remove(&mut self, conn: ConnId) -> Option<Pipeline> {
         let pipeline = self.all.remove(conn)?;
         self.overrun.remove(&conn);
-        self.socket_bytes -= pipeline.socket_bytes;
+        self.socket_bytes -= pipeline.socket_bytes.saturating_sub(self.uncounted_bytes);
+        self.read_bytes -= pipeline.memory.read_bytes;
+        self.restored_bytes -= pipeline.memory.restored_bytes;
         Some(pipeline)
     }
 
@@ -70,47 +84,61 @@ impl Pipelines {
         self.socket_bytes + self.buffered
     }
 
-    /// The connection with the most pending output, if that exceeds `bytes_min`.
-    pub(super) fn largest_output(&self, bytes_min: usize) -> Option<ConnId> {
-        let pipelines = self.all.iter_unordered();
-        let unread = pipelines.map(|(conn, pipeline)| (pipeline.output_bytes(), conn));
-        let (bytes, conn) = unread.max()?;
-        (bytes > bytes_min).then_some(conn)
+    pub(super) fn backlog_bytes(&self) -> usize {
+        self.socket_bytes + self.held_bytes
     }
 
-    /// The connection whose socket has been backed up the longest.
-    pub(super) fn stalled_longest(&self) -> Option<ConnId> {
-        let pipelines = self.all.iter_unordered();
-        let stalled = pipelines.filter(|(_, pipeline)| pipeline.socket_bytes > SMALL_BACKLOG_BYTES);
-        let (_, conn) = stalled
-            .map(|(conn, pipeline)| (pipeline.last_drained_flush, conn))
-            .min()?;
-        Some(conn)
+    /// Whether the totals match the connections, for leak checks.
+    pub(super) fn is_balanced(&self) -> bool {
+        let counted =
+            |it: &Pipeline| it.socket_bytes.saturating_sub(self.uncounted_bytes) + it.out.len();
+        self.read_bytes == 0 && self.iter().map(counted).sum::<usize>() == self.output_bytes()
+    }
+
+    pub(super) fn on_read_queued(&mut self, conn: ConnId, body_bytes: usize, is_large: bool) {
+        self.read_bytes += READ_BYTES + body_bytes;
+        let memory = &mut self.expect_mut(conn).memory;
+        memory.read_bytes += READ_BYTES + body_bytes;
+        memory.has_large_read |= is_large;
+    }
+
+    pub(super) fn on_read_dequeued(&mut self, conn: ConnId, body_bytes: usize) {
+        self.read_bytes -= READ_BYTES + body_bytes;
+        let memory = &mut self.expect_mut(conn).memory;
+        memory.read_bytes -= READ_BYTES + body_bytes;
+        memory.has_large_read &= memory.read_bytes > 0;
+    }
+
+    pub(super) fn on_watches_restored(&mut self, conn: ConnId, bytes: usize) {
+        self.restored_bytes += bytes;
+        self.expect_mut(conn).memory.restored_bytes += bytes;
     }
 
     /// Accounts for buffered bytes that were sent or discarded.
     pub(super) fn remove_buffered(&mut self, bytes: usize) {
         self.buffered = self.buffered.saturating_sub(bytes);
+        self.held_bytes = self.held_bytes.saturating_sub(bytes);
     }
 
     /// Accounts for bytes that were flushed.
     pub(super) fn on_queued(&mut self, conn: ConnId, bytes: usize) {
         if let Some(pipeline) = self.all.get_mut(conn) {
-            self.flushes += 1;
-            if pipeline.socket_bytes <= SMALL_BACKLOG_BYTES {
-                pipeline.last_drained_flush = self.flushes;
-            }
             pipeline.socket_bytes += bytes;
-            self.socket_bytes += bytes;
+            self.socket_bytes +=
+                bytes.min(pipeline.socket_bytes.saturating_sub(self.uncounted_bytes));
         }
     }
 
     /// Accounts for bytes that the socket has accepted.
     pub(super) fn on_sent(&mut self, conn: ConnId, bytes: usize) {
         if let Some(pipeline) = self.all.get_mut(conn) {
-            let taken = bytes.min(pipeline.socket_bytes);
-            pipeline.socket_bytes -= taken;
-            self.socket_bytes -= taken;
+            self.socket_bytes -=
+                bytes.min(pipeline.socket_bytes.saturating_sub(self.uncounted_bytes));
+            pipeline.socket_bytes = pipeline.socket_bytes.saturating_sub(bytes);
+            pipeline.memory.checks_without_progress = 0;
+            if pipeline.output_bytes() <= self.uncounted_bytes {
+                pipeline.memory.last_large_reply = 0;
+            }
         }
     }
 
@@ -139,6 +167,11 @@ impl Pipelines {
         }
     }
 
+    /// The pipelines that the next flush will visit.
+    pub(super) fn scheduled(&self) -> impl Iterator<Item = &Pipeline> {
+        self.flush_list.iter().filter_map(|conn| self.get(*conn))
+    }
+
     /// Takes the connections that may have output, oldest first.
     pub(super) fn take_flush_list(&mut self) -> Vec<ConnId> {
         let mut taken = core::mem::take(&mut self.flush_list);
@@ -153,7 +186,7 @@ mod tests {
 
     #[test]
     fn unread_bytes_are_counted_per_connection_and_in_total() {
-        let mut all = Pipelines::new();
+        let mut all = Pipelines::new(4);
         [1, 2, 3]
             .map(ConnId)
             .into_iter()
@@ -161,17 +194,11 @@ mod tests {
         all.on_queued(ConnId(1), 10);
         all.on_queued(ConnId(2), 30);
         all.on_queued(ConnId(3), 20);
-        assert_eq!(
-            (all.largest_output(29), all.largest_output(30)),
-            (Some(ConnId(2)), None)
-        );
+        assert_eq!(all.output_bytes(), 48);
         all.on_sent(ConnId(2), 25);
-        assert_eq!(
-            (all.largest_output(0), all.output_bytes()),
-            (Some(ConnId(3)), 35)
-        );
+        assert_eq!(all.output_bytes(), 23);
         all.remove(ConnId(3));
         all.on_sent(ConnId(1), usize::MAX);
-        assert_eq!(all.output_bytes(), 5);
+        assert_eq!(all.output_bytes(), 1);
     }
 }

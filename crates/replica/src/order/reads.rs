@@ -2,8 +2,9 @@
 
 pub(super) mod budget;
 pub(super) mod keeper;
-mod set_watches;
-mod watch_limit;
+pub(super) mod list_cache;
+pub(super) mod set_watches;
+pub(super) mod size;
 
 use crate::api::ConnId;
 use crate::budget::MemoryBudget;
@@ -12,9 +13,9 @@ use crate::watch_history::WatchHistory;
 use alloc::borrow::Cow;
 use alloc::string::ToString;
 use alloc::vec::Vec;
-use budget::{Budget, NAMES_BYTES_MAX};
-use core::iter;
+use budget::{Budget, NAMES_BYTES_MAX, STAT_BYTES};
 use keeper::Extensions;
+use list_cache::ListCache;
 use watch::{RemoveKind, Table, WatchTable};
 use zk_proto::{
     AddWatchMode, ChildrenPage, ClientInfo, KeeperRead, KeeperResult, OpCode, OpResult,
@@ -22,6 +23,9 @@ use zk_proto::{
 };
 use zk_types::{Acl, ErrorCode, Identity, RawPath, SessionId, Stat, ZnodePath, Zxid};
 use znode_tree::{Before, Tree};
+
+/// A reply's length, xid, zxid and error code.
+const REPLY_PREFIX_BYTES: usize = 20;
 
 /// The state for the reads of one connection, and its watches.
 pub(crate) struct Reads<'a, 't> {
@@ -38,8 +42,9 @@ pub(crate) struct Reads<'a, 't> {
     pub(crate) frame_bytes_max: usize,
     pub(crate) is_migrating: bool,
     pub(crate) budget: MemoryBudget,
-    /// Counts the requests that failed because of the memory limit on watches.
-    pub(crate) watches_refused: &'a mut u64,
+    pub(crate) lists: &'a mut ListCache,
+    /// The memory of the watches that a reconnected client has restored.
+    pub(crate) restored_bytes: usize,
     /// The number of znodes visited in addition to the requested ones.
     pub(crate) visited_nodes: usize,
     /// The last zxid of a client whose persistent watches could not be sent every later change.
@@ -67,24 +72,18 @@ impl<'t> Reads<'_, 't> {
                 return AfterAnswer::Close;
             }
         };
-        let (before, restores_watches) = (out.len(), matches!(request, Request::SetWatches(_)));
+        let before = out.len();
         if let Err(code) = self.dispatch(xid, request, out) {
             out.truncate(before);
-            if restores_watches {
-                // Clients ignore the reply, and would wait for events that never come.
-                return AfterAnswer::Close;
-            }
             reply::error(out, xid, self.applied, code);
         }
         AfterAnswer::KeepOpen
     }
 
     /// Sets a one-shot watch.
-    fn watch(&mut self, table: Table, path: &str) -> ReadResult {
+    fn watch(&mut self, table: Table, path: &str) {
         let path = root_for_empty(path);
-        self.check_watches(iter::once(path))?;
         self.watches.add_standard(table, path, self.conn);
-        Ok(())
     }
 
     fn dispatch(&mut self, xid: Xid, request: Request<'_>, out: &mut Vec<u8>) -> ReadResult {
@@ -154,7 +153,9 @@ impl<'t> Reads<'_, 't> {
                 Ok(())
             }
             Request::SetWatches(watches) => {
-                self.set_watches(&watches, out)?;
+                let before = self.watches.open_bytes();
+                self.set_watches(&watches, out);
+                self.restored_bytes = self.watches.open_bytes().saturating_sub(before);
                 reply::void(out, xid, self.applied);
                 Ok(())
             }
@@ -180,7 +181,7 @@ impl<'t> Reads<'_, 't> {
         let path = required(path)?;
         let found = self.tree.exists(path, self.identities);
         if watch && matches!(found, Ok(_) | Err(ErrorCode::NoNode)) {
-            self.watch(Table::Data, path)?;
+            self.watch(Table::Data, path);
         }
         let stat = match found {
             Err(ErrorCode::NoNode) => self.virtual_node(path).ok_or(ErrorCode::NoNode)?.stat(),
@@ -211,7 +212,7 @@ impl<'t> Reads<'_, 't> {
             }
         };
         if watch {
-            self.watch(Table::Data, path)?;
+            self.watch(Table::Data, path);
         }
         reply::data(out, xid, self.applied, data, &stat);
         Ok(())
@@ -235,6 +236,10 @@ impl<'t> Reads<'_, 't> {
                     true => reply::names_stat(out, xid, self.applied, names, &stat),
                 }
             }
+            Ok((_, stat)) if self.lists.get(path, &stat).is_some() => {
+                let names = self.lists.get(path, &stat).expect("it is cached");
+                reply::encoded_names(out, xid, self.applied, names, with_stat.then_some(&stat));
+            }
             found => {
                 let (names, stat) = found?;
                 self.visited_nodes += names.len();
@@ -244,14 +249,18 @@ impl<'t> Reads<'_, 't> {
                 {
                     return Err(ErrorCode::MarshallingError);
                 }
+                let before = out.len();
                 match with_stat {
                     false => reply::names(out, xid, self.applied, names),
                     true => reply::names_stat(out, xid, self.applied, names, &stat),
                 }
+                let end = out.len() - if with_stat { STAT_BYTES } else { 0 };
+                self.lists
+                    .insert(path, &stat, &out[before + REPLY_PREFIX_BYTES..end]);
             }
         }
         if watch {
-            self.watch(Table::Child, path)?;
+            self.watch(Table::Child, path);
         }
         Ok(())
     }
@@ -268,7 +277,7 @@ impl<'t> Reads<'_, 't> {
             .children_page(path, self.identities, before, names_max)?;
         self.visited_nodes += page.looked_at;
         if asked.watch {
-            self.watch(Table::Child, path)?;
+            self.watch(Table::Child, path);
         }
         let answer = ChildrenPage {
             names: page.names.into_iter().map(Cow::Borrowed).collect(),
@@ -306,7 +315,7 @@ impl<'t> Reads<'_, 't> {
         if !self.extensions.keeper && !ops.iter().all(ReadOp::is_of_apache) {
             return Err(ErrorCode::MarshallingError);
         }
-        let mut budget = Budget::of_multi_read(self.budget.output());
+        let mut budget = Budget::of_multi_read(self.budget.multi_read());
         let answer = self.multi_read_within(xid, ops, &mut budget, out);
         self.visited_nodes += budget.visited();
         answer
@@ -332,7 +341,6 @@ impl<'t> Reads<'_, 't> {
             }
             results.push(result.unwrap_or_else(|code| self.failed_part(op, code)));
         }
-        self.check_watches(watches.iter().map(|(_, path)| *path))?;
         for (table, path) in watches {
             self.watches.add_standard(table, path, self.conn);
         }
@@ -382,7 +390,6 @@ impl<'t> Reads<'_, 't> {
     fn add_watch(&mut self, path: &RawPath<'_>, mode: AddWatchMode) -> ReadResult {
         let path = required(path)?;
         ZnodePath::validate(path).map_err(|_| ErrorCode::BadArguments)?;
-        self.check_watches(iter::once(path))?;
         match mode {
             AddWatchMode::Persistent => self.watches.add_persistent(path, self.conn),
             AddWatchMode::PersistentRecursive => self.watches.add_recursive(path, self.conn),

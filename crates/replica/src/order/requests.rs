@@ -6,6 +6,7 @@ use crate::api::ConnId;
 use crate::messages::{ForwardedRequest, Scope, TTL_NODES, ToLeader};
 use crate::request::{AfterAnswer, Answered, ClientRequest, SessionRights, is_update};
 use crate::view::View;
+use crate::work;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use zab_core::SyncTag;
@@ -37,7 +38,9 @@ impl Order {
             return self.close_after_replies(conn, view);
         }
         let op = OpCode::from_code(header.opcode);
-        let extensions = self.pipelines.expect_mut(conn).extensions;
+        let pipeline = self.pipelines.expect_mut(conn);
+        self.cost.charge(&mut pipeline.cost, work::REQUEST);
+        let extensions = pipeline.extensions;
         if op.is_some_and(|op| !extensions.allows(op)) {
             return self.reject_unknown(conn, header, view);
         }
@@ -97,6 +100,7 @@ impl Order {
         let Some(pipeline) = self.pipelines.get_mut(conn) else {
             return;
         };
+        self.cost.charge(&mut pipeline.cost, work::REQUEST);
         let zxid = Zxid::ZERO;
         let state = RequestState::Answered { reply, zxid, after };
         pipeline.enqueue(header, op, view.now, bytes, state);
@@ -190,10 +194,10 @@ impl Order {
         opcode: i32,
         view: &mut View<'_>,
     ) {
-        if !view.accepts_writes || !self.accepts_writes() {
+        let bytes = request.body.len() + request.identity_bytes;
+        if !view.accepts_writes || !self.accepts_write(bytes) {
             return self.close_after_replies(request.conn, view);
         }
-        let bytes = request.body.len() + request.identity_bytes;
         let tag = self.outcomes.register(request.conn, bytes);
         let forwarded = ForwardedRequest {
             tag,
@@ -206,6 +210,11 @@ impl Order {
         };
         self.enqueue(request, RequestState::Write(forwarded.clone()), view);
         self.send_to_leader(ToLeader::Request(forwarded));
+        // Earlier reads must not show this write, so they can wait no longer.
+        let pipeline = self.pipelines.get(request.conn);
+        if pipeline.is_some_and(super::pipeline::Pipeline::has_postponed_read) {
+            self.send_ready_replies(request.conn, view);
+        }
     }
 
     fn handle_sync(&mut self, request: &ClientRequest<'_>, view: &View<'_>) {
@@ -225,6 +234,11 @@ impl Order {
         let pause_threshold = self.pause_threshold();
         let pipeline = self.pipelines.expect_mut(conn);
         let is_next = pipeline.queue.is_empty() && !pipeline.must_delay_reads(pause_threshold);
+        let is_large = !is_next
+            && self.budget.limit().is_some()
+            && decoded
+                .as_ref()
+                .is_ok_and(|read| self.has_large_reply(read, request.identities, view));
         if zk_types::mutant!("read-overtakes-writes", is_next, true) {
             let op = OpCode::from_code(header.opcode).expect("it was decoded");
             let (session, identities) = (request.session, request.identities);
@@ -232,8 +246,11 @@ impl Order {
                 self.count_answer(conn, header.xid, op, view.now, view.now, view.applied);
                 return self.after_answer(conn, after);
             }
-            self.cost.postpone(conn);
+        } else if let Ok(decoded) = &decoded {
+            self.on_read_queued(conn, decoded, request.identities, view);
         }
+        self.pipelines
+            .on_read_queued(conn, request.body.len(), is_large);
         let state = RequestState::Read {
             session: request.session,
             identities: Arc::clone(request.identities),

@@ -1,36 +1,15 @@
 //! Flushes replies and watch events, and closes connections that have too much pending output. A *held* connection is waiting for
 //! the next leader, and is sent nothing meanwhile (`hold.rs`).
 
-use super::pipeline::{
-    Flush, OUTPUT_BYTES_MAX, OwnWrites, PAUSE_THRESHOLD_BYTES, Pipeline, SMALL_BACKLOG_BYTES,
-};
+use super::pipeline::{Flush, OwnWrites};
 use super::{Effect, Order};
 use crate::api::ConnId;
 use crate::io::Output;
 use crate::report::{Answers, OrderCounts};
 use crate::view::View;
-
-/// The limit on the unread bytes of all clients together.
-const TOTAL_OUTPUT_BYTES_MAX: usize = 1 << 30;
+use zk_types::Instant;
 
 impl Order {
-    fn total_output_max(&self) -> usize {
-        TOTAL_OUTPUT_BYTES_MAX.min(self.budget.output())
-    }
-
-    pub(super) fn is_output_full(&self) -> bool {
-        self.pipelines.output_bytes() > self.total_output_max()
-    }
-
-    /// The pending output at which a connection is paused. It drops under memory pressure, well before any client is closed.
-    pub(super) fn pause_threshold(&self) -> usize {
-        if self.pipelines.output_bytes() > self.total_output_max() / 4 {
-            SMALL_BACKLOG_BYTES
-        } else {
-            PAUSE_THRESHOLD_BYTES
-        }
-    }
-
     pub(crate) fn on_session_accepted(&mut self, conn: ConnId, frame: &[u8], view: &View<'_>) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.opening = None;
@@ -61,16 +40,15 @@ impl Order {
             if self.pipelines.is_overrun(conn) {
                 continue;
             }
-            let output_max = if self.is_output_full() {
-                SMALL_BACKLOG_BYTES
-            } else {
-                OUTPUT_BYTES_MAX
-            };
             let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 continue;
             };
             pipeline.out.extend_from_slice(frame);
-            if pipeline.output_bytes() > output_max {
+            if self
+                .pipelines
+                .get(conn)
+                .is_some_and(|it| self.is_overrun(it))
+            {
                 self.pipelines.mark_overrun(conn);
             }
             self.pipelines.buffered += frame.len();
@@ -91,7 +69,7 @@ impl Order {
         self.send_ready_replies(conn, view);
     }
 
-    pub(crate) fn flush(&mut self) {
+    pub(crate) fn flush(&mut self, now: Instant) {
         for conn in self.pipelines.take_flush_list() {
             let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 continue;
@@ -100,6 +78,12 @@ impl Order {
                 pipeline.flush = Flush::Done;
                 continue;
             }
+            if !self.lease.covers(pipeline, now, self.config.tick) {
+                pipeline.flush = Flush::Done;
+                self.lease.withheld.insert(conn);
+                continue;
+            }
+            pipeline.lease.flushed_at = now;
             let bytes = pipeline.take_out();
             if bytes.is_empty() {
                 continue;
@@ -114,7 +98,7 @@ impl Order {
             self.emit(Output::ClientSend { conn, bytes });
         }
         self.pipelines.buffered = self.held_bytes();
-        self.close_slow_readers();
+        self.pipelines.held_bytes = self.pipelines.buffered;
     }
 
     /// Closes an ended session's connection, unless it is held and has yet to receive its `closeSession` reply.
@@ -158,42 +142,23 @@ impl Order {
             self.counts.stale_requests += pipeline.queue.len() as u64;
             self.counts.stale_replies += pipeline.writes().count() as u64;
             self.forget_descendants(conn);
+            self.forget_waiting(&pipeline);
+            self.lease.withheld.remove(&conn);
             self.outcomes.abandon(&pipeline);
             self.effects.push_back(Effect::Closed(conn));
             self.forget_held(&pipeline);
         }
     }
 
-    /// Closes a connection at once, and discards its output.
-    pub(super) fn abort(&mut self, conn: ConnId) {
+    /// Closes a connection that uses too much memory, and discards its output.
+    pub(crate) fn abort(&mut self, conn: ConnId) {
+        let used = self.bytes_of(conn);
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             let bytes = pipeline.drop_out();
             self.pipelines.remove_buffered(bytes);
             self.counts.closed_for_memory += 1;
-            self.emit(Output::ClientCut { conn });
+            self.effects.push_back(Effect::Aborted(conn, used));
             self.on_closed(conn);
-        }
-    }
-
-    /// Closes connections with many unread bytes, until the total is within the limit.
-    pub(super) fn close_slow_readers(&mut self) {
-        while self.is_output_full()
-            && let Some(most) = self.pipelines.largest_output(SMALL_BACKLOG_BYTES)
-        {
-            let own = self.pipelines.get(most).map_or(0, Pipeline::output_bytes);
-            let of_others = self.pipelines.output_bytes().saturating_sub(own);
-            // One large backlog is tolerated while the other clients have little pending.
-            if own <= self.budget.single_client_output() && of_others <= self.total_output_max() / 8
-            {
-                return;
-            }
-            // Prefer a stalled client: the largest backlog is often a fresh reply to a healthy one.
-            let stalled = self.pipelines.stalled_longest();
-            self.abort(
-                stalled
-                    .filter(|_| own <= self.budget.single_client_output())
-                    .unwrap_or(most),
-            );
         }
     }
 
@@ -224,14 +189,22 @@ fn count_frames(
 
 #[cfg(test)]
 mod tests {
+    use super::super::pipeline::OUTPUT_BYTES_MAX;
     use super::*;
+    use crate::budget::MemoryBudget;
     use crate::messages::RequestTag;
     use alloc::sync::Arc;
 
     #[test]
     fn a_client_that_has_left_too_much_unread_is_sent_no_more() {
         let config = Arc::new(crate::Config::new(zk_types::ServerId(1)));
-        let mut order = Order::new(config, false, Default::default(), RequestTag(1));
+        let mut order = Order::new(
+            config,
+            false,
+            MemoryBudget::new(None, 0),
+            1 << 16,
+            RequestTag(1),
+        );
         let conn = ConnId(1);
         order.on_connected(conn);
         order.send_event(&[0; 1 << 20], &[conn; 300]);
@@ -242,9 +215,6 @@ mod tests {
         assert_eq!(unread, Some(OUTPUT_BYTES_MAX + (1 << 20)));
         order.close_overrun();
         let cut = order.poll_effect();
-        assert!(matches!(
-            cut,
-            Some(Effect::Output(Output::ClientCut { .. }))
-        ));
+        assert!(matches!(cut, Some(Effect::Aborted(..))));
     }
 }

@@ -34,8 +34,8 @@ impl Replica {
     #[inline]
     pub(super) fn send_digest_if_asked(&mut self) {
         let applied = self.state.applied();
-        if self.digests.is_asked(applied) {
-            self.digests.answer(applied, self.state.tree().digest());
+        if self.digests.is_asked(applied) && !self.is_applying() {
+            self.digests.answer(applied, self.state.digest());
             self.route_digest_effects();
         }
     }
@@ -72,7 +72,7 @@ impl Replica {
                 }
                 Effect::ToLeader(message) => {
                     let bytes = message.encode();
-                    self.work.push_back(Work::Zab(ZabInput::ToLeader { bytes }));
+                    self.send_on_route(bytes);
                 }
                 Effect::FromLeader(to, message) if to == me => self.on_digest_from_leader(message),
                 Effect::FromLeader(to, message) => {

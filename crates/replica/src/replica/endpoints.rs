@@ -25,11 +25,16 @@ impl Replica {
     #[inline]
     pub(super) fn update_endpoints(&mut self) {
         if self.endpoints.on_lists(lists(&self.zab, &self.state)) {
-            self.links.set_addresses(self.endpoints.address_book());
+            self.update_address_book();
         }
         while let Some(output) = self.endpoints.poll_output() {
             self.outputs.push_back(output);
         }
+    }
+
+    pub(super) fn update_address_book(&mut self) {
+        self.links
+            .set_addresses(self.endpoints.address_book(&self.links));
     }
 
     pub(super) fn on_links(&mut self, effect: Effect) {
@@ -42,10 +47,11 @@ impl Replica {
                 self.endpoints.dials().on_abandoned(self.now, link);
                 self.outputs.push_back(Output::PeerClose { link });
             }
+            Effect::Refused { to, port } => self.endpoints.dials().on_refused(to, port),
             Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
             Effect::Hint(voters) => {
                 self.endpoints.on_hint(voters.as_ref());
-                self.links.set_addresses(self.endpoints.address_book());
+                self.update_address_book();
             }
             Effect::Rejected { link, why } => self.notify(Notice::of_rejection(link, &why)),
             Effect::MembersDiffer { server } => self.notify(Notice::MembersDiffer { server }),
@@ -55,20 +61,19 @@ impl Replica {
 
     fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
         self.update_endpoints();
-        let votes_on = self.links.election_link_from(to);
-        let dial = self.endpoints.dial(self.now, link, to, port, votes_on);
+        let dial = self.endpoints.dial(self.now, link, to, port, &self.links);
         self.outputs.push_back(dial);
     }
 
     /// A leader puts the operator's edits into the log. Otherwise new members, and clients that follow
     /// `/zookeeper/config`, would be sent to the old addresses.
     pub(super) fn propose_edited_addresses(&mut self) {
-        let Some(members) = self.endpoints.correction() else {
-            return;
-        };
         let may_propose = self.zab.next_zxid().is_some() && self.zab.pending_members().is_none();
-        if may_propose && mutant!("edited-addresses-never-logged", true, false) {
-            self.on_leader(leader::Effect::ProposeMembers(members.clone(), Vec::new()));
+        if mutant!("edited-addresses-never-logged", may_propose, false)
+            && self.links.take_address_change()
+            && let Some(members) = self.endpoints.correction(&self.links)
+        {
+            self.on_leader(leader::Effect::ProposeMembers(members, Vec::new()));
             self.settle();
         }
     }

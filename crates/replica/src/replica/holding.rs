@@ -2,13 +2,12 @@
 
 use super::Replica;
 use crate::api::ConnId;
-use crate::budget::session_bytes;
 use crate::envelope;
 use crate::messages::{ForwardedRequest, Scope, ToLeader};
 use crate::report::Mode;
 use alloc::vec::Vec;
 use zab_core::Role;
-use zk_types::{Record, mutant};
+use zk_types::Record;
 
 impl Replica {
     /// Whether connections are held. Apache's leader, which a migrating server follows, does not support that.
@@ -21,6 +20,7 @@ impl Replica {
         match self.clients.mode() {
             Mode::Open if self.may_hold() => {
                 let conns = self.clients.timeouts(self.state.sessions());
+                let conns = conns.map(|(conn, _)| conn);
                 self.order
                     .hold(self.now, self.state.applied().epoch(), conns);
                 self.audit_abandoned();
@@ -31,15 +31,19 @@ impl Replica {
             Mode::Closed => {}
         }
         self.order.on_role_changed();
+        self.clients.report_again(self.order.abandon_reports(None));
     }
 
     /// Starts the leader's term. Only a leader that holds connections itself logs session moves.
     pub(super) fn begin_term(&mut self) {
         let logged_since = self.order.moves_logged_since();
         let logged_since = self.holds_connections.then_some(logged_since);
-        self.leader
-            .begin_term(self.now, self.state.sessions(), logged_since);
-        self.delay_expiry_after_failover();
+        self.leader.begin_term(
+            self.now,
+            self.zab.last_zxid().epoch(),
+            self.state.sessions(),
+            logged_since,
+        );
     }
 
     /// Sends the held sessions to the leader, if there is one now.
@@ -52,21 +56,9 @@ impl Replica {
         if self.may_hold() {
             let sessions: Vec<_> = self.clients.session_timeouts().collect();
             self.order.set_upstream(upstream);
-            self.order.rejoin(self.now, &sessions);
+            self.order.rejoin(&sessions);
         }
-    }
-
-    pub(super) fn report_sessions(&mut self) {
-        let (now, order) = (self.now, &self.order);
-        let sessions = self
-            .clients
-            .take_touched(now, |conn| order.is_client_reading(conn));
-        if mutant!("touches-kept-back", true, self.leader.leads()) && !sessions.is_empty() {
-            self.send_to_leader(ToLeader::Touched { sessions });
-        }
-        let timeouts = self.clients.timeouts(self.state.sessions());
-        self.order
-            .confirm_leader(now, || timeouts.map(|(_, timeout)| timeout).min());
+        self.begin_lease();
     }
 
     /// Before a held connection's write is applied, recomputes the errors of its earlier writes, which were lost with the leader.
@@ -77,13 +69,11 @@ impl Replica {
         };
         while let Some(skipped) = self.order.skipped_before(origin.tag) {
             let (tag, tree) = (skipped.tag, self.state.tree());
-            let sessions = session_bytes(self.state.sessions().len());
-            let tree_limit = self
-                .data_limit()
-                .map(|(limit, _)| limit.saturating_sub(sessions));
-            let refusal = self
-                .leader
-                .refusal_of(skipped, tree, tree_limit, record.zxid, self.wall);
+            let sessions = self.state.sessions().len();
+            let limit = self.data_limit().map(|(limit, _)| limit);
+            let refusal =
+                self.leader
+                    .refusal_of(skipped, tree, limit, sessions, record.zxid, self.wall);
             let (order, mut view) = self.order();
             order.on_refusal_lost(tag, refusal, &mut view);
         }
@@ -92,11 +82,8 @@ impl Replica {
 
     /// Sends a lost write to the new leader. If it needed its local session to be upgraded, repeats the upgrade first.
     pub(super) fn resubmit(&mut self, conn: ConnId, request: ForwardedRequest) {
-        if request.scope == Scope::Global
-            && self.clients.is_local(request.session)
-            && let Some(announcement) = self.clients.upgrade_session(conn)
-        {
-            self.send_to_leader(announcement);
+        if request.scope == Scope::Global && self.clients.is_local(request.session) {
+            self.upgrade_session(conn);
         }
         self.send_to_leader(ToLeader::Request(request));
     }

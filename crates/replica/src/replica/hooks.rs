@@ -64,6 +64,11 @@ impl Hooks<'_> {
         Ok(())
     }
 
+    /// The list that an incremental reconfiguration would start from.
+    pub fn members_to_change(self) -> zk_types::Membership {
+        self.0.zab.members_to_change().clone()
+    }
+
     /// When a quorum last confirmed the server's leader, which limits how long it holds connections.
     pub fn confirmed_at(self) -> Instant {
         self.0.order.confirmed_at()

@@ -1,6 +1,7 @@
 //! Computes the limit on the data size, which is the smallest among the voters, and warns about memory pressure.
 
 use super::Replica;
+use super::pool::Pool;
 use crate::budget::{MemoryBudget, data_bytes};
 use crate::notice::{MemoryPressure, Notice};
 use alloc::vec::Vec;
@@ -12,7 +13,7 @@ use zk_types::{Instant, ServerId, mutant};
 const HIGH_PERCENT: u64 = 80;
 const NORMAL_PERCENT: u64 = 70;
 
-/// How often each kind of refusal is reported.
+/// How often refused writes are reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The known memory limits, and the warnings reported so far.
@@ -22,9 +23,11 @@ pub(super) struct Memory {
     /// The data limits that other members stated last. They outlast links and elections: a voter that is down must be
     /// able to load the data when it returns.
     peer_limits: Vec<(ServerId, u64)>,
-    is_high: bool,
-    /// For writes, watches and connections: the counter's last value, and when it may be reported again.
-    reported: [(u64, Instant); 3],
+    pub(super) is_high: bool,
+    pub(super) pool: Pool,
+    /// The last count of refused writes, and when more may be reported.
+    refusals: u64,
+    next_report: Instant,
 }
 
 impl Memory {
@@ -33,7 +36,9 @@ impl Memory {
             budget,
             peer_limits: Vec::new(),
             is_high: false,
-            reported: [(0, Instant::ZERO); 3],
+            pool: Pool::new(budget.pool(0, 0)),
+            refusals: 0,
+            next_report: Instant::ZERO,
         }
     }
 
@@ -98,24 +103,12 @@ impl Replica {
                 MemoryPressure::Normal
             }));
         }
-        let order = self.order.show().counts;
-        let counters = [
-            (
-                self.leader.show().counts.memory_refusals,
-                MemoryPressure::WritesRefused { server },
-            ),
-            (order.watches_refused, MemoryPressure::WatchesRefused),
-            (
-                order.closed_for_memory + self.clients.closed_for_memory(),
-                MemoryPressure::ConnectionsClosed,
-            ),
-        ];
-        for (kind, (count, pressure)) in counters.into_iter().enumerate() {
-            let (last, next_report) = &mut self.memory.reported[kind];
-            if count > core::mem::replace(last, count) && *next_report <= self.now {
-                *next_report = self.now + REPORT_INTERVAL;
-                self.notify(Notice::Memory(pressure));
-            }
+        let refusals = self.leader.show().counts.memory_refusals;
+        if refusals > core::mem::replace(&mut self.memory.refusals, refusals)
+            && self.memory.next_report <= self.now
+        {
+            self.memory.next_report = self.now + REPORT_INTERVAL;
+            self.notify(Notice::Memory(MemoryPressure::WritesRefused { server }));
         }
     }
 }

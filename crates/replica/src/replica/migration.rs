@@ -173,6 +173,7 @@ impl Replica {
         };
         // Events go before replies: a reply may set a new watch, which the client would consider fired by the older event.
         self.send_events();
+        self.commits.meter.charge(self.state.take_work());
         self.clients.on_applied(header, txn);
         self.audit.on_applied(tag, header, txn);
         let (order, mut view) = self.order();

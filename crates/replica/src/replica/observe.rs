@@ -68,6 +68,11 @@ impl Replica {
         self.clients.local_sessions_open()
     }
 
+    /// Whether [`Replica::tree`] is empty because a leader's snapshot is being loaded in its place.
+    pub fn is_loading(&self) -> bool {
+        self.state.is_loading()
+    }
+
     /// The tree; for oracles.
     pub fn tree(&self) -> &Tree {
         self.state.tree()
@@ -89,7 +94,7 @@ impl Replica {
         Observation {
             zab: self.zab.summary(),
             applied: self.state.applied(),
-            digest: self.state.tree().digest(),
+            digest: self.state.digest(),
             tree: self.state.tree(),
             sessions: self.state.sessions(),
             watches: (watches.watches(), watches.watchers()),
@@ -98,9 +103,7 @@ impl Replica {
 
     /// Leak check for oracles: names the state that an idle server should not have.
     pub fn left_over(&self) -> Vec<&'static str> {
-        // Each server that holds connections confirms its leader with one sync at a time.
-        let confirmations = usize::from(self.holds_connections) * self.members.len();
-        let syncs = self.zab.summary().syncs > confirmations;
+        let syncs = self.zab.summary().syncs > 0;
         let syncs = syncs.then_some("syncs of clients");
         let audited = self.audit.is_waiting();
         let audited = audited.then_some("requests for the audit log");
@@ -193,9 +196,7 @@ impl Replica {
             connections[index.ok()?].session
         };
         let (table, mut watches) = (self.state.watches(), WatchesShown::default());
-        if word == FourLetterWord::Wchs {
-            watches.totals = self.data_watches();
-        } else if word == FourLetterWord::Wchc {
+        if word == FourLetterWord::Wchc {
             let all = table.by_watcher();
             watches.by_session = all
                 .filter_map(|(conn, paths)| Some((session_of(conn)?, paths)))

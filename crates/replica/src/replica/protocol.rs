@@ -1,4 +1,4 @@
-//! Handles ZAB's outputs: applies committed transactions, replies to their clients, and reacts to role changes.
+//! Handles ZAB's outputs: passes on messages and committed records, and reacts to role changes.
 
 use super::Replica;
 use super::digests::reliable_learners;
@@ -6,13 +6,14 @@ use super::relaying::Relay;
 use crate::digests;
 use crate::envelope;
 use crate::leader::{Context, Submission};
-use crate::messages::{FromLeader, ToLeader, decode};
+use crate::messages::{FromLeader, decode};
 use crate::notice::{HoldFailure, Notice};
 use crate::report::Mode;
+use crate::state::is_client_write;
 use crate::status;
 use zab_core::Role;
-use zab_core::io::{Note, Output as ZabOutput};
-use zk_types::{Bytes, ErrorCode, Record, RecordBody, ServerId, Txn, mutant};
+use zab_core::io::{Input as ZabInput, Note, Output as ZabOutput};
+use zk_types::{ServerId, mutant};
 
 impl Replica {
     #[expect(
@@ -41,9 +42,17 @@ impl Replica {
                 self.links.close_quorum(link);
             }
             ZabOutput::Send { link, message } => self.links.send(link, message),
-            ZabOutput::Deliver(record) => self.deliver(&record),
-            ZabOutput::Role(role) => self.on_role(role),
-            ZabOutput::SyncDone { tag } => self.on_sync_done(tag),
+            ZabOutput::Deliver(record) => self.on_committed(record),
+            ZabOutput::Role(role) => {
+                self.apply_backlog();
+                self.submissions.clear();
+                self.on_role(role);
+            }
+            ZabOutput::TakeSnapshot => {
+                self.apply_backlog();
+                self.state.on_zab_output(self.now, output);
+            }
+            ZabOutput::SyncDone { tag } => self.on_sync_committed(tag),
             ZabOutput::App { from, bytes } => self.on_app(from, &bytes),
             ZabOutput::Note(note) => {
                 self.report.on_note(&note, &|| self.zab.summary());
@@ -58,6 +67,7 @@ impl Replica {
             ZabOutput::SetAside { .. } => {
                 // The tree has diverged, and the files are being quarantined. Disconnect the clients, which may have read wrong
                 // data.
+                self.apply_backlog();
                 self.end_service();
                 self.state.on_zab_output(self.now, output);
             }
@@ -80,7 +90,7 @@ impl Replica {
             tree: self.state.tree(),
             applied: self.state.applied(),
             data_limit: self.data_limit().map(|(limit, _)| limit),
-            members: self.zab.members(),
+            members: self.zab.members_to_change(),
             is_changing: self.zab.pending_members().is_some(),
             learners: &|| reliable_learners(routes, zab, &self.digests, round.unwrap_or(0)),
             is_readiness_checked: round.is_some(),
@@ -90,76 +100,18 @@ impl Replica {
         self.leader.submit(submission, &context);
     }
 
-    /// A record is committed. This server's disk may not have it yet.
-    fn deliver(&mut self, record: &Record) {
-        if let RecordBody::Marker = record.body {
-            self.order.on_marker(record.zxid.epoch());
-        }
-        let (order, mut view) = self.order();
-        order.on_commit(record.zxid, &mut view);
-        self.route_effects();
-        if self.order.is_holding() {
-            self.answer_skipped(record);
-        }
-        self.state.on_record(record);
-        match &record.body {
-            RecordBody::Txn(payload) => self.apply(record, payload),
-            RecordBody::Config(body) => self.apply_members(body),
-            RecordBody::Marker => {
-                let (order, mut view) = self.order();
-                order.deliver_deferred(&mut view);
-            }
-        }
-        self.send_digest_if_asked();
-    }
-
-    /// Updates the tree, sends watch events, and replies to the client, in this order.
-    fn apply(&mut self, record: &Record, payload: &Bytes) {
-        let own = self.leader.take_proposed(self.now, record.zxid, payload);
-        let (origin, header, txn) = own.unwrap_or_else(|| {
-            envelope::decode(payload).expect("a committed record was encoded by this version")
-        });
-        let clients = &self.clients;
-        let applied = self
-            .state
-            .apply(&header, &txn, |conn| clients.identities(conn));
-        if mutant!("watch-after-reply", true, false) {
-            self.send_events();
-        }
-        self.report.pipeline.on_applied(self.wall, &header, &txn);
-        self.clients.on_applied(&header, &txn);
-        self.leader.on_applied(&header, &txn);
-        let is_own = origin.server == self.config.me;
-        self.audit
-            .on_applied(is_own.then_some(origin.tag), &header, &txn);
-        if is_own {
-            self.finish_restore(origin.tag, Ok(record.zxid));
-            if let Txn::CloseSession { .. } = txn {
-                self.finish_eviction(origin.tag, Ok(()));
-            }
-        }
-        let (order, mut view) = self.order();
-        order.deliver_deferred(&mut view);
-        if is_own {
-            order.on_applied(origin.tag, &txn, &applied, &mut view);
-        }
-        self.send_events();
-        self.order.close_overrun();
-        if let Txn::CloseSession { .. } = txn
-            && let Some(conn) = self.clients.of_session(header.session)
+    /// Before the first write since a member's data began to run standalone, records that the data must be kept.
+    pub(super) fn note_standalone_write(&mut self, payload: &[u8]) {
+        if mutant!(
+            "standalone-writes-set-aside",
+            self.zab.history().is_replaceable(),
+            false
+        ) && envelope::decode(payload).is_ok_and(|(_, _, txn)| is_client_write(&txn))
         {
-            self.order.on_session_closed(conn);
-        } else if let Txn::Error(ErrorCode::SessionMoved) = txn
-            && !is_own
-            && let Some(conn) = self.clients.of_session(header.session)
-        {
-            self.order.on_session_moved(conn);
-        }
-    }
-
-    pub(super) fn send_events(&mut self) {
-        while let Some(event) = self.state.poll_event() {
-            self.order.send_event(&event.frame, &event.watchers);
+            self.zab.step(self.now, ZabInput::ClientWrite);
+            while let Some(output) = self.zab.poll() {
+                self.on_zab_output(output);
+            }
         }
     }
 
@@ -177,6 +129,9 @@ impl Replica {
         self.abandon_evictions();
         if let Role::Leading { .. } = role {
             self.begin_term();
+            if !self.members.is_empty() {
+                self.leader.scan_after_election(self.now);
+            }
         }
         self.state.on_role(role);
         self.clients.on_role(self.now, role);
@@ -187,22 +142,10 @@ impl Replica {
         }
         self.notify(Notice::Role(role));
         self.routes.clear();
+        self.reset_fence();
         self.offer_to_relay();
         self.join_comparisons();
         self.rejoin();
-    }
-
-    /// A partitioned former leader may still serve its clients, and their sessions must not expire before it disconnects them. This only affects
-    /// session timeouts shorter than the wait. Source: `zab.md` §10.1.
-    pub(super) fn delay_expiry_after_failover(&mut self) {
-        if let Some(timeout) = self.zab_settings.failover_timeout_in_effect()
-            && self.members.voters().count() > 1
-            && !self.state.sessions().is_empty()
-        {
-            self.leader.postpone_expiry(
-                self.now + zk_types::mutant!("previous-leader-not-outwaited", timeout * 4, timeout),
-            );
-        }
     }
 
     /// Closes the connections that are being served or held.
@@ -218,15 +161,6 @@ impl Replica {
         }
     }
 
-    /// A learner's message to this server as the leader, direct or relayed.
-    pub(super) fn on_learner_bytes(&mut self, from: ServerId, bytes: &[u8]) {
-        if let Ok(message) = decode::<ToLeader>(bytes) {
-            self.on_learner_request(from, message);
-        } else if let Some(message) = digests::Message::decode(bytes) {
-            self.on_digest_from_learner(from, &message);
-        }
-    }
-
     fn on_app(&mut self, from: ServerId, bytes: &[u8]) {
         if bytes.first() == Some(&status::FIRST_BYTE) && self.monitor.shares_status {
             return self.roster.on_message(from, bytes);
@@ -235,10 +169,7 @@ impl Replica {
             return self.on_relay(from, relay);
         }
         match self.role {
-            Role::Leading { .. } => {
-                self.routes.forget(from);
-                self.on_learner_bytes(from, bytes);
-            }
+            Role::Leading { .. } => self.on_learner_bytes(from, from, bytes),
             Role::Following { leader, .. } if leader == from => {
                 if let Ok(answer) = decode::<FromLeader>(bytes) {
                     self.on_leader_reply(answer);

@@ -10,14 +10,6 @@ use zab_node::reconfiguration::ReadinessCheck;
 use zk_types::Membership;
 
 impl Replica {
-    pub(super) fn on_submission(&mut self, submission: Submission) {
-        let sender = submission.sender(self.config.me);
-        match sender.and_then(|from| self.readiness.queue_of(from)) {
-            Some(queue) => queue.push(submission),
-            None => self.submit(submission, None),
-        }
-    }
-
     pub(super) fn begin_readiness_check(&mut self, members: Membership, request: Submission) {
         let from = request
             .sender(self.config.me)
@@ -43,9 +35,7 @@ impl Replica {
         let Some(check) = self.readiness.take_finished(self.now, me, zab, answered) else {
             return false;
         };
-        for later in check.later.into_iter().rev() {
-            self.work.push_front(Work::Submit(later));
-        }
+        self.submissions.prepend(check.later);
         self.submit(check.request, Some(check.round));
         true
     }

@@ -4,18 +4,22 @@
 
 use super::{Replica, Work};
 use crate::envelope;
-use crate::messages::{decode, encode};
+use crate::messages::{RequestTag, decode, encode};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zab_core::io::Input as ZabInput;
 use zab_core::{LearnerState, LearnerSummary, LinkId, Role, Zab};
-use zk_types::{Bytes, Record, RecordBody, ServerId, Zxid};
+use zk_types::{Bytes, Record, RecordBody, ServerId, SessionId, Zxid};
 
 /// Distinguishes these messages from all others between replicas. Older servers skip them.
 const FIRST_BYTE: u8 = 0x7f;
 
-/// A message between an observer master and the leader.
+/// Identifies one link of an observer, also across restarts.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct RouteId(pub(super) RequestTag);
+
+/// A message that an observer master handles or passes on. The order of the variants is part of the wire format.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Relay {
     /// To the leader: this follower offers to relay.
@@ -40,10 +44,16 @@ pub(super) enum Relay {
     Ping { round: u64 },
     /// To the leader: an observer has answered. Round 0 only shows that its master understands [`Relay::Ping`].
     Pong { observer: ServerId, round: u64 },
+    /// To an observer: respond if this is still your route.
+    Challenge { route: RouteId, challenge: u64 },
+    /// From an observer to the leader: the challenged route is current.
+    Response { challenge: u64 },
+    /// To the leader, and from there to all servers: these sessions have received their events through these zxids.
+    Received { sessions: Vec<(SessionId, Zxid)> },
 }
 
 impl Relay {
-    fn encode(&self) -> Bytes {
+    pub(super) fn encode(&self) -> Bytes {
         let mut bytes = Vec::from([FIRST_BYTE]);
         bytes.extend_from_slice(&encode(self));
         bytes.into()
@@ -60,7 +70,7 @@ impl Relay {
 /// Which observers have a follower between them and the leader.
 #[derive(Clone, Default)]
 pub(super) struct Routes {
-    /// On the leader: the master through which each observer last sent a message.
+    /// On the leader: the master that relayed each observer's last accepted message.
     masters: BTreeMap<ServerId, ServerId>,
     /// On the leader: the synchronised observers that each follower last reported.
     relayed: BTreeMap<ServerId, Vec<ServerId>>,
@@ -80,9 +90,12 @@ struct RelayedPing {
 }
 
 impl Routes {
-    /// Records that an observer is connected directly.
-    pub(super) fn forget(&mut self, observer: ServerId) {
-        self.masters.remove(&observer);
+    pub(super) fn set_next_hop(&mut self, learner: ServerId, hop: ServerId) {
+        if hop == learner {
+            self.masters.remove(&learner);
+        } else {
+            self.masters.insert(learner, hop);
+        }
     }
 
     pub(super) fn clear(&mut self) {
@@ -228,10 +241,20 @@ impl Replica {
                 self.work
                     .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
             }
-            Relay::Request { from, bytes } if leads => {
-                self.routes.masters.insert(from, sender);
-                self.on_learner_bytes(from, &bytes);
+            Relay::Request { from, bytes } if leads => match Relay::decode(&bytes) {
+                Some(Relay::Response { challenge }) => self.on_response(from, sender, challenge),
+                Some(_) => {}
+                None => self.on_learner_bytes(from, sender, &bytes),
+            },
+            Relay::Challenge { route, challenge } if is_from_leader => {
+                self.on_challenge(route, challenge);
             }
+            Relay::Response { challenge } if leads => self.on_response(sender, sender, challenge),
+            Relay::Response { .. } => self.relay(sender, &relay.encode()),
+            Relay::Received { sessions } if is_from_leader => {
+                self.send_received_events_down(sessions);
+            }
+            Relay::Received { sessions } => self.send_received_events_up(sessions),
             Relay::Fed { observers } if leads => {
                 self.routes.relayed.insert(sender, observers);
             }
@@ -267,6 +290,7 @@ impl Replica {
             | Relay::Accepted
             | Relay::Reply { .. }
             | Relay::Fed { .. }
+            | Relay::Challenge { .. }
             | Relay::Ping { .. }
             | Relay::Pong { .. } => {}
         }

@@ -3,23 +3,26 @@
 use super::{Replica, Work};
 use crate::api::ConnId;
 use crate::clients::{Frame, HandshakeState, Stream};
-use crate::io::{EvictError, Output, RestoreError};
-use crate::messages::{FromLeader, ToLeader, encode};
+use crate::io::{EvictError, RestoreError};
+use crate::messages::{FromLeader, RequestTag, ToLeader, encode};
 use crate::notice::Unserved;
 use crate::report;
 use server_metrics::status::ENSEMBLE_QUERY;
 use zab_core::io::Input as ZabInput;
 use zab_core::{Role, SyncTag};
-use zk_proto::{FourLetterWord, FrameError, Incoming};
+use zk_proto::{FrameError, Incoming};
 use zk_types::{ErrorCode, ServerId};
 use znode_tree::Refusal;
 
 impl Replica {
     pub(super) fn on_client_bytes(&mut self, conn: ConnId, bytes: &[u8]) {
-        if let Some(stream) = self.clients.on_bytes(conn, bytes) {
+        if !self.is_answering_word(conn)
+            && let Some(stream) = self.clients.on_bytes(conn, bytes)
+        {
             self.state.fetch(stream.paths());
             self.read_requests(stream);
         }
+        self.enforce_pool(Some(conn));
     }
 
     /// Decodes requests while the connection has room, and buffers the rest.
@@ -67,6 +70,7 @@ impl Replica {
             self.read_requests(stream);
         }
         self.clients.resume(conn);
+        self.enforce_pool(Some(conn));
         self.route_effects();
     }
 
@@ -108,7 +112,9 @@ impl Replica {
     }
 
     pub(super) fn on_sync_done(&mut self, tag: SyncTag) {
-        if !self.clients.end_read_round(self.now, tag) {
+        if self.order.is_report(RequestTag(tag.0)) {
+            self.on_renewed(RequestTag(tag.0));
+        } else if !self.clients.end_read_round(self.now, tag) {
             let (order, mut view) = self.order();
             order.on_sync_done(tag, &mut view);
         }
@@ -147,36 +153,15 @@ impl Replica {
             Some(Frame::Handshake) if frame == &ENSEMBLE_QUERY[4..] => self.on_ensemble_query(conn),
             Some(Frame::Handshake) => {
                 let state = HandshakeState {
-                    applied: self.state.applied(),
+                    applied: self.state.visible(),
                     sessions: self.state.sessions(),
-                    accepts_writes: accepts_writes && self.order.accepts_writes(),
+                    accepts_writes: accepts_writes && self.order.accepts_write(0),
                 };
                 self.clients.on_handshake(now, conn, frame, &state);
-                if self.order.shorten_confirmations(now) {
-                    self.report_sessions();
-                }
+                self.order.on_handshake(now, conn);
             }
             None => {}
         }
-    }
-
-    fn on_four_letter_word(&mut self, conn: ConnId, word: FourLetterWord) {
-        self.clients.on_four_letter_word(conn);
-        let text = if report::is_allowed(word, &self.config) {
-            let text = self.report.answer(word, &self.show(word));
-            if let Some(command) = report::command_of(word, self.clients.mode()) {
-                self.on_command(command);
-            }
-            text
-        } else {
-            let name = word.name();
-            alloc::format!("{name} is not executed because it is not in the whitelist.\n")
-        };
-        let bytes = text.into_bytes();
-        if !bytes.is_empty() {
-            self.outputs.push_back(Output::ClientSend { conn, bytes });
-        }
-        self.order.close(conn);
     }
 
     /// Sends a message to the leader, which may be this server.
@@ -192,10 +177,7 @@ impl Replica {
         }
         match self.role {
             Role::Leading { .. } => self.on_learner_request(self.config.me, message),
-            Role::Following { .. } => {
-                let bytes = encode(&message);
-                self.work.push_back(Work::Zab(ZabInput::ToLeader { bytes }));
-            }
+            Role::Following { .. } => self.send_on_route(encode(&message)),
             Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => {}
         }
     }
@@ -208,6 +190,12 @@ impl Replica {
 
     pub(super) fn on_leader_reply(&mut self, answer: FromLeader) {
         match answer {
+            FromLeader::Renewed { tag } => self.on_renewed(tag),
+            FromLeader::Activity(table) => *self.leader.last_activity_mut() = table,
+            FromLeader::ActivityChanges(changes) => self.leader.last_activity_mut().update(changes),
+            FromLeader::Refused { tag, .. } if self.order.is_report(tag) => {
+                self.on_renewal_refused(tag);
+            }
             FromLeader::Refused {
                 tag,
                 refusal,

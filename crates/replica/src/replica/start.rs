@@ -1,12 +1,17 @@
 //! Starts a server: recovers its data from disk, and builds its components from the settings.
 
 use super::Replica;
+use super::applying::Commits;
 use super::endpoints::lists;
+use super::fencing::Fence;
+use super::listeners::Listeners;
 use super::members::is_joining_observer;
 use super::memory::Memory;
+use super::preparing::Submissions;
 use super::relaying::Routes;
 use super::restoring::Restoring;
 use super::status::Monitor;
+use super::words::Words;
 use crate::api::Config;
 use crate::audit::Audit;
 use crate::budget::MemoryBudget;
@@ -100,9 +105,12 @@ impl Replica {
             applies_ahead_of_disk,
             holds_connections,
             shares_status: _,
+            legacy_error_codes: _,
+            has_spare_connections: _,
             linearizable_reads,
             compares_digests,
             scrub_interval,
+            turn_budget,
             listen: _,
             observer_port: _,
             address_history: _,
@@ -121,7 +129,7 @@ impl Replica {
         if linearizable_reads {
             config.sessions.read_only = ReadOnlyMode::Off;
         }
-        let budget = MemoryBudget::new(memory_limit);
+        let budget = MemoryBudget::new(memory_limit, config.frame_bytes_max);
         budget.fit(&mut config);
         let config = Arc::new(config);
         let mut rng = ChaCha8Rng::from_seed(config.seed);
@@ -167,8 +175,12 @@ impl Replica {
             mut state,
             recovered,
             ran_standalone,
+            runs_standalone,
+            history,
         } = State::recover(&config, &state_config, deployment, disk, &random)
             .map_err(StartError::Recovery)?;
+        base_settings.runs_standalone = runs_standalone;
+        base_settings.history = Some(history);
         state.publish_members(&members, wall);
         let listed = members;
         let members = match state.members() {
@@ -227,8 +239,14 @@ impl Replica {
                 random,
                 now,
             ),
-            order: Order::new(Arc::clone(&config), has_peers, budget, first_tag),
-            leader: Leader::new(Arc::clone(&config)),
+            order: Order::new(
+                Arc::clone(&config),
+                has_peers,
+                budget,
+                turn_budget,
+                first_tag,
+            ),
+            leader: Leader::new(Arc::clone(&config), &settings, has_peers),
             report: Report::new(now, records),
             digests: Digests::new(config.me, config.tick, compares_digests),
             roster: Roster::new(config.me, now),
@@ -245,6 +263,8 @@ impl Replica {
             has_observer_masters: observer_masters,
             zab_settings: base_settings,
             routes: Routes::default(),
+            fence: Fence::default(),
+            listeners: Listeners::default(),
             readiness: ReadinessChecks::default(),
             config,
             members,
@@ -254,6 +274,9 @@ impl Replica {
             wall,
             findings: recovered.findings,
             work: VecDeque::new(),
+            words: Words::new(turn_budget),
+            commits: Commits::new(turn_budget),
+            submissions: Submissions::new(turn_budget),
             resumable: VecDeque::new(),
             outputs: VecDeque::new(),
             has_waiting_clients: false,
@@ -290,8 +313,10 @@ fn start_zab(
     now: Instant,
 ) -> Zab {
     if listed.is_empty() {
-        let settings = zab_settings(config, Ensemble::Standalone, false);
-        return Zab::start(settings, recovered, rng, now);
+        let mut standalone = zab_settings(config, Ensemble::Standalone, false);
+        standalone.runs_standalone = true;
+        standalone.history = settings.history;
+        return Zab::start(standalone, recovered, rng, now);
     }
     settings.ensemble = Ensemble::Members(listed.clone());
     Zab::start(settings, recovered, rng, now)
@@ -347,6 +372,7 @@ fn snapshot_policy(
     policy.entries_per_record = config.snapshot_nodes_per_txn;
     policy.log_bytes = config.snapshot_log_bytes;
     policy.log_lead_bytes = budget.log_lead();
+    policy.kept_state_bytes_max = budget.kept_tree();
     policy
 }
 

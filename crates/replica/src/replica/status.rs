@@ -11,7 +11,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 use server_metrics::status::{
-    EnsembleView, MemberStatus, Meter, ServerLoad, SessionLoad, Top, wire,
+    EnsembleReport, EnsembleView, MemberStatus, MemoryShortage, Meter, ServerLoad, SessionLoad,
+    Top, wire,
 };
 use zab_core::Role;
 use zab_core::io::Input as ZabInput;
@@ -35,6 +36,8 @@ pub(super) struct Monitor {
     interval_ends: Instant,
     /// While `top` runs against this server: when that times out, and the subtree survey.
     top_run: Option<(Instant, Subtrees)>,
+    /// The subtree survey, while the memory is full.
+    shortage_survey: Option<Subtrees>,
     /// The load of the last interval, while `top` is running on any server.
     load: Option<ServerLoad>,
 }
@@ -54,6 +57,7 @@ impl Monitor {
             meter: Meter::new(now),
             interval_ends: now + INTERVAL,
             top_run: None,
+            shortage_survey: None,
             load: None,
         }
     }
@@ -82,6 +86,23 @@ impl Replica {
                 .all(|id| loads.contains_key(&id));
         }
         top
+    }
+
+    /// Set while the data is at its memory limit, or about to reach it.
+    pub fn memory_shortage(&self) -> Option<MemoryShortage> {
+        let mut shortage = self.shortage_figures()?;
+        let survey = self.monitor.shortage_survey.as_ref();
+        if let Some((subtrees, _)) = survey.and_then(Subtrees::result)
+            && self.clients.admits_anonymous()
+        {
+            shortage.name_largest(subtrees, self.state.tree());
+        }
+        Some(shortage)
+    }
+
+    fn shortage_figures(&self) -> Option<MemoryShortage> {
+        let (limit, server) = self.data_limit()?;
+        MemoryShortage::of(self.data_bytes(), limit, server)
     }
 
     fn own_status(&self) -> MemberStatus {
@@ -119,6 +140,11 @@ impl Replica {
             .on_role(self.now, self.wall, role, follows_leader);
     }
 
+    /// The id that all servers of this ensemble share. `None` until a quorum has stored it.
+    pub fn history_id(&self) -> Option<zab_core::HistoryId> {
+        self.zab.history().id()
+    }
+
     /// Answers [`server_metrics::status::ENSEMBLE_QUERY`], and closes the connection.
     pub(super) fn on_ensemble_query(&mut self, conn: ConnId) {
         let mut view = self.ensemble();
@@ -128,7 +154,9 @@ impl Replica {
                 (member.address, member.quorum_address) = (None, None);
             }
         }
-        let bytes = view.to_frame();
+        let mut report = EnsembleReport::new(view, self.history_id().map(|id| id.0));
+        report.memory_shortage = self.memory_shortage();
+        let bytes = report.to_frame();
         self.outputs.push_back(Output::ClientSend { conn, bytes });
         self.order.close(conn);
     }
@@ -145,7 +173,7 @@ impl Replica {
     }
 
     pub(super) fn status_deadline(&self) -> Option<Instant> {
-        self.clients.is_sampling().then(|| {
+        let sampling = self.clients.is_sampling().then(|| {
             let Monitor {
                 interval_ends,
                 top_run,
@@ -155,12 +183,26 @@ impl Replica {
                 .as_ref()
                 .and_then(|(_, survey)| survey.next_deadline());
             step.map_or(*interval_ends, |step| step.min(*interval_ends))
-        })
+        });
+        let survey = self.monitor.shortage_survey.as_ref();
+        match survey.and_then(Subtrees::next_deadline) {
+            Some(step) => Some(sampling.map_or(step, |other| other.min(step))),
+            None => sampling,
+        }
     }
 
     /// Called at the end of every batch.
     #[inline]
     pub(super) fn update_status(&mut self) {
+        if self.memory.is_high && self.shortage_figures().is_some() {
+            let survey = self
+                .monitor
+                .shortage_survey
+                .get_or_insert_with(|| Subtrees::new(self.now));
+            survey.advance(self.now, self.state.tree());
+        } else if self.monitor.shortage_survey.is_some() {
+            self.monitor.shortage_survey = None;
+        }
         if let Some((_, subtrees)) = &mut self.monitor.top_run
             && subtrees.advance(self.now, self.state.tree())
         {
@@ -231,7 +273,7 @@ impl Replica {
         let top = has_data.then(|| {
             let mut top = self.top();
             top.keep_sessions(SESSIONS_SHOWN);
-            wire::encode(&top)
+            wire::encode(&(top, self.memory_shortage()))
         });
         self.order.set_top(top.unwrap_or_default());
     }

@@ -5,6 +5,8 @@ use super::replicated::update_sessions;
 use crate::api::ConnId;
 use crate::io::Output;
 use crate::notice::Notice;
+use crate::watch_history::WatchHistory;
+use crate::work;
 use alloc::borrow::Cow;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -12,8 +14,10 @@ use core::cell::LazyCell;
 use watch::WatchTable;
 use zab_core::Role;
 use zk_proto::{EventKind, KeeperState, WatcherEvent};
-use zk_types::{Identity, Membership, Perms, Record, RecordBody, Txn, TxnHeader, WallTime, Zxid};
-use znode_tree::{Applied, Change, ChangeKind, Tree, TreeConfig};
+use zk_types::{
+    Identity, Membership, Perms, Record, RecordBody, SessionId, Txn, TxnHeader, WallTime, Zxid,
+};
+use znode_tree::{Applied, Change, ChangeKind, Progress, Tree, TreeConfig};
 
 /// How many digests `hash` shows, and the number of transactions between two.
 const DIGESTS_MAX: usize = 1_024;
@@ -49,6 +53,48 @@ impl State {
         txn: &'t Txn,
         identities: impl Fn(ConnId) -> &'i [Identity],
     ) -> Applied<'t> {
+        let applied = self.change(header.zxid, identities, |tree, changed| {
+            tree.apply(header, txn, changed)
+        });
+        self.finish_transaction(header, txn);
+        applied
+    }
+
+    /// Like [`State::apply`], but stops after `budget` units of work. Returns whether the transaction is complete.
+    pub(crate) fn apply_slice<'i>(
+        &mut self,
+        header: &TxnHeader,
+        txn: &Txn,
+        progress: &mut Progress,
+        budget: usize,
+        identities: impl Fn(ConnId) -> &'i [Identity],
+    ) -> bool {
+        self.partial_after
+            .get_or_insert(self.replicated.tree.last_zxid());
+        loop {
+            if self.change(header.zxid, &identities, |tree, changed| {
+                tree.apply_step(header, txn, progress, changed)
+            }) {
+                self.partial_after = None;
+                self.finish_transaction(header, txn);
+                return true;
+            }
+            if zk_types::mutant!(
+                "transaction-applied-in-one-turn",
+                self.work >= budget,
+                false
+            ) {
+                return false;
+            }
+        }
+    }
+
+    pub(crate) fn take_work(&mut self) -> usize {
+        core::mem::take(&mut self.work)
+    }
+
+    #[inline]
+    fn finish_transaction(&mut self, header: &TxnHeader, txn: &Txn) {
         assert_eq!(
             header.zxid, self.replicated.applied,
             "a transaction has its record's zxid"
@@ -57,9 +103,6 @@ impl State {
         if let Role::Following { .. } = self.role {
             self.counts.committed_as_follower += 1;
         }
-        let applied = self.change(header.zxid, identities, |tree, changed| {
-            tree.apply(header, txn, changed)
-        });
         if let Some(mtime) = self.misapplies.take() {
             self.replicated.tree.corrupt(mtime);
         }
@@ -69,6 +112,7 @@ impl State {
             }
         }
         update_sessions(&mut self.replicated.sessions, header, txn);
+        self.replicated.history.on_applied(header, txn);
         if header.zxid.0.is_multiple_of(DIGEST_INTERVAL) {
             let digest = self.replicated.tree.digest();
             self.digests.push_back((header.zxid, digest));
@@ -76,7 +120,6 @@ impl State {
                 self.digests.pop_front();
             }
         }
-        applied
     }
 
     /// Writes a committed membership to `/zookeeper/config`.
@@ -110,6 +153,7 @@ impl State {
             loader,
             events,
             counts,
+            work: units,
             ..
         } = self;
         change(&mut replicated.tree, &mut |change| {
@@ -117,11 +161,25 @@ impl State {
             history.record(replicated.applied, &change, *watch_history_bytes);
             let config = loader.tree_config();
             let event = event_of(watches, &identities, zxid, &change, config);
+            *units += work::CHANGE;
             if !event.watchers.is_empty() {
+                *units += event.watchers.len() * (work::EVENT + work::of_bytes(event.frame.len()));
                 counts.fired.record(change.kind, event.watchers.len());
                 events.push_back(event);
             }
         })
+    }
+
+    pub(crate) fn watch_history_mut(&mut self) -> &mut WatchHistory {
+        &mut self.replicated.history
+    }
+
+    /// Forgets ended sessions. `is_own` selects the open sessions that are not in the log.
+    pub(crate) fn prune_watch_history(&mut self, is_own: impl Fn(SessionId) -> bool) {
+        let sessions = &self.replicated.sessions;
+        self.replicated
+            .history
+            .prune(|session| sessions.contains(session) || is_own(session));
     }
 
     pub(crate) fn poll_event(&mut self) -> Option<WatchEvent> {

@@ -71,6 +71,7 @@ impl State {
         })?;
         self.replicated.tree.take_quotas_passed();
         update_sessions(&mut self.replicated.sessions, header, txn);
+        self.replicated.history.on_applied(header, txn);
         Ok(applied)
     }
 

@@ -13,7 +13,7 @@ mod stored;
 
 pub(crate) use migration::DurableBase;
 pub use past::{Moment, Past, PastState, Reach};
-pub(crate) use standalone::{Deployment, Recovery};
+pub(crate) use standalone::{Deployment, Recovery, is_client_write};
 pub(crate) use storage::StateConfig;
 pub use stored::{ReadStateError, StoredState, transaction_of};
 
@@ -51,11 +51,17 @@ pub(crate) struct State {
     store: Store,
     /// Builds the state from a leader's snapshot.
     loader: StateLoader,
+    /// The digest of the old tree, while an empty one stands in for it and a leader's snapshot is loaded.
+    unloaded_digest: Option<u64>,
     migration: Migration,
     /// Recent tree digests, for `hash`.
     digests: VecDeque<(Zxid, u64)>,
     /// Events of the last transaction.
     events: VecDeque<WatchEvent>,
+    /// While a transaction is partly applied, the zxid before it.
+    partial_after: Option<Zxid>,
+    /// The work since [`State::take_work`].
+    work: usize,
     counts: StateCounts,
     /// The applied records, if oracles ask for them.
     applied_records: Option<Vec<Record>>,
@@ -71,6 +77,8 @@ pub(crate) enum Effect {
     Zab(ZabInput),
     /// The state was replaced by a leader's snapshot, or reset.
     Replaced,
+    /// The tree was dropped to make room for a leader's snapshot. `Replaced` follows.
+    Unloaded,
     /// The migrated state is durable.
     Bootstrapped(DurableBase),
 }
@@ -96,8 +104,9 @@ impl State {
             now,
             tree: &self.replicated.tree,
             watches: &mut self.watches,
-            history: &self.replicated.history,
-            applied: self.replicated.applied,
+            history: &mut self.replicated.history,
+            applied: self.partial_after.unwrap_or(self.replicated.applied),
+            is_applying: self.partial_after.is_some(),
             accepts_writes,
             is_migrating: self.migration == Migration::Following,
         }
@@ -107,12 +116,26 @@ impl State {
         self.replicated.applied
     }
 
+    /// The last record that is applied completely.
+    pub(crate) fn visible(&self) -> Zxid {
+        self.partial_after.unwrap_or(self.replicated.applied)
+    }
+
     pub(crate) fn tree_config(&self) -> &TreeConfig {
         self.loader.tree_config()
     }
 
     pub(crate) fn tree(&self) -> &Tree {
         &self.replicated.tree
+    }
+
+    pub(crate) fn is_loading(&self) -> bool {
+        self.unloaded_digest.is_some()
+    }
+
+    /// The digest of the tree after [`State::applied`].
+    pub(crate) fn digest(&self) -> u64 {
+        self.unloaded_digest.unwrap_or_else(|| self.tree().digest())
     }
 
     /// The global sessions.

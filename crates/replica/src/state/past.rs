@@ -4,6 +4,8 @@ use super::replicated::{Replicated, StateLoader};
 use super::stored::{ReadStateError, StoredState, transaction_of};
 use alloc::vec::Vec;
 use wal::{Archive, Disk, Finding, Span};
+use zab_core::HistoryId;
+use zab_node::store::Store;
 use zk_types::{Record, WallTime, Zxid, mutant};
 use znode_tree::TreeConfig;
 
@@ -25,6 +27,7 @@ pub struct Past {
     /// Each span with the state at its base, oldest first.
     spans: Vec<(StoredState, Span)>,
     damage: Vec<Finding>,
+    history_id: Option<HistoryId>,
 }
 
 /// The state at a [`Moment`].
@@ -56,6 +59,8 @@ impl Past {
         disk: &mut D,
         config: &TreeConfig,
     ) -> Result<Past, ReadStateError<D::Error>> {
+        // The archive reports a damaged identity.
+        let history_id = Store::read_history_id(disk).unwrap_or_default();
         let mut archive = Archive::open(disk)?.ok_or(ReadStateError::Empty)?;
         let mut loader = StateLoader::new(config.clone());
         let mut spans = Vec::new();
@@ -66,7 +71,16 @@ impl Past {
             spans.push((StoredState::new(tree, sessions), span));
         }
         let damage = archive.damage();
-        Ok(Past { spans, damage })
+        Ok(Past {
+            spans,
+            damage,
+            history_id,
+        })
+    }
+
+    /// The id of the history. Data of earlier releases has none.
+    pub fn history_id(&self) -> Option<HistoryId> {
+        self.history_id
     }
 
     /// The damage in the files. It leaves gaps in the history.

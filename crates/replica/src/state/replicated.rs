@@ -99,6 +99,10 @@ impl SnapshotSource for Replicated {
         self.tree.approximate_data_size()
     }
 
+    fn memory_bytes(&self) -> u64 {
+        self.tree.memory_bytes()
+    }
+
     fn entries(&self) -> usize {
         self.tree.node_count()
     }

@@ -3,14 +3,19 @@
 //! No other server relies on such data, so it may change its server id, and it may bootstrap an ensemble. If it never had a write, it counts as
 //! empty.
 
-use super::stored::transaction_of;
+use super::stored::{derived_id, transaction_of};
 use super::{Randomness, State, StateConfig};
 use crate::api::Config;
 use crate::rules::ReconfigRules;
 use alloc::sync::Arc;
 use wal::{Disk, Recovered, RecoveryError, Wal};
+use zab_core::History;
 use zab_node::store::Copies;
 use zk_types::{Membership, Record, RecordBody, Standing, Txn, Zxid, mutant};
+use znode_tree::Tree;
+
+/// The root, `/zookeeper` and its two children.
+const INITIAL_ZNODES: usize = 4;
 
 /// How the server is configured to run.
 #[derive(Clone, Copy)]
@@ -27,6 +32,8 @@ pub(crate) struct Recovery {
     pub(crate) recovered: Recovered,
     /// See [`zab_core::Settings::ran_standalone`].
     pub(crate) ran_standalone: bool,
+    pub(crate) runs_standalone: bool,
+    pub(crate) history: History,
 }
 
 impl State {
@@ -56,9 +63,29 @@ impl State {
             ran_standalone && !runs_standalone,
             false
         );
-        if (joins_ensemble || ran_standalone && migrates) && has_no_write(&recovered) {
+        if (joins_ensemble || ran_standalone && migrates) && has_no_write(state.tree(), &recovered)
+        {
             Wal::discard_log(disk, recovered.identity)?;
             (state, recovered) = open(disk)?;
+        }
+        let mut history = state.store.recovered_history();
+        let is_member = recovered.promise.standing == Standing::Member;
+        // A member of an earlier release has no id.
+        let is_replicated = history.id().is_some()
+            || mutant!(
+                "standalone-run-needs-an-id",
+                is_member && !recovered.is_empty(),
+                false
+            );
+        if is_replicated && runs_standalone && !ran_standalone {
+            let last = recovered
+                .records
+                .last()
+                .map_or(recovered.committed, |record| record.zxid);
+            history.begin_standalone(is_member.then_some(config.me), last);
+        } else if history.id().is_none() && joins_ensemble && !recovered.is_empty() {
+            // An earlier release wrote this data. Without an id, another standalone server's could replace it.
+            history = History::with_id(derived_id(recovered.identity.storage_id));
         }
         if joins_ensemble || ran_standalone && recovered.is_empty() {
             recovered.promise.standing = Standing::Fresh;
@@ -71,6 +98,8 @@ impl State {
             state,
             recovered,
             ran_standalone,
+            runs_standalone,
+            history,
         })
     }
 }
@@ -89,16 +118,35 @@ fn is_only_member(
         && !recovered.records.iter().any(names_members)
 }
 
-/// Whether the log holds nothing but epoch markers and sessions, such as those of a health check.
-fn has_no_write(recovered: &Recovered) -> bool {
+/// Whether the server has seen only sessions, such as those of a health check. `base` is the tree of its snapshot.
+fn has_no_write(base: &Tree, recovered: &Recovered) -> bool {
     let is_no_write = |record: &Record| match transaction_of(record) {
-        Some((_, txn)) => matches!(txn, Txn::CreateSession { .. } | Txn::CloseSession { .. }),
+        Some((_, txn)) => !is_client_write(&txn),
         None => record.zxid.is_marker(),
     };
-    let base = recovered
-        .base
-        .as_ref()
-        .map_or(Zxid::ZERO, |(id, _)| id.zxid);
-    let has_none = base == Zxid::ZERO && recovered.records.iter().all(is_no_write);
+    let is_unchanged = |path| {
+        let stat = base.stat(path);
+        stat.is_some_and(|it| it.mzxid.max(it.pzxid) == Zxid::ZERO && it.aversion == 0)
+    };
+    let is_initial = mutant!(
+        "snapshot-counts-as-a-write",
+        base.node_count() == INITIAL_ZNODES
+            && ["/", "/zookeeper", "/zookeeper/quota"]
+                .into_iter()
+                .all(is_unchanged),
+        recovered.base.is_none()
+    );
+    let has_none = is_initial && recovered.records.iter().all(is_no_write);
     mutant!("unused-standalone-log-kept", has_none, false)
+}
+
+/// Whether a transaction does more than track sessions or remove expired znodes.
+pub(crate) fn is_client_write(txn: &Txn) -> bool {
+    !matches!(
+        txn,
+        Txn::CreateSession { .. }
+            | Txn::CloseSession { .. }
+            | Txn::DeleteContainer { .. }
+            | Txn::Error(_)
+    )
 }

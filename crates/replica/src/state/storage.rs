@@ -17,7 +17,7 @@ use zab_core::Role;
 use zab_core::io::Output as ZabOutput;
 use zab_node::store::{self, Copies, SnapshotPolicy, Store};
 use zk_types::{Instant, SnapshotId};
-use znode_tree::TreeConfig;
+use znode_tree::{Tree, TreeConfig};
 
 /// A sync that takes longer is reported to operators.
 const SLOW_SYNC: Duration = Duration::from_secs(1);
@@ -73,6 +73,9 @@ impl State {
             counts: StateCounts::default(),
             applied_records: None,
             misapplies: None,
+            partial_after: None,
+            work: 0,
+            unloaded_digest: None,
             effects: VecDeque::new(),
         };
         Ok((state, recovered))
@@ -115,6 +118,9 @@ impl State {
     /// Reports completed writes and reads to ZAB.
     pub(crate) fn settle(&mut self, now: Instant) {
         self.store.settle(now, &self.loader);
+        while self.store.reload(&mut self.loader) {
+            self.store.settle(now, &self.loader);
+        }
         self.drain_store();
     }
 
@@ -126,7 +132,8 @@ impl State {
     }
 
     pub(crate) fn pump_snapshot(&mut self, now: Instant) {
-        if self.migration != Migration::Following {
+        let is_complete = self.partial_after.is_none();
+        if self.migration != Migration::Following && is_complete {
             self.store.pump_snapshot(now, &mut self.replicated);
         }
     }
@@ -171,7 +178,14 @@ impl State {
         while let Some(effect) = self.store.poll_effect() {
             match effect {
                 store::Effect::Zab(input) => self.effects.push_back(Effect::Zab(input)),
+                store::Effect::Unload => {
+                    self.unloaded_digest = Some(self.replicated.tree.digest());
+                    self.replicated.tree = Tree::new(self.tree_config().clone());
+                    self.effects.push_back(Effect::Unloaded);
+                }
+                store::Effect::ReloadFailed(file) => self.emit(Output::SnapshotUnreadable(file)),
                 store::Effect::Installed => {
+                    self.unloaded_digest = None;
                     let loaded = self.loader.take_state();
                     self.replicated = loaded.expect("an installed snapshot was loaded");
                     self.effects.push_back(Effect::Replaced);
@@ -188,6 +202,9 @@ impl State {
                     self.digests.clear();
                     self.emit(Output::Notice(Notice::FilesSetAside { prefix }));
                     self.effects.push_back(Effect::Replaced);
+                }
+                store::Effect::ReplacedFilesKept { prefix } => {
+                    self.emit(Output::Notice(Notice::ReplacedFilesKept { prefix }));
                 }
                 store::Effect::Corrupt(file) => {
                     self.counts.corrupt_files += 1;

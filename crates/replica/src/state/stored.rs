@@ -5,13 +5,15 @@ use crate::envelope;
 use crate::rules::CONFIG_PATH;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng, SeedableRng};
 use session::Sessions;
 use wal::{
     DataIdentity, Disk, File, FoundError, RecoveryError, Repair, SnapshotError, SnapshotReader,
     Wal, WalConfig,
 };
-use zab_core::ConfigRecord;
-use zab_node::store::SnapshotSource;
+use zab_core::{ConfigRecord, HistoryId};
+use zab_node::store::{SnapshotSource, Store};
 use zk_types::{
     Epoch, Record, RecordBody, SnapshotId, SnapshotMeta, Txn, TxnHeader, WallTime, Zxid,
 };
@@ -108,7 +110,10 @@ impl StoredState {
         accepted: Epoch,
     ) -> Result<(), FoundError<D::Error>> {
         let (meta, mut body) = self.into_snapshot();
-        Wal::found(disk, identity, accepted, &meta, &mut body)
+        Wal::found(disk, identity, accepted, &meta, &mut body)?;
+        // Imports of the same state can bootstrap an ensemble together, and different ones cannot.
+        let id = derived_id(meta.chain.0 ^ meta.zxid.0);
+        Ok(Store::create_history(disk, identity, id)?)
     }
 
     /// Passes a snapshot file of this state to `write`, piece by piece.
@@ -170,3 +175,8 @@ pub fn transaction_of(record: &Record) -> Option<(TxnHeader, Txn)> {
 }
 
 const CHUNK_BYTES: usize = 1 << 20;
+
+/// An id for data that no leader has given one, the same for each copy of it. It does not reveal `seed`.
+pub(super) fn derived_id(seed: u64) -> HistoryId {
+    HistoryId(ChaCha8Rng::seed_from_u64(seed).next_u64())
+}

@@ -14,7 +14,7 @@ const STEP_PAUSE: Duration = Duration::from_millis(2);
 const PAUSE_FACTOR: u32 = 9;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// The largest subtrees, for as long as `top` is running.
+/// The largest subtrees, for as long as `top` is running or the memory is full.
 #[derive(Clone)]
 pub(crate) struct Subtrees {
     /// The survey in progress, and when it began.

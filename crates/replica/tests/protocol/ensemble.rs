@@ -220,14 +220,14 @@ fn elections_and_rejoins_need_no_timeout() {
 }
 
 #[test]
-fn every_session_has_its_full_timeout_under_a_new_leader() {
+fn a_new_leader_continues_a_sessions_timeout() {
     let mut ensemble = three_servers();
     let follower = follower(&ensemble);
     let client = connect(&mut ensemble, follower);
-    ensemble.advance(Duration::from_millis(3_900));
+    ensemble.advance(Duration::from_millis(2_000));
     ensemble.stop_server(ensemble.leader());
     ensemble.wait_until_all_serve();
-    ensemble.advance(Duration::from_millis(3_900));
+    ensemble.advance(Duration::from_millis(2_400));
     let replicas: Vec<_> = ensemble.replicas().collect();
     assert!(
         replicas

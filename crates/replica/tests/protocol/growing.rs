@@ -103,8 +103,12 @@ pub(crate) fn a_grown_ensemble_that_loses_two_disks_does_not_grow_again() {
 
 #[test]
 pub(crate) fn standalone_data_in_place_of_a_lost_disk_does_not_vote() {
-    for paths in [&["/foreign"][..], &[]] {
-        let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    for paths in [&["/old"][..], &[]] {
+        // The ensemble grows from the same data, so that the history ids are equal.
+        let mut ensemble = three_servers(1);
+        *ensemble.disk(0) = standalone(paths);
+        (0..3).for_each(|index| ensemble.start_server(index));
+        ensemble.wait_until_all_serve();
         ensemble.stop_server(2);
         ensemble.wait_until_all_serve();
         let mut client = connect(&mut ensemble, 0);
@@ -143,4 +147,159 @@ pub(crate) fn directories_without_a_write_count_as_empty() {
             (paths.is_empty(), !paths.is_empty())
         );
     }
+}
+
+/// Makes a disk look as if an earlier release had written it.
+fn remove_id(disk: &mut MemoryDisk) {
+    disk.files.retain(|file, _| file.name != "history");
+}
+
+fn reports_conflict(ensemble: &mut Ensemble, index: usize) -> bool {
+    ensemble.notices(index).iter().any(is_history_conflict)
+}
+
+/// Runs a stopped server standalone, with a session that creates these nodes.
+fn run_standalone(ensemble: &mut Ensemble, index: usize, paths: &[&str]) {
+    let mut config = config();
+    config.me = zk_types::ServerId(index as u64 + 1);
+    config.seed[0] ^= u8::try_from(index).expect("a small index");
+    let mut server = Standalone::start_on(std::mem::take(ensemble.disk(index)), config);
+    let mut client = server.connect();
+    for path in paths {
+        server.assert_ok(&mut client, &create(path, b"", 0));
+    }
+    *ensemble.disk(index) = server.into_disk();
+}
+
+#[test]
+fn two_directories_with_znodes_stop_a_bootstrap_with_or_without_ids() {
+    for has_ids in [true, false] {
+        let mut ensemble = three_servers(1);
+        run_standalone(&mut ensemble, 0, &["/one"]);
+        *ensemble.disk(1) = standalone(&["/two"]);
+        if !has_ids {
+            (0..2).for_each(|index| remove_id(ensemble.disk(index)));
+        }
+        (0..3).for_each(|index| ensemble.start_server(index));
+        assert_none_serves(&mut ensemble);
+        assert!((0..2).all(|index| reports_conflict(&mut ensemble, index)));
+    }
+}
+
+#[test]
+fn a_foreign_volume_without_an_id_wins_no_election() {
+    let mut foreign = Ensemble::start(3, STORAGE, 9);
+    let mut client = connect(&mut foreign, 2);
+    write(&mut foreign, 2, &mut client, "/foreign");
+    foreign.stop_server(2);
+    remove_id(foreign.disk(2));
+
+    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    (0..3).for_each(|index| ensemble.stop_server(index));
+    *ensemble.disk(2) = std::mem::take(foreign.disk(2));
+    (0..3).rev().for_each(|index| ensemble.start_server(index));
+    ensemble.advance(TICK * 40);
+    assert!(ensemble.leader() < 2 && !has_node(&mut ensemble, 0, "/foreign"));
+    assert!(reports_conflict(&mut ensemble, 2));
+}
+
+#[test]
+fn writes_survive_scaling_to_one_server_and_back() {
+    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let id = ensemble
+        .replica(0)
+        .history_id()
+        .expect("it has bootstrapped");
+    (0..3).for_each(|index| ensemble.stop_server(index));
+    run_standalone(&mut ensemble, 0, &["/kept"]);
+    (0..3).for_each(|index| ensemble.start_server(index));
+    ensemble.wait_until_all_serve();
+    assert!((0..3).all(|index| has_node(&mut ensemble, index, "/kept")));
+    assert!(ensemble.replicas().all(|it| it.history_id() == Some(id)));
+}
+
+#[test]
+fn a_member_that_ran_standalone_rejoins_unless_it_had_writes() {
+    for paths in [&[][..], &["/kept", "/last"]] {
+        let mut ensemble = Ensemble::start(3, STORAGE, 1);
+        let mut client = connect(&mut ensemble, 1);
+        write(&mut ensemble, 1, &mut client, "/before");
+        ensemble.stop_server(0);
+        write(&mut ensemble, 1, &mut client, "/after");
+        run_standalone(&mut ensemble, 0, paths);
+        ensemble.start_server(0);
+        ensemble.advance(TICK * 40);
+        assert_eq!(has_node(&mut ensemble, 0, "/after"), paths.is_empty());
+        assert_eq!(has_node(&mut ensemble, 0, "/kept"), !paths.is_empty());
+        assert_eq!(reports_conflict(&mut ensemble, 0), !paths.is_empty());
+    }
+}
+
+#[test]
+pub(crate) fn writes_survive_an_upgrade_that_scales_to_one_server() {
+    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    for index in 0..3 {
+        ensemble.stop_server(index);
+        remove_id(ensemble.disk(index));
+    }
+    run_standalone(&mut ensemble, 0, &["/kept"]);
+    (0..3).for_each(|index| ensemble.start_server(index));
+    ensemble.wait_until_all_serve();
+    assert!((0..3).all(|index| has_node(&mut ensemble, index, "/kept")));
+}
+
+/// Three stopped members. Server 3 has missed `/last`.
+fn stopped_with_a_lagging_member() -> Ensemble {
+    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut client = connect(&mut ensemble, 2);
+    write(&mut ensemble, 2, &mut client, "/first");
+    ensemble.stop_server(2);
+    ensemble.wait_until_all_serve();
+    let mut client = connect(&mut ensemble, 0);
+    write(&mut ensemble, 0, &mut client, "/last");
+    (0..2).for_each(|index| ensemble.stop_server(index));
+    ensemble
+}
+
+#[test]
+pub(crate) fn members_that_all_ran_standalone_continue_from_the_most_recent_log() {
+    for paths in [&[][..], &["/kept"]] {
+        let mut ensemble = stopped_with_a_lagging_member();
+        run_standalone(&mut ensemble, 0, paths);
+        // Restarts give the lagging member the latest epoch.
+        for index in [1, 2, 2, 2] {
+            run_standalone(&mut ensemble, index, &[]);
+        }
+        (0..3).for_each(|index| ensemble.start_server(index));
+        ensemble.wait_until_all_serve();
+        for path in paths.iter().chain(&["/last"]) {
+            assert!((0..3).all(|index| has_node(&mut ensemble, index, path)));
+        }
+    }
+}
+
+#[test]
+fn no_member_gives_up_a_record_for_a_lagging_members_standalone_writes() {
+    let mut ensemble = stopped_with_a_lagging_member();
+    for (index, paths) in [&[][..], &[], &["/other"]].into_iter().enumerate() {
+        run_standalone(&mut ensemble, index, paths);
+    }
+    (0..3).for_each(|index| ensemble.start_server(index));
+    assert_none_serves(&mut ensemble);
+    assert!(has_node(&mut ensemble, 1, "/last") && reports_conflict(&mut ensemble, 2));
+}
+
+#[test]
+fn a_majority_that_ran_standalone_recovers_once_all_members_have() {
+    let mut ensemble = stopped_with_a_lagging_member();
+    (0..2).for_each(|index| run_standalone(&mut ensemble, index, &[]));
+    (0..3).for_each(|index| ensemble.start_server(index));
+    assert_none_serves(&mut ensemble);
+    for index in 0..3 {
+        ensemble.stop_server(index);
+        run_standalone(&mut ensemble, index, &[]);
+    }
+    (0..3).for_each(|index| ensemble.start_server(index));
+    ensemble.wait_until_all_serve();
+    assert!((0..3).all(|index| has_node(&mut ensemble, index, "/last")));
 }

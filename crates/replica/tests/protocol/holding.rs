@@ -325,12 +325,12 @@ fn a_connection_survives_two_elections_of_which_its_server_misses_the_first() {
 }
 
 #[test]
-fn nothing_is_answered_without_a_leader_and_a_third_of_the_timeout_is_the_limit() {
+fn nothing_is_answered_without_a_leader_and_the_lease_limits_the_hold() {
     let mut fixture = Fixture::of_three();
     fixture.ensemble.stop_server(fixture.other_follower());
     stop_leader(&mut fixture.ensemble);
     fixture.send(&[Request::Ping, get("/", false)]);
-    fixture.ensemble.advance(TIMEOUT / 3 - MARGIN);
+    fixture.ensemble.advance(TIMEOUT / 3 + TICK - MARGIN);
     assert!(fixture.is_open());
     fixture.ensemble.advance(MARGIN * 2);
     fixture.assert_closed(HoldFailure::Timeout);
@@ -342,7 +342,7 @@ fn a_server_that_was_out_of_touch_for_long_holds_nothing() {
     let suspended = fixture.ensemble.suspend(fixture.server);
     fixture.ensemble.advance(TIMEOUT * 2 / 3);
     fixture.ensemble.resume(fixture.server, suspended);
-    fixture.ensemble.run();
+    fixture.ensemble.advance(MARGIN);
     fixture.assert_closed(HoldFailure::Timeout);
 }
 

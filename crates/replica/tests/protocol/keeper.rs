@@ -390,15 +390,14 @@ fn a_list_of_very_many_descendants_lets_others_be_served_meanwhile() {
     let all = listed(&received);
     assert_eq!((all.len(), &*all[0]), (150_000, "/wide/000000"));
 
+    // The first client has not read its reply, so a second one would pause it.
+    let mut client = keeper_client(&mut server);
     let mut both = client.encode(&list);
     both.extend(client.encode(&delete("/wide/000000")));
-    let sent = server.send(client.conn, &both);
-    let received = client.decode(&sent);
-    assert_eq!(
-        received.len(),
-        2,
-        "a read before a write is answered at once"
-    );
+    server.deliver(client.conn, &both);
+    server.advance(std::time::Duration::ZERO);
+    let received = server.receive(&mut client);
+    assert_eq!(received.len(), 2);
     assert_eq!(listed(&received[..1])[0], "/wide/000000");
 }
 

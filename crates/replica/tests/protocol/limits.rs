@@ -109,6 +109,7 @@ fn expensive_reads_do_not_see_later_writes() {
     requests.extend([create("/p/more", b"", 0), count_children()]);
     send(&mut server, &mut client, &requests);
     server.run();
+    server.advance(Duration::ZERO);
     let received = server.receive(&mut client);
     let counts: Vec<i32> = received
         .iter()
@@ -125,15 +126,19 @@ fn expensive_reads_do_not_see_later_writes() {
 }
 
 #[test]
-fn too_many_expensive_reads_before_a_write_close_the_connection() {
+fn reads_that_become_too_expensive_before_a_write_close_the_connection() {
     let mut server = Standalone::start();
     let mut client = server.connect();
-    with_children(&mut server, &mut client, 20_000);
-    let mut requests = vec![create("/before", b"", 0)];
-    requests.extend(vec![count_children(); 900]);
+    let Request::Write(ephemeral) = create("/", b"", 3) else {
+        panic!("a write")
+    };
+    let mut requests = vec![Request::Write(zk_types::Op::Multi(vec![ephemeral; 20_000]))];
+    let prefix = Some("/none".into());
+    requests.extend(vec![Request::GetEphemerals { prefix }; 900]);
     requests.push(create("/behind", b"", 0));
     send(&mut server, &mut client, &requests);
     server.run();
+    server.advance(Duration::ZERO);
     assert_eq!(server.closed, [client.conn]);
 }
 

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use replica::io::Input;
-use replica::{MemoryPressure, Notice, Settings};
+use replica::{ConnId, MemoryPressure, Notice, Settings};
 use std::time::Duration;
 use zk_proto::{Request, SetWatches};
 use zk_types::SessionId;
@@ -29,7 +29,7 @@ fn take_warnings(server: &mut Standalone) -> Vec<MemoryPressure> {
 
 #[test]
 fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
-    let mut server = start(MemoryDisk::default(), 85_720);
+    let mut server = start(MemoryDisk::default(), 60_004);
     let mut client = server.connect();
     server.assert_ok(&mut client, &create("/a", &[0; 21_000], 0));
     assert_eq!(take_warnings(&mut server), []);
@@ -53,7 +53,7 @@ fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
         assert!(metrics.contains(line), "{line}");
     }
 
-    let mut server = start(server.into_disk(), 17_160);
+    let mut server = start(server.into_disk(), 12_012);
     let mut client = server.connect();
     server.assert_code(&mut client, &create("/c", b"", 0), QUOTA_EXCEEDED);
     take_warnings(&mut server);
@@ -72,51 +72,78 @@ fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
     assert_eq!(take_warnings(&mut server), [MemoryPressure::Normal]);
 }
 
-#[test]
-fn a_client_that_leaks_watches_leaves_room_for_others_and_for_reconnects() {
-    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
-    let path = |number: usize| format!("/{number:0>50000}");
-    let watch = |server: &mut Standalone, client: &mut Client, path: String| {
-        let request = exists(&path, true);
-        server.ask(client, &request)[0].err()
+fn take_disconnected(server: &mut Standalone) -> Vec<ConnId> {
+    let conn = |warning| {
+        if let MemoryPressure::Disconnected { conn, .. } = warning {
+            Some(conn)
+        } else {
+            None
+        }
     };
-    let mut leaking = server.connect();
-    let set = (0..100)
-        .take_while(|number| watch(&mut server, &mut leaking, path(*number)) == NO_NODE)
-        .count();
-    assert_eq!(set, (4 << 20) / 50_097);
-    assert_eq!(take_warnings(&mut server), [MemoryPressure::WatchesRefused]);
-    assert_eq!(watch(&mut server, &mut leaking, path(set)), QUOTA_EXCEEDED);
-    assert_eq!(watch(&mut server, &mut leaking, path(0)), NO_NODE);
-    server.assert_ok(&mut leaking, &get("/", false));
-    let mut modest = server.connect();
-    assert_eq!(watch(&mut server, &mut modest, path(set)), NO_NODE);
+    take_warnings(server).into_iter().filter_map(conn).collect()
+}
 
-    let mut returning = server.connect();
-    let restored = (1..10).take_while(|batch| {
+/// A path of 100 kB that no other client uses. The smallest pool has room for 167 watches on such paths.
+fn long_path(client: &Client, number: usize) -> String {
+    format!("/{}-{number}{}", client.conn.0, "x".repeat(100_000))
+}
+
+/// Sets watches until the connection is closed, and returns their number.
+fn watch(server: &mut Standalone, client: &mut Client, count: usize) -> usize {
+    let is_set = |number: &usize| {
+        let path = long_path(client, *number);
+        let replies = server.ask(client, &exists(&path, true));
+        assert!(replies.iter().all(|reply| reply.err() == NO_NODE));
+        !replies.is_empty()
+    };
+    (0..count).take_while(is_set).count()
+}
+
+#[test]
+fn the_client_that_leaks_watches_is_disconnected_when_another_needs_room() {
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
+    let (mut leaking, mut modest) = (server.connect(), server.connect());
+    assert_eq!(watch(&mut server, &mut leaking, 167), 167);
+    assert_eq!(watch(&mut server, &mut modest, 2), 2);
+    assert_eq!(take_disconnected(&mut server), [leaking.conn]);
+    assert_eq!(server.closed, [leaking.conn]);
+}
+
+#[test]
+fn many_small_leaks_do_not_displace_an_established_client() {
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
+    let mut cache = server.connect();
+    watch(&mut server, &mut cache, 20);
+    for _ in 0..40 {
+        let mut leaking = server.connect();
+        watch(&mut server, &mut leaking, 5);
+    }
+    assert!(!server.closed.is_empty() && !server.closed.contains(&cache.conn));
+}
+
+#[test]
+fn a_server_full_of_watches_has_room_for_half_as_many_from_a_failed_server() {
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
+    let (mut resident, mut moved) = (server.connect(), server.connect());
+    watch(&mut server, &mut resident, 166);
+    for number in 0..83 {
         let watches = SetWatches {
             relative_zxid: 0,
             data: vec![],
-            exist: (0..20)
-                .map(|number| path(batch * 100 + number).into())
-                .collect(),
+            exist: vec![long_path(&moved, number).into()],
             child: vec![],
             persistent: vec![],
             persistent_recursive: vec![],
         };
-        !server
-            .ask(&mut returning, &Request::SetWatches(watches))
-            .is_empty()
-    });
-    assert_eq!(restored.count(), 4);
-    assert_eq!(server.closed, [returning.conn]);
-    assert_eq!(server.replica.observe().watches, (set + 1, 2));
+        server.assert_ok(&mut moved, &Request::SetWatches(watches));
+    }
+    server.assert_ok(&mut resident, &get("/", true));
+    assert_eq!(server.closed, []);
 }
 
 #[test]
 fn the_watches_of_a_closed_connection_go_in_steps_and_make_room_for_its_successor() {
     let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
-    // Together they nearly fill the memory for watches.
     let restore = |server: &mut Standalone, client: &mut Client, prefix: &str| {
         for batch in 0..8 {
             let path = |number| format!("/{prefix}{batch}{number:0>900}").into();
@@ -145,34 +172,79 @@ fn the_watches_of_a_closed_connection_go_in_steps_and_make_room_for_its_successo
     assert_eq!(server.replica.observe().watches, (0, 0));
 }
 
-#[test]
-fn clients_that_do_not_read_are_slowed_down_and_then_closed() {
-    let mut server = start(MemoryDisk::default(), 2 * BUFFER_LIMIT_MIN);
-    let mut idle = server.connect();
-    server.ask(&mut idle, &create("/big", &vec![0; 1_000_000], 0));
-    let (mut replies, mut conns) = (Vec::new(), Vec::new());
-    for _ in 0..10 {
+/// Lets 50 clients ask for a megabyte each, between two writes. Returns those that got it, and those that wait.
+fn start_crowd(server: &mut Standalone) -> (Vec<Client>, Vec<Client>) {
+    let mut modest = server.connect();
+    server.ask(&mut modest, &create("/big", &vec![0; 1_000_000], 0));
+    let (mut answered, mut waiting) = (Vec::new(), Vec::new());
+    for _ in 0..50 {
         let mut client = server.connect();
-        conns.push(client.conn);
-        let bytes: Vec<u8> = (0..10)
-            .flat_map(|_| client.encode(&get("/big", false)))
-            .collect();
-        replies.push(server.send(client.conn, &bytes).len() / 1_000_000);
+        let write = set("/", b"", -1);
+        let bytes = [&write, &get("/big", false), &write].map(|it| client.encode(it));
+        let sent = server.send(client.conn, &bytes.concat());
+        match client.decode(&sent).len() {
+            1 => waiting.push(client),
+            _ => answered.push(client),
+        }
     }
-    assert_eq!(replies[..3], [3, 1, 1]);
-    assert_eq!(server.closed, conns[..2]);
-    assert_eq!(
-        take_warnings(&mut server),
-        [MemoryPressure::ConnectionsClosed]
+    assert_eq!(answered.len(), 18);
+    server.assert_ok(&mut modest, &get_children("/", true));
+    (answered, waiting)
+}
+
+#[test]
+fn large_replies_wait_in_order_until_earlier_ones_are_read() {
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
+    let (answered, waiting) = start_crowd(&mut server);
+    let mut reader = answered[0].conn;
+    for mut next in waiting {
+        server.report_sent(reader, usize::MAX);
+        server.run();
+        assert_eq!(server.receive(&mut next)[0].err(), 0);
+        reader = next.conn;
+    }
+    assert_eq!(server.closed, []);
+}
+
+#[test]
+fn only_clients_that_stop_reading_are_disconnected_for_waiting_replies() {
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
+    let (answered, mut waiting) = start_crowd(&mut server);
+    for _ in 0..5 {
+        server.report_sent(answered[0].conn, 1_000);
+        server.advance(config().tick / 4);
+    }
+    let stalled: Vec<_> = answered[1..].iter().map(|client| client.conn).collect();
+    assert_eq!(take_disconnected(&mut server), stalled);
+    assert_eq!(server.receive(&mut waiting[0])[0].err(), 0);
+}
+
+#[test]
+fn a_cached_list_equals_a_fresh_one_and_follows_changes() {
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
+    let list = |server: &mut Standalone| {
+        let mut client = server.connect();
+        let bytes = client.encode(&get_children("/", false));
+        server.send(client.conn, &bytes).split_off(16)
+    };
+    let mut writer = server.connect();
+    server.assert_ok(
+        &mut writer,
+        &create(&format!("/{}", "x".repeat(5_000)), b"", 0),
     );
+    let fresh = list(&mut server);
+    assert!(server.replica.client_memory().used > 5_000);
+    assert_eq!(list(&mut server), fresh);
+    server.assert_ok(&mut writer, &create("/y", b"", 0));
+    assert_eq!(list(&mut server).len(), fresh.len() + 5);
 }
 
 #[test]
 fn large_requests_take_turns_and_stalled_ones_are_closed() {
-    let mut server = start(MemoryDisk::default(), 2 * BUFFER_LIMIT_MIN);
+    let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
     let value = vec![0; 1_000_000];
     let mut stalled = Vec::new();
-    for _ in 0..10 {
+    for _ in 0..18 {
         let mut client = server.connect();
         let bytes = client.encode(&set("/", &value, -1));
         server.deliver(client.conn, &bytes[..60_000]);
@@ -185,7 +257,7 @@ fn large_requests_take_turns_and_stalled_ones_are_closed() {
             .ask(&mut client, &create("/large", &[0; 5_000], 0))
             .is_empty()
     );
-    server.advance(Duration::from_millis(300));
+    server.advance(Duration::from_millis(600));
     assert_eq!(server.receive(&mut client)[0].err(), 0);
     assert_eq!(server.closed, []);
     for (conn, bytes) in stalled {
@@ -195,17 +267,17 @@ fn large_requests_take_turns_and_stalled_ones_are_closed() {
 }
 
 #[test]
-fn one_reply_may_exceed_the_share_of_all_replies() {
+fn one_reply_may_exceed_the_pool() {
     let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
     let mut client = server.connect();
-    for number in 0..9 {
+    for number in 0..25 {
         let path = format!("/{number}{}", "x".repeat(1_000_000));
         server.ask(&mut client, &create(&path, b"", 0));
         server.report_sent(client.conn, usize::MAX);
     }
     let list = get_children("/", false);
     let bytes = client.encode(&list);
-    assert!(server.send(client.conn, &bytes).len() > 9_000_000);
+    assert!(server.send(client.conn, &bytes).len() > 25_000_000);
     assert_eq!(server.closed, []);
 }
 
@@ -229,7 +301,7 @@ fn the_smallest_voter_sets_the_limit_even_while_it_is_down() {
         ensemble.ask(leader, &mut client, &set("/", &vec![0; bytes], -1))[0].err()
     };
     let small = (ensemble.leader() + 1) % 3;
-    restart_with(&mut ensemble, small, Some(17_160));
+    restart_with(&mut ensemble, small, Some(12_012));
     assert_eq!(write(&mut ensemble, 6_000), QUOTA_EXCEEDED);
     assert_eq!(write(&mut ensemble, 3_000), 0);
     ensemble.stop_server(small);

@@ -1,10 +1,46 @@
 //! Checks that tests detect (*kill*) those deliberate bugs (*mutants*) that the simulator seldom reaches. Run it with
 //! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
 
-use crate::{ensemble, growing, holding, stale_members};
+use crate::{ensemble, growing, holding, reserves, stale_members, turns, watch_replay};
 use std::panic::catch_unwind;
 
-const KILLERS: [(&str, fn()); 13] = [
+const KILLERS: [(&str, fn()); 24] = [
+    (
+        "locks-get-no-reserve",
+        reserves::a_leak_of_ephemerals_leaves_room_for_a_lock,
+    ),
+    (
+        "leak-uses-the-reserve",
+        reserves::a_leak_of_ephemerals_leaves_room_for_a_lock,
+    ),
+    (
+        "read-sees-half-a-transaction",
+        turns::a_large_session_closes_in_slices_that_no_read_sees,
+    ),
+    (
+        "closed-ephemerals-stay-visible",
+        turns::writes_and_syncs_behind_a_large_close_see_its_deletions,
+    ),
+    (
+        "sync-overtakes-the-backlog",
+        turns::writes_and_syncs_behind_a_large_close_see_its_deletions,
+    ),
+    (
+        "watch-index-misses-descendants",
+        turns::a_replay_does_not_visit_unrelated_changes,
+    ),
+    (
+        "replay-precedes-the-session",
+        watch_replay::nothing_from_before_a_session_is_replayed,
+    ),
+    (
+        "received-events-replayed",
+        watch_replay::a_client_that_only_pings_gets_recent_events_again_but_no_old_ones,
+    ),
+    (
+        "sent-events-count-as-received",
+        watch_replay::a_client_that_only_pings_gets_recent_events_again_but_no_old_ones,
+    ),
     (
         "marker-confirms-a-refusal",
         holding::a_deposed_leader_keeps_its_clients_and_resubmits_rejected_writes,
@@ -56,6 +92,14 @@ const KILLERS: [(&str, fn()); 13] = [
     (
         "unused-standalone-log-kept",
         growing::directories_without_a_write_count_as_empty,
+    ),
+    (
+        "standalone-run-needs-an-id",
+        growing::writes_survive_an_upgrade_that_scales_to_one_server,
+    ),
+    (
+        "lagging-standalone-run-wins",
+        growing::members_that_all_ran_standalone_continue_from_the_most_recent_log,
     ),
 ];
 

@@ -66,6 +66,38 @@ fn a_restore_through_any_server_is_one_transaction() {
 }
 
 #[test]
+fn a_new_ensemble_continues_far_above_the_epoch_of_a_backup() {
+    // The ensemble has a record with the first zxid, too.
+    for backup in [Zxid(1 << 32), Zxid(0x7_0000_0009)] {
+        for asked in 0..3 {
+            let mut ensemble = Ensemble::start(3, STORAGE, 7);
+            let mut client = ensemble.connect(0, SessionId::NONE, &[0; 16]).unwrap();
+            ensemble.ask(0, &mut client, &create("/early", b"", 0));
+            ensemble.advance(Duration::from_millis(50));
+            let steps = vec![replica::RestoreStep::ContinueAfter(backup)];
+            let first = ensemble.restore(asked, steps.clone());
+            assert_eq!(first, Err(RestoreError::Unknown));
+            ensemble.advance(Duration::from_secs(2));
+            let zxid = ensemble.restore(asked, steps).unwrap();
+            assert!(zxid.epoch().0 > backup.epoch().0 + 10_000, "{zxid}");
+        }
+    }
+}
+
+#[test]
+fn no_epoch_is_skipped_for_a_backup_that_would_use_up_the_epochs() {
+    let mut ensemble = Ensemble::start(3, STORAGE, 7);
+    let mut client = ensemble.connect(0, SessionId::NONE, &[0; 16]).unwrap();
+    ensemble.ask(0, &mut client, &create("/a", b"", 0));
+    ensemble.advance(Duration::from_millis(50));
+    let own = ensemble.applied();
+    for backup in [Zxid(0x7fff_0000 << 32), Zxid(u64::MAX)] {
+        let steps = vec![replica::RestoreStep::ContinueAfter(backup)];
+        assert_eq!(ensemble.restore(0, steps).unwrap().epoch(), own.epoch());
+    }
+}
+
+#[test]
 fn a_rejected_restore_changes_nothing() {
     let mut ensemble = Ensemble::start(3, STORAGE, 7);
     let mut client = ensemble.connect(0, SessionId::NONE, &[0; 16]).unwrap();

@@ -457,6 +457,8 @@ impl Ensemble {
         password: &[u8],
     ) -> Option<Client> {
         let (conn, answer) = self.handshake(index, &connect_request(session, password));
+        let bytes = answer.len();
+        self.input(index, Input::ClientSent { conn, bytes });
         Client::from_response(conn, &answer)
     }
 

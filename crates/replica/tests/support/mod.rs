@@ -244,14 +244,19 @@ impl Standalone {
     }
 }
 
+pub(crate) fn is_history_conflict(notice: &Notice) -> bool {
+    matches!(notice, Notice::PeerRejected { why, .. } if why.contains("has history"))
+}
+
 fn is_routine(notice: &Notice) -> bool {
-    matches!(
-        notice,
-        Notice::Role(_)
-            | Notice::Note(_)
-            | Notice::SnapshotTaken { .. }
-            | Notice::PeerRejected { .. }
-    )
+    !is_history_conflict(notice)
+        && matches!(
+            notice,
+            Notice::Role(_)
+                | Notice::Note(_)
+                | Notice::SnapshotTaken { .. }
+                | Notice::PeerRejected { .. }
+        )
 }
 
 pub(crate) fn wall(now: Instant) -> WallTime {

@@ -1,6 +1,6 @@
 //! The ensemble as one server sees it.
 
-use super::wire;
+use super::{MemoryShortage, wire};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -148,19 +148,57 @@ pub struct Election {
     pub duration_ms: u64,
 }
 
+/// The whole answer to [`ENSEMBLE_QUERY`]. Earlier releases send and read only the view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EnsembleReport {
+    /// The members.
+    pub view: EnsembleView,
+    /// The id of the server's history.
+    pub history_id: Option<u64>,
+    /// Set while the memory is full or almost full.
+    #[serde(with = "wire::optional")]
+    pub memory_shortage: Option<MemoryShortage>,
+}
+
+impl EnsembleReport {
+    /// A report with these fields.
+    pub fn new(view: EnsembleView, history_id: Option<u64>) -> EnsembleReport {
+        EnsembleReport {
+            view,
+            history_id,
+            memory_shortage: None,
+        }
+    }
+
+    /// Encodes the answer.
+    pub fn to_frame(&self) -> Vec<u8> {
+        framed(self)
+    }
+
+    /// Reads the answer; `None` if it is anything else, or cut off.
+    pub fn from_frame(frame: &[u8]) -> Option<EnsembleReport> {
+        let (length, record) = frame.split_first_chunk()?;
+        let is_whole = usize::try_from(u32::from_be_bytes(*length)) == Ok(record.len());
+        wire::decode(record).filter(|_| is_whole)
+    }
+}
+
+fn framed(value: &impl Serialize) -> Vec<u8> {
+    let record = wire::encode(value);
+    let length = u32::try_from(record.len()).expect("an ensemble has few members");
+    [&length.to_be_bytes(), &*record].concat()
+}
+
 impl EnsembleView {
     /// The answer to [`ENSEMBLE_QUERY`].
     pub fn to_frame(&self) -> Vec<u8> {
-        let record = wire::encode(self);
-        let length = u32::try_from(record.len()).expect("an ensemble has few members");
-        [&length.to_be_bytes(), &*record].concat()
+        framed(self)
     }
 
     /// Reads that answer; `None` if it is anything else, or cut off.
     pub fn from_frame(frame: &[u8]) -> Option<EnsembleView> {
-        let (length, record) = frame.split_first_chunk()?;
-        let is_whole = usize::try_from(u32::from_be_bytes(*length)) == Ok(record.len());
-        wire::decode(record).filter(|_| is_whole)
+        EnsembleReport::from_frame(frame).map(|report| report.view)
     }
 
     /// The member with this ID.

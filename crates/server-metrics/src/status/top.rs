@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use zk_types::{ServerId, SessionId};
 
 /// The super user reads [`Top`] from this virtual znode. It is empty until the server has a first sample.
+/// An optional [`super::MemoryShortage`] follows it.
 pub const TOP_PATH: &str = "/zookeeper/vivarium/top";
 
 /// The super user evicts a session by deleting this path with the session's ID appended.

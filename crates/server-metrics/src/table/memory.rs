@@ -13,7 +13,7 @@ pub(super) fn memory(server: &Server<'_>) -> [Metric; 7] {
         gauge("memory_data_limit_bytes", "bytes", "The size above which the data may not grow, or 0.", memory.data_limit.unwrap_or(0)),
         gauge("memory_watch_bytes", "bytes", "Estimated memory of this server's watches.", memory.watches),
         counter("memory_refused_writes", "requests", "Writes refused by the memory limit, as leader.", server.leader.counts.memory_refusals),
-        counter("memory_refused_watches", "requests", "Requests for watches refused by the memory limit.", order.watches_refused),
-        counter("memory_closed_connections", "connections", "Connections closed because their buffers were full.", closed),
+        counter("memory_refused_watches", "requests", "Always 0: the memory limit refuses no watches.", order.watches_refused),
+        counter("memory_closed_connections", "connections", "Connections closed to free memory.", closed),
     ]
 }

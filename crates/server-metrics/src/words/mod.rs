@@ -2,7 +2,7 @@
 
 mod brief;
 mod metrics;
-mod sessions;
+pub(crate) mod sessions;
 mod settings;
 
 use super::Report;

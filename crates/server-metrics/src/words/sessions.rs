@@ -10,6 +10,13 @@ use zk_types::{Instant, WallTime};
 
 /// Sessions, ephemeral nodes and connections.
 pub(super) fn dump(server: &Server<'_>) -> String {
+    let [mut text, end] = dump_frame(server);
+    ephemerals(server, &mut text);
+    text + &end
+}
+
+/// The text of `dump` before and after its list of ephemeral znodes.
+pub fn dump_frame(server: &Server<'_>) -> [String; 2] {
     let mut text = String::from("SessionTracker dump:\n");
     let local = &server.clients.session_sets;
     for sessions in local {
@@ -31,9 +38,12 @@ pub(super) fn dump(server: &Server<'_>) -> String {
             }
         }
     }
-    ephemerals(server, &mut text);
-    connections(server, &mut text);
-    text
+    text.push_str("ephemeral nodes dump:\n");
+    let owners = server.state.tree.sessions_with_ephemerals().len();
+    let _ = writeln!(text, "Sessions with Ephemerals ({owners}):");
+    let mut end = String::new();
+    connections(server, &mut end);
+    [text, end]
 }
 
 fn session_set(server: &Server<'_>, SessionSet(buckets): &SessionSet, text: &mut String) {
@@ -77,10 +87,7 @@ pub(super) fn digests(server: &Server<'_>) -> String {
 
 fn ephemerals(server: &Server<'_>, text: &mut String) {
     let tree = server.state.tree;
-    text.push_str("ephemeral nodes dump:\n");
-    let sessions = tree.sessions_with_ephemerals();
-    let _ = writeln!(text, "Sessions with Ephemerals ({}):", sessions.len());
-    for session in sessions {
+    for session in tree.sessions_with_ephemerals() {
         let _ = writeln!(text, "{session}:");
         tree.ephemerals_of(session, "", &mut |path| {
             let _ = writeln!(text, "\t{path}");

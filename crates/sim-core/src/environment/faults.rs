@@ -133,10 +133,15 @@ impl Environment {
         }
     }
 
-    fn heal(&mut self) {
+    /// Ends all partitions, and no other fault.
+    pub fn heal_partitions(&mut self) {
         for pair in std::mem::take(&mut self.partitions) {
             self.for_each_path(pair.0, pair.1, Network::unblock);
         }
+    }
+
+    fn heal(&mut self) {
+        self.heal_partitions();
         for machine in 0..self.machines.len() {
             self.resume_disk(machine);
             self.disk(machine).stop_faults();

@@ -107,7 +107,13 @@ impl Environment {
         }
     }
 
-    fn end(&mut self, machine: usize, id: SocketId) -> Option<(ConnNumber, Side)> {
+    /// The network, for tracing.
+    pub fn network(&self) -> &Network {
+        &self.network
+    }
+
+    /// The connection of an open socket, and the machine's side of it.
+    pub fn end(&mut self, machine: usize, id: SocketId) -> Option<(ConnNumber, Side)> {
         self.process(machine)?.sockets.ends.get(&id).copied()
     }
 

@@ -218,7 +218,12 @@ async fn drive_restore(
                 let shared = Arc::clone(&shared);
                 let compared = server.query_privileged(move |replica| {
                     let mut machine = shared.lock().expect("a restore does not panic");
-                    machine.handle(clock.now(), Input::Tree(replica.tree()));
+                    let input = if replica.is_loading() {
+                        Input::Unavailable("the server is loading a snapshot from its leader")
+                    } else {
+                        Input::Tree(replica.tree())
+                    };
+                    machine.handle(clock.now(), input);
                 });
                 match compared.await {
                     Ok(()) => continue,

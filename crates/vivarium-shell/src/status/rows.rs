@@ -4,7 +4,9 @@ use super::Status;
 use crate::table::{aligned, printable};
 use serde_json::{Value, json};
 use server_metrics::decimal;
-use server_metrics::status::{EnsembleView, MemberRole, MemberView};
+use server_metrics::status::{
+    EnsembleReport, EnsembleView, MemberRole, MemberView, MemoryShortage,
+};
 use zk_types::ServerId;
 
 pub(super) struct Row {
@@ -17,6 +19,8 @@ pub(super) struct Row {
     pub(super) id: Option<ServerId>,
     /// The server's lag, in transactions.
     pub(super) behind: Option<u64>,
+    history_id: Option<String>,
+    pub(super) memory_shortage: Option<MemoryShortage>,
 }
 
 impl Row {
@@ -24,8 +28,9 @@ impl Row {
     pub(super) fn queried(
         server: String,
         status: Result<Status, String>,
-        view: Option<&EnsembleView>,
+        report: Option<&EnsembleReport>,
     ) -> Row {
+        let view = report.map(|report| &report.view);
         let own = view.and_then(|view| view.member(view.server));
         let own = own.filter(|own| own.role != MemberRole::Standalone);
         let explain = |why| match view.and_then(EnsembleView::why_out_of_date) {
@@ -38,11 +43,14 @@ impl Row {
             is_known: true,
             id: own.map(|own| own.id),
             behind: own.and_then(|own| own.lag),
+            history_id: report.and_then(history_id),
+            memory_shortage: report.and_then(|report| report.memory_shortage.clone()),
         }
     }
 
     /// A member as another server describes it.
-    pub(super) fn of_member(member: &MemberView, view: &EnsembleView) -> Row {
+    pub(super) fn of_member(member: &MemberView, report: &EnsembleReport) -> Row {
+        let view = &report.view;
         let (id, reporter) = (member.id, view.server);
         let status = match member.role {
             MemberRole::Leader
@@ -62,12 +70,19 @@ impl Row {
         let address = member.address.clone();
         Row {
             server: address.unwrap_or_else(|| format!("server.{id}")),
+            // Servers with the same leader have the same history.
+            history_id: history_id(report).filter(|_| status.is_ok()),
             status,
             is_known: member.role != MemberRole::Unknown,
             id: Some(id),
             behind: member.lag,
+            memory_shortage: report.memory_shortage.clone(),
         }
     }
+}
+
+fn history_id(report: &EnsembleReport) -> Option<String> {
+    report.history_id.map(|id| format!("{id:016x}"))
 }
 
 /// Unknown fields stay empty.
@@ -107,8 +122,12 @@ pub(super) fn as_table(rows: &[Row]) -> String {
     // Without membership data, omit ID, BEHIND and VERSION.
     let columns = if has_members { header.len() } else { 6 };
     let mut cells = vec![header.map(str::to_owned)[..columns].to_vec()];
+    let has_history = rows.iter().any(|row| row.history_id.is_some());
+    cells[0].extend(has_history.then(|| "HISTORY".to_owned()));
     for row in rows {
         let server = &row.server;
+        let history = row.history_id.as_ref().map(|id| format!(" (history {id})"));
+        let history = history.unwrap_or_default();
         let line = match &row.status {
             Ok(status) => {
                 let zxid = Some(status.zxid).filter(|zxid| *zxid != 0 || row.id.is_none());
@@ -125,9 +144,15 @@ pub(super) fn as_table(rows: &[Row]) -> String {
                     Some(version.to_owned()),
                 ];
                 let cell = |cell: Option<String>| cell.filter(|text| !text.is_empty());
-                all.map(|it| cell(it).unwrap_or_else(|| "-".to_owned()))[..columns].to_vec()
+                let shown = all
+                    .into_iter()
+                    .take(columns)
+                    .chain(has_history.then(|| row.history_id.clone()));
+                shown
+                    .map(|it| cell(it).unwrap_or_else(|| "-".to_owned()))
+                    .collect()
             }
-            Err(why) if row.is_known => vec![server.clone(), format!("DOWN: {why}")],
+            Err(why) if row.is_known => vec![server.clone(), format!("DOWN: {why}{history}")],
             Err(why) => vec![server.clone(), format!("UNKNOWN: {why}")],
         };
         cells.push(line.iter().map(|cell| printable(cell)).collect());
@@ -137,11 +162,12 @@ pub(super) fn as_table(rows: &[Row]) -> String {
 
 pub(super) fn as_json(rows: &[Row], tls: bool) -> String {
     let values = rows.iter().map(|row| {
-        let (server, id) = (&row.server, row.id);
+        let (server, id, history_id) = (&row.server, row.id, &row.history_id);
         match &row.status {
             Ok(status) => json!({
                 "server": server,
                 "id": id,
+                "history_id": history_id,
                 "tls": tls,
                 "serving": true,
                 "role": status.role,
@@ -154,10 +180,11 @@ pub(super) fn as_json(rows: &[Row], tls: bool) -> String {
                 "nodes": number(&status.nodes),
                 "version": status.version,
                 "incomplete_restores": status.incomplete_restores,
+                "memory_shortage": row.memory_shortage,
             }),
             Err(why) => {
                 let serving = row.is_known.then_some(false);
-                json!({ "server": server, "id": id, "tls": tls, "serving": serving, "error": why })
+                json!({ "server": server, "id": id, "history_id": history_id, "tls": tls, "serving": serving, "error": why })
             }
         }
     });

@@ -1,7 +1,9 @@
 //! Opens, replaces and closes the shell's ZooKeeper session, and runs commands on it with a timeout.
 
 use crate::arguments::ShellArguments;
+use crate::four_letter;
 use crate::options::SessionOptions;
+use crate::status::memory_warning;
 use crate::zkcli::answer::Answer;
 use crate::zkcli::commands::Call;
 use crate::zkcli::err;
@@ -11,14 +13,19 @@ use crate::zkcli::run;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time;
+use vivarium_client::tls::Connector;
 use vivarium_client::{
     Addresses, BlockingClient, Client, ConnectSettings, ConnectionState, ErrorCode, Events,
     OpenError, ZnodePath,
 };
 
+/// How long a failed command waits for each server to say whether the memory is full.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(1);
+
 pub(crate) struct ShellSession {
     servers: String,
     settings: ConnectSettings,
+    tls: Option<Connector>,
     /// Whether to keep retrying while no server is available.
     waits: bool,
     handles: Option<Handles>,
@@ -35,7 +42,10 @@ impl ShellSession {
         settings.session_timeout = timeout;
         settings.connect_within = timeout;
         options.apply(&mut settings).map_err(Failure::Sentence)?;
+        let tls = options.tls_options().map_err(Failure::Sentence)?;
+        let tls = tls.as_ref().map(Connector::new).transpose();
         Ok(ShellSession {
+            tls: tls.map_err(|error| Failure::Sentence(error.to_string()))?,
             servers: arguments.server.clone(),
             settings,
             waits: options.wait,
@@ -129,7 +139,7 @@ impl ShellSession {
             );
             is_served && call.is_recursive()
         };
-        handles.root.wait(async {
+        let outcome = handles.root.wait(async {
             let run = with_renewed_timeout(run::run(handles, call), timeout, keep_waiting);
             match self.with_wait_notice(&handles.root, run).await {
                 Some(Err(failure)) if failure.code() == Some(ErrorCode::NoNode) => {
@@ -141,7 +151,33 @@ impl ShellSession {
                     timeout.as_millis()
                 ))),
             }
-        })
+        });
+        let code = outcome.as_ref().err().and_then(Failure::code);
+        if matches!(
+            code,
+            Some(ErrorCode::QuotaExceeded | ErrorCode::BadArguments)
+        ) {
+            self.warn_of_full_memory();
+        }
+        outcome
+    }
+
+    /// The memory limit has no error code of its own, so a server has to be asked.
+    fn warn_of_full_memory(&self) {
+        let tls = self.tls.as_ref();
+        let servers = four_letter::servers(&self.servers);
+        // Apache would log the query as an error.
+        let is_vivarium = |server: &&String| {
+            four_letter::ask_by(tls, server, "srvr", DIAGNOSIS_TIMEOUT)
+                .is_ok_and(|answer| answer.contains("vivarium"))
+        };
+        let report = servers
+            .iter()
+            .filter(is_vivarium)
+            .find_map(|server| four_letter::ask_ensemble(tls, server, DIAGNOSIS_TIMEOUT).ok());
+        if let Some(shortage) = report.and_then(|report| report.memory_shortage) {
+            err(&memory_warning(&shortage));
+        }
     }
 
     /// Awaits `work`. If it is slow because the session is disconnected, prints the reason.

@@ -4,11 +4,21 @@ use super::messages::UNDESCRIBED;
 use replica::MemoryPressure;
 use vivarium_log::Level;
 
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "deprecated kinds are never reported"
+)]
 pub(super) fn message(pressure: MemoryPressure) -> (Level, String) {
     let text = match pressure {
-        MemoryPressure::High { used, limit, server } => format!(
+        MemoryPressure::High {
+            used,
+            limit,
+            server,
+        } => format!(
             "the data takes {} KiB, {} % of the {} KiB that server {server}'s memory limit allows; delete znodes or \
-             raise vivarium.memoryLimit, because writes that exceed it fail with QuotaExceeded",
+             raise vivarium.memoryLimit, because writes that exceed it fail with QuotaExceeded; set \
+             vivarium.legacyErrorCodes=true if you use node-zookeeper-client, kazoo before 2.10 or a Java client before \
+             3.7, which crash on that code",
             used >> 10,
             used * 100 / limit.max(1),
             limit >> 10
@@ -17,13 +27,27 @@ pub(super) fn message(pressure: MemoryPressure) -> (Level, String) {
             "is refusing writes that grow the data, because server {server}'s memory limit is reached; delete znodes \
              or raise vivarium.memoryLimit"
         ),
-        MemoryPressure::WatchesRefused => "is refusing new watches, because their share of the memory limit is used up; \
-             find the client with `vivarium top`, or raise vivarium.memoryLimit"
-            .to_owned(),
-        MemoryPressure::ConnectionsClosed => "closed connections with large unread replies or incomplete requests, because \
-             the memory for buffers is used up; look for stalled clients, or raise vivarium.memoryLimit"
-            .to_owned(),
-        MemoryPressure::Normal => return (Level::Info, "the data is well below the memory limit again".to_owned()),
+        MemoryPressure::Disconnected {
+            session,
+            ip,
+            port,
+            bytes,
+            watch_bytes,
+            ..
+        } => format!(
+            "disconnected {}{} to free memory: it held {} KiB of watches and {} KiB of unread replies, requests and \
+             identities; fix that client, or raise vivarium.memoryLimit",
+            std::net::SocketAddr::new(ip, port),
+            session.map_or_else(String::new, |session| format!(" (session {session})")),
+            watch_bytes >> 10,
+            (bytes - watch_bytes) >> 10
+        ),
+        MemoryPressure::Normal => {
+            return (
+                Level::Info,
+                "the data is well below the memory limit again".to_owned(),
+            );
+        }
         _ => return (Level::Info, UNDESCRIBED.to_owned()),
     };
     (Level::Warn, text)

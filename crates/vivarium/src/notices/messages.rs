@@ -205,6 +205,10 @@ pub(super) fn note_message(note: &Note) -> (Level, String) {
             Level::Info,
             format!("is starting a new epoch: server {learner} has already accepted a later one"),
         ),
+        Note::EpochsSkipped { last } => (
+            Level::Info,
+            format!("is starting a new epoch above {}, so that zxids continue above those of the backup", last.0),
+        ),
         Note::CounterExhausted => (
             Level::Info,
             "is starting a new epoch: the zxid counter is exhausted".to_owned(),

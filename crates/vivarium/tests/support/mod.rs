@@ -138,8 +138,9 @@ impl Process {
     fn check_alive_and_yield(&mut self, clock: shell_std::Clock, text: &str) {
         let is_running = self.child.try_wait().unwrap().is_none();
         let is_in_time = clock.now().as_millis() < 60_000;
+        // The process may have written the text just before it exited.
         assert!(
-            is_running && is_in_time,
+            is_in_time && (is_running || self.standard_error()[self.log_offset..].contains(text)),
             "no {text:?} in: {}",
             self.standard_error()
         );

@@ -1,6 +1,7 @@
 //! Stateless encoders and decoders for all files except snapshots.
 
 pub(crate) mod frame;
+pub(crate) mod history;
 pub(crate) mod identity;
 pub(crate) mod manifest;
 pub(crate) mod names;

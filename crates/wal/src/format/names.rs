@@ -1,4 +1,4 @@
-//! Builds and parses file names. Files that are *set aside* hold a diverged history, and are kept under a prefix.
+//! Builds and parses file names. Files that are *set aside* are no longer part of the log, and are kept under a prefix.
 
 use crate::{Directory, File};
 use alloc::format;
@@ -16,7 +16,7 @@ pub(crate) enum Name {
     Snapshot(Zxid, u64),
     /// A temporary file.
     Unfinished,
-    /// An identity, the promise or the manifest.
+    /// An identity, the promise, the manifest or the history's id.
     Metadata,
 }
 
@@ -36,6 +36,10 @@ pub(crate) fn log_identity() -> File {
 /// Holds the accepted epoch and the voter state.
 pub(crate) fn promise() -> File {
     log_file("promise")
+}
+
+pub(crate) fn history() -> File {
+    log_file("history")
 }
 
 pub(crate) fn manifest() -> File {
@@ -74,12 +78,52 @@ pub(crate) fn staged() -> File {
     data_file("staged.tmp")
 }
 
-const SET_ASIDE: &str = "diverged-";
+/// Why files were set aside.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Cause {
+    /// They are known to differ from the ensemble's history.
+    Diverged,
+    /// A snapshot replaced them, and nothing proved that it continues them.
+    Replaced,
+}
+
+impl Cause {
+    fn word(self) -> &'static str {
+        match self {
+            Cause::Diverged => "diverged",
+            Cause::Replaced => "replaced",
+        }
+    }
+}
+
+/// Identifies files that were set aside together. Of two with the same cause, the older sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CopyId {
+    pub(crate) cause: Cause,
+    pub(crate) incarnation: u32,
+}
+
 const SET_ASIDE_UNFINISHED: &str = "manifest.tmp";
 
 /// The common prefix of files that are set aside together. The incarnation makes it unique.
-pub(crate) fn set_aside_prefix(last: Zxid, incarnation: u32) -> String {
-    format!("{SET_ASIDE}{:x}-{incarnation}.", last.0)
+pub(crate) fn set_aside_prefix(cause: Cause, last: Zxid, incarnation: u32) -> String {
+    format!("{}-{:x}-{incarnation}.", cause.word(), last.0)
+}
+
+/// The copy to which a file belongs, if it was set aside and still has that name.
+pub(crate) fn copy_of(file: &File) -> Option<CopyId> {
+    let (prefix, name) = file.name.split_once('.')?;
+    let (word, numbers) = prefix.split_once('-')?;
+    let cause = [Cause::Diverged, Cause::Replaced]
+        .into_iter()
+        .find(|cause| cause.word() == word)?;
+    let incarnation = numbers.split_once('-')?.1.parse().ok()?;
+    let original = File {
+        directory: file.directory,
+        name: name.to_string(),
+    };
+    (name == SET_ASIDE_UNFINISHED || parse(&original).is_some())
+        .then_some(CopyId { cause, incarnation })
 }
 
 /// The new name of a file that is set aside. [`parse`] treats it as foreign.
@@ -98,7 +142,7 @@ pub(crate) fn set_aside_unfinished(prefix: &str) -> File {
 /// The prefix, if the file is a [`set_aside_unfinished`].
 pub(crate) fn unfinished_prefix(file: &File) -> Option<&str> {
     let prefix = file.name.strip_suffix(SET_ASIDE_UNFINISHED)?;
-    (file.directory == Directory::Log && prefix.starts_with(SET_ASIDE)).then_some(prefix)
+    (file.directory == Directory::Log && copy_of(file).is_some()).then_some(prefix)
 }
 
 /// The kind of a file; `None` for a foreign file, which must not be touched.
@@ -106,7 +150,7 @@ pub(crate) fn parse(file: &File) -> Option<Name> {
     let name = file.name.as_str();
     match file.directory {
         Directory::Log => match name {
-            "identity" | "promise" | "manifest" => Some(Name::Metadata),
+            "identity" | "promise" | "manifest" | "history" => Some(Name::Metadata),
             "identity.tmp" => Some(Name::Unfinished),
             _ => name
                 .strip_prefix("log.")

@@ -10,6 +10,7 @@ mod archive;
 mod base;
 mod bootstrap;
 mod cursor;
+mod history;
 mod open;
 mod outcome;
 mod persist;
@@ -21,7 +22,7 @@ mod walk;
 
 use crate::format::manifest::Manifest;
 use crate::format::names;
-use crate::wal::{Opened, Wal};
+use crate::wal::{Copies, Opened, Wal};
 use crate::{Disk, Repair, SnapshotSink, WalConfig};
 use access::Access;
 use base::Base;
@@ -147,6 +148,10 @@ fn recover<D: Disk>(
         &files,
         &scanned,
     )?;
+    let kind = crate::format::history::kind(storage_id);
+    let (history_sequence, recovered_history) = access
+        .read_slots(kind, &names::history())?
+        .unwrap_or_default();
     let recovered = Recovered {
         identity: ownership.identity,
         promise,
@@ -160,12 +165,15 @@ fn recover<D: Disk>(
         storage_id,
         manifest_sequence: kept.manifest_sequence,
         promise_sequence,
+        history_sequence,
+        recovered_history,
         history: scanned.history,
         segments: kept.segments,
         newest: base.newest,
         snapshots: kept.snapshots,
         unfinished: kept.unfinished,
         room: access.room,
+        copies: Copies::among(access.files.into_keys()),
     };
     Ok((opened, recovered))
 }

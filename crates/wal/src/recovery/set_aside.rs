@@ -5,8 +5,9 @@ use super::RecoveryError;
 use super::access::Access;
 use crate::format::manifest::Manifest;
 use crate::format::names::{self, Name};
+use crate::format::slots;
 use crate::wal::set_aside::renames;
-use crate::{Disk, File};
+use crate::{Disk, DiskOp, File};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -19,6 +20,14 @@ pub(super) fn finish<D: Disk>(
     let Some(prefix) = prefix.map(String::from) else {
         return Ok(());
     };
+    let unfinished = names::set_aside_unfinished(&prefix);
+    access.files.remove(&unfinished);
+    if names::copy_of(&unfinished).is_some_and(|copy| copy.incarnation == manifest.incarnation) {
+        // An empty copy must not take the place of one with data.
+        let identity = names::set_aside(&prefix, &names::identity());
+        access.files.remove(&identity);
+        return access.run_all(&[identity, unfinished].map(|file| DiskOp::Remove { file }));
+    }
     let is_unlisted = |file: &&File| match names::parse(file) {
         Some(Name::Segment(generation)) => generation < manifest.floor_generation,
         Some(Name::Snapshot(..)) => {
@@ -28,6 +37,11 @@ pub(super) fn finish<D: Disk>(
         Some(Name::Spare(_) | Name::Unfinished | Name::Metadata) | None => false,
     };
     let files: Vec<File> = access.files.keys().filter(is_unlisted).cloned().collect();
-    access.files.retain(|file, _| !files.contains(file));
+    for file in &files {
+        let bytes = access.files.remove(file).expect("it was listed");
+        access.files.insert(names::set_aside(&prefix, file), bytes);
+    }
+    let finished = names::set_aside(&prefix, &names::manifest());
+    access.files.insert(finished, slots::FILE_BYTES);
     access.run_all(&renames(&prefix, files))
 }

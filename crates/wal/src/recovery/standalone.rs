@@ -39,8 +39,8 @@ impl Wal {
         Ok(is_standalone)
     }
 
-    /// Empties the log and keeps the promise. For directories that were just recovered, that [`Wal::claim`] reported as
-    /// standalone, and whose records are of no value. Recover again afterwards.
+    /// Empties the log, removes its history id, and keeps the promise. For directories that were just recovered, that
+    /// [`Wal::claim`] reported as standalone, and whose records are of no value. Recover again afterwards.
     ///
     /// # Errors
     /// When the disk fails.
@@ -49,6 +49,10 @@ impl Wal {
         identity: DataIdentity,
     ) -> Result<(), RecoveryError<D::Error>> {
         let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
+        access.run(&DiskOp::Remove {
+            file: names::history(),
+        })?;
+        access.sync_directory(Directory::Log)?;
         let loaded = open::manifest(&mut access, identity.storage_id)?;
         let empty = Manifest {
             floor_generation: loaded.manifest.next_generation,

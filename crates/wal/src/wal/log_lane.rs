@@ -8,7 +8,7 @@ use super::{Flush, Wal};
 use crate::format::frame::{self, Seed};
 use crate::format::manifest::{self, Manifest};
 use crate::format::segment::{HEADER_BYTES, SegmentHeader};
-use crate::format::{RecordId, as_u64, names, promise};
+use crate::format::{RecordId, as_u64, history, names, promise};
 use crate::{Directory, DiskOp, DiskTask, Lane, Settled, Ticket};
 use alloc::vec::Vec;
 use zk_types::{Chain, Promise, SnapshotId, SnapshotMeta, Zxid, mutant};
@@ -43,6 +43,7 @@ impl Wal {
                 Work::Append(batch) => self.issue_append(batch),
                 Work::Truncate { ticket, to, chain } => self.issue_truncate(ticket, to, chain),
                 Work::Promise { ticket, promise } => self.issue_promise(ticket, promise),
+                Work::History { ticket, payload } => self.issue_history(ticket, &payload),
                 Work::Install {
                     ticket,
                     id,
@@ -66,6 +67,7 @@ impl Wal {
         match step {
             InFlight::Append { ticket, .. }
             | InFlight::Promise(ticket)
+            | InFlight::History(ticket)
             | InFlight::SetAside(ticket) => {
                 self.settled.push_back(Settled::Written(ticket));
             }
@@ -247,6 +249,13 @@ impl Wal {
         Issued::Yes
     }
 
+    fn issue_history(&mut self, ticket: Ticket, payload: &[u8]) -> Issued {
+        self.history_sequence += 1;
+        let ops = history::write(self.storage_id, self.history_sequence, payload);
+        self.issue_log(ops, InFlight::History(ticket));
+        Issued::Yes
+    }
+
     fn issue_promise(&mut self, ticket: Ticket, promise: Promise) -> Issued {
         self.promise_sequence += 1;
         let kind = promise::kind(self.storage_id);
@@ -277,12 +286,25 @@ impl Wal {
             });
             return Issued::Waiting;
         }
-        let dead = self.segments.restart(meta.zxid, meta.chain);
+        let prefix = self.prefix_for_install();
+        let mut ops = prefix
+            .as_ref()
+            .map_or_else(Vec::new, |prefix| self.copy_metadata_files(prefix));
+        let mut dead = self.segments.restart(meta.zxid, meta.chain);
         let end = self.history.tail().end;
         self.history = History::starting_at(IndexEntry::new(meta.zxid, meta.chain, end));
-        let dropped = self.snapshots.replace_all(id);
+        let mut dropped = self.snapshots.replace_all(id);
         self.scrub.on_rewritten(id);
-        let ops = self.manifest_ops();
+        ops.extend(self.manifest_ops());
+        if let Some(prefix) = &prefix {
+            ops.extend(self.add_copy(
+                prefix,
+                core::mem::take(&mut dead),
+                core::mem::take(&mut dropped),
+            ));
+            self.remove_excess_copies(names::Cause::Replaced);
+        }
+        self.copies.replaced_prefix = prefix;
         let after = AfterManifest::Installed {
             ticket,
             id,

@@ -13,6 +13,7 @@
 //!
 //! A file becomes valid or obsolete only through a manifest write.
 
+mod copies;
 pub(crate) mod history;
 mod log_lane;
 mod room;
@@ -23,11 +24,10 @@ mod snapshots;
 mod work;
 
 use crate::format::{RecordId, as_u64, slots};
-use crate::{
-    Directory, DiskOp, DiskTask, File, FreeSpace, Lane, Misuse, Settled, TaskId, Ticket, WalConfig,
-};
+use crate::{DiskOp, DiskTask, File, FreeSpace, Lane, Misuse, Settled, TaskId, Ticket, WalConfig};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+pub(crate) use copies::Copies;
 use history::History;
 pub(crate) use room::DiskSpace;
 use scrub::Scrub;
@@ -56,6 +56,8 @@ pub struct Wal {
     after_next_manifest: Vec<AfterManifest>,
     manifest_sequence: u64,
     promise_sequence: u64,
+    history_sequence: u64,
+    recovered_history: Vec<u8>,
     is_standalone: bool,
     history: History,
     segments: Segments,
@@ -69,6 +71,7 @@ pub struct Wal {
     /// The free space on the volumes.
     room: DiskSpace,
     scrub: Scrub,
+    copies: Copies,
 }
 
 /// The largest returned buffer that is kept: enough for a few thousand small records.
@@ -87,6 +90,8 @@ pub(crate) struct Opened {
     pub(crate) storage_id: u64,
     pub(crate) manifest_sequence: u64,
     pub(crate) promise_sequence: u64,
+    pub(crate) history_sequence: u64,
+    pub(crate) recovered_history: Vec<u8>,
     pub(crate) history: History,
     pub(crate) segments: Segments,
     pub(crate) newest: Option<(SnapshotId, SnapshotMeta)>,
@@ -94,6 +99,7 @@ pub(crate) struct Opened {
     /// Files that are to be removed.
     pub(crate) unfinished: Vec<File>,
     pub(crate) room: DiskSpace,
+    pub(crate) copies: Copies,
 }
 
 impl Wal {
@@ -112,6 +118,8 @@ impl Wal {
             after_next_manifest: Vec::new(),
             manifest_sequence: opened.manifest_sequence,
             promise_sequence: opened.promise_sequence,
+            history_sequence: opened.history_sequence,
+            recovered_history: opened.recovered_history,
             is_standalone: false,
             history: opened.history,
             segments: opened.segments,
@@ -121,13 +129,9 @@ impl Wal {
             records: Vec::new(),
             room: opened.room,
             scrub: Scrub::default(),
+            copies: opened.copies,
         };
-        for directory in [Directory::Log, Directory::Data] {
-            let removals = opened.unfinished.iter().cloned();
-            let removals = removals.filter(|file| file.directory == directory);
-            let removals = removals.map(|file| DiskOp::Remove { file });
-            wal.issue_removal(directory, removals.collect());
-        }
+        wal.remove_files(&opened.unfinished);
         wal.prepare_segment(0);
         wal
     }
@@ -157,6 +161,7 @@ impl Wal {
                 Work::Append(_)
                 | Work::Truncate { .. }
                 | Work::Promise { .. }
+                | Work::History { .. }
                 | Work::Install { .. }
                 | Work::SetAside { .. },
             )
@@ -200,6 +205,17 @@ impl Wal {
     /// Replaces the promise; settles as [`Settled::Written`] once both copies are durable.
     pub fn write_promise(&mut self, ticket: Ticket, promise: Promise) {
         self.queue.push_back(Work::Promise { ticket, promise });
+    }
+
+    /// Replaces the bytes that identify the log's history, at most 4,000. Settles as [`Settled::Written`], in the order of all
+    /// other writes.
+    pub fn write_history(&mut self, ticket: Ticket, payload: Vec<u8>) {
+        self.queue.push_back(Work::History { ticket, payload });
+    }
+
+    /// The value of [`Wal::write_history`] that recovery found; empty if there was none.
+    pub fn recovered_history(&self) -> &[u8] {
+        &self.recovered_history
     }
 
     /// Later promises record that no other server relies on them; see [`Wal::claim`].
@@ -277,8 +293,9 @@ impl Wal {
 
     /// The bytes used in the log directory and in the snapshot directory.
     pub fn directory_bytes(&self) -> (u64, u64) {
+        let small_files = 3 + u64::from(self.history_sequence > 0);
         (
-            self.segments.all_bytes() + 3 * slots::FILE_BYTES,
+            self.segments.all_bytes() + small_files * slots::FILE_BYTES,
             self.snapshots.all_bytes() + slots::FILE_BYTES,
         )
     }
@@ -299,7 +316,10 @@ impl Wal {
                 Work::Install { id, .. } if zxid < id.zxid => return None,
                 Work::Install { id, meta, .. } if zxid == id.zxid => return Some(meta.chain),
                 Work::SetAside { .. } => return (zxid == Zxid::ZERO).then(Chain::default),
-                Work::Truncate { .. } | Work::Promise { .. } | Work::Install { .. } => {}
+                Work::Truncate { .. }
+                | Work::Promise { .. }
+                | Work::History { .. }
+                | Work::Install { .. } => {}
             }
         }
         self.history.find(zxid).map(|entry| entry.chain)
@@ -396,6 +416,7 @@ fn queued_bytes(work: &Work) -> u64 {
         Work::Append(batch) => as_u64(batch.bytes),
         Work::Truncate { .. }
         | Work::Promise { .. }
+        | Work::History { .. }
         | Work::Install { .. }
         | Work::SetAside { .. } => 0,
     }

@@ -9,6 +9,7 @@
 //! Space is reserved for the next snapshot, because the log cannot be shortened without one. The remaining free space
 //! is the log's share. Space is *short* once the log after the newest snapshot is larger than that share. The policy
 //! then removes spare segments, then older snapshots one by one, and finally asks for a new snapshot.
+//! Files that an install set aside lose only their older snapshots: they may be the last copy of another history.
 
 use super::segments::{Next, SPARES_MAX};
 use super::work::{AfterManifest, Background, InFlight, Work};
@@ -156,6 +157,7 @@ impl Wal {
             self.remove_ahead_of_manifest();
             return false;
         }
+        self.trim_replaced_copies();
         !self.snapshots.is_under_way()
             && budget.has_room_for_snapshot()
             && self.segments.can_purge(applied)

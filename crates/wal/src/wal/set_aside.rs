@@ -2,7 +2,7 @@
 //! for the operator. The manifest is the list of valid files, and the promise is the accepted epoch.
 //!
 //! 1. Copies of the identity and the manifest are written. The manifest's copy has a temporary name.
-//! 2. The manifest is replaced by an empty one.
+//! 2. The manifest is replaced by an empty one, or by one that lists only a leader's snapshot.
 //! 3. The segments and snapshots are renamed.
 //! 4. The manifest's copy gets its final name.
 //!
@@ -13,22 +13,24 @@ use super::Wal;
 use super::history::{History, IndexEntry};
 use super::log_lane::Issued;
 use super::work::{InFlight, Work};
-use crate::format::manifest::{self, Manifest};
+use crate::format::manifest::{self, Manifest, SegmentId};
+use crate::format::names::Cause;
 use crate::format::{RecordId, identity, names};
 use crate::{DataIdentity, Directory, DiskOp, File, Ticket};
 use alloc::string::String;
 use alloc::vec::Vec;
-use zk_types::{Chain, Zxid};
+use zk_types::{Chain, SnapshotId, Zxid};
 
 impl Wal {
     /// Empties the log, in the order of appends, and keeps the promise. Settles as [`crate::Settled::Written`].
     ///
-    /// The segments and snapshots stay where they are, with the returned prefix added to their names, and are never
-    /// touched again. Without the prefix, they are a directory that [`Wal::recover`] can read.
+    /// The segments and snapshots stay where they are, with the returned prefix added to their names. Without the
+    /// prefix, they are a directory that [`Wal::recover`] can read. The oldest such copy and the two newest are kept.
     pub fn set_aside(&mut self, ticket: Ticket) -> String {
         self.abandon_snapshot();
         self.abandon_staged();
-        let prefix = names::set_aside_prefix(self.tail.zxid, self.segments.incarnation);
+        let prefix =
+            names::set_aside_prefix(Cause::Diverged, self.tail.zxid, self.segments.incarnation);
         self.tail = RecordId::ZERO;
         self.queue.push_back(Work::SetAside {
             ticket,
@@ -45,16 +47,52 @@ impl Wal {
         let mut ops = self.copy_metadata_files(&prefix);
         let (zxid, chain, end) = (Zxid::ZERO, Chain::default(), self.history.tail().end);
         self.history = History::starting_at(IndexEntry { zxid, chain, end });
-        let segments = self.segments.restart(zxid, chain).into_iter();
-        let segments = segments.map(|id| names::segment(id.generation));
-        let snapshots = self.snapshots.clear().into_iter().map(names::snapshot);
+        let segments = self.segments.restart(zxid, chain);
+        let snapshots = self.snapshots.clear();
         ops.extend(self.manifest_ops());
-        ops.extend(renames(&prefix, segments.chain(snapshots).collect()));
+        ops.extend(self.add_copy(&prefix, segments, snapshots));
         self.issue_log(ops, InFlight::SetAside(ticket));
+        self.remove_excess_copies(Cause::Diverged);
         Issued::Yes
     }
 
-    fn copy_metadata_files(&self, prefix: &str) -> Vec<DiskOp> {
+    /// Makes the next [`Wal::install`] set the old files aside, as [`Wal::set_aside`] does, instead of removing them. These
+    /// copies are counted separately.
+    pub fn keep_replaced_files(&mut self) {
+        self.copies.is_requested = true;
+    }
+
+    /// The prefix of the files that the install which has just settled set aside, if it did.
+    pub fn take_replaced_prefix(&mut self) -> Option<String> {
+        self.copies.replaced_prefix.take()
+    }
+
+    /// The prefix for the files that an install is about to replace, if they are to be kept.
+    pub(super) fn prefix_for_install(&mut self) -> Option<String> {
+        let is_requested = core::mem::take(&mut self.copies.is_requested);
+        let (last, incarnation) = (self.history.tail().zxid, self.segments.incarnation);
+        is_requested.then(|| names::set_aside_prefix(Cause::Replaced, last, incarnation))
+    }
+
+    /// Registers a copy, and returns steps 3 and 4.
+    pub(super) fn add_copy(
+        &mut self,
+        prefix: &str,
+        segments: Vec<SegmentId>,
+        snapshots: Vec<SnapshotId>,
+    ) -> Vec<DiskOp> {
+        let segments = segments.into_iter().map(|id| names::segment(id.generation));
+        let files: Vec<File> = segments
+            .chain(snapshots.into_iter().map(names::snapshot))
+            .collect();
+        for file in files.iter().chain(&[names::identity(), names::manifest()]) {
+            self.copies.add(names::set_aside(prefix, file));
+        }
+        renames(prefix, files)
+    }
+
+    /// Step 1.
+    pub(super) fn copy_metadata_files(&self, prefix: &str) -> Vec<DiskOp> {
         let (server, storage_id) = (self.config.me, self.storage_id);
         let identity = identity::encode(DataIdentity { server, storage_id });
         let copy = names::set_aside(prefix, &names::identity());

@@ -196,9 +196,12 @@ impl Wal {
 
     fn is_installing(&self) -> bool {
         let is_queued = |work: &Work| matches!(work, Work::Install { .. } | Work::SetAside { .. });
+        self.is_writing_install() || self.queue.iter().any(is_queued)
+    }
+
+    pub(super) fn is_writing_install(&self) -> bool {
         let is_last_step = |step: &AfterManifest| matches!(step, AfterManifest::Installed { .. });
-        let is_being_written = matches!(&self.in_flight, Some((_, InFlight::Manifest(after))) if after.iter().any(is_last_step));
-        is_being_written || self.queue.iter().any(is_queued)
+        matches!(&self.in_flight, Some((_, InFlight::Manifest(after))) if after.iter().any(is_last_step))
     }
 
     fn open_local(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {

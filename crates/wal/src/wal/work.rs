@@ -25,6 +25,10 @@ pub(crate) enum Work {
         ticket: Ticket,
         promise: Promise,
     },
+    History {
+        ticket: Ticket,
+        payload: Vec<u8>,
+    },
     Install {
         ticket: Ticket,
         id: SnapshotId,
@@ -103,6 +107,7 @@ pub(crate) enum InFlight {
         after: Zxid,
     },
     Promise(Ticket),
+    History(Ticket),
     SetAside(Ticket),
     Manifest(Vec<AfterManifest>),
     Truncate {

@@ -3,6 +3,7 @@
 
 use crate::context::Context;
 use crate::follower::{Follower, Refusal, Stage};
+use crate::io::Output;
 use crate::learners::transfer::CHUNK_REQUESTS_MAX;
 use crate::message::Message;
 use crate::plan::is_well_formed;
@@ -150,6 +151,13 @@ impl Follower {
             let (id, meta) = (download.id, download.meta.clone());
             self.late_chunks = download.requested.len();
             self.stage = Stage::Installing;
+            let (log, committed) = (cx.store.log.segments(), cx.store.committed());
+            let is_prefix =
+                cx.history
+                    .is_prefix(log, committed, &meta.segments, &self.leader_history);
+            if !is_prefix && cx.settings.history.is_some() {
+                cx.outbox.push_back(Output::KeepReplacedFiles);
+            }
             cx.store.install(&mut cx.outbox, id, meta);
         }
     }

@@ -171,6 +171,7 @@ impl Follower {
             Message::HeartbeatAck if learner.reads_heartbeats => Ok(()),
             Message::App { .. }
             | Message::HeartbeatAck
+            | Message::History { .. }
             | Message::Heartbeat { .. }
             | Message::LeaderInfo { .. }
             | Message::Diff

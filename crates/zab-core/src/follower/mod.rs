@@ -14,12 +14,14 @@ mod discovery;
 mod download;
 mod feeding;
 mod heartbeat;
+mod history;
 mod master;
 mod synchronisation;
 
 pub(crate) use connection::dial_backoff;
 
 use crate::context::{Context, Next};
+use crate::history::History;
 use crate::interface::{CloseReason, LinkId, Role, SyncTag};
 use crate::io::Note;
 use crate::message::{Message, Notification, PeerState, Vote};
@@ -52,6 +54,8 @@ pub(crate) struct Follower {
     acked: Zxid,
     /// Outstanding chunks of a finished transfer, to be discarded on arrival.
     late_chunks: usize,
+    /// Empty if the leader runs an earlier release.
+    leader_history: History,
     /// Whether this server is persisting the return of its vote after a disk loss.
     readmission: Readmission,
     syncs: VecDeque<PendingSync>,
@@ -148,6 +152,7 @@ impl Follower {
             epoch: Epoch(0),
             acked: Zxid::ZERO,
             late_chunks: 0,
+            leader_history: History::default(),
             readmission: Readmission::None,
             syncs: VecDeque::new(),
             sync_serial: 0,
@@ -274,9 +279,16 @@ impl Follower {
         {
             return Next::LOOK;
         }
+        if let (Message::LeaderInfo { .. }, Stage::AwaitingEpoch) = (&message, &self.stage)
+            && history::must_start_over(cx)
+        {
+            cx.set_aside();
+            return Next::LOOK;
+        }
         let what = message.name();
         let result = match message {
             Message::LeaderInfo { epoch } => self.on_leader_info(cx, epoch),
+            Message::History { history } => self.on_history(cx, history),
             Message::Diff => self.on_diff(),
             Message::Trunc { to } => self.on_trunc(cx, to),
             Message::Snap { id, meta } => self.on_snap(cx, id, meta),

@@ -67,6 +67,7 @@ impl Follower {
         self.stage = Stage::Synchronising {
             target: Some(target),
         };
+        self.store_history(cx);
         self.acknowledge_new_leader(cx);
         Ok(())
     }

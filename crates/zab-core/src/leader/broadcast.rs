@@ -102,6 +102,9 @@ impl Leader {
             if mutant!("uptodate-before-quorum", is_established, true) {
                 learner.send_uptodate(cx);
             }
+            if is_established {
+                self.update_agreement(cx);
+            }
         }
         let next = self.advance(cx, now);
         if next != Next::Stay {

@@ -3,6 +3,7 @@
 //! counts; see `standing.rs`.
 
 use crate::context::{Context, Next};
+use crate::history::Label;
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
 use crate::leader::{Leader, Stage};
@@ -274,6 +275,7 @@ impl Leader {
                     .iter()
                     .all(|last| last.is_marker());
                 learner.stage = LearnerStage::Positioned(position);
+                self.reported_label = Label::prevailing(self.reported_label, learner.history.label);
                 // The learner may know that a pending reconfiguration is committed. Then only the new members form quorums.
                 if committed > cx.store.committed() && cx.store.log.holds(committed) {
                     cx.store.commit(committed);
@@ -316,6 +318,7 @@ impl Leader {
         if !self.can_begin_epoch(cx, self.promised) {
             return Next::Stay;
         }
+        self.begin_history(cx, epoch);
         let marker = cx.store.record(Zxid::marker(epoch), RecordBody::Marker);
         self.logged_commit = marker.committed_upto;
         cx.store.append(&mut cx.outbox, marker);

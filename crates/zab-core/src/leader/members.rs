@@ -19,6 +19,8 @@ impl Leader {
     ) -> Next {
         let body = ConfigRecord::encode(members, version, payload);
         let next = self.propose(cx, now, RecordBody::Config(body));
+        // A promoted server may run an earlier release.
+        self.update_agreement(cx);
         if !cx.quorum().is_quorum(self.synced(cx)) {
             self.grace_until = Some(now + cx.ticks(cx.settings.sync_limit));
         }
@@ -77,7 +79,7 @@ impl Leader {
             matches!(learner.stage, LearnerStage::Informed) && waits(learner.server)
         });
         if has_waiting_learner {
-            let members = configs.members().clone();
+            let members = cx.members_to_change().clone();
             return self.propose_members(cx, now, &members, next.0, &[]);
         }
         Next::Stay

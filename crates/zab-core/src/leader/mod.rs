@@ -11,12 +11,14 @@ mod broadcast;
 mod confirm;
 mod discovery;
 mod heartbeat;
+mod history;
 mod members;
 mod pulse;
 mod synchronisation;
 mod transfer;
 
 use crate::context::{Context, Next};
+use crate::history::Label;
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
 use crate::learners::Learners;
@@ -46,6 +48,8 @@ pub(crate) struct Leader {
     accepted_epochs: BTreeMap<ServerId, Epoch>,
     /// Servers that promised the epoch to this leader. A promise outlives the link.
     promised: ServerSet,
+    /// The prevailing history id among the learners that answered during discovery.
+    reported_label: Option<Label>,
     /// Voters that are still expected to follow. Used until the epoch is established.
     supporters: ServerSet,
     /// Learners, including observers, that promised a later epoch and have not synchronised since.
@@ -97,6 +101,7 @@ impl Leader {
             initial_standing: cx.standing(),
             accepted_epochs: BTreeMap::new(),
             promised: ServerSet::EMPTY,
+            reported_label: None,
             supporters: support,
             locked_out: BTreeSet::new(),
             learners: Learners::default(),
@@ -227,6 +232,7 @@ impl Leader {
             Message::App { bytes } => self.on_app(cx, link, bytes),
             Message::HeartbeatAck if learner.reads_heartbeats => Ok(Next::Stay),
             Message::HeartbeatAck
+            | Message::History { .. }
             | Message::Heartbeat { .. }
             | Message::LeaderInfo { .. }
             | Message::Diff

@@ -20,6 +20,7 @@ impl Leader {
         position: Position,
     ) -> Next {
         let epoch = self.epoch().expect("learners are sent records of an epoch");
+        self.adopt_committed_id(cx, link);
         let result = self.learners.synchronise(cx, now, link, position, epoch);
         self.drop_on_error(cx, link, result)
     }
@@ -77,6 +78,7 @@ impl Leader {
         self.stage = Stage::Broadcasting(epoch);
         self.established_at = now;
         self.vote.epoch = epoch;
+        self.update_agreement(cx);
         cx.on_established();
         cx.timers.clear(Timer::Prepare);
         cx.store.commit(marker);

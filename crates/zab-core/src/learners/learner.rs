@@ -2,6 +2,7 @@
 //! earlier one do not count. For *standing* and *readmission*, see `standing.rs`.
 
 use crate::context::Context;
+use crate::history::LearnerHistory;
 use crate::interface::{CloseReason, LinkId};
 use crate::learners::upload::Upload;
 use crate::log;
@@ -22,6 +23,7 @@ pub(crate) struct Learner {
     pub(crate) heard_at: Instant,
     /// See [`crate::io::Input::ReadsHeartbeats`].
     pub(crate) reads_heartbeats: bool,
+    pub(crate) history: LearnerHistory,
     /// When its synchronisation last made progress.
     pub(crate) progress_at: Instant,
     /// The last ping round it answered.
@@ -122,6 +124,7 @@ impl Learner {
             accepted: Epoch(0),
             heard_at: now,
             reads_heartbeats: false,
+            history: LearnerHistory::default(),
             progress_at: now,
             pong: 0,
             pinged: 0,
@@ -300,6 +303,14 @@ impl Learner {
         }
         self.pinged = round;
         cx.send(link, Message::Ping { round, committed });
+    }
+
+    /// Sends the history's id and nonces, if the learner can read them.
+    pub(crate) fn send_history(&self, cx: &mut Context) {
+        if self.history.is_supported && cx.history.is_well_formed() {
+            let history = cx.history.clone();
+            cx.send(self.link, Message::History { history });
+        }
     }
 
     /// Sends a heartbeat, if the learner can read it.

@@ -6,6 +6,7 @@ pub(crate) mod transfer;
 mod upload;
 
 use crate::context::Context;
+use crate::history::LearnerHistory;
 use crate::interface::{CloseReason, LinkId};
 use crate::io::Note;
 use crate::plan::{Plan, Position, plan};
@@ -19,6 +20,7 @@ pub(crate) struct Waiting {
     pub(crate) link: LinkId,
     pub(crate) info: Option<(Epoch, Standing)>,
     pub(crate) reads_heartbeats: bool,
+    pub(crate) history: LearnerHistory,
 }
 
 impl Waiting {
@@ -27,6 +29,7 @@ impl Waiting {
             link,
             info: None,
             reads_heartbeats: false,
+            history: LearnerHistory::default(),
         }
     }
 }
@@ -98,6 +101,9 @@ impl Learners {
             // Time spent in the queue does not count against the learner.
             learner.progress_at = now;
         }
+        if plan != Plan::Contradiction {
+            learner.send_history(cx);
+        }
         let from = match plan {
             Plan::Diff => position.last(),
             Plan::Trunc(to) => to,
@@ -161,10 +167,21 @@ impl Learners {
         }
     }
 
+    /// Sends a changed history to the learners that have an earlier one.
+    pub(crate) fn send_history(&self, cx: &mut Context) {
+        for learner in self.by_link.values() {
+            // The others get it with their next plan.
+            if learner.stream().is_some() {
+                learner.send_history(cx);
+            }
+        }
+    }
+
     /// Carries over the capabilities that a learner reported during the election.
     pub(crate) fn adopt(&mut self, waiting: &Waiting) {
         if let Some(learner) = self.by_link.get_mut(&waiting.link) {
             learner.reads_heartbeats = waiting.reads_heartbeats;
+            learner.history = waiting.history;
         }
     }
 

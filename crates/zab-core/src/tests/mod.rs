@@ -17,3 +17,13 @@ macro_rules! select {
     }};
 }
 pub(crate) use select;
+
+/// Asserts that `test` fails with a mutant, and prints the line that `cargo xtask simulate mutants` looks for.
+#[cfg(mutants)]
+pub(crate) fn assert_killed(mutant: &'static str, test: fn()) {
+    zk_types::activate_mutant(mutant);
+    let outcome = std::panic::catch_unwind(test);
+    zk_types::activate_mutant("");
+    assert!(outcome.is_err(), "{mutant} survives");
+    std::println!("{mutant}: killed");
+}

@@ -2,11 +2,12 @@
 
 use super::{RoleState, Zab};
 use crate::context::Next;
+use crate::history::LearnerHistory;
 use crate::interface::{CloseReason, LinkId};
-use crate::io::Input;
+use crate::io::{Input, Note};
 use crate::message::{Notification, Vote};
 use crate::timers::Timer;
-use zk_types::{Instant, RecordBody, ServerId, Standing};
+use zk_types::{Epoch, Instant, RecordBody, ServerId, Standing};
 
 impl Zab {
     pub(super) fn dispatch(&mut self, now: Instant, input: Input) -> Next {
@@ -22,6 +23,27 @@ impl Zab {
                     looking.on_reads_heartbeats(link);
                 } else if let Some(learner) = self.role.learner_mut(link) {
                     learner.reads_heartbeats = true;
+                }
+                Next::Stay
+            }
+            Input::LearnerHistory { link, outline } => {
+                let history = LearnerHistory {
+                    is_supported: true,
+                    label: outline.label,
+                };
+                if let RoleState::Looking(looking) = &mut self.role {
+                    looking.on_learner_history(link, history);
+                } else if let Some(learner) = self.role.learner_mut(link) {
+                    learner.history = history;
+                }
+                Next::Stay
+            }
+            Input::ClientWrite => {
+                if let Some(run) = &mut cx.history.standalone
+                    && !run.has_writes
+                {
+                    run.has_writes = true;
+                    cx.write_history();
                 }
                 Next::Stay
             }
@@ -170,11 +192,42 @@ impl Zab {
             }
             Input::SetAside { ticket } => {
                 cx.store.on_set_aside(ticket);
+                if cx.history.standalone.take().is_some() {
+                    cx.write_history();
+                }
                 self.on_install_ended(now)
             }
+            Input::Superseded => self.on_superseded(),
+            Input::SkipEpochs { last } => self.skip_epochs(last),
             Input::Timeout => self.on_timeout(now),
             Input::Suggest { leader } => self.on_suggestion(leader),
         }
+    }
+
+    fn on_superseded(&mut self) -> Next {
+        let cx = &mut self.cx;
+        if !cx.history.is_replaceable()
+            || cx.standing() != Standing::Fresh
+            || cx.store.is_installing()
+        {
+            return Next::Stay;
+        }
+        cx.store.set_aside(&mut cx.outbox);
+        Next::LOOK
+    }
+
+    /// Any leader that this server joins afterwards must choose an epoch above its promise.
+    fn skip_epochs(&mut self, last: Epoch) -> Next {
+        let cx = &mut self.cx;
+        let is_usable = (cx.store.promise().accepted..Epoch::MAX).contains(&last);
+        if !is_usable || !matches!(self.role, RoleState::Leading(_)) {
+            return Next::Stay;
+        }
+        cx.note(Note::EpochsSkipped { last });
+        if last > cx.store.promise().accepted {
+            cx.promise_epoch(last);
+        }
+        Next::LOOK
     }
 
     fn on_suggestion(&self, leader: ServerId) -> Next {

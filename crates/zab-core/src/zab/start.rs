@@ -21,6 +21,10 @@ impl Zab {
         let configs = configs(&settings, recovered.promise.standing);
         let mut cx = Context::new(settings, configs, recovered, rng);
         cx.note_mark(cx.me, cx.settings.mark);
+        if cx.settings.runs_standalone && cx.history.is_replaceable() {
+            // The next promise no longer shows that this data was a member's.
+            cx.write_history();
+        }
         repair_promise(&mut cx);
         let (role, next) = start_looking(&mut cx, now, ServerSet::EMPTY);
         let mut zab = Zab {

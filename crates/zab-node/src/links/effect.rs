@@ -2,8 +2,8 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use zab_core::LinkId;
 use zab_core::io::Input as ZabInput;
+use zab_core::{Conflict, LinkId};
 use zk_types::{Membership, ServerId};
 
 /// An action from [`super::Links::poll_effect`]. Carry them out in order.
@@ -30,6 +30,13 @@ pub enum Effect {
     Close {
         /// The link.
         link: LinkId,
+    },
+    /// The server at the dialled address refused the link, so try another address next.
+    Refused {
+        /// The intended server.
+        to: ServerId,
+        /// Which of its ports.
+        port: PeerPort,
     },
     /// Pass an input to the protocol.
     Zab(ZabInput),
@@ -72,6 +79,23 @@ pub enum Rejection {
     /// The peer failed to authenticate or violated the protocol.
     #[error("{0}")]
     Other(String),
+    /// The peer's data conflicts with this server's.
+    #[error(
+        "server {server} has history {theirs}, and this server has history {own}: {}; check the addresses and the volumes \
+         of both, or to give up one history, stop its server and move its log and snapshot directories away",
+        super::history::explain(*conflict)
+    )]
+    #[non_exhaustive]
+    OtherHistory {
+        /// The peer.
+        server: ServerId,
+        /// The kind of conflict.
+        conflict: Conflict,
+        /// The name of the peer's history.
+        theirs: String,
+        /// The name of this server's history.
+        own: String,
+    },
 }
 
 impl From<&str> for Rejection {

@@ -1,25 +1,26 @@
 //! Sends the handshake on dialled links, and validates it on accepted ones.
 
-use super::{Effect, LinkState, Links, Purpose, Rejection};
+use super::processes::has_moved;
+use super::{Effect, LEARNER_FRAME_BYTES_MAX, LinkState, Links, PeerPort, Purpose, Rejection};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use quorum_proto::{Handshake, Hello, MembersSum, PeerFrame, PortKind};
-use zab_core::LinkId;
+use quorum_proto::{Handshake, Hello, MembersSum, PeerFrame, PortKind, Process};
 use zab_core::io::Input as ZabInput;
-use zk_types::{Instant, Member, Membership, ServerId, mutant};
+use zab_core::{LinkId, Outline};
+use zk_types::{Instant, Member, Membership, ServerId};
 
 /// The servers' addresses, including the operator's edits. Addresses are in the canonical form of a `server.N` line.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct AddressBook {
-    /// The address that this server has for each server.
+    /// The addresses that this server has for each server.
     pub current: BTreeMap<ServerId, String>,
     /// For each peer that may still know this server at an address that it has left, that address.
     pub former: BTreeMap<ServerId, String>,
-    /// Further such addresses, if this server has moved more than once.
-    pub other_former: BTreeMap<ServerId, Vec<String>>,
+    /// The addresses that this server states.
+    pub(super) own: Process,
     /// The newest member list in the log.
     pub newest: Option<Membership>,
 }
@@ -40,25 +41,20 @@ impl Links {
             return;
         };
         let (port, recipient) = match link.purpose {
-            Purpose::ElectionOut { to } | Purpose::Announcement { to } => (PortKind::Election, to),
+            Purpose::ElectionOut { to }
+            | Purpose::Announcement { to }
+            | Purpose::Callback { to } => (PortKind::Election, to),
             Purpose::QuorumOut { to, .. } => (PortKind::Quorum, to),
             // Only the dialling side sends a handshake.
             Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => return,
         };
         link.state = LinkState::Up { since: now };
-        let mut handshake = Handshake::new(Hello {
-            sender: self.me,
-            storage: self.storage,
-            recipient,
-            port,
-        });
-        handshake.members_sum = Some(members_sum(&self.members, [self.me, recipient]));
-        handshake.mark = self.mark;
-        handshake.members_version = Some(self.newest.version());
-        handshake.reads_heartbeats = true;
-        handshake.former_address = self.addresses.former.get(&recipient).cloned();
-        let others = self.addresses.other_former.get(&recipient);
-        handshake.other_former_addresses = others.cloned().unwrap_or_default();
+        link.history_id = self.outline.as_ref().and_then(Outline::id);
+        let mut handshake = self.handshake(recipient, port);
+        let link = self.links.get_mut(&id).expect("the link is open");
+        if let Some(process) = &mut handshake.process {
+            process.is_callback = matches!(link.purpose, Purpose::Callback { .. });
+        }
         PeerFrame::Handshake(handshake).encode(&mut link.out);
         self.unflushed.insert(id);
         match link.purpose {
@@ -72,8 +68,128 @@ impl Links {
             }
             Purpose::ElectionIn { .. }
             | Purpose::QuorumIn { .. }
-            | Purpose::Announcement { .. } => {}
+            | Purpose::Announcement { .. }
+            | Purpose::Callback { .. } => {}
         }
+    }
+
+    fn handshake(&self, recipient: ServerId, port: PortKind) -> Handshake {
+        let mut handshake = Handshake::new(Hello {
+            sender: self.me,
+            storage: self.storage,
+            recipient,
+            port,
+        });
+        handshake.members_sum = Some(members_sum(&self.members, [self.me, recipient]));
+        handshake.mark = self.mark;
+        handshake.members_version = Some(self.newest.version());
+        handshake.reads_heartbeats = true;
+        handshake.history = self.history_bytes();
+        handshake.former_address = self.addresses.former.get(&recipient).cloned();
+        handshake
+            .process
+            .insert(self.addresses.own.clone())
+            .incarnation = self.processes.incarnation;
+        handshake
+    }
+
+    /// Handles the handshake on an accepted link.
+    pub(super) fn on_handshake(
+        &mut self,
+        now: Instant,
+        id: LinkId,
+        handshake: &Handshake,
+    ) -> Result<(), Rejection> {
+        if handshake
+            .process
+            .as_ref()
+            .is_some_and(|process| process.is_callback)
+        {
+            self.reply(id, handshake);
+            // Closing could lose the reply, so the peer or the handshake's deadline ends the link.
+            let link = self.links.get_mut(&id).expect("the link is open");
+            link.decoder.set_frame_bytes_max(0);
+            return Ok(());
+        }
+        self.compare_standalone_runs(handshake);
+        let admission = self
+            .admit(handshake)
+            .inspect_err(|_| self.reply(id, handshake))?;
+        if !self.admit_process(now, id, handshake) {
+            return Ok(());
+        }
+        let link = self.links.get_mut(&id).expect("the link is open");
+        link.history_id = super::history::outline_in(handshake).and_then(|outline| outline.id());
+        if admission == Admission::Known {
+            self.compare_members(handshake);
+            self.unadmitted.retain(|(_, link)| *link != id);
+        }
+        self.compare_versions(id, handshake);
+        let server = handshake.hello.sender;
+        if let Purpose::QuorumIn { protocol, .. } = self.links[&id].purpose {
+            self.accept_learner(id, protocol, handshake);
+        } else {
+            self.replace_election_link(server);
+            let link = self.links.get_mut(&id).expect("the link is open");
+            link.purpose = Purpose::ElectionIn { from: Some(server) };
+            self.redial_at_once(server);
+        }
+        Ok(())
+    }
+
+    fn accept_learner(&mut self, id: LinkId, protocol: LinkId, handshake: &Handshake) {
+        let (server, mark) = (handshake.hello.sender, handshake.mark);
+        let link = self.links.get_mut(&id).expect("the link is open");
+        link.purpose = Purpose::QuorumIn {
+            from: Some(server),
+            protocol,
+        };
+        link.decoder.set_frame_bytes_max(LEARNER_FRAME_BYTES_MAX);
+        self.by_protocol.insert(protocol, id);
+        self.effects
+            .push_back(Effect::Zab(ZabInput::DiskMarked { server, mark }));
+        self.effects.push_back(Effect::Zab(ZabInput::Connected {
+            link: protocol,
+            peer: server,
+        }));
+        if let Some(outline) = super::history::outline_in(handshake) {
+            let input = ZabInput::LearnerHistory {
+                link: protocol,
+                outline,
+            };
+            self.effects.push_back(Effect::Zab(input));
+        }
+        if handshake.reads_heartbeats {
+            let input = ZabInput::ReadsHeartbeats { link: protocol };
+            self.effects.push_back(Effect::Zab(input));
+        }
+    }
+
+    /// Tells a dialling server which server it has reached.
+    pub(super) fn reply(&mut self, id: LinkId, theirs: &Handshake) {
+        // Earlier releases expect no reply.
+        if theirs.process.is_some() {
+            let mut bytes = Vec::new();
+            PeerFrame::Handshake(self.handshake(theirs.hello.sender, theirs.hello.port))
+                .encode(&mut bytes);
+            self.send_at_once(id, bytes);
+        }
+    }
+
+    /// Handles the reply of a server that does not keep a link that this one dialled.
+    pub(super) fn on_reply(&mut self, now: Instant, id: LinkId, reply: &Handshake) {
+        if let Err(why) = self.check_history(reply) {
+            self.effects.push_back(Effect::Rejected { link: id, why });
+        }
+        let (to, port) = match self.links[&id].purpose {
+            Purpose::ElectionOut { to }
+            | Purpose::Announcement { to }
+            | Purpose::Callback { to } => (to, PeerPort::Election),
+            Purpose::QuorumOut { to, .. } => (to, PeerPort::Quorum),
+            Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => return,
+        };
+        self.effects.push_back(Effect::Refused { to, port });
+        self.disconnect(now, id);
     }
 
     /// Reports a member that was started with other `server.N` lines, once for the same lines.
@@ -95,13 +211,14 @@ impl Links {
     /// Checks the handshake of a server that dialled. The error says why it is rejected.
     pub(super) fn admit(&self, handshake: &Handshake) -> Result<Admission, Rejection> {
         let hello = &handshake.hello;
+        self.check_history(handshake)?;
         if hello.recipient != self.me {
             return Err(Rejection::Other(format!(
                 "server {} expects server {} at this address, and this is server {}",
                 hello.sender, hello.recipient, self.me
             )));
         }
-        self.check_move(handshake).map_err(Rejection::Other)?;
+        self.check_move(handshake)?;
         let is_known = match hello.port {
             PortKind::Election => {
                 self.mesh.contains_key(&hello.sender) || self.may_have_a_vote(hello.sender)
@@ -123,21 +240,17 @@ impl Links {
         })
     }
 
-    /// Rejects a server that has left the address at which this one knows it: the original may still run there.
-    fn check_move(&self, handshake: &Handshake) -> Result<(), String> {
+    /// Release `9446534` states the address that it has left, instead of its new one. Later releases are called back.
+    fn check_move(&self, handshake: &Handshake) -> Result<(), Rejection> {
         let sender = handshake.hello.sender;
-        let known = self.addresses.current.get(&sender);
-        let left = known.filter(|known| {
-            handshake.former_address.as_ref() == Some(known)
-                || handshake.other_former_addresses.contains(known)
-        });
-        match mutant!("copy-of-a-member-admitted", left, None::<&String>) {
-            None => Ok(()),
-            Some(known) => Err(format!(
-                "server {sender} has moved from {known}, and this server still has that address for it; if you moved it, \
-                 correct server.{sender} in this server's config file and restart; if it is a copy, stop it or correct all \
-                 of its server.N lines"
-            )),
+        match &handshake.former_address {
+            Some(left)
+                if handshake.process.is_none()
+                    && self.addresses.current.get(&sender) == Some(left) =>
+            {
+                Err(has_moved(sender, left))
+            }
+            Some(_) | None => Ok(()),
         }
     }
 

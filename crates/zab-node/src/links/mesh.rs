@@ -128,9 +128,11 @@ impl Links {
             }
             return;
         };
+        // The peer must compare a new id before it counts another vote.
+        let has_new_id = self.links[&link].history_id != self.history_id();
         match self.links[&link].state {
             LinkState::Dialling => {}
-            LinkState::Up { since } if now.since(since) > self.link_age_max => {
+            LinkState::Up { since } if has_new_id || now.since(since) > self.link_age_max => {
                 self.close(link);
                 self.dial_election(to);
             }
@@ -154,6 +156,7 @@ impl Links {
                 Purpose::ElectionIn { .. }
                 | Purpose::ElectionOut { .. }
                 | Purpose::Announcement { .. }
+                | Purpose::Callback { .. }
                 | Purpose::QuorumIn { .. }
                 | Purpose::QuorumOut { .. } => None,
             })

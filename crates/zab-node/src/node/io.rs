@@ -212,6 +212,11 @@ pub enum Notice {
     SnapshotTaken(Zxid),
     /// The leader's snapshot up to this record has replaced the state.
     SnapshotInstalled(Zxid),
+    /// A leader's snapshot was not proven to continue the log, so the files that it replaced were renamed instead of deleted.
+    ReplacedFilesKept {
+        /// The prefix of their new names.
+        prefix: String,
+    },
 }
 
 impl fmt::Display for Notice {
@@ -243,6 +248,10 @@ impl fmt::Display for Notice {
                 "node {server} has a different member list; start all nodes with the same one"
             ),
             Notice::SnapshotTaken(zxid) => write!(f, "took a snapshot at zxid {zxid}"),
+            Notice::ReplacedFilesKept { prefix } => write!(
+                f,
+                "kept the previous files as `{prefix}*`: the leader's snapshot may belong to another history"
+            ),
             Notice::SnapshotInstalled(zxid) => {
                 write!(f, "installed the leader's snapshot at zxid {zxid}")
             }

@@ -245,7 +245,7 @@ fn reconfigure(
     if zab.pending_members().is_some() {
         return Err(RequestError::Busy);
     }
-    let mut addresses = members::to_addresses(zab.members());
+    let mut addresses = members::to_addresses(zab.members_to_change());
     match address {
         Some(address) => addresses.insert(server, address),
         None => addresses.remove(&server),

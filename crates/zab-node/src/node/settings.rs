@@ -18,8 +18,12 @@ pub struct Settings {
     pub me: ServerId,
     /// The voters, until the log names others. A node that is not among them follows the leader without a vote, and
     /// accepts requests, until [`crate::Input::AddMember`] adds it.
+    ///
+    /// A peer is dialled at its address here and at the one in the log. To move a node, change its address on every node. If
+    /// no address here is in the log, the cluster is a copy or has moved as a whole, and these addresses replace the log's.
     pub members: BTreeMap<ServerId, MemberAddress>,
-    /// Random bytes, different for each node. They vary its timers, and identify its data.
+    /// Random bytes, drawn anew for each start. They vary the timers, and identify the process, its data and a new cluster.
+    /// Clusters or copies with equal seeds cannot tell each other apart.
     pub seed: [u8; 32],
     /// Lets a majority of nodes with this setting bootstrap a new cluster; otherwise all members must be running. Set it
     /// only for a node's first start, never after it has lost its disk. Default: `false`.

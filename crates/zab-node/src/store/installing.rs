@@ -1,8 +1,8 @@
 //! Installs a snapshot from the leader. Each chunk is *staged* (written to a temporary file) and also loaded into a new state,
-//! which replaces the old one once the snapshot is durable.
+//! which replaces the old one once the snapshot is durable. For large states, see `reloading.rs`.
 
 use super::{Effect, SnapshotSource, Store};
-use wal::{SnapshotReader, SnapshotSink, Ticket as WalTicket};
+use wal::{SnapshotReader, SnapshotSink, Ticket as WalTicket, Unread};
 use zab_core::Ticket;
 use zab_core::io::Input as ZabInput;
 use zk_types::{Membership, SnapshotId, SnapshotMeta};
@@ -19,6 +19,8 @@ pub(super) struct Staged {
     id: SnapshotId,
     /// `None` once a chunk was missing or invalid.
     reader: Option<SnapshotReader>,
+    /// Whether the chunks are loaded as they arrive, and not only verified.
+    is_loaded: bool,
 }
 
 impl Store {
@@ -27,6 +29,7 @@ impl Store {
         id: SnapshotId,
         offset: u64,
         bytes: &[u8],
+        source: &dyn SnapshotSource,
         loader: &mut dyn Loader,
     ) {
         if offset == 0 {
@@ -36,13 +39,28 @@ impl Store {
             );
             loader.discard();
             let reader = Some(SnapshotReader::new());
-            self.staged = Some(Staged { id, reader });
+            let max = self.policy.kept_state_bytes_max;
+            let is_loaded = max.is_none_or(|max| source.memory_bytes() <= max);
+            self.staged = Some(Staged {
+                id,
+                reader,
+                is_loaded,
+            });
         }
         // If the earlier chunks were abandoned, the install fails and the leader starts again.
-        let staged = self.staged.get_or_insert(Staged { id, reader: None });
+        let staged = self.staged.get_or_insert(Staged {
+            id,
+            reader: None,
+            is_loaded: false,
+        });
         assert_eq!(staged.id, id, "chunks belong to one snapshot");
+        let sink: &mut dyn SnapshotSink = if staged.is_loaded {
+            &mut *loader
+        } else {
+            &mut Unread
+        };
         if let Some(reader) = &mut staged.reader
-            && reader.push(bytes, loader).is_err()
+            && reader.push(bytes, sink).is_err()
         {
             loader.discard();
             staged.reader = None;
@@ -73,6 +91,7 @@ impl Store {
         if is_complete {
             self.abandon_snapshot(source);
             self.wal.install(WalTicket(ticket.0), id, &meta);
+            self.unloaded = (!staged.is_loaded).then_some(id);
             self.installing = Some((WalTicket(ticket.0), meta));
         } else {
             loader.discard();
@@ -92,5 +111,8 @@ impl Store {
         self.records_since_snapshot = 0;
         self.scrubbing.on_files_replaced();
         self.effects.push_back(Effect::Installed);
+        if let Some(prefix) = self.wal.take_replaced_prefix() {
+            self.effects.push_back(Effect::ReplacedFilesKept { prefix });
+        }
     }
 }

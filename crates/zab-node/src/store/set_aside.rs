@@ -1,6 +1,6 @@
 //! *Sets aside* (renames) the log and snapshots of a server whose state has diverged, so that it can synchronise from scratch.
 //!
-//! The files are never deleted, so a server that diverges again after every synchronisation would fill its disk. It
+//! A server that diverges again after every synchronisation would keep its leader busy with snapshots. It
 //! waits longer each time, and does not serve meanwhile.
 
 use super::snapshots::SnapshotState;

@@ -38,6 +38,11 @@ pub trait SnapshotSource {
     /// The approximate size of the state.
     fn data_bytes(&self) -> u64;
 
+    /// The memory that the state takes; see [`SnapshotPolicy::kept_state_bytes_max`].
+    fn memory_bytes(&self) -> u64 {
+        self.data_bytes()
+    }
+
     /// The number of entries in the state; see [`SnapshotPolicy::entries_per_record`].
     fn entries(&self) -> usize {
         0
@@ -61,6 +66,8 @@ pub struct SnapshotPolicy {
     /// Slows the log down while a snapshot is written, so that a start never has much log to read: the log may grow by
     /// this many bytes, and by half of what the snapshot has written. `None` for no limit.
     pub log_lead_bytes: Option<u64>,
+    /// A larger state is dropped before a leader's snapshot is loaded; see [`Store::reload`]. `None` for no limit.
+    pub kept_state_bytes_max: Option<u64>,
     chunk_bytes: u32,
     /// A learner that has not read a chunk for this long has given up.
     transfer_timeout: Duration,
@@ -76,6 +83,7 @@ impl SnapshotPolicy {
             log_bytes: 0,
             scrub_interval: None,
             log_lead_bytes: None,
+            kept_state_bytes_max: None,
             chunk_bytes: protocol.chunk_bytes,
             transfer_timeout: protocol.tick * protocol.sync_limit,
         }

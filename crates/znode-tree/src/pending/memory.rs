@@ -2,13 +2,14 @@
 
 use super::{Note, Pending};
 use crate::{AccessList, Tree};
-use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
-use zk_types::{Zxid, mutant};
+use alloc::collections::{BTreeMap, VecDeque};
+use zk_types::{SessionId, Zxid, mutant};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memory {
     bytes_max: Option<u64>,
+    reserve: u64,
     pub(super) growth: i64,
     /// For each ACL, the change in the number of nodes that use it. Zero entries are removed.
     acl_nodes: BTreeMap<AccessList, i64>,
@@ -32,7 +33,21 @@ impl Pending {
         self.memory.bytes_max = bytes_max;
     }
 
-    /// How many requests that limit has refused since the last call.
+    /// Lets small writes exceed that limit by up to `bytes`: ephemerals, empty znodes, and the super user's writes.
+    pub fn reserve_memory(&mut self, bytes: u64) {
+        self.memory.reserve = bytes;
+    }
+
+    pub(crate) fn memory_reserve(&self) -> u64 {
+        self.memory.reserve
+    }
+
+    /// The number of the session's pending creates of ephemerals.
+    pub(crate) fn created_count(&self, session: SessionId) -> usize {
+        self.created.get(&session).map_or(0, VecDeque::len)
+    }
+
+    /// How many requests the memory limit has refused since the last call.
     pub fn take_memory_refusals(&mut self) -> u64 {
         core::mem::take(&mut self.memory.refusals)
     }
@@ -42,10 +57,12 @@ impl Pending {
         self.closing.len()
     }
 
-    /// Whether the tree is above the limit once everything pending is applied.
-    pub(crate) fn exceeds_memory(&self, tree: &Tree) -> bool {
+    /// Whether the tree is more than `allowance` above the limit once everything pending is applied.
+    pub(crate) fn exceeds_memory(&self, tree: &Tree, allowance: u64) -> bool {
         let growth = mutant!("pending-growth-ignored", self.memory.growth, 0);
-        let is_exceeded = |max| tree.memory_bytes().saturating_add_signed(growth) > max;
+        let is_exceeded = |max: u64| {
+            tree.memory_bytes().saturating_add_signed(growth) > max.saturating_add(allowance)
+        };
         self.memory.bytes_max.is_some_and(is_exceeded)
     }
 

@@ -17,7 +17,7 @@ const DELETED_BYTES_MAX: usize = 1 << 20;
 
 /// The most path bytes that one request may visit, plus [`VISIT_BYTES`] per path. This is twice what it may delete.
 const VISITED_BYTES_MAX: usize = 16 << 20;
-const VISIT_BYTES: usize = 32;
+pub(super) const VISIT_BYTES: usize = 32;
 
 /// The node limit for a recursive delete once the visit budget is exhausted.
 const THROTTLED_NODES_MAX: usize = 1_000;

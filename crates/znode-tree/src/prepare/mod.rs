@@ -13,14 +13,15 @@ mod restore;
 mod session;
 
 use crate::access;
+use crate::node::kind_of_owner;
 use crate::path::or_root;
 use crate::pending::NodeState;
 use crate::usage::Usage;
 use crate::{AccessList, Pending, Refusal, Requester, Tree};
 use alloc::vec::Vec;
 use zk_types::{
-    Acl, Bytes, ErrorCode, Identity, KeeperOp, Op, Perms, RawAcl, SessionId, Txn, WallTime,
-    ZnodePath, Zxid,
+    Acl, Bytes, ErrorCode, Identity, KeeperOp, NodeKind, Op, Perms, RawAcl, SessionId, Txn,
+    WallTime, ZnodePath, Zxid, mutant,
 };
 
 /// The maximum size of a node's data. It fits comfortably in one snapshot record.
@@ -96,6 +97,8 @@ impl Tree {
                 preparation.single_request(op).map_err(Refusal::Error)
             }
         };
+        let visited = preparation.visited_bytes / keeper::VISIT_BYTES;
+        preparation.pending.count_prepared(visited);
         if prepared.is_err() {
             preparation.charge_rejection();
         }
@@ -153,10 +156,20 @@ impl Tree {
     fn lookup(&self, pending: &Pending, path: &str) -> Option<NodeState> {
         let path = or_root(path);
         let hash = self.hash(path);
+        let is_closed = |owner| {
+            mutant!(
+                "closed-ephemerals-stay-visible",
+                pending.closing_sessions() > 0,
+                false
+            ) && matches!(kind_of_owner(owner), NodeKind::Ephemeral(session) if pending.is_closing(session))
+        };
         if let Some(state) = pending.node(path, hash) {
-            return state.cloned();
+            return state.filter(|state| !is_closed(state.owner)).cloned();
         }
         let node = &self.nodes[self.find_hashed(path, hash)?];
+        if is_closed(node.owner) {
+            return None;
+        }
         Some(NodeState {
             path_hash: hash,
             czxid: node.czxid,
@@ -206,10 +219,12 @@ impl Preparation<'_> {
     fn single_request(&mut self, op: &Op<'_>) -> Result<Txn, ErrorCode> {
         let notes_before = self.pending.len();
         let txn = self.operation(op)?;
-        self.check_memory(notes_before).map(|()| txn)
+        self.check_memory(notes_before, core::slice::from_ref(&txn))
+            .map(|()| txn)
     }
 
     fn operation(&mut self, op: &Op<'_>) -> Result<Txn, ErrorCode> {
+        self.pending.count_prepared(1);
         match op {
             Op::Create(op) => self.create(op),
             Op::Delete { path, version } => self.delete(path.as_deref(), *version),

@@ -41,7 +41,7 @@ impl Preparation<'_> {
             }
         }
         if let Some(blamed) = first_too_large {
-            self.check_memory(notes_before)
+            self.check_memory(notes_before, &txns)
                 .map_err(|code| refusal(ops.len(), blamed, code))?;
         }
         Ok(Txn::Multi(txns))

@@ -40,7 +40,7 @@ impl Tree {
                 return Err(code);
             }
         }
-        preparation.check_memory(notes_before)?;
+        preparation.check_memory(notes_before, &txns)?;
         Ok(Txn::Multi(txns))
     }
 }
@@ -58,6 +58,7 @@ impl Preparation<'_> {
                 Ok(())
             }
             RestoreStep::Put(wanted) => self.put(wanted, txns),
+            RestoreStep::ContinueAfter(_) => Ok(()),
         }
     }
 

@@ -4,7 +4,7 @@ use crate::node::{kind_of_owner, owner_of_kind};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
-use zk_types::{Acl, Bytes, NodeKind};
+use zk_types::{Acl, Bytes, NodeKind, Zxid};
 
 /// One operation of a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,6 +14,8 @@ pub enum RestoreStep {
     Delete(Box<str>),
     /// Create or update a node to match the backup.
     Put(RestoredNode),
+    /// Changes no node. The backup ends at this zxid, and the leader must assign only higher ones.
+    ContinueAfter(Zxid),
 }
 
 /// A node of a backup.
@@ -62,6 +64,7 @@ impl RestoreStep {
         STEP_BYTES
             + match self {
                 RestoreStep::Delete(path) => path.len(),
+                RestoreStep::ContinueAfter(_) => 0,
                 RestoreStep::Put(node) => {
                     let acl = node.acl.iter().map(|acl| acl.scheme.len() + acl.id.len());
                     node.path.len() + node.data().map_or(0, <[u8]>::len) + acl.sum::<usize>()

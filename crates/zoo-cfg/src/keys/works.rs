@@ -157,7 +157,7 @@ pub const TOPICS: &[Topic] = &[
                 Reads::Strictly,
                 "true",
                 "Keep client connections open [through an election](compatibility.md#elections), for up to a third \
-                 of their session timeout. It takes effect only under leaders that have it on too.",
+                 of their session timeout and a tick. It takes effect only under leaders that have it on too.",
             ),
             property(
                 "vivarium.linearizableReads",
@@ -434,7 +434,14 @@ pub const TOPICS: &[Topic] = &[
                 Reads::Strictly,
                 "auto",
                 "The [memory limit](monitoring.md#memory), such as `2GiB`, or `off`. On Linux, `auto` is the smallest \
-                 of the cgroup's limit, the machine's memory, and half of `ulimit -d` or `-v`.",
+                 of the cgroup's `memory.max` and `memory.high`, the machine's memory, and half of `ulimit -d` or `-v`.",
+            ),
+            property(
+                "vivarium.legacyErrorCodes",
+                Reads::Strictly,
+                "false",
+                "Fail writes at the [memory limit](monitoring.md#when-the-memory-is-full) with `BadArguments`, for \
+                 clients that do not know `QuotaExceeded`.",
             ),
             property(
                 "vivarium.watchHistorySizeInKb",

@@ -41,6 +41,9 @@ impl Ensemble {
         };
         for server in (0..self.hosts.len()).filter(|server| *server != moved) {
             self.restart(server, env);
+            if let Some(line) = self.hosts[moved].own_line() {
+                self.hosts[server].add_missing_line(id(moved), line);
+            }
             self.hosts[server].correct_lines(&[env.net.location(moved)]);
         }
     }
@@ -122,9 +125,6 @@ impl Ensemble {
                 self.deployment.is_copy = false;
                 Rule::CopyRejected
                     .excused("because the moved server is not a member, or is a quorum by itself");
-            } else if serves && let Some(reason) = host.why_move_is_undetectable() {
-                self.deployment.is_copy = false;
-                Rule::CopyRejected.excused(reason);
             } else if serves {
                 let seen = "serves, and the others still have its old address";
                 return violation(Rule::CopyRejected, seen);

@@ -2,7 +2,7 @@
 
 use super::{Context, Host};
 use replica::io::{Input, Output};
-use replica::{ConnId, HoldFailure, Notice, Reading};
+use replica::{ConnId, HoldFailure, MemoryPressure, Notice, Reading};
 use sim_core::internal::{ConnNumber, Micros, Port, Side};
 use sim_oracles::service::{Process, RoleChange, Status, Traffic};
 use sim_oracles::violation::Violation;
@@ -15,6 +15,7 @@ impl Process for Host {
         let members = replica.members();
         Some(Status {
             applied: replica.applied().0,
+            is_applying: replica.is_applying(),
             wall_ms: self.clock.wall(now).0,
             is_member: members.is_empty() || members.get(replica.config().me).is_some(),
             is_migrating: replica.migration().is_some(),
@@ -122,6 +123,11 @@ impl Host {
                     }
                 }
             }
+            Output::Notice(Notice::Memory(MemoryPressure::Disconnected {
+                conn, bytes, ..
+            })) => {
+                self.observe_traffic(*conn, Traffic::Evicted(*bytes), cx)?;
+            }
             Output::Notice(Notice::Role(role)) => {
                 let now = cx.queue.now();
                 let replica = self
@@ -141,7 +147,6 @@ impl Host {
                         unconfirmed
                     },
                     voters: replica.members().voters().count(),
-                    sync_limit: replica.config().sync_limit,
                     outstanding_max: replica.config().outstanding_max,
                 };
                 cx.oracles.service.role_changed(self.index, now, change);

@@ -10,6 +10,13 @@ use sim_script::settings::migration::Setup;
 use sim_script::settings::{Locality, ReadOnly, Settings};
 use std::time::Duration;
 
+/// Everything but the member list, the addresses and the random seed.
+pub fn server_settings(index: usize, settings: &Settings) -> replica::Settings {
+    let mut server = replica::Settings::from(config(index, settings));
+    configure(&mut server, index, settings);
+    server
+}
+
 pub(super) fn config(index: usize, settings: &Settings) -> Config {
     Config {
         tick: Duration::from_micros(settings.tick),
@@ -87,6 +94,9 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
     server.applies_ahead_of_disk = settings.applies_ahead;
     server.compares_digests = settings.digests.is_on_at(index);
     server.memory_limit = settings.memory_limits.get(index).copied();
+    if let Some(crowd) = settings.crowd {
+        server.turn_budget = usize::try_from(crowd.turn_work).unwrap_or(usize::MAX);
+    }
     server.first_counter = settings.first_counter;
     server.root_age = settings.work.root_age;
     server.peer_auth = peer_auth::rules(settings.peer_auth);
@@ -109,8 +119,7 @@ mod tests {
     fn a_run_with_the_defaults_has_the_shipped_settings() {
         let runs = (0..40).flat_map(|seed| Profile::ALL.map(|it| Settings::draw(seed, it)));
         for settings in runs.filter(|settings| settings.has_defaults) {
-            let mut server = replica::Settings::from(config(0, &settings));
-            configure(&mut server, 0, &settings);
+            let server = server_settings(0, &settings);
             let shipped = replica::Settings::new(id(0));
             let drawn = server.config.clone();
             let expected = Config {
@@ -127,6 +136,10 @@ mod tests {
                 four_letter_words: drawn.four_letter_words,
                 reconfig: drawn.reconfig,
                 segment_bytes: drawn.segment_bytes,
+                // It scales with the memory limit.
+                frame_bytes_max: settings
+                    .crowd
+                    .map_or(shipped.config.frame_bytes_max, |_| drawn.frame_bytes_max),
                 ..shipped.config.clone()
             };
             assert_eq!(format!("{:?}", server.config), format!("{expected:?}"));

@@ -13,7 +13,7 @@ use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use sim_script::settings::deployment::{Deployment, Layout};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use zk_types::{Membership, ServerId};
+use zk_types::{Member, Membership, ServerId};
 
 /// `observerMasterPort` in [`Layout::Firewall`].
 const OBSERVER_PORT: u16 = 2889;
@@ -24,13 +24,9 @@ pub(super) struct Files {
     deployment: Deployment,
     /// By server: the site that this server's operator knows.
     sites: Vec<u8>,
-    /// By server: the last site that the operator wrote into the config file, which may not list every server.
-    edited_sites: Vec<u8>,
+    /// By server: its site when the whole ensemble was last copied, if the config file lists it.
+    copied_sites: Vec<u8>,
     address_history: Vec<u8>,
-    /// The value of `sites` when the address history was last written.
-    recorded_sites: Vec<u8>,
-    /// The value of `recorded_sites` when this server last moved.
-    sites_before_move: Vec<u8>,
     is_stalled: bool,
     /// Updates that wait for the stall to end. A crash loses them.
     pub(super) pending: Vec<Waiting>,
@@ -41,9 +37,7 @@ impl Files {
         Files {
             deployment,
             sites: vec![0; servers],
-            edited_sites: vec![0; servers],
-            recorded_sites: vec![0; servers],
-            sites_before_move: vec![0; servers],
+            copied_sites: vec![0; servers],
             is_stalled: false,
             pending: Vec::new(),
             address_history: Vec::new(),
@@ -99,18 +93,28 @@ impl Host {
     pub(crate) fn correct_lines(&mut self, moved: &[Location]) {
         for location in moved {
             self.files.sites[location.server] = location.site;
-            if location.server == self.index {
-                self.files
-                    .sites_before_move
-                    .clone_from(&self.files.recorded_sites);
-            }
         }
         let corrected = self.files.as_configured_at(self.index, &self.members);
         for (id, member) in corrected.iter() {
             if moved.iter().any(|location| location.server == index_of(id)) {
-                self.files.edited_sites[index_of(id)] = self.files.sites[index_of(id)];
+                if moved.len() == self.files.sites.len() {
+                    self.files.copied_sites[index_of(id)] = self.files.sites[index_of(id)];
+                }
                 self.members = std::mem::take(&mut self.members).with_member(id, member.clone());
             }
+        }
+    }
+
+    pub(crate) fn own_line(&self) -> Option<Member> {
+        self.members.get(self.config.me).cloned()
+    }
+
+    /// Adds a line to a dynamic file that lacks a moved server. It only supplies an address, so it gives no vote.
+    pub(crate) fn add_missing_line(&mut self, server: ServerId, line: Member) {
+        if self.members.version() != 0 && self.members.get(server).is_none() {
+            let mut observer = Member::default();
+            (observer.addresses, observer.role) = (line.addresses, PeerRole::Observer);
+            self.members = std::mem::take(&mut self.members).with_member(server, observer);
         }
     }
 
@@ -122,19 +126,6 @@ impl Host {
     /// Whether the server can tell at its next start that it has moved.
     pub(crate) fn has_address_history(&self) -> bool {
         !self.files.address_history.is_empty()
-    }
-
-    /// The reason, if any, why the server cannot tell from its files that it has moved and its peers have not.
-    pub(crate) fn why_move_is_undetectable(&self) -> Option<&'static str> {
-        let (before, now) = (&self.files.sites_before_move, &self.files.sites);
-        let mut listed = self.members.iter().map(|(id, _)| index_of(id));
-        if before[self.index] + 1 < now[self.index] {
-            Some("because the moved server never recorded the address that its peers have")
-        } else if listed.all(|server| before[server] != now[server]) {
-            Some("because every line changed at once, as in a rolling change of all addresses")
-        } else {
-            None
-        }
     }
 
     /// Reads the files, and opens the ports that the config file names.
@@ -203,7 +194,6 @@ impl Host {
             }
             FileUpdate::AddressHistory(bytes) => {
                 self.files.address_history = bytes;
-                self.files.recorded_sites.clone_from(&self.files.sites);
             }
             FileUpdate::RemoveInitialize => self.has_initialize_file = false,
             other => unreachable!("a host has every file: {other:?}"),
@@ -231,7 +221,7 @@ impl Host {
             Err(rule.violated(seen).server(self.index))
         };
         Rule::DialledAddress.checked();
-        if self.files.edited_sites[to] > 0 {
+        if self.files.copied_sites[to] > 0 {
             Rule::ReplacedAddress.checked();
         }
         let now_at = cx.net.location(to);
@@ -242,7 +232,7 @@ impl Host {
             (None, _) if host.ends_with(".invalid") => Target::Unresolved,
             (None, _) => return violation(Rule::DialledAddress),
             (Some(dialled), _) if dialled.server != to => return violation(Rule::DialledAddress),
-            (Some(dialled), _) if dialled.site < self.files.edited_sites[to] => {
+            (Some(dialled), _) if dialled.site < self.files.copied_sites[to] => {
                 return violation(Rule::ReplacedAddress);
             }
             // Packets are lost on the way to a vacated address, on the first of two networks, and at the firewall.

@@ -11,6 +11,7 @@ use sim_core::internal::{ConnNumber, Domain, Port, Side, SocketEvent, SocketIo};
 use sim_oracles::rule::Rule;
 use sim_oracles::service::Traffic;
 use sim_oracles::violation::Violation;
+use sim_script::fault::CrashKind;
 use sim_trace::trace::Recorder;
 use wal::FreeSpace;
 
@@ -28,6 +29,11 @@ impl Host {
 
     pub(crate) fn on_timer(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         self.timer_due = None;
+        if cx.settings.crowd.is_some() {
+            // A long turn delays timers too, including those of heartbeats.
+            self.wake(cx);
+            return Ok(Step::Alive);
+        }
         self.run_batch(cx)
     }
 
@@ -87,7 +93,18 @@ impl Host {
             Waiting::Disk { id, bytes } => {
                 cx.notes
                     .record(|recorder| recorder.disk_completion_received(self.index, id));
-                self.handle(Input::DiskDone { id, bytes }, cx)
+                let step = self.handle(Input::DiskDone { id, bytes }, cx)?;
+                if !self.must_stop {
+                    return Ok(step);
+                }
+                if self.disk.external_changes() == 0 && !cx.oracles.is_corrupt(self.index) {
+                    return Err(Rule::Restart
+                        .violated("an intact snapshot could not be loaded".to_owned())
+                        .server(self.index));
+                }
+                Ok(Step::Crashes(
+                    self.disk_crash(CrashKind::Refusal, cx.settings),
+                ))
             }
             Waiting::Socket(event) => self.deliver_socket_event(event, cx),
         }
@@ -196,6 +213,7 @@ impl Host {
         }
         let due = self.replica.as_ref().and_then(Replica::next_deadline);
         if due.is_some_and(|due| due <= self.clock.local(now)) {
+            self.charge_work(cx)?;
             let step = self.handle(Input::Timeout, cx)?;
             if step != Step::Alive {
                 return Ok(step);
@@ -211,6 +229,8 @@ impl Host {
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
         if step == Step::Alive {
+            self.charge_work(cx)?;
+            self.check_memory(cx)?;
             cx.oracles.on_batch_end(self.index, cx.queue.now());
             self.answer_kerberos_tokens();
             self.set_timer(cx);

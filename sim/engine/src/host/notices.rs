@@ -10,7 +10,7 @@ use zab_core::Role;
 use zab_core::io::Note;
 use zk_types::{ServerId, Standing};
 
-pub(super) fn notice_text(notice: &Notice) -> String {
+pub fn notice_text(notice: &Notice) -> String {
     match notice {
         Notice::Role(role) => format!("is {}", role_text(*role)),
         Notice::Note(note) => note_text(note),
@@ -47,6 +47,7 @@ pub(super) fn notice_text(notice: &Notice) -> String {
         Notice::DigestMismatch { zxid, .. } => {
             format!("finds no majority digest at {}", zxid_name(zxid.0))
         }
+        Notice::ReplacedFilesKept { prefix } => format!("kept its replaced files as {prefix}"),
         Notice::FilesSetAside { prefix } => format!("set its files aside as {prefix}"),
         Notice::FileCorrupt(file) => format!("found the corrupt file {file}"),
         Notice::SlowSync { took } => format!("took {} ms for an fsync", took.as_millis()),
@@ -125,6 +126,7 @@ fn note_text(note: &Note) -> String {
         Note::Standing(Standing::Damaged) => "lost records, and may not vote".into(),
         Note::Standing(Standing::Amnesiac) => "lost its promise, and may not vote".into(),
         Note::LockedOut { learner } => format!("ends its epoch: s{learner} promised a later one"),
+        Note::EpochsSkipped { last } => format!("ends its epoch to continue above {}", last.0),
         Note::CounterExhausted => "ends its epoch: the zxids have run out".into(),
         Note::DiskStalled => "withdraws because its disk stalled".into(),
         Note::LeaderSilent { leader } => format!("suspects its silent leader s{leader}"),
@@ -152,8 +154,9 @@ fn memory_text(pressure: &MemoryPressure) -> String {
         MemoryPressure::WritesRefused { server } => {
             format!("rejects writes at the memory limit of s{server}")
         }
-        MemoryPressure::WatchesRefused => "rejects watches at its memory limit".into(),
-        MemoryPressure::ConnectionsClosed => "closes connections at its memory limit".into(),
+        MemoryPressure::Disconnected { bytes, .. } => {
+            format!("disconnects a client that holds {bytes} bytes")
+        }
         _ => "is short of memory".into(),
     }
 }

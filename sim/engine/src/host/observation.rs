@@ -56,6 +56,7 @@ impl Server for Host {
             members: replica.members(),
             newest_snapshot: replica.newest_snapshot(),
             delivery_waits_for_space: replica.delivery_waits_for_space(),
+            is_applying: replica.is_applying(),
             has_deadline: replica.next_deadline().is_some(),
             is_migrating: replica.migration().is_some(),
         })

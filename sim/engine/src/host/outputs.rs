@@ -152,6 +152,7 @@ impl Host {
                     check_evicted(self.index, session, replica.sessions().contains(session))?;
                 }
             }
+            Output::SnapshotUnreadable(_) => self.must_stop = true,
             Output::OutOfSpace(directory) => self.out_of_space = Some(directory),
             Output::Notice(notice) => {
                 self.check_notice(&notice, cx)?;

@@ -5,8 +5,11 @@ use super::draw::Draw;
 use super::injector::HealAfter;
 use crate::event::{ClientEvent, Event};
 use crate::handle::Handle;
+use crate::host::context;
 use crate::workload::Workload;
-use sim_core::internal::{Port, Side};
+use crate::workload::client::SimClient;
+use sim_core::internal::{Micros, Port, Side};
+use sim_oracles::violation::Violation;
 use sim_script::fault::{Fault, FaultKind, StormKind};
 use sim_script::settings::Settings;
 
@@ -75,18 +78,44 @@ fn storm(kind: StormKind, draw: &mut Draw<'_>) -> Fault {
 pub(super) fn is_possible(fault: &Fault, settings: &Settings) -> bool {
     match *fault {
         Fault::PauseClient { client, .. } => client < settings.clients,
+        Fault::Load { first, last, .. } | Fault::Disconnect { first, last, .. } => {
+            first <= last && last < settings.clients
+        }
         _ => true,
     }
 }
 
-pub(super) fn apply(fault: &Fault, workload: &mut Workload, cx: &mut Handle<'_>) -> HealAfter {
+pub(super) fn apply(
+    fault: &Fault,
+    workload: &mut Workload,
+    cx: &mut Handle<'_>,
+) -> Result<HealAfter, Violation> {
     let net = &mut cx.env.net;
     match *fault {
         Fault::PauseClient { client, duration } => {
-            workload.clients[client].pause();
-            cx.env
-                .queue
-                .after(duration, Event::Client(client, ClientEvent::Resume));
+            pause(&mut workload.clients[client], duration, cx);
+        }
+        Fault::Disconnect {
+            first,
+            last,
+            duration,
+        } => {
+            for client in &mut workload.clients[first..=last] {
+                if let Some(conn) = client.conn() {
+                    cx.env.net.reset(conn);
+                }
+                pause(client, duration, cx);
+            }
+        }
+        Fault::Load {
+            first,
+            last,
+            kind,
+            count,
+        } => {
+            for client in &mut workload.clients[first..=last] {
+                client.send_load(kind, count.into(), &mut cx.env.taps, context!(cx))?;
+            }
         }
         Fault::Storm {
             kind,
@@ -107,5 +136,11 @@ pub(super) fn apply(fault: &Fault, workload: &mut Workload, cx: &mut Handle<'_>)
         }
         _ => unreachable!("no arm applies `{fault}`"),
     }
-    None
+    Ok(None)
+}
+
+fn pause(client: &mut SimClient, duration: Micros, cx: &mut Handle<'_>) {
+    client.pause();
+    let resume = Event::Client(client.index, ClientEvent::Resume);
+    cx.env.queue.after(duration, resume);
 }

@@ -43,13 +43,15 @@ impl Injector {
             return Ok(false);
         }
         record(&fault, kind, cx.env);
+        cx.ensemble.oracles.load.on_fault(&fault);
         let conn = fault.conn().and_then(|name| cx.env.net.open_by_name(name));
         let heal_after = match fault.family() {
             Family::Processes => processes::apply(&fault, cx),
             Family::Network => network::apply(&fault, conn, &mut cx.env.net),
             Family::Disks => disks::apply(&fault, cx)?,
             Family::Members => members::apply(&fault, cx)?,
-            Family::Clients => clients::apply(&fault, workload, cx),
+            Family::Clients => clients::apply(&fault, workload, cx)?,
+            Family::Neighbours => unreachable!("`{fault}` needs a second ensemble"),
         };
         if let Some(duration) = heal_after {
             cx.env.queue.after(duration, Event::Heal(self.active.len()));
@@ -70,11 +72,16 @@ impl Injector {
         let Some(ActiveFault { fault, conn }) = self.active[number].take() else {
             return;
         };
+        if let Fault::Clog { delay, .. } | Fault::Delay { delay, .. } = fault {
+            cx.env.delayed_until = cx.env.delayed_until.max(cx.env.queue.now() + delay);
+        }
         match fault.family() {
             Family::Processes => processes::heal(&fault, cx),
             Family::Network => network::heal(&fault, conn, &mut cx.env.net),
             Family::Disks => disks::heal(&fault, cx),
-            Family::Members | Family::Clients => unreachable!("`{fault}` needs no healing"),
+            Family::Members | Family::Clients | Family::Neighbours => {
+                unreachable!("`{fault}` needs no healing")
+            }
         }
     }
 
@@ -99,6 +106,7 @@ fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
         Family::Disks => disks::is_possible(fault, cx),
         Family::Members => members::is_possible(fault, cx),
         Family::Clients => Ok(clients::is_possible(fault, &cx.env.settings)),
+        Family::Neighbours => Ok(false),
     }
 }
 

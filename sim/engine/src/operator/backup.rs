@@ -16,7 +16,7 @@ use sim_script::names::server_name;
 use sim_script::script::Ask;
 use std::rc::Rc;
 use std::time::Duration;
-use zk_types::{Instant, Zxid};
+use zk_types::{Epoch, Instant, Zxid};
 use znode_tree::{Restoration, Tree, TreeConfig};
 
 /// The backups taken so far, and the commands that run.
@@ -168,7 +168,7 @@ impl Operator {
     /// A backup and the path to restore. Paths whose parent is gone are the hard case.
     fn draw_restore(&mut self, server: usize, cx: &mut Handle<'_>) -> RestorePlan {
         let (rng, taken) = (&mut self.rng, &self.backups.taken);
-        let backup = Rc::clone(&taken[rng.index(taken.len())]);
+        let mut backup = Rc::clone(&taken[rng.index(taken.len())]);
         let replica = cx.ensemble.hosts[server].replica();
         let live = replica.expect("it is active").tree();
         let mut paths = backup_oracle::paths_below(&backup, "/");
@@ -184,14 +184,27 @@ impl Operator {
             paths.truncate(1);
         }
         let subtree = paths.swap_remove(rng.index(paths.len()));
-        let target = match rng.below(10) {
+        let kind = rng.below(10);
+        let target = match kind {
             0 => "/copy".to_owned(),
             1 => "/copies/one".to_owned(),
             _ => subtree.clone(),
         };
+        let mut last_seen = backup.last_zxid();
+        if kind == 2 {
+            // The same znodes, from a lost ensemble that was ahead of this one and ran on after its backup.
+            let mut later = |zxid: Zxid| {
+                let epochs = u32::try_from(rng.log_uniform(1, 5_000)).expect("small");
+                Zxid::new(Epoch(zxid.epoch().0 + epochs), u32::MAX)
+            };
+            Rc::make_mut(&mut backup).advance(later(last_seen.max(live.last_zxid())));
+            last_seen = later(backup.last_zxid());
+            cx.env.count("operator: backup of a lost ensemble");
+        }
         RestorePlan {
             server,
             backup,
+            last_seen,
             subtree,
             target,
             ledger_start: 0,

@@ -11,7 +11,7 @@ use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use std::rc::Rc;
-use zk_types::{Identity, Instant, RecordBody, SessionId, Stat};
+use zk_types::{Identity, Instant, RecordBody, SessionId, Stat, Zxid};
 use znode_tree::Tree;
 
 const MARKERS: &str = "/zookeeper/restoring";
@@ -20,6 +20,8 @@ const MARKERS: &str = "/zookeeper/restoring";
 pub(super) struct RestorePlan {
     pub(super) server: usize,
     pub(super) backup: Rc<Tree>,
+    /// The highest zxid that clients of the backup's ensemble are known to have seen.
+    pub(super) last_seen: Zxid,
     pub(super) subtree: String,
     /// The path to which the backup's `subtree` is restored.
     pub(super) target: String,
@@ -55,6 +57,15 @@ impl RestorePlan {
         let applied = live.last_zxid();
         if self.ledger_start > 0 && applied < ledger.entries()[self.ledger_start - 1].record.zxid {
             return violation("the tree", "lacks writes from before the restore");
+        }
+        Rule::RestoredZxids.checked();
+        // An empty batch of an earlier restore may be among the first of them.
+        if let Some(zxid) = own_zxids.last().filter(|zxid| **zxid <= self.last_seen.0) {
+            let what = format!(
+                "has zxid {zxid:#x}, and clients have seen {}",
+                self.last_seen
+            );
+            return Err(self.violation(Rule::RestoredZxids, &what));
         }
         Rule::RestoreScope.checked();
         let is_outside = |path: &&String| {

@@ -1,6 +1,7 @@
 //! Owns all clients of a run, and routes socket events to them.
 
 use super::client::SimClient;
+use super::holders::Holder;
 use super::hostile::Hostile;
 use super::misbehaving::MisbehavingClients;
 use super::probe::Probes;
@@ -19,6 +20,7 @@ pub(crate) struct Workload {
     pub(crate) hostile: Hostile,
     pub(crate) misbehaving: MisbehavingClients,
     pub(crate) probes: Probes,
+    pub(crate) holders: Vec<Holder>,
     pub(super) recipe_workload: RecipeWorkload,
 }
 
@@ -38,6 +40,9 @@ impl Workload {
             misbehaving: MisbehavingClients::new(misbehaving, settings),
             probes: Probes::new(seed, misbehaving),
             recipe_workload: RecipeWorkload::default(),
+            holders: (0..settings.lock_holders)
+                .map(|index| Holder::new(index, misbehaving, env))
+                .collect(),
         }
     }
 
@@ -52,6 +57,8 @@ impl Workload {
             self.clients[client].receive(event, taps, context!(cx))
         } else if machine == Machine::Hostile {
             self.hostile.receive(&event, &mut cx.env.net)
+        } else if let Some(holder) = self.holders.iter_mut().find(|it| it.owns(event.conn)) {
+            holder.receive(event, taps, context!(cx))
         } else if self.probes.owns(event.conn) {
             self.probes.receive(event, taps, context!(cx))
         } else {
@@ -64,9 +71,26 @@ impl Workload {
         self.hostile.stop(&mut env.net);
         self.misbehaving.stop(&mut env.net);
         self.probes.stop(&mut env.net);
+        for holder in &mut self.holders {
+            holder.disconnect(&mut env.net);
+        }
         for client in 0..self.clients.len() {
             env.queue
                 .after(0, Event::Client(client, ClientEvent::Resume));
+        }
+        self.restart_leaking_clients(env);
+    }
+
+    /// A client restores its leaked watches on every connection, so only a restart ends a leak that exceeds the pool.
+    /// Watches that fit into any one server stay, and their clients must be served.
+    fn restart_leaking_clients(&self, env: &mut Environment) {
+        let leaked: usize = self.clients.iter().map(|it| it.leaked_watch_bytes).sum();
+        let limit = env.settings.client_memory_limit(0);
+        if limit.is_some_and(|limit| leaked > limit / 8) {
+            for client in self.clients.iter().filter(|it| it.leaked_watch_bytes > 0) {
+                env.queue
+                    .after(1, Event::Client(client.index, ClientEvent::NewSession));
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! An ordinary client: the real `client-core` state machine on the simulated network, with random or scripted requests.
 //! A `Ticket` identifies a request. A [`Tap`] decodes the traffic of one connection for the oracles.
 
+mod crowd;
 mod health_check;
 mod outputs;
 mod roaming;
@@ -79,6 +80,8 @@ pub(crate) struct SimClient {
     pending: SortedMap<Ticket, ClientRequest>,
     known: Known,
     draws: u64,
+    /// The size of the watches that loads have set in the current session.
+    pub(super) leaked_watch_bytes: usize,
     pub(crate) mode: ClientMode,
     health_check: HealthCheck,
     pub(crate) healthy_rounds: u32,
@@ -122,6 +125,7 @@ impl SimClient {
             pending: SortedMap::new(),
             known: Known::default(),
             draws: 0,
+            leaked_watch_bytes: 0,
             mode: ClientMode::Work,
             health_check: HealthCheck::Ready,
             healthy_rounds: 0,
@@ -224,7 +228,11 @@ impl SimClient {
     /// Draws requests, unless `depth` of them are under way.
     fn draw_below(&mut self, depth: usize, settings: &Settings) -> Vec<Ask> {
         let is_busy = self.pending.len() >= depth;
-        if !self.can_submit() || self.mode != ClientMode::Work || is_busy {
+        if !self.can_submit()
+            || self.mode != ClientMode::Work
+            || is_busy
+            || self.is_bystander(settings)
+        {
             return Vec::new();
         }
         self.draws += 1;
@@ -272,7 +280,8 @@ impl SimClient {
         taps: &mut [Tap],
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
-        self.handle(Input::Timeout, taps, cx)
+        self.handle(Input::Timeout, taps, cx)?;
+        self.take_lock(taps, cx)
     }
 
     /// Schedules the next step of the health check.
@@ -327,6 +336,7 @@ impl SimClient {
                 Ok(())
             }
             ClientEvent::NewSession => self.begin_new_session(taps, cx),
+            ClientEvent::TakeLock => self.take_lock(taps, cx),
             ClientEvent::Resume => {
                 self.paused = false;
                 for socket_event in std::mem::take(&mut self.events_while_paused) {
@@ -448,6 +458,7 @@ impl SimClient {
         }
         self.disconnected();
         self.generation += 1;
+        self.leaked_watch_bytes = 0;
         self.machine = machine(cx.noise, self.index, self.generation, cx.settings);
         self.roster = roaming::whole_roster(cx.settings);
         self.members_read = None;
@@ -507,6 +518,12 @@ fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) ->
         session_timeout: Duration::from_micros(timeout),
         backoff_min: Duration::from_micros(settings.tick / 10),
         backoff_max: Duration::from_micros(settings.tick * 2),
+        // Other runs also send requests that are too long for the server.
+        frame_bytes_max: settings
+            .crowd
+            .map_or(zk_proto::FRAME_BYTES_MAX_DEFAULT, |_| {
+                settings.frame_bytes_max
+            }),
         auths: credentials(index, settings),
         chroot: zk_types::ZnodePath::parse(settings.chroot(index)).ok(),
         read_only_servers: match settings.read_only {

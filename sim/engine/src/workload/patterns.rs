@@ -10,15 +10,15 @@ use sim_model::evidence::FEATURES;
 use sim_script::settings::patterns::Pattern;
 use zk_types::{Acl, Perms};
 
-fn persistent(path: impl Into<String>) -> ClientRequest {
+pub(super) fn persistent(path: impl Into<String>) -> ClientRequest {
     create(path.into(), CreateMode::Persistent, None)
 }
 
-fn create(path: String, mode: CreateMode, data: Option<Vec<u8>>) -> ClientRequest {
+pub(super) fn create(path: String, mode: CreateMode, data: Option<Vec<u8>>) -> ClientRequest {
     ClientRequest::Create(node(path, mode, data))
 }
 
-fn node(path: String, mode: CreateMode, data: Option<Vec<u8>>) -> Create {
+pub(super) fn node(path: String, mode: CreateMode, data: Option<Vec<u8>>) -> Create {
     Create {
         path,
         data,
@@ -28,19 +28,19 @@ fn node(path: String, mode: CreateMode, data: Option<Vec<u8>>) -> Create {
     }
 }
 
-fn get_data(path: String, watch: Option<Watcher>) -> ClientRequest {
+pub(super) fn get_data(path: String, watch: Option<Watcher>) -> ClientRequest {
     ClientRequest::GetData { path, watch }
 }
 
-fn get_children(path: String, watch: Option<Watcher>) -> ClientRequest {
+pub(super) fn get_children(path: String, watch: Option<Watcher>) -> ClientRequest {
     ClientRequest::GetChildren { path, watch }
 }
 
-fn exists(path: String, watch: Option<Watcher>) -> ClientRequest {
+pub(super) fn exists(path: String, watch: Option<Watcher>) -> ClientRequest {
     ClientRequest::Exists { path, watch }
 }
 
-fn delete(path: impl Into<String>, version: Option<i32>) -> ClientRequest {
+pub(super) fn delete(path: impl Into<String>, version: Option<i32>) -> ClientRequest {
     ClientRequest::Delete {
         path: path.into(),
         version,

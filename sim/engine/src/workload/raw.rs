@@ -1,7 +1,7 @@
 //! Connections that encode the client protocol by hand, to send what `client-core` cannot or would not. All bytes also
 //! pass through a [`Tap`], which decodes them for the oracles: `up` to the server, `down` to the client.
 
-mod message;
+pub(crate) mod message;
 
 pub(super) use self::message::Message;
 use crate::host::{Context, logins};

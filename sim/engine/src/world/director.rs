@@ -77,6 +77,10 @@ impl World {
     /// Injects the next fault. In a run with bursts, one call sends a burst of requests, and the next injects the fault
     /// while they are in flight.
     pub(crate) fn draw_fault(&mut self) -> Result<(), Violation> {
+        if self.env.settings.crowd.is_some() {
+            self.nemesis.draw_overload(&self.workload, lend!(self));
+            return Ok(());
+        }
         if self.nemesis.try_postpone(lend!(self)) {
             return Ok(());
         }

@@ -133,6 +133,9 @@ impl World {
     /// Whether the ensemble has been healthy and idle for long enough that all replies and events have arrived.
     fn is_idle(&mut self) -> Result<bool, Violation> {
         self.check_health()?;
+        if self.env.queue.now() < self.env.delayed_until {
+            return Ok(false);
+        }
         let settings = &self.env.settings;
         let now = idle::activity(&self.ensemble, self.env.queue.now());
         let before = *self.ending.idle_since.get_or_insert(now);

@@ -67,7 +67,7 @@ fn trace_state(host: &Host, on_disk: u64) -> ServerState {
     }
 }
 
-fn running_state(replica: &Replica, is_paused: bool, state: &ServerState) -> ServerState {
+pub fn running_state(replica: &Replica, is_paused: bool, state: &ServerState) -> ServerState {
     let observed = replica.observe();
     let zab = &observed.zab;
     let (role, leader) = match zab.role {

@@ -14,7 +14,9 @@ use crate::watches::{AtEnd, History};
 use crate::{history, memory, sessions, watches};
 use sim_core::internal::Micros;
 use sim_model::acl::Id;
+use sim_model::collections::SortedMap;
 use sim_model::model::{CONFIG, QUOTAS};
+use sim_model::txn::Change;
 use sim_model::wire::Tap;
 use sim_script::names::server_name;
 use zk_types::{ErrorCode, Identity, Zxid};
@@ -73,7 +75,7 @@ impl Oracles {
         self.service.check_reaping(&timeline)?;
         self.service
             .check_requests_in_progress(&timeline, |zxid| self.first_proposed_at(zxid))?;
-        memory::check_watch_share(taps, settings.memory_share())?;
+        memory::check_watch_share(taps, settings)?;
         self.check_watches(&timeline, end, hosts)?;
         for (server, host) in hosts.iter().enumerate() {
             if !end.has_recovered {
@@ -116,6 +118,7 @@ impl Oracles {
         handshakes::check_grants(taps, &bounds_ms)?;
         handshakes::check_rejections(&lifetimes, taps, |zxid| self.first_applied_at(zxid))?;
         sessions::check_expiry(&lifetimes, taps, &self.leaders, &bounds_ms)?;
+        self.service.check_holders(&lifetimes)?;
         self.service.check_expiries(&lifetimes)?;
         self.service.check_closes(timeline, &lifetimes)?;
         let local_servers = LocalServers {
@@ -136,6 +139,11 @@ impl Oracles {
         let open: Vec<usize> = end.clients.iter().filter_map(open_tap).collect();
         let starts = self.service.history_starts();
         let bytes_max = self.service.settings.watch_history_bytes();
+        let mut opened: SortedMap<i64, u64> = timeline
+            .entries()
+            .filter(|entry| matches!(entry.change, Change::CreateSession { .. }))
+            .map(|entry| (entry.session, entry.zxid))
+            .collect();
         let mut counts = vec![Vec::new(); hosts.len()];
         for (number, tap) in end.taps.iter().enumerate() {
             let at_end = if open.contains(&number) {
@@ -144,7 +152,18 @@ impl Oracles {
                 AtEnd::Gone
             };
             let start = tap.conn.and_then(|conn| starts.get(&conn));
-            let history = start.map(|&start| History { start, bytes_max });
+            // The log does not show when a local or read-only session began, but that was before its first reply.
+            if let Some(session) = tap.session
+                && let Some(first) = tap.exchanges().find(|exchange| exchange.zxid > 0)
+            {
+                opened.entry(session).or_insert(first.zxid.cast_unsigned());
+            }
+            let began = tap.session.and_then(|session| opened.get(&session));
+            let history = start.map(|&start| History {
+                start: began.map_or(start, |began| start.max(*began)),
+                bytes_max,
+                earlier_taps: &end.taps[..number],
+            });
             let count = watches::check(timeline, tap, at_end, history)?;
             if at_end == AtEnd::Open {
                 counts[tap.server].push(count);

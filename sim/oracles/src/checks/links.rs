@@ -80,6 +80,10 @@ impl Oracles {
                     .failover
                     .on_notification(server, peer, &notification);
             }
+            if self.links(server).may_hold(peer) {
+                self.peers.failover.on_peer_held(server, peer);
+                self.votes.on_peer_held(server, peer);
+            }
         }
     }
 
@@ -117,7 +121,8 @@ impl Oracles {
                 let is_member = zab.standing == Standing::Member;
                 failover.check_departure(server, is_member, &quorums.rules_of(server), now)?;
             }
-            Notice::Protocol(Note::CounterExhausted) | Notice::Diverged => {
+            Notice::Protocol(Note::CounterExhausted | Note::EpochsSkipped { .. })
+            | Notice::Diverged => {
                 self.expired_epochs.insert(zab.current.0);
             }
             _ => {}
@@ -168,7 +173,7 @@ impl Oracles {
                     .server(term.server));
             }
             Rule::StableLeader
-                .excused("because this epoch's counter ran out, or one of its servers diverged");
+                .excused("because this epoch's counter ran out, a restore ended it, or one of its servers diverged");
         }
         Rule::StableLeader.checked();
         Ok(())

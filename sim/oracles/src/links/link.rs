@@ -50,6 +50,8 @@ pub(super) struct Link {
     /// The voter state in the learner's latest FOLLOWERINFO.
     standing: Option<VoterState>,
     pub(super) has_epoch: bool,
+    /// Whether FOLLOWERINFO may have had to wait for a callback. The learner's silence then begins with the reply.
+    pub(super) may_be_held: bool,
     /// The last record that the learner has, or was sent.
     pub(super) sent: u64,
     pub(super) acked: u64,
@@ -144,7 +146,12 @@ impl Link {
         let stage = self.stage;
         match *message {
             PeerMessage::FollowerInfo { standing } => self.standing = Some(standing),
-            PeerMessage::LeaderInfo { .. } => self.has_epoch = true,
+            PeerMessage::LeaderInfo { .. } => {
+                self.has_epoch = true;
+                if self.may_be_held {
+                    self.read_at = now;
+                }
+            }
             PeerMessage::AckEpoch { ref segments, .. } => {
                 self.await_plan(segments.last().copied().unwrap_or_default(), now);
             }
@@ -204,6 +211,7 @@ impl Link {
             PeerMessage::Readmitted
             | PeerMessage::Notification(_)
             | PeerMessage::App { .. }
+            | PeerMessage::Handshake { .. }
             | PeerMessage::Other => {}
         }
         if self.stage != stage {

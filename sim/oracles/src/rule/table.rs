@@ -459,9 +459,9 @@ rules! {
     Sessions {
         NoEarlyExpiry E3 History "no early expiry"
             "no session expires early"
-            "every expiry, against the election and the requests to any server";
+            "every expiry, against the confirmed requests to any server, under any leader";
         SilentSession E4 History "silent session"
-            "a silent session expires within 1.5 ticks of its timeout"
+            "a silent session expires within 1.75 ticks of its timeout"
             "while all serving servers have an idle moment in every tick; local sessions by their connections";
         LocalSession E5 History "local session"
             "a local session stays on its server"
@@ -491,17 +491,26 @@ rules! {
             "a server without a leader answers nothing, except to read-only sessions"
             "everything sent to a client";
         BoundedHold E14 History "bounded hold"
-            "a connection is held for at most a third of its timeout, and two thirds after the leader's last confirmation"
+            "a connection is held for at most a third of its timeout and a tick after the last confirmed report"
             "every step of a server without a leader; a handshake may wait for 0.5 s";
         ConnectionSurvives E15 History "connection survives"
             "a short election closes no connection whose outcome can be known"
-            "every held connection that is closed; the server's own report counts for snapshots, stalled disks and confirmations";
+            "every held connection that is closed; the server's own report counts for snapshots and stalled disks";
         SessionError E16 History "session error"
             "a reply says that a session has expired, closed or moved only if it has"
             "every such reply";
         ExpiryGrace E17 History "expiry grace"
-            "a new leader expires none of its predecessor's sessions for four failover timeouts"
-            "every expiry of a session with a shorter timeout";
+            "the leader of an ensemble adds a tick to every session timeout"
+            "every expiry of a session that was renewed in the same term";
+        OneHolder E18 History "one holder"
+            "a client loses its connection, or reaches its read timeout, before its session expires"
+            "every connection of every session that an ensemble expires, by the times at which its server sent; not in read-only mode or a migration";
+        DeadHolder E19 History "dead holder"
+            "a silent session expires within 4/3 of its timeout and two ticks, however often the leader changes"
+            "every idle moment; only time under a working leader counts, less half a tick per interruption";
+        TimeToMove E20 History "time to move"
+            "a server without a leader leaves a pinging client two thirds of its timeout to reach another"
+            "every expiry before that server has a leader again";
     }
     Connections {
         NoHang C1 Liveness "no hang"
@@ -526,8 +535,8 @@ rules! {
             "the writes in progress stay within the request throttle, `globalOutstandingLimit` and `largeRequestMaxBytes`"
             "at the end: writes between their proposal and their reply";
         MemoryShare C8 History "memory share"
-            "watches and incomplete requests stay within their shares of the memory limit, and small watches are not refused"
-            "runs in which misbehaving clients fill a share";
+            "watches and incomplete requests stay within the memory pool, no read fails for memory, and only large consumers are disconnected"
+            "runs in which misbehaving clients fill the pool";
         ReadOnlyMode C9 History "read-only mode"
             "read-only mode begins after its delay, serves only clients that ask for it, and rejects writes and syncs"
             "every read-only session, and each of its writes";
@@ -557,7 +566,7 @@ rules! {
             "a server dials an address of the peer that it wants"
             "every dial";
         ReplacedAddress N2 Safety "replaced address"
-            "a server never dials an address that the operator has replaced in its config file"
+            "a copied ensemble never dials an address that its config files have replaced"
             "every dial: the original of a copy runs there";
         CopyRejected N3 Safety "copy rejected"
             "peers reject a copy of a member at another address"
@@ -568,6 +577,49 @@ rules! {
         LoggedAddresses N5 Liveness "logged addresses"
             "edited addresses reach the log"
             "the end: the leader's members";
+    }
+    Identity {
+        SeparateHistories I1 Safety "separate histories"
+            "a server serves all acknowledged writes of its volume's history, and no write of another"
+            "the tree, when a server starts to serve and at every acknowledged write";
+        DataKept I2 Safety "data kept"
+            "an acknowledged write is never deleted to make way for another history"
+            "the files of each misplaced volume, including those set aside, when the mistake is corrected";
+        MajorityServes I3 Liveness "majority serves"
+            "the servers that a mistake does not involve serve clients"
+            "every mistake, which lasts until they do";
+        NoForcedElection I4 Liveness "no forced election"
+            "a misplaced server never costs a healthy majority its leader"
+            "every change of role during a mistake, unless a crash or a partition was recent";
+        ConflictReported I5 Liveness "conflict reported"
+            "a server that is kept out because of its history logs the conflict"
+            "every misplaced volume, which stays until it does";
+        OneProcessPerId I6 Safety "one process per id"
+            "a clone does not join an ensemble in which its original still answers"
+            "throughout the life of every clone that has the addresses of the original ensemble";
+        TypoStaysLocal I7 Safety "typo stays local"
+            "a wrong address in one config file never enters another server's member list"
+            "the member lists and config files of both ensembles, several times per tick";
+        MistakeCorrected I8 Liveness "mistake corrected"
+            "all servers serve again once a mistake is corrected"
+            "after every mistake; at the end, every server must acknowledge a write";
+        NoMerge I9 Safety "no merge"
+            "standalone servers that both have data form no ensemble"
+            "every growth from standalone servers";
+    }
+    Load {
+        NoLoadElection U1 Liveness "no election under load"
+            "load never ends a term, or separates a learner from its leader"
+            "every change of role after all servers have served";
+        BystanderServed U2 Liveness "bystander served"
+            "a client that only takes locks is never refused or disconnected"
+            "every reply to the bystander, and every end of its connection";
+        BoundedTurn U3 Resource "bounded turn"
+            "no turn of a server's event loop exceeds its budget of work"
+            "every turn: the work that the server reports";
+        CountedMemory U4 Resource "counted memory"
+            "the memory that a server counts stays within its limit"
+            "the end of every turn";
     }
     Migration {
         OldHistory M1 Safety "old history"
@@ -667,6 +719,9 @@ rules! {
         PointInTimeBackup O11 History "point-in-time backup"
             "`backup --from` gives the state of its moment, and calls only committed records committed"
             "copies of any disk: the ledger and its digests";
+        RestoredZxids O12 History "restored zxids"
+            "a restore continues above every zxid that the backup's ensemble has used"
+            "every successful restore; some backups come from a lost ensemble that was many epochs ahead";
     }
     Console {
         TruthfulView V1 Safety "truthful view"

@@ -1,8 +1,8 @@
-//! Checks that a server closes a client connection only for a reason in `docs/configuration.md` or `docs/zab.md` §14.1.
+//! Checks that a server closes a client connection only for a reason in `docs/configuration.md` or `docs/zab.md` §14.1 and §15.1.
 //! A connection is *held* if it stays open during an election. Its *grant* is the reply to its handshake.
 
 use super::connection::{Connection, OtherInput};
-use super::deadlines::{LEADER_WAIT, MIGRATING, SLOT_WAIT};
+use super::deadlines::{LEADER_WAIT, MIGRATING, SLOT_WAIT, unconfirmed_max};
 use super::{ClientPort, Service};
 use crate::rule::Rule;
 use crate::sessions::{Lifetimes, home_of};
@@ -54,6 +54,21 @@ impl Connection {
 }
 
 impl ClientPort {
+    /// Whether the server may have been without a confirmation for too long. It reports every half tick.
+    fn may_have_lost_lease(
+        &self,
+        settings: &Settings,
+        handshake_at: Micros,
+        timeout: Micros,
+        now: Micros,
+    ) -> bool {
+        let limit = unconfirmed_max(settings, timeout);
+        self.clock.may_have_passed(limit, handshake_at, now)
+            && self
+                .clock
+                .may_have_passed(limit - settings.tick / 2, self.idle_at, now)
+    }
+
     /// Whether the server's own state explains a close.
     fn explains_close(&self, settings: &Settings, connection: &Connection, now: Micros) -> bool {
         let has_waited = |duration, since| self.clock.may_have_passed(duration, since, now);
@@ -97,7 +112,13 @@ impl Service {
             }
             let may_be_upgrading = self.settings.locality == Locality::UntilEphemeral
                 && connection.session().and_then(home_of) == Some(server);
-            if port.explains_close(&self.settings, &connection, now) {
+            let session = connection.session().and_then(|id| self.sessions.get(&id));
+            let timeout = session.map_or(connection.timeout(), |it| it.shortest_timeout);
+            let has_lost_lease = !connection.is_read_only()
+                && connection.handshake.is_some_and(|it| {
+                    port.may_have_lost_lease(&self.settings, it.arrived, timeout, now)
+                });
+            if has_lost_lease || port.explains_close(&self.settings, &connection, now) {
                 Rule::CloseCause.checked();
             } else if connection.is_migrating {
                 Rule::CloseCause.excused(MIGRATING);
@@ -139,10 +160,7 @@ impl Service {
             } else {
                 Rule::CloseCause
             };
-            if self.has_session_ended(close, lifetimes)
-                || self.has_session_moved(close)
-                || was_held && self.has_hold_run_out(close)
-            {
+            if self.has_session_ended(close, lifetimes) || self.has_session_moved(close) {
                 rule.checked();
             } else if let Some(reason) = self.why_outcome_is_unknown(close, timeline) {
                 rule.excused(reason);
@@ -189,27 +207,6 @@ impl Service {
                         && it.arrived <= close.time
                 }) && other.grant.is_none_or(|it| it.time >= own.arrived)
             })
-    }
-
-    /// Whether the election took too long, or the client had been silent for a whole timeout.
-    fn has_hold_run_out(&self, close: &Close) -> bool {
-        let connection = &self.past[close.connection];
-        let session = connection.session().and_then(|id| self.sessions.get(&id));
-        let timeout = session.expect("it was granted").shortest_timeout;
-        let has_waited = |duration, since| {
-            self.ports[connection.server]
-                .clock
-                .may_have_passed(duration, since, close.time)
-        };
-        let active = connection
-            .renewals()
-            .next()
-            .map_or(connection.accepted, |last| last.request.arrived);
-        has_waited(timeout, active)
-            || connection
-                .leader_losses
-                .iter()
-                .any(|loss| has_waited(loss.hold_limit(timeout), loss.time))
     }
 
     /// Whether the leader of `epoch` was replaced before it answered a rejoin of this server or of its successor.

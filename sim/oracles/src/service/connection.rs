@@ -34,6 +34,9 @@ pub(super) struct Connection {
     pub grant: Option<Grant>,
     pub pending: VecDeque<Request>,
     pub exchanges: Vec<Exchange>,
+    /// When the server answered a handshake or a renewal, or sent anything to a client that was pinging.
+    pub sends: Vec<Micros>,
+    pub closed: Option<Micros>,
     /// The client sent something other than valid frames. The rest of its input is ignored.
     pub other_input: Option<OtherInput>,
     /// The bytes received of an incomplete frame.
@@ -128,6 +131,8 @@ impl Connection {
             grant: None,
             pending: VecDeque::new(),
             exchanges: Vec::new(),
+            sends: Vec::new(),
+            closed: None,
             other_input: None,
             partial_frame_bytes: 0,
             unflushed_bytes: 0,
@@ -206,6 +211,15 @@ impl Connection {
             .iter()
             .rev()
             .filter(|it| it.request.renews_session())
+    }
+
+    /// Whether a request that renews the session has arrived within the last third of its timeout.
+    pub(super) fn is_pinging(&self, now: Micros) -> bool {
+        let answered = self.exchanges.iter().map(|it| &it.request);
+        let last = answered
+            .chain(&self.pending)
+            .rfind(|it| it.renews_session());
+        last.is_some_and(|request| now <= request.arrived + self.timeout() / 3)
     }
 
     /// The length of the incomplete frame, once it is known.
@@ -293,6 +307,7 @@ impl Connection {
     pub(super) fn on_sent(&mut self, now: Micros, bytes: &[u8]) -> Result<(), Malformed> {
         self.unflushed_bytes += bytes.len();
         let mut frames = Bytes(bytes);
+        let (answered, is_grant) = (self.exchanges.len(), self.grant.is_none());
         while !frames.is_empty() && self.other_input != Some(OtherInput::Command) {
             let frame = frames.buffer()?.ok_or(Malformed)?;
             Rule::ServerFrames.checked();
@@ -326,6 +341,11 @@ impl Connection {
                     was_held: !self.leader_losses.is_empty(),
                 });
             }
+        }
+        let replies = &self.exchanges[answered..];
+        let answers_renewal = replies.iter().any(|it| it.request.renews_session());
+        if is_grant || answers_renewal || self.is_pinging(now) {
+            self.sends.push(now);
         }
         self.leader_losses.clear();
         self.is_over_byte_limit &= !self.pending.is_empty() || self.partial_frame_bytes > 0;

@@ -23,11 +23,9 @@ pub(super) struct LeaderLoss {
     unconfirmed: Micros,
 }
 
-impl LeaderLoss {
-    /// For how long a connection with this session timeout may be held.
-    pub(super) fn hold_limit(self, timeout: Micros) -> Micros {
-        (timeout / 3).min((timeout * 2 / 3).saturating_sub(self.unconfirmed))
-    }
+/// For how long a connection with this session timeout stays open without a confirmed report.
+pub(super) fn unconfirmed_max(settings: &Settings, timeout: Micros) -> Micros {
+    timeout / 3 + settings.tick
 }
 
 fn read_only_delay(settings: &Settings) -> Micros {
@@ -159,7 +157,12 @@ impl ClientPort {
             return None;
         }
         let loss = connection.leader_losses.last();
-        let hold_limit = loss.map_or(0, |loss| loss.hold_limit(handshake.timeout));
+        let hold_limit = loss.map_or(0, |loss| {
+            let age = connection
+                .grant
+                .map_or(0, |grant| self.clock.elapsed(grant.time, loss.time));
+            unconfirmed_max(settings, handshake.timeout).saturating_sub(loss.unconfirmed.min(age))
+        });
         if connection.grant.is_none() {
             let since = self.leaderless_since.max(handshake.arrived).max(admitted);
             return Some((Rule::BoundedHold, since, hold_limit.max(LEADER_WAIT)));

@@ -2,6 +2,7 @@
 //! no work left, so that every report of session activity has reached the leader.
 
 use super::idle::IdleMoment;
+use super::locks::Silence;
 use super::{Process, Service};
 use crate::quorum_model::bit;
 use crate::rule::Rule;
@@ -14,9 +15,10 @@ use sim_model::collections::SortedSet;
 pub(super) struct Session {
     /// A session can be resumed with another timeout, and leaders may go by either.
     pub shortest_timeout: Micros,
-    longest_timeout: Micros,
+    pub longest_timeout: Micros,
     /// The last time that anything may have renewed it.
     active_at: Micros,
+    pub silence: Silence,
     /// When that activity had reached the leader at the latest.
     reported_at: Option<Micros>,
     /// The epoch and arrival time of the last request that is known to have renewed it at the leader.
@@ -31,6 +33,7 @@ impl Session {
             active_at: now,
             reported_at: None,
             renewal: None,
+            silence: Silence::default(),
         }
     }
 
@@ -117,9 +120,9 @@ impl Service {
             if slowest.has_passed(session.longest_timeout, session.active_at, now) {
                 Rule::SilentSession.checked();
             }
-            if slowest.has_passed(session.longest_timeout + tick, reported_at, now)
-                && slowest.has_passed(term.grace, term.since, now)
-            {
+            // An ensemble adds a tick and rounds up to a quarter tick. A standalone server rounds up to a tick.
+            let limit = session.longest_timeout + tick + term.grace / 4;
+            if slowest.has_passed(limit, reported_at, now) {
                 let timeout = session.longest_timeout / 1_000;
                 let silence = (now - session.active_at) / 1_000;
                 let what = format!(
@@ -131,7 +134,7 @@ impl Service {
         Ok(())
     }
 
-    /// Checks that no session expired before a renewal ran out, or before its previous leader could have stepped down.
+    /// Checks that no session expired before a renewal ran out, whichever leader confirmed it.
     pub(crate) fn check_expiries(&self, lifetimes: &Lifetimes) -> Result<(), Violation> {
         for expiry in lifetimes.expiries() {
             let Some(term) = self.terms.get(&expiry.epoch) else {
@@ -153,13 +156,23 @@ impl Service {
             let Some(session) = self.sessions.get(&expiry.session) else {
                 continue;
             };
-            if expiry.is_inherited && term.grace > session.shortest_timeout {
-                check(Rule::ExpiryGrace, term.grace, term.since, "its election")?;
+            let timeout = session.shortest_timeout.min(expiry.timeout);
+            if expiry.is_inherited && term.grace == 0 {
+                check(Rule::NoEarlyExpiry, timeout, term.since, "its start")?;
             }
-            if let Some((_, arrived)) = session.renewal.filter(|(epoch, _)| *epoch == expiry.epoch)
+            if let Some((epoch, arrived)) =
+                session.renewal.filter(|(epoch, _)| *epoch <= expiry.epoch)
             {
-                let timeout = session.shortest_timeout.min(expiry.timeout);
                 check(Rule::NoEarlyExpiry, timeout, arrived, "a request")?;
+                // Across terms, drift between the leaders' clocks may use up a part of the grace.
+                if epoch == expiry.epoch && term.grace > 0 {
+                    check(
+                        Rule::ExpiryGrace,
+                        timeout + term.grace,
+                        arrived,
+                        "a request",
+                    )?;
+                }
             }
         }
         Ok(())

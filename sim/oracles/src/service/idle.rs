@@ -77,8 +77,10 @@ impl Service {
         }
         for server in (0..processes.len()).filter(|server| moment.servers & bit(*server) != 0) {
             self.check_nothing_waits(server)?;
+            self.ports[server].idle_at = now;
         }
         if is_sampled {
+            self.check_dead_holders(moment, &processes[moment.leader])?;
             self.idle_moments.push(moment);
             let leader = &mut self.ports[moment.leader];
             leader.wall_min_ms = leader.status.wall_ms;

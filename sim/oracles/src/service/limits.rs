@@ -15,10 +15,6 @@ use sim_script::settings::security::LARGE_REQUEST_BYTES;
 
 /// How many connections may wait beyond `maxCnxns`.
 const WAITING_MAX: usize = 50;
-/// A server may stop answering a client that leaves this much unread.
-const UNREAD_BYTES: usize = 32 << 10;
-/// Frames of this size take turns while memory is short.
-const BULKY_BYTES: usize = 4 << 10;
 const HEADER_BYTES: usize = 8;
 
 /// A handshake that may have taken a token from the rate limiter, at some time between its arrival and its end.
@@ -40,6 +36,11 @@ struct Write {
 /// Whether `count` has reached a limit, where 0 means no limit.
 fn is_reached(limit: u32, count: usize) -> bool {
     limit > 0 && count >= limit as usize
+}
+
+/// A server may stop answering a client that leaves this much unread. Frames of an eighth of it take turns.
+fn small_output(limit: usize) -> usize {
+    (limit / 256).min(32 << 10)
 }
 
 impl Connection {
@@ -213,7 +214,7 @@ impl ClientPort {
     }
 
     /// Marks the connections that a limit on bytes may close.
-    pub(super) fn mark_overloads(&mut self, settings: &Settings) {
+    pub(super) fn mark_overloads(&mut self, settings: &Settings, server: usize) {
         let mut mark = |limit: usize, smallest: usize, bytes: fn(&Connection) -> usize| {
             if self.open.values().map(bytes).sum::<usize>() > limit {
                 for connection in self.open.values_mut() {
@@ -228,9 +229,34 @@ impl ClientPort {
                 Connection::large_bytes,
             );
         }
-        if let Some(share) = settings.memory_share() {
-            mark(share, BULKY_BYTES, Connection::input_bytes);
+        if let Some(limit) = settings.client_memory_limit(server) {
+            mark(limit / 16, small_output(limit) / 8, Connection::input_bytes);
         }
+    }
+
+    /// A connection that is cut to free `bytes` must have a backlog, or at least an average part of a full pool.
+    pub(super) fn check_eviction(
+        &self,
+        settings: &Settings,
+        conn: ConnNumber,
+        bytes: usize,
+    ) -> Result<(), Violation> {
+        let Some(connection) = self.open.get(&conn) else {
+            return Ok(());
+        };
+        Rule::MemoryShare.checked();
+        let limit = settings.client_memory_limit(connection.server);
+        // Watches may fill half of the smallest pool, and established ones count for an eighth.
+        if limit.is_some_and(|limit| {
+            connection.unflushed_bytes > small_output(limit)
+                || bytes * self.open.len() >= limit / 16 / 8
+        }) {
+            return Ok(());
+        }
+        Err(connection.violation(
+            Rule::MemoryShare,
+            &format!("cut a connection to free only {bytes} bytes"),
+        ))
     }
 
     pub(super) fn check_input_share(
@@ -238,7 +264,8 @@ impl ClientPort {
         settings: &Settings,
         server: usize,
     ) -> Result<(), Violation> {
-        let Some(share) = settings.memory_share() else {
+        // Input counts twice, in a pool of at most half of the limit.
+        let Some(share) = settings.client_memory_limit(server).map(|limit| limit / 4) else {
             return Ok(());
         };
         let admitted = self.open.values().filter(|it| it.admitted.is_some());
@@ -263,13 +290,22 @@ impl ClientPort {
         settings: &Settings,
         connection: &Connection,
     ) -> Option<&'static str> {
-        if connection.unflushed_bytes >= UNREAD_BYTES {
+        let limit = settings
+            .client_memory_limit(connection.server)
+            .unwrap_or(usize::MAX);
+        let small = small_output(limit);
+        if connection.unflushed_bytes >= small {
             return Some("because the client has not read its replies");
         }
+        let is_read = |it: &Request| !opcode::is_write(it.opcode) && it.opcode != opcode::PING;
+        if limit <= 64 << 20
+            && connection.pending.front().is_some_and(is_read)
+            && self.open.values().any(|it| it.unflushed_bytes > small)
+        {
+            return Some("because large replies take turns under a memory limit");
+        }
         let input: usize = self.open.values().map(Connection::input_bytes).sum();
-        (input >= settings.memory_share()? / 8
-            && connection.is_paused
-            && connection.input_bytes() >= BULKY_BYTES)
+        (input >= limit / 128 && connection.is_paused && connection.input_bytes() >= small / 8)
             .then_some("because large requests take turns under a memory limit")
     }
 }

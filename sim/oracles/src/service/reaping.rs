@@ -13,7 +13,48 @@ use sim_model::txn::Mortality;
 /// The default rate limit delays the next scan by this much for each deletion.
 const DELETION_TIME: Micros = 6_000;
 
+/// The default rate limit allows this many deletions in one scan.
+const SCAN_SIZE: usize = 166;
+
 impl Service {
+    /// A znode that was overdue by an interval under one leader must be gone or changed when the next leader is first idle.
+    fn check_scans_after_elections(
+        &self,
+        timeline: &Timeline,
+        path: &str,
+        mortal_nodes: usize,
+    ) -> Result<(), Violation> {
+        let interval_ms = (self.settings.reaper_interval() / 1_000).cast_signed();
+        for (before, after) in self
+            .idle_moments
+            .iter()
+            .zip(self.idle_moments.iter().skip(1))
+        {
+            // A leader without learners may be standalone, and then waits for an interval.
+            if before.epoch >= after.epoch
+                || after.servers.count_ones() < 2
+                || mortal_nodes > SCAN_SIZE
+            {
+                continue;
+            }
+            let cutoff = after.wall_min_ms.saturating_sub(interval_ms);
+            let overdue_at = |zxid| {
+                let node = timeline.node_at(path, zxid)?;
+                (node.children == 0 && node.is_due(cutoff)).then_some((node.mzxid, node.pzxid))
+            };
+            if let Some(state) = overdue_at(before.applied) {
+                Rule::ContainerDeleted.checked();
+                if overdue_at(after.applied) == Some(state) {
+                    let what = format!("has not deleted {path}, which was due before its election");
+                    return Err(Rule::ContainerDeleted
+                        .violated_by(after.leader, &what)
+                        .at(after.applied));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// A znode that is due at one idle moment must be gone or changed at another, if a scan lies between them.
     pub(crate) fn check_reaping(&self, timeline: &Timeline) -> Result<(), Violation> {
         let mut paths = SortedSet::new();
@@ -31,6 +72,7 @@ impl Service {
             .reaper_interval()
             .max(DELETION_TIME * paths.len() as u64);
         for path in &paths {
+            self.check_scans_after_elections(timeline, path, paths.len())?;
             let mut first_due = None;
             for moment in &self.idle_moments {
                 let node = timeline.node_at(path, moment.applied);

@@ -7,7 +7,7 @@ use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use sim_model::acl::{Acl, perms};
-use sim_model::wire::SetWatches;
+use sim_model::wire::{FrameKind, SetWatches, Tap};
 use sim_script::names::zxid_name;
 use smol_str::SmolStr;
 
@@ -16,13 +16,33 @@ const GAP_PATH: &str = "/zookeeper/vivarium-watch-gap";
 
 /// The recent changes that a server keeps for persistent watches.
 #[derive(Clone, Copy)]
-pub struct History {
-    /// The server has recorded all changes after this zxid.
+pub struct History<'t> {
+    /// The server has recorded all changes after this zxid, and has known the session since then.
     pub start: u64,
     pub bytes_max: usize,
+    pub earlier_taps: &'t [Tap],
 }
 
-impl History {
+impl History<'_> {
+    /// The highest zxid in the events and replies, including those to pings, that a session received on earlier connections.
+    fn last_received(self, session: Option<i64>) -> u64 {
+        let taps = self
+            .earlier_taps
+            .iter()
+            .filter(|tap| tap.session == session);
+        let zxids = taps
+            .flat_map(|tap| &tap.frames)
+            .filter_map(|frame| match frame.what {
+                FrameKind::Reply { zxid, .. } | FrameKind::Event { zxid, .. } => {
+                    u64::try_from(zxid).ok()
+                }
+                FrameKind::Connect { .. }
+                | FrameKind::Connected { .. }
+                | FrameKind::Request { .. } => None,
+            });
+        zxids.max().unwrap_or(0)
+    }
+
     /// Whether all changes between two zxids must still be kept. A server drops half of its history at a time.
     fn must_cover(self, timeline: &Timeline, after: u64, through: u64) -> bool {
         let acl_bytes = |acl: &Acl| {
@@ -83,8 +103,13 @@ impl Connection<'_> {
             );
             return Err(self.violation(Rule::WatchReplay, seen, zxid));
         }
-        if missed.ends_with(&replayed)
-            && (!(is_complete || is_kept) || missed.len() == replayed.len())
+        // Unless the client asks about gaps, the server need not repeat what the client has received.
+        let received = self
+            .history
+            .filter(|_| is_kept && !is_complete)
+            .map_or(0, |history| history.last_received(self.tap.session));
+        let required = missed.iter().filter(|event| event.zxid > received).count();
+        if missed.ends_with(&replayed) && (!(is_complete || is_kept) || required <= replayed.len())
         {
             return Ok((replayed, is_complete));
         }

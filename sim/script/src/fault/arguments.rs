@@ -131,6 +131,22 @@ pub enum StormKind {
     Pipeline,
 }
 
+/// The operation that a `load` repeats; see `docs/scenarios.md`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LoadKind {
+    Children,
+    Ephemerals,
+    Listings,
+    Counts,
+    Subscriptions,
+    Updates,
+    Uploads,
+    Downloads,
+    Znodes,
+    Watches,
+}
+
 /// The fields of `replica::Config` that may differ after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub struct Limits {

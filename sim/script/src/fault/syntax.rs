@@ -1,7 +1,7 @@
 //! How each kind of argument of a fault is printed and parsed.
 
 use super::table::join;
-use super::{Crash, CrashKind, Limits, MemberRole, Mount, Partition, StormKind};
+use super::{Crash, CrashKind, Limits, LoadKind, MemberRole, Mount, Partition, StormKind};
 use crate::names::{ConnName, Machine, client_name, server_name};
 use crate::words::{self, Parsed, Quoted, Words, from_keyword, invalid, keyword, numbered};
 use core::fmt::Display;
@@ -116,6 +116,22 @@ impl Syntax for ServerOrNothing {
     }
 }
 
+/// Whether a copied config file is left as it is.
+pub struct Unedited;
+
+impl Syntax for Unedited {
+    type Value = bool;
+    const PLACEHOLDER: &'static str = "[unedited]";
+
+    fn read(words: &mut Words) -> Parsed<bool> {
+        Ok(words.accept("unedited"))
+    }
+
+    fn print(unedited: &bool) -> String {
+        if *unedited { "unedited" } else { "" }.to_owned()
+    }
+}
+
 pub struct Client;
 
 impl Syntax for Client {
@@ -175,6 +191,7 @@ keywords! {
     Dials = "refused|ignored",
     IoFault = "ERROR",
     LieKind = "phantom-write|lying-sync|stale-image|old-backup",
+    LoadKind = "LOAD",
     StormKind = "silence|watches|pipeline",
 }
 

@@ -49,6 +49,7 @@ impl Scenario {
                 .map_err(|SyntaxError(what)| ReadError { line: number, what })?;
         }
         scenario.check_names()?;
+        super::neighbours::check(&scenario).map_err(|what| ReadError { line: 0, what })?;
         scenario.script.ops.sort_by_key(|op| op.at);
         scenario.script.faults.sort_by_key(|injection| injection.at);
         Ok(scenario)
@@ -71,7 +72,10 @@ impl Scenario {
         let unknown = if let Some(client) = clients.iter().find(|client| **client >= knobs.clients)
         {
             client_name(*client)
-        } else if let Some(server) = servers.into_iter().find(|server| *server >= knobs.servers) {
+        } else if let Some(server) = servers
+            .into_iter()
+            .find(|server| *server >= knobs.server_machines())
+        {
             server_name(server)
         } else {
             return Ok(());

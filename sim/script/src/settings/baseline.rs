@@ -89,6 +89,7 @@ impl Default for Settings {
             has_logins: false,
             has_chroots: false,
             probes: None,
+            lock_holders: 0,
             throttles: Throttles::default(),
             requests_max: 0,
             connects_max: 0,
@@ -96,6 +97,8 @@ impl Default for Settings {
             adversary: None,
             has_scripted_faults: false,
             beyond: false,
+            neighbours: false,
+            crowd: None,
             migration: None,
         }
     }

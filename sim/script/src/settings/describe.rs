@@ -14,6 +14,8 @@ impl Settings {
         parts.push(count(self.clients, "client"));
         parts.push(format!("{} ms ticks", self.tick / 1_000));
         parts.push(match self.faults.len() {
+            _ if self.neighbours => "a second ensemble".to_owned(),
+            _ if self.crowd.is_some() => "overloads".to_owned(),
             0 => "no faults".to_owned(),
             kinds => format!("{} of fault", count(kinds, "kind")),
         });
@@ -45,6 +47,7 @@ impl Settings {
             (self.read_only == ReadOnly::On, "read-only mode"),
             (has_peer_auth, "peer authentication"),
             (self.requires_auth, "required authentication"),
+            (self.lock_holders > 0, "lock holders"),
             (self.probes.is_some(), "security probes"),
             (self.linearizable_reads, "linearizable reads"),
             (self.has_chroots, "chroots"),

@@ -2,6 +2,7 @@
 //! `rng`, including those in struct literals, matters: changing it changes every run.
 
 mod clients;
+mod crowd;
 mod defaults;
 mod deployment;
 mod ensemble;
@@ -10,6 +11,7 @@ mod focus;
 mod integrity;
 mod limits;
 mod migration;
+mod neighbours;
 mod network;
 mod operator;
 mod security;
@@ -63,7 +65,12 @@ impl Sizes {
                 ops: 20..=80,
                 faults: 1..=4,
             },
-            Profile::Lite | Profile::Operator | Profile::Recipes | Profile::Migration => Sizes {
+            Profile::Lite
+            | Profile::Operator
+            | Profile::Recipes
+            | Profile::Migration
+            | Profile::Crowd
+            | Profile::Neighbours => Sizes {
                 servers: &[1, 2, 3, 3, 3, 3, 3, 3],
                 clients: 2..=2,
                 ticks: 20..=50,
@@ -97,6 +104,12 @@ impl Settings {
             return migration::settings(seed);
         }
         let has_defaults = Substream::Defaults.rng(seed).percent(defaults::PERCENT);
+        if profile == Profile::Neighbours {
+            return neighbours::settings(seed, has_defaults);
+        }
+        if profile == Profile::Crowd {
+            return crowd::settings(seed, has_defaults);
+        }
         Settings::draw_with(seed, profile, has_defaults, None)
     }
 
@@ -216,6 +229,7 @@ impl Settings {
             has_logins: false,
             has_chroots: false,
             probes: None,
+            lock_holders: 0,
             throttles: Throttles::default(),
             requests_max: if rng.percent(20) {
                 usize::try_from(rng.log_uniform(1, 50)).expect("small")
@@ -232,6 +246,8 @@ impl Settings {
             adversary: (profile != Profile::Quiet && rng.percent(25))
                 .then(|| rng.log_uniform((tick / 4).max(20_000), tick * 8)),
             has_scripted_faults: false,
+            neighbours: false,
+            crowd: None,
             beyond: profile == Profile::Beyond,
             migration: None,
         };

@@ -35,14 +35,14 @@ struct Row {
     times: u64,
 }
 
-/// Prints the counts for the profiles `swarm` and `lite`. Fails if a fault never occurred or a run failed.
+/// Prints the counts for the profiles `swarm`, `lite` and `neighbours`. Fails if a fault never occurred or a run failed.
 pub(crate) fn run(options: &Options) -> ExitCode {
     let single_seed = options.seed.map(|seed| seed..seed.saturating_add(1));
     let seeds = single_seed.unwrap_or_else(|| options.seeds.clone());
     let jobs = options.jobs.unwrap_or_else(cores).max(1);
     let mut times: BTreeMap<&str, u64> = BTreeMap::new();
     let mut failed: Vec<String> = Vec::new();
-    for profile in [Profile::Swarm, Profile::Lite] {
+    for profile in [Profile::Swarm, Profile::Lite, Profile::Neighbours] {
         for (report, _) in reports(&seeds, profile, Mode::Once, jobs) {
             for (counter, count) in &report.faults {
                 *times.entry(counter).or_default() += count;
@@ -74,7 +74,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
             "FAILED"
         };
         println!(
-            "{verdict}: {never} faults never occurred and {failures} runs failed, in {seeds} runs each of swarm and lite"
+            "{verdict}: {never} faults never occurred and {failures} runs failed, in {seeds} runs each of swarm, lite and neighbours"
         );
         for row in &rows {
             let Row {

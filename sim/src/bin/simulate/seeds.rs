@@ -57,6 +57,8 @@ pub(crate) fn profile() -> impl TypedValueParser<Value = Profile> {
             Profile::Beyond => "more disk faults than the protocol is designed to survive",
             Profile::Recipes => "clients that share locks, queues and groups",
             Profile::Migration => "a live migration from Apache",
+            Profile::Neighbours => "two ensembles whose volumes and addresses get mixed up",
+            Profile::Crowd => "overload by dozens of clients, beside one that takes locks",
             Profile::Operator => {
                 "an operator who reconfigures, backs up, restores and makes mistakes"
             }

@@ -29,7 +29,9 @@ impl Description {
 /// The meaning of a complete frame between servers.
 pub(super) fn between_servers(frame: &[u8]) -> Description {
     match Reader::default().push(frame).as_deref() {
-        Ok([PeerMessage::App { .. } | PeerMessage::Other]) => Description::of(unparsed_name(frame)),
+        Ok([PeerMessage::App { .. } | PeerMessage::Handshake { .. } | PeerMessage::Other]) => {
+            Description::of(unparsed_name(frame))
+        }
         Ok([parsed]) => describe_peer_message(parsed),
         Ok(_) | Err(_) => Description::of(format!("{} malformed bytes", frame.len())),
     }
@@ -105,7 +107,7 @@ fn describe_peer_message(parsed: &PeerMessage) -> Description {
                 }
             })
         }
-        PeerMessage::App { .. } | PeerMessage::Other => {
+        PeerMessage::App { .. } | PeerMessage::Handshake { .. } | PeerMessage::Other => {
             Description::of("another message".to_owned())
         }
     }

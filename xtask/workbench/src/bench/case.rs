@@ -24,6 +24,8 @@ pub(super) struct Case {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Group {
     Standard,
+    /// Like `Standard`, but too slow for extra rounds after a miss.
+    Overload,
     Failure,
     Size,
     Soak,

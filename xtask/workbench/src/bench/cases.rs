@@ -1,5 +1,6 @@
 //! Benchmarks that start their own servers.
 
+pub(super) mod bystander;
 pub(super) mod connections;
 pub(super) mod drift;
 pub(super) mod failures;

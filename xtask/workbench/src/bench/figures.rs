@@ -30,6 +30,7 @@ pub(super) enum Metric {
     LongWaits,
     /// Clients that saw an error or a disconnect in a failure.
     Disturbed,
+    Elections,
     /// Resident memory per znode, watch or connection.
     BytesEach,
     /// Java heap per znode, after a garbage collection.
@@ -74,6 +75,7 @@ impl Metric {
             Metric::WriteWait => ("longest write", " ms"),
             Metric::LongWaits => ("writes over 1 s", ""),
             Metric::Disturbed => ("clients disturbed", ""),
+            Metric::Elections => ("elections", ""),
             Metric::BytesEach => ("memory for each", " B"),
             Metric::JavaHeapEach => ("live heap for each", " B"),
             Metric::Memory => ("memory", " MiB"),

@@ -4,10 +4,12 @@
 use super::Options;
 use super::case::{Case, Group, Load, Method, READS, WRITES};
 use super::cases::failures::{self, Fault, HANGING_DISK, Role, SLOW_DISK};
-use super::cases::{connections, drift, io_threads, quiet, scale, size, tls, watches, znodes};
+use super::cases::{
+    bystander, connections, drift, io_threads, quiet, scale, size, tls, watches, znodes,
+};
 use super::figures::Metric::{
-    BytesEach, CatchUp, CpuShare, CpuTime, Disturbed, Drift, LongWaits, Memory, P50, P99, Ratio,
-    ServerThread, Start, Throughput, WriteWait,
+    BytesEach, CatchUp, CpuShare, CpuTime, Disturbed, Drift, Elections, LongWaits, Memory, P50,
+    P99, PeakMemory, Ratio, ServerThread, Start, Throughput, WriteWait,
 };
 use super::figures::grouped;
 use super::goals::Goal::{self, AtMost, Better, NearFloor, NeverAbove};
@@ -24,6 +26,7 @@ pub(super) fn all(options: &Options) -> Vec<Case> {
     all.extend(large_trees(options));
     all.extend(growth(options));
     all.extend(connections());
+    all.extend(bystanders());
     all.extend(failures());
     all.extend(opt_in(options));
     all
@@ -43,6 +46,27 @@ pub(super) fn loads() -> Vec<Case> {
         Method::Custom(_) => None,
     });
     loads
+}
+
+fn bystanders() -> [Case; 2] {
+    const GOALS: &[Goal] = &[
+        Better(Apache, P99, 10.0),
+        NeverAbove(Disturbed, 0.0),
+        NeverAbove(Elections, 0.0),
+        NeverAbove(PeakMemory, bystander::MEMORY_MIB),
+    ];
+    [
+        ("bystander under overload", 1),
+        ("bystander under tenfold overload", 10),
+    ]
+    .map(|(name, scale)| {
+        Case::custom(name, WITH_APACHE, move |bench, product| {
+            Ok(bystander::worst_load(bench, product, scale))
+        })
+        .group(Group::Overload)
+        .rounds(1)
+        .goals(GOALS)
+    })
 }
 
 fn loads_with_goals() -> Vec<Case> {

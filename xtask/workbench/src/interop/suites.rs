@@ -10,6 +10,7 @@ pub(super) mod java_shell;
 pub(super) mod kazoo;
 pub(super) mod kazoo_tests;
 pub(super) mod kerberos;
+pub(super) mod locks;
 pub(super) mod members;
 pub(super) mod memory;
 pub(super) mod migration;

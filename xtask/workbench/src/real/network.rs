@@ -51,7 +51,11 @@ impl Network {
                 links.push((link, ensemble.client(server)));
             }
         }
-        let ports = free_ports(links.len())?;
+        // The servers do not listen yet, so their ports look free.
+        let mut reserved: Vec<u16> = ensemble.clients().iter().map(SocketAddr::port).collect();
+        reserved.extend((0..servers).flat_map(|server| ensemble.peer_ports(server)));
+        let mut ports = free_ports(links.len() + reserved.len())?;
+        ports.retain(|port| !reserved.contains(port));
         let proxies = links.into_iter().zip(ports);
         let proxies = proxies.map(|((link, to), port)| Ok((link, Proxy::start(port, to)?)));
         let network = Network {
@@ -105,13 +109,22 @@ impl Network {
 
     /// Blocks all traffic between a server and its peers, and unblocks all other routes.
     pub(crate) fn isolate(&self, server: usize) {
+        self.partition(|from, to| from == server || to == server);
+    }
+
+    /// Blocks the traffic from one server to another where `is_cut(from, to)`, and unblocks all other routes.
+    pub(crate) fn partition(&self, is_cut: impl Fn(usize, usize) -> bool) {
         let route = |from, to| Route {
             from: Machine::Server(from),
             to: Machine::Server(to),
             port: None,
         };
-        let routes = (0..self.servers).flat_map(|peer| [route(server, peer), route(peer, server)]);
-        self.block(&routes.collect::<Vec<_>>());
+        let mut routes = Vec::new();
+        for from in 0..self.servers {
+            let unreachable = (0..self.servers).filter(|to| is_cut(from, *to));
+            routes.extend(unreachable.map(|to| route(from, to)));
+        }
+        self.block(&routes);
     }
 
     fn between(&self, from: usize, to: usize, port: Port) -> &Proxy {

@@ -125,7 +125,7 @@ impl<'t> Reads<'_, 't> {
                 filter,
             } => {
                 let details = self.list_with_own_budget(path, *filter, false, false)?;
-                self.watch_children(path, *watch)?;
+                self.watch_children(path, *watch);
                 reply::names_stat(out, xid, self.applied, details.names, &details.stat);
             }
             KeeperRead::ListWithStatsAndData {
@@ -136,7 +136,7 @@ impl<'t> Reads<'_, 't> {
                 data,
             } => {
                 let details = self.list_with_own_budget(path, *filter, *stats, *data)?;
-                self.watch_children(path, *watch)?;
+                self.watch_children(path, *watch);
                 reply::details(out, xid, self.applied, &details);
             }
             KeeperRead::ListRecursive { .. } => unreachable!("`list_descendants` handles this"),
@@ -265,9 +265,10 @@ impl<'t> Reads<'_, 't> {
         Ok(details)
     }
 
-    fn watch_children(&mut self, path: &RawPath<'_>, watch: bool) -> ReadResult {
-        let path = path.as_deref().filter(|_| watch);
-        path.map_or(Ok(()), |path| self.watch(Table::Child, path))
+    fn watch_children(&mut self, path: &RawPath<'_>, watch: bool) {
+        if let Some(path) = path.as_deref().filter(|_| watch) {
+            self.watch(Table::Child, path);
+        }
     }
 
     fn check_not_exists(&self, path: &str, version: i32) -> ReadResult {

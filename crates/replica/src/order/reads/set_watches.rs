@@ -2,11 +2,12 @@
 //!
 //! Source: `client-protocol.md` §7.4. Apache replays nothing for persistent watches.
 
-use super::{ReadResult, Reads, root_for_empty};
+use super::{Reads, root_for_empty};
+use crate::watch_history::Watched;
+use crate::work;
 use alloc::borrow::Cow;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::iter;
 use watch::Table;
 use zk_proto::{EventKind, KeeperState, ReplyHeader, SetWatches, WatcherEvent};
 use zk_types::{Perms, Zxid, mutant};
@@ -20,25 +21,14 @@ struct OneShot<'w> {
 }
 
 impl Reads<'_, '_> {
-    pub(super) fn set_watches(
-        &mut self,
-        watches: &SetWatches<'_>,
-        out: &mut Vec<u8>,
-    ) -> ReadResult {
-        let lists = [
-            &watches.data,
-            &watches.exist,
-            &watches.child,
-            &watches.persistent,
-            &watches.persistent_recursive,
-        ];
-        self.check_restored_watches(lists.into_iter().flat_map(|list| paths(list)))?;
+    pub(super) fn set_watches(&mut self, watches: &SetWatches<'_>, out: &mut Vec<u8>) {
         let mut one_shot = OneShot {
             data: paths(&watches.data).chain(paths(&watches.exist)).collect(),
             child: paths(&watches.child).collect(),
         };
-        if !watches.persistent.is_empty() || !watches.persistent_recursive.is_empty() {
-            self.replay(watches, &mut one_shot, out);
+        self.visited_nodes += restore_cost(watches);
+        if let Some(since) = replay_start(watches) {
+            self.replay(since, watches, &mut one_shot, out);
         }
         let is_newer = |zxid: Zxid| zxid.0.cast_signed() > watches.relative_zxid;
         for path in paths(&watches.data).filter(|path| one_shot.data.contains(path)) {
@@ -75,31 +65,45 @@ impl Reads<'_, '_> {
         for path in &watches.persistent_recursive {
             self.watches.add_recursive(path, self.conn);
         }
-        Ok(())
     }
 
     /// Sends the events that the persistent watches would have received if the client had stayed connected.
-    fn replay(&mut self, watches: &SetWatches<'_>, one_shot: &mut OneShot<'_>, out: &mut Vec<u8>) {
-        let since = Zxid(u64::try_from(watches.relative_zxid).unwrap_or(0));
-        if self.history.has_gap_after(since) {
+    fn replay(
+        &mut self,
+        mut since: Zxid,
+        watches: &SetWatches<'_>,
+        one_shot: &mut OneShot<'_>,
+        out: &mut Vec<u8>,
+    ) {
+        let bounds = self.history.bounds(self.session);
+        // A client that asks about gaps keeps its zxid exact.
+        if let Some(received) = bounds.received
+            && !one_shot.data.contains(SetWatches::GAP_PATH)
+        {
+            since = mutant!("received-events-replayed", since.max(received), since);
+        }
+        // Earlier ACLs must not reveal names to a session that did not exist under them.
+        let start = bounds.began.map_or(since, |began| since.max(began));
+        let start = mutant!("replay-precedes-the-session", start, since);
+        let hides_changes = self.history.count_after(start) < self.history.count_after(since);
+        if self.history.has_gap_after(since) || hides_changes {
             self.watch_gap = Some(since);
         } else {
             one_shot.data.remove(SetWatches::GAP_PATH);
         }
-        let persistent: BTreeSet<&str> = watches.persistent.iter().map(|path| &**path).collect();
-        let recursive: BTreeSet<&str> = watches
-            .persistent_recursive
-            .iter()
-            .map(|path| &**path)
-            .collect();
+        let watched = Watched {
+            persistent: watches.persistent.iter().map(|path| &**path).collect(),
+            recursive: watches
+                .persistent_recursive
+                .iter()
+                .map(|path| &**path)
+                .collect(),
+        };
         let skipped = mutant!("watch-replay-skips-a-change", 0, 1);
-        for (zxid, Change { kind, path, acl }) in self.history.after(since).skip(skipped) {
-            self.visited_nodes += 1;
-            let is_watched = persistent.contains(path)
-                || (kind != ChangeKind::ChildrenChanged
-                    && self_and_ancestors(path).any(|path| recursive.contains(path)));
+        let missed = self.history.find(start, &watched, &mut self.visited_nodes);
+        for (zxid, Change { kind, path, acl }) in missed.skip(skipped) {
             let may_read = || self.tree.permits(acl, Perms::READ, self.identities);
-            if !is_watched || !mutant!("watch-replay-ignores-acls", may_read(), true) {
+            if !mutant!("watch-replay-ignores-acls", may_read(), true) {
                 continue;
             }
             if kind != ChangeKind::ChildrenChanged {
@@ -149,9 +153,16 @@ fn paths<'w>(list: &'w [Cow<'_, str>]) -> impl Iterator<Item = &'w str> {
     list.iter().map(|path| root_for_empty(path))
 }
 
-fn self_and_ancestors(path: &str) -> impl Iterator<Item = &str> {
-    let ancestors = path.match_indices('/').map(|(end, _)| &path[..end.max(1)]);
-    iter::once(path).chain(ancestors)
+/// The zxid after which changes are replayed, if the request has persistent watches.
+pub(in crate::order) fn replay_start(watches: &SetWatches<'_>) -> Option<Zxid> {
+    let has_persistent = !watches.persistent.is_empty() || !watches.persistent_recursive.is_empty();
+    has_persistent.then(|| Zxid(u64::try_from(watches.relative_zxid).unwrap_or(0)))
+}
+
+/// The work of a request without its replay.
+pub(in crate::order) fn restore_cost(watches: &SetWatches<'_>) -> usize {
+    let one_shot = watches.data.len() + watches.exist.len() + watches.child.len();
+    (one_shot + watches.persistent.len() + watches.persistent_recursive.len()) * work::REQUEST
 }
 
 fn encode_event(kind: EventKind, path: &str, zxid: Zxid, out: &mut Vec<u8>) {

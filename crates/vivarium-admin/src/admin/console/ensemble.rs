@@ -11,7 +11,12 @@ use server_metrics::status::{MemberRole, MemberView, parse_session};
 
 /// What this server knows about every member, and recent elections.
 pub(super) async fn status(admin: &Admin) -> Outcome<Response> {
-    Ok(json(serde_json::to_string(&admin.server.ensemble().await?)))
+    let view = admin.server.ensemble().await?;
+    let mut status = serde_json::json!(view);
+    if let Some(shortage) = admin.server.memory_shortage().await? {
+        status["memory_warning"] = shortage.to_string().into();
+    }
+    Ok(json(serde_json::to_string(&status)))
 }
 
 /// The data of `vivarium top`, for the super user.

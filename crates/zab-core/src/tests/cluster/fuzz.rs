@@ -134,7 +134,9 @@ impl Fuzzer {
                 Output::Notify { .. }
                 | Output::Send { .. }
                 | Output::TakeSnapshot
+                | Output::KeepReplacedFiles
                 | Output::SetAside { .. }
+                | Output::WriteHistory { .. }
                 | Output::Deliver(_)
                 | Output::SyncDone { .. }
                 | Output::App { .. }

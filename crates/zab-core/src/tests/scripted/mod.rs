@@ -3,6 +3,7 @@
 mod at_follower;
 mod at_leader;
 mod heartbeats;
+mod history;
 mod masters;
 mod observers;
 mod roles;
@@ -176,6 +177,7 @@ impl Machine {
     fn pop_write(&mut self) -> Option<Ticket> {
         let write = |output: &Output| {
             if let Output::WritePromise { ticket, .. }
+            | Output::WriteHistory { ticket, .. }
             | Output::Append { ticket, .. }
             | Output::Truncate { ticket, .. } = output
             {

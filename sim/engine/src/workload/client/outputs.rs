@@ -89,6 +89,10 @@ impl SimClient {
                         let seen = format!("{} completed request {} twice", self.name(), ticket.0);
                         Rule::SingleCompletion.violated(seen).client(self.index)
                     })?;
+                    if self.is_bystander(cx.settings) {
+                        let error = result.as_ref().err().map(ToString::to_string);
+                        cx.oracles.load.check_bystander(error.as_deref())?;
+                    }
                     self.answered += u64::from(zxid.is_some());
                     if let Some(zxid) = zxid {
                         self.match_next_reply(zxid.0, taps)?;
@@ -159,6 +163,9 @@ impl SimClient {
                     }
                     let text = format!("lost s{}: {}", server + 1, describe_loss(loss));
                     cx.notes.add_as(Kind::Session, now, self.name(), text);
+                    if self.is_bystander(cx.settings) {
+                        cx.oracles.load.check_bystander(Some(describe_loss(loss)))?;
+                    }
                 }
             }
         }
@@ -258,6 +265,9 @@ impl SimClient {
             ConnectionState::Connected => {
                 if cx.settings.is_fault_free() {
                     Rule::SessionKept.checked();
+                }
+                if self.is_bystander(cx.settings) {
+                    cx.oracles.load.on_bystander_connected(self.dialled);
                 }
                 self.watches.connected();
             }

@@ -10,8 +10,12 @@ use sim_script::policy::{ACL_ENTRIES_MAX, DATA_REPLY_BYTES, IDENTITIES_MAX};
 use sim_script::settings::Settings;
 use sim_script::settings::security::LARGE_REQUEST_BYTES;
 
-/// In a run with little memory, five frames of this size exceed the memory share, and nine also exceed its reserve.
 const HUGE_BYTES: usize = 1_000_000;
+
+/// In a run with little memory, this many of the longest frames exceed the pool's room for watches or input.
+const FILLING_FRAMES: usize = 18;
+/// This many also exceed its reserve for restored watches.
+const RESTORED_FRAMES: usize = 26;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LimitTest {
@@ -44,15 +48,17 @@ impl LimitTest {
         {
             tests.extend([ManySessions; 2]);
         }
-        if settings.frame_bytes_max < HUGE_BYTES {
-            tests.extend([LongData, LongFrame, LongKeeperFrame]);
-        } else if settings
-            .memory_share()
-            .is_some_and(|share| share < 5 * HUGE_BYTES)
-            && settings.net.socket_bytes >= 16 << 10
+        let has_short_frames = settings.frame_bytes_max < HUGE_BYTES;
+        if settings
+            .client_memory_limit(0)
+            .is_some_and(|limit| limit / 4 < FILLING_FRAMES * huge_bytes(settings))
+            && (has_short_frames || settings.net.socket_bytes >= 16 << 10)
         {
             let test = rng.pick(&[HugeWatches, HugeRestoredWatches, IncompleteFrames]);
             tests.extend(rng.percent(50).then_some(test));
+        }
+        if has_short_frames {
+            tests.extend([LongData, LongFrame, LongKeeperFrame]);
         } else if can_replicate_huge_writes(settings) && rng.percent(15) {
             tests.push(HugeWrite);
         } else if rng.percent(5) {
@@ -75,7 +81,7 @@ impl LimitTest {
         if self == LimitTest::ManySessions {
             12
         } else if self == LimitTest::IncompleteFrames {
-            5
+            FILLING_FRAMES
         } else {
             1
         }
@@ -122,9 +128,9 @@ impl LimitTest {
                     Message::new(opcode::DELETE).text(&path).int(-1),
                 ]
             }
-            LimitTest::HugeRestoredWatches => (0..9)
+            LimitTest::HugeRestoredWatches => (0..RESTORED_FRAMES)
                 .map(|nth| {
-                    let path = format!("/{}", "x".repeat(HUGE_BYTES - nth));
+                    let path = format!("/{}", "x".repeat(huge_bytes(settings) - nth));
                     Message::new(opcode::SET_WATCHES)
                         .long(0)
                         .count(0)
@@ -139,8 +145,8 @@ impl LimitTest {
                     .text(KEEPER_FLAGS)
                     .flag(false),
             ],
-            LimitTest::HugeWatches => (0..5)
-                .map(|nth| read_of_length(HUGE_BYTES - nth, true))
+            LimitTest::HugeWatches => (0..FILLING_FRAMES)
+                .map(|nth| read_of_length(huge_bytes(settings) - nth, true))
                 .collect(),
             LimitTest::IncompleteFrames => vec![Message::new(opcode::PING)],
         }
@@ -149,13 +155,17 @@ impl LimitTest {
     /// The invalid input that follows once all requests are answered.
     pub(super) fn last_bytes(self, settings: &Settings) -> Option<Vec<u8>> {
         if self == LimitTest::IncompleteFrames {
-            let mut frame = read_of_length(HUGE_BYTES, false).into_frame(2);
+            let mut frame = read_of_length(huge_bytes(settings), false).into_frame(2);
             frame.pop();
             return Some(frame);
         }
         matches!(self, LimitTest::LongFrame | LimitTest::LongKeeperFrame)
             .then(|| read_of_length(settings.frame_bytes_max + 1, false).into_frame(2))
     }
+}
+
+fn huge_bytes(settings: &Settings) -> usize {
+    HUGE_BYTES.min(settings.frame_bytes_max - 100)
 }
 
 /// Whether a megabyte fits on the disks, and crosses a link well within a tick.

@@ -2,63 +2,60 @@
 
 /// A request under construction.
 #[derive(Clone, Debug)]
-pub(in crate::workload) struct Message {
+pub struct Message {
     opcode: i32,
     body: Vec<u8>,
 }
 
 impl Message {
-    pub(in crate::workload) fn new(opcode: i32) -> Message {
+    pub fn new(opcode: i32) -> Message {
         let body = Vec::new();
         Message { opcode, body }
     }
 
     /// The first fields of a connection's first frame.
-    pub(in crate::workload) fn handshake(last_seen: i64) -> Message {
+    pub fn handshake(last_seen: i64) -> Message {
         Message::new(0).int(0).long(last_seen)
     }
 
     /// A multi or a multi-read.
-    pub(in crate::workload) fn of_parts(
-        opcode: i32,
-        parts: impl IntoIterator<Item = Message>,
-    ) -> Message {
+    pub fn of_parts(opcode: i32, parts: impl IntoIterator<Item = Message>) -> Message {
         let add =
             |all: Message, part: Message| all.int(part.opcode).flag(false).int(-1).raw(&part.body);
         let all = parts.into_iter().fold(Message::new(opcode), add);
         all.int(-1).flag(true).int(-1)
     }
 
-    pub(in crate::workload) fn raw(mut self, bytes: &[u8]) -> Message {
+    pub fn raw(mut self, bytes: &[u8]) -> Message {
         self.body.extend_from_slice(bytes);
         self
     }
 
-    pub(in crate::workload) fn flag(self, flag: bool) -> Message {
+    pub fn flag(self, flag: bool) -> Message {
         self.raw(&[u8::from(flag)])
     }
 
-    pub(in crate::workload) fn int(self, number: i32) -> Message {
+    pub fn int(self, number: i32) -> Message {
         self.raw(&number.to_be_bytes())
     }
 
-    pub(in crate::workload) fn long(self, number: i64) -> Message {
+    pub fn long(self, number: i64) -> Message {
         self.raw(&number.to_be_bytes())
     }
 
-    pub(in crate::workload) fn count(self, count: usize) -> Message {
+    pub fn count(self, count: usize) -> Message {
         self.int(i32::try_from(count).expect("a short message"))
     }
 
-    pub(in crate::workload) fn buffer(self, bytes: &[u8]) -> Message {
+    pub fn buffer(self, bytes: &[u8]) -> Message {
         self.count(bytes.len()).raw(bytes)
     }
 
-    pub(in crate::workload) fn text(self, text: &str) -> Message {
+    pub fn text(self, text: &str) -> Message {
         self.buffer(text.as_bytes())
     }
 
-    pub(in crate::workload) fn acl(self, entries: &[(i32, &str, String)]) -> Message {
+    pub fn acl(self, entries: &[(i32, &str, String)]) -> Message {
         let add = |all: Message, (perms, scheme, id): &(i32, &str, String)| {
             all.int(*perms).text(scheme).text(id)
         };
@@ -66,7 +63,7 @@ impl Message {
     }
 
     /// The frame of a request. Pings, auth packets and `setWatches` have xids of their own.
-    pub(in crate::workload) fn into_frame(self, xid: i32) -> Vec<u8> {
+    pub fn into_frame(self, xid: i32) -> Vec<u8> {
         let xid = match self.opcode {
             11 => -2,
             100 => -4,
@@ -78,7 +75,7 @@ impl Message {
     }
 
     /// A frame without a request header.
-    pub(in crate::workload) fn into_bare_frame(self) -> Vec<u8> {
+    pub fn into_bare_frame(self) -> Vec<u8> {
         Message::new(0).buffer(&self.body).body
     }
 }

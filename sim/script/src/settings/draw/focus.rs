@@ -251,7 +251,30 @@ const MECHANISMS: &[Mechanism] = &[
         adjust: |_| {},
         patterns: &Pattern::ALL,
     },
+    Mechanism {
+        name: "lock holders",
+        defaults_percent: 80,
+        faults: &[Partition, IsolateLeader, Pause, LeaderPause, OneWay, Bridge, IsolateClients, SlowPeer],
+        applies: |it| it.voters() >= 3 && it.probes.is_none() && !it.requires_auth,
+        adjust: add_lock_holders,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "deadlines across elections",
+        defaults_percent: 80,
+        faults: &[IsolateLeader, LeaderPause],
+        applies: |it| it.voters() >= 3 && it.probes.is_none() && !it.requires_auth && it.failover_timeout.is_some(),
+        adjust: add_lock_holders,
+        patterns: &[],
+    },
 ];
+
+/// The run gets longer, so that sessions can expire in it.
+fn add_lock_holders(settings: &mut Settings) {
+    settings.lock_holders = 6;
+    settings.faults_end *= 3;
+    settings.think_time *= 6;
+}
 
 /// A server that misses a few writes then needs a snapshot.
 fn force_snapshot_transfers(settings: &mut Settings) {

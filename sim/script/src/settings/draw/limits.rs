@@ -68,7 +68,7 @@ impl Settings {
         if !rng.percent(12) {
             return;
         }
-        let usual = rng.log_uniform(8_000, 64_000);
+        let usual = rng.log_uniform(5_600, 64_000);
         let spread = if rng.percent(30) { usual } else { 0 };
         let limit = |_| usual + rng.range(0, spread);
         self.memory_limits = (0..self.servers).map(limit).collect();

@@ -76,30 +76,24 @@ impl Run<'_> {
     fn watches(&mut self) -> Result<()> {
         const PIPELINED: usize = 500;
         const LONG_BYTES: usize = 4_000;
-        let mut watchers = Vec::new();
         for server in 0..SERVERS {
-            let (width, count) = match server {
-                0 => (LONG_BYTES, ATTEMPTED_BYTES / LONG_BYTES),
-                _ => (1, 150_000),
-            };
-            let (mut client, mut refused) = (self.connect(server)?, 0);
-            for first in (0..count).step_by(PIPELINED) {
+            let width = if server == 0 { LONG_BYTES } else { 1 };
+            let mut client = self.connect(server)?;
+            let count = ATTEMPTED_BYTES / (width + TINY_BYTES);
+            let outcome = (0..count).step_by(PIPELINED).try_for_each(|first| {
                 let before = client.last_xid();
                 for number in first..first + PIPELINED {
                     client.send_watch(&format!("/w{number}{}", "x".repeat(width)))?;
                 }
-                for xid in before + 1..=client.last_xid() {
-                    match client.await_reply(xid) {
-                        Err(Failure::Refused(NO_NODE)) => {}
-                        outcome => refused += usize::from(!was_accepted(outcome)?),
-                    }
-                }
-            }
+                (before + 1..=client.last_xid()).try_for_each(|xid| match client.await_reply(xid) {
+                    Ok(_) | Err(Failure::Refused(NO_NODE)) => Ok(()),
+                    Err(failure) => Err(failure),
+                })
+            });
             ensure!(
-                refused > 0 && refused < count,
-                "{refused} of {count} watches were refused"
+                !matches!(outcome, Ok(()) | Err(Failure::Refused(_))),
+                "a client that leaks watches was not disconnected"
             );
-            watchers.push(client);
         }
         self.check_peak_rss("watches on top of the full tree")
     }
@@ -199,7 +193,7 @@ impl Run<'_> {
 
     fn check_usable(&mut self, what: &str, stored: usize) -> Result<()> {
         ensure!(
-            (LIMIT / 3..LIMIT).contains(&stored),
+            (LIMIT / 100 * 49..LIMIT).contains(&stored),
             "{stored} bytes of {what} were stored"
         );
         self.check_peak_rss(&format!("{} MiB of {what} are stored", stored >> 20))

@@ -1,4 +1,4 @@
-//! A rolling upgrade of three servers from a release to this build, while clients write. Each version leads the other
+//! A rolling upgrade of three servers from each release to this build, while clients write. Each version leads the other
 //! at some point.
 
 use super::super::Against;
@@ -8,13 +8,15 @@ use crate::ensemble::{Ensemble, binary};
 use crate::process::{self, cargo, output, program, target};
 use crate::zk::{Session, Zk};
 use anyhow::{Context, Result, bail, ensure};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const RELEASED_COMMIT: &str = "04d516c";
+const RELEASES: [&str; 3] = ["04d516c", "7a031db", "9446534"];
 
 const SERVERS: usize = 3;
 const CLIENTS: usize = 30;
@@ -32,15 +34,26 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         report.skipped("Apache's servers do not form an ensemble with ours");
         return Ok(());
     }
-    let Some(released) = released()? else {
-        report.skipped(&format!(
-            "git does not have the commit {RELEASED_COMMIT}: name its program in RELEASED"
-        ));
-        return Ok(());
-    };
+    if let Some(path) = std::env::var_os("RELEASED") {
+        return upgrade_from(std::path::absolute(path)?, "RELEASED", report);
+    }
+    for commit in RELEASES {
+        match build_release(commit)? {
+            Some(released) => upgrade_from(released, commit, report)?,
+            None => report.skipped(&format!(
+                "git does not have the commit {commit}: name its program in RELEASED"
+            )),
+        }
+    }
+    Ok(())
+}
+
+fn upgrade_from(released: PathBuf, release: &str, report: &mut Report) -> Result<()> {
+    println!("        from {release}");
+    let name = format!("upgrade-{release}");
     let parent = target().join("ensembles");
     let mut rollout = Rollout {
-        ensemble: Ensemble::prepare_binary(released, &parent, "upgrade", SERVERS, CONFIG_LINES)?,
+        ensemble: Ensemble::prepare_binary(released, &parent, &name, SERVERS, CONFIG_LINES)?,
         new_program: binary()?,
         upgraded: BTreeSet::new(),
         steps: Vec::new(),
@@ -59,47 +72,57 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         longest = longest.max(gap);
     }
     println!("        longest time without an acknowledged write: {longest:.0?}");
-    verify(&rollout.ensemble, &written, report)?;
+    verify(&rollout.ensemble, &written, release, report)?;
+    let id = rollout.await_history_id()?;
+    report.check(
+        id.is_some(),
+        &format!("{release}: all servers have the same history id"),
+    );
     if report.is_success() {
         rollout.ensemble.discard();
     }
     Ok(())
 }
 
-/// The program that `RELEASED` names, or else a build of the released commit; `None` where git lacks the commit.
-fn released() -> Result<Option<PathBuf>> {
-    if let Some(path) = std::env::var_os("RELEASED") {
-        return Ok(Some(std::path::absolute(path)?));
-    }
-    let sources = target().join("released").join(RELEASED_COMMIT);
-    let built = sources.join("target/release/vivarium");
+/// Builds a released commit, unoptimised, once. `None` where git lacks the commit.
+fn build_release(commit: &str) -> Result<Option<PathBuf>> {
+    let releases = target().join("released");
+    let sources = releases.join(commit);
+    let built = releases.join(format!("vivarium-{commit}"));
     if built.exists() {
         return Ok(Some(built));
     }
-    if output(program("git").args(["cat-file", "-e", RELEASED_COMMIT])).is_err() {
+    if output(program("git").args(["cat-file", "-e", commit])).is_err() {
         return Ok(None);
     }
-    eprintln!("building vivarium of {RELEASED_COMMIT}");
+    eprintln!("building vivarium of {commit}");
     fs::create_dir_all(&sources)?;
     let archive = sources.with_extension("tar");
     let mut git = program("git");
-    process::run(git.args(["archive", RELEASED_COMMIT, "-o"]).arg(&archive))?;
+    process::run(git.args(["archive", commit, "-o"]).arg(&archive))?;
+    // The releases share a target directory. With the present time on its files, Cargo rebuilds each one's own crates.
     process::run(
         program("tar")
-            .arg("-xf")
+            .arg("-xmf")
             .arg(&archive)
             .current_dir(&sources),
     )?;
     fs::remove_file(archive)?;
     let mut build = cargo();
-    build.args(["build", "--quiet", "--locked", "--release"]);
-    build.args(["--package", "vivarium", "--target-dir", "target"]);
+    build.args(["build", "--quiet", "--locked"]);
+    build.args(["--package", "vivarium", "--target-dir", "../target"]);
     process::run(build.current_dir(&sources))?;
+    fs::copy(releases.join("target/debug/vivarium"), &built)?;
     Ok(Some(built))
 }
 
 /// Checks that every server has every client's session and acknowledged writes.
-fn verify(ensemble: &Ensemble, written: &Written, report: &mut Report) -> Result<()> {
+fn verify(
+    ensemble: &Ensemble,
+    written: &Written,
+    release: &str,
+    report: &mut Report,
+) -> Result<()> {
     let (mut expired, mut lost) = (BTreeSet::new(), BTreeSet::new());
     for server in ensemble.clients() {
         // The server has applied all earlier writes when it answers with the new session.
@@ -118,7 +141,7 @@ fn verify(ensemble: &Ensemble, written: &Written, report: &mut Report) -> Result
         ("sessions", expired.len(), CLIENTS),
         ("acknowledged writes", lost.len(), written.times.len()),
     ] {
-        let text = format!("{what} lost: {count} of {all}");
+        let text = format!("{release}: {what} lost: {count} of {all}");
         report.check(count == 0, &text);
     }
     Ok(())
@@ -203,6 +226,22 @@ impl Rollout {
             thread::sleep(POLL);
         }
         self.ensemble.check_running()
+    }
+
+    /// The id that `status` shows for every server. Their reports take a moment to spread.
+    fn await_history_id(&self) -> Result<Option<String>> {
+        let started = Instant::now();
+        while started.elapsed() < TIMEOUT {
+            let mut command = Command::new(&self.new_program);
+            command.args(["status", "--json", "-s", &self.ensemble.connect_string()]);
+            let status: Value = serde_json::from_slice(&command.output()?.stdout)?;
+            let id = |server: usize| status[server]["history_id"].as_str();
+            if id(0).is_some() && (1..SERVERS).all(|server| id(server) == id(0)) {
+                return Ok(id(0).map(str::to_owned));
+            }
+            thread::sleep(POLL);
+        }
+        Ok(None)
     }
 
     fn leader(&self) -> Result<usize> {

@@ -33,7 +33,7 @@ import { plural } from './format.js';
  * @property {Status | null} status
  */
 /** @typedef {{ epoch: number, leader: number | null, time_ms: number, duration_ms: number }} Election */
-/** @typedef {{ server: number, leader: number | null, members: Member[], elections: Election[] }} Ensemble */
+/** @typedef {{ server: number, leader: number | null, members: Member[], elections: Election[], memory_warning?: string }} Ensemble */
 /** @typedef {'good' | 'warn' | 'bad'} Tone */
 
 export const HISTORY_SECONDS = 60;
@@ -78,6 +78,7 @@ export function health() {
     return { tone: 'bad', label: 'No leader', detail: `Server ${server} has no leader, and cannot tell the state of the others.` };
   }
   const problems = members.flatMap(problemsOf);
+  if (ensemble.memory_warning) return { tone: 'bad', label: 'Memory full', detail: [ensemble.memory_warning, ...problems].join(' ') };
   if (problems.length > 0) return { tone: 'warn', label: 'Degraded', detail: problems.join(' ') };
   if (!members.every(isServing)) return { tone: 'good', label: 'Serving', detail: 'The leader does not report on every server.' };
   const detail = members.length === 1 ? 'One server, without replicas.' : `All ${plural(members.length, 'server')} are serving.`;

@@ -383,7 +383,9 @@ impl World {
                 let queue = &mut self.node(id).disk.log_queue;
                 queue.push_back((ticket, LogOp::Truncate(to)));
             }
+            Output::KeepReplacedFiles => unreachable!("these servers have no history id"),
             Output::SetAside { .. } => unreachable!("no state diverges here"),
+            Output::WriteHistory { .. } => unreachable!("these histories have no id"),
             Output::TakeSnapshot => self.node(id).snapshot_wanted = true,
             Output::ReadSnapshot {
                 ticket,
@@ -438,6 +440,7 @@ impl World {
                     | Note::QuorumLost
                     | Note::LockedOut { .. }
                     | Note::CounterExhausted
+                    | Note::EpochsSkipped { .. }
                     | Note::DiskStalled
                     | Note::LeaderSilent { .. }
                     | Note::LeaderAbandoned { .. } => {
@@ -508,7 +511,8 @@ impl World {
             | Message::SyncDone { .. }
             | Message::App { .. }
             | Message::Heartbeat { .. }
-            | Message::HeartbeatAck => {}
+            | Message::HeartbeatAck
+            | Message::History { .. } => {}
         }
     }
 

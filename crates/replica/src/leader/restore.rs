@@ -1,0 +1,64 @@
+//! Proposes the batches of a restore, with zxids above those of the backup's ensemble.
+//!
+//! Applications use zxids as fencing tokens, and a server refuses a client that has seen a later zxid than its own.
+
+use super::{Context, Effect, Leader};
+use crate::envelope::Origin;
+use crate::messages::decode;
+use alloc::vec::Vec;
+use zk_types::{Epoch, ErrorCode, SessionId, TxnHeader, Zxid, mutant};
+use znode_tree::{Refusal, RestoreStep};
+
+/// More epochs than the lost ensemble can have begun after its backup. `refound` skips as many.
+const EPOCHS_SKIPPED: u32 = 10_000;
+
+/// No server can lead once the epochs run out, so no backup may use up the last million.
+const SKIPPED_EPOCH_MAX: Epoch = Epoch(Epoch::MAX.0 - (1 << 20));
+
+impl Leader {
+    pub(super) fn submit_restoration(
+        &mut self,
+        origin: Origin,
+        body: &[u8],
+        context: &Context<'_>,
+    ) {
+        let Ok(steps) = decode::<Vec<RestoreStep>>(body) else {
+            return self.refuse(
+                origin,
+                context,
+                &Refusal::Error(ErrorCode::MarshallingError),
+            );
+        };
+        if let [RestoreStep::ContinueAfter(backup)] = steps[..]
+            && let Some(last) = last_epoch_to_skip(backup, context)
+            && mutant!("restore-reuses-zxids", true, false)
+        {
+            // The sender loses its leader, and repeats the batch in the new epoch.
+            return self.effects.push_back(Effect::SkipEpochs(last));
+        }
+        let moment = (context.next, context.wall);
+        let pending = &mut self.term.as_mut().expect("only a leader proposes").pending;
+        match context.tree.prepare_restoration(pending, moment, &steps) {
+            Ok(txn) => {
+                let header = TxnHeader {
+                    session: SessionId::NONE,
+                    cxid: 0,
+                    zxid: context.next,
+                    time: context.wall,
+                };
+                self.propose_prepared(origin, header, txn, context.now);
+            }
+            Err(code) => {
+                self.counts.memory_refusals += pending.take_memory_refusals();
+                self.refuse(origin, context, &Refusal::Error(code));
+            }
+        }
+    }
+}
+
+/// `None` if the epoch is high enough already. A backup does not show whether it is from this ensemble's own past: a new ensemble,
+/// or an old copy of the lost one, can have reached the same zxid.
+fn last_epoch_to_skip(backup: Zxid, context: &Context<'_>) -> Option<Epoch> {
+    let last = Epoch(backup.epoch().0.saturating_add(EPOCHS_SKIPPED));
+    (context.next.epoch() <= last && last <= SKIPPED_EPOCH_MAX).then_some(last)
+}

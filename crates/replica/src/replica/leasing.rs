@@ -1,0 +1,119 @@
+//! Reports active sessions to the leader, and renews the session lease with each report. See `order/lease.rs` for this server's
+//! side, and `leader/leases.rs` for the leader's.
+
+use super::Replica;
+use crate::activity::ActivityTable;
+use crate::api::ConnId;
+use crate::messages::{ForwardedRequest, RENEW, Renewal, RequestTag, ToLeader};
+use crate::report::Mode;
+use zab_core::SyncTag;
+use zk_types::mutant;
+
+impl Replica {
+    /// Sends a term's first report, which includes the previous leader's activity table.
+    pub(super) fn begin_lease(&mut self) {
+        if !self.is_zab_paused && !self.intercepts_requests() {
+            self.order.require_lease(self.now);
+            self.report_sessions(Some(self.leader.last_activity().clone()));
+        }
+    }
+
+    pub(super) fn report_sessions_if_due(&mut self) {
+        // A standalone server has no extra tick, so it must know all activity before it expires a session.
+        let is_standalone = self.leader.leads() && !self.order.requires_lease();
+        if is_standalone || self.clients.is_touch_report_due(self.now) {
+            self.report_sessions(None);
+        }
+    }
+
+    fn report_sessions(&mut self, table: Option<ActivityTable>) {
+        let (now, order) = (self.now, &self.order);
+        for conn in order.awaiting_renewal() {
+            if let Some(session) = self.clients.session_of(conn) {
+                self.clients.report_again([session]);
+            }
+        }
+        let sessions = self
+            .clients
+            .take_touched(now, |conn| order.is_client_reading(conn));
+        if mutant!("touches-kept-back", true, self.leader.leads()) && !sessions.is_empty() {
+            let sessions = sessions.clone();
+            self.send_to_leader(ToLeader::Touched { sessions });
+        }
+        let global = self.state.sessions();
+        let has_clients = self.clients.timeouts(global).next().is_some();
+        // The leader's own reports keep the learners' tables current when no client is connected.
+        let is_needed = has_clients
+            || self.order.has_reported_clients()
+            || !sessions.is_empty()
+            || table.is_some()
+            || self.leader.leads() && !global.is_empty();
+        if is_needed && self.order.requires_lease() {
+            let tag = self.order.begin_report(now, sessions, has_clients);
+            let request = ForwardedRequest::of_server(tag, RENEW, &Renewal { has_clients, table });
+            self.send_to_leader(ToLeader::Request(request));
+        }
+    }
+
+    /// At the end of a batch, sends a report if output waits for one, and does the leader's part.
+    pub(super) fn renew_leases(&mut self) {
+        if self.order.requires_lease() {
+            self.confirm_renewals();
+            if self.order.withhold_uncovered(self.now) && self.clients.mode() == Mode::Open {
+                self.report_sessions(None);
+                self.settle();
+                self.confirm_renewals();
+            }
+        }
+    }
+
+    fn confirm_renewals(&mut self) {
+        if self.leader.has_renewals() {
+            self.settle();
+            self.leader.begin_lease_round(self.now, &self.zab);
+            self.leader.finish_lease_rounds(&self.zab);
+            self.settle();
+        }
+    }
+
+    pub(super) fn on_renewed(&mut self, tag: RequestTag) {
+        let Some(report) = self.order.confirm_report(tag) else {
+            return;
+        };
+        let lost = self.order.abandon_reports(Some(report.sent_at));
+        self.clients.report_again(lost);
+        for session in report.sessions {
+            if let Some(conn) = self.clients.of_session(session)
+                && let Some(timeout_ms) = self.clients.timeout_of(session)
+            {
+                self.order.extend_lease(conn, report.sent_at, timeout_ms);
+            }
+        }
+    }
+
+    /// The leader is of an older release. A sync confirms it instead, and this server's table no longer gets updates.
+    pub(super) fn on_renewal_refused(&mut self, tag: RequestTag) {
+        *self.leader.last_activity_mut() = ActivityTable::default();
+        self.sync(SyncTag(tag.0));
+    }
+
+    /// Makes a local session global. No leader can start its timeout before now.
+    pub(super) fn upgrade_session(&mut self, conn: ConnId) {
+        if let Some(message) = self.clients.upgrade_session(conn) {
+            self.send_to_leader(message);
+        }
+        let session = self.clients.session_of(conn);
+        if let Some(timeout_ms) = session.and_then(|session| self.clients.timeout_of(session)) {
+            self.order.extend_lease(conn, self.now, timeout_ms);
+        }
+    }
+
+    pub(super) fn close_unconfirmed_if_due(&mut self) {
+        if self.order.lease_deadline().is_some_and(|at| at <= self.now) {
+            let is_exempt = self.clients.mode() == Mode::ReadOnly;
+            let conns = self.clients.timeouts(self.state.sessions());
+            self.order
+                .close_unconfirmed(self.now, conns.filter(|_| !is_exempt));
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The session lease, and deadlines across elections. Source: `zab.md` §15.1, §15.2.
+
+use crate::support::*;
+use std::time::Duration;
+use zk_proto::Request;
+
+/// The session timeout that clients of an [`Ensemble`] are granted.
+const TIMEOUT: Duration = Duration::from_secs(4);
+const MARGIN: Duration = Duration::from_millis(10);
+
+/// Three servers, a follower, and its client, whose session has just been reported.
+fn client_at_follower() -> (Ensemble, usize, Client) {
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    let follower = (ensemble.leader() + 1) % 3;
+    let client = connect(&mut ensemble, follower);
+    ensemble.advance(TICK / 2);
+    (ensemble, follower, client)
+}
+
+fn is_live(ensemble: &mut Ensemble, client: &Client) -> bool {
+    let leader = ensemble.replica(ensemble.leader());
+    leader.sessions().contains(client.session)
+}
+
+/// Whether a server answers a ping while no other server runs.
+fn answers_at_once(ensemble: &mut Ensemble, server: usize, client: &mut Client) -> bool {
+    let ping = client.encode(&Request::Ping);
+    ensemble.send(server, client.conn, &ping);
+    !ensemble.receive(server, client).is_empty()
+}
+
+#[test]
+fn only_a_late_ping_waits_for_the_leader() {
+    let (mut ensemble, follower, mut client) = client_at_follower();
+    for _ in 0..9 {
+        assert!(answers_at_once(&mut ensemble, follower, &mut client));
+        ensemble.advance(TIMEOUT / 3);
+    }
+    ensemble.advance(TIMEOUT / 3);
+    assert!(!answers_at_once(&mut ensemble, follower, &mut client));
+    ensemble.run();
+    assert_eq!(ensemble.receive(follower, &mut client).len(), 1);
+}
+
+#[test]
+fn a_silent_client_gets_its_events_and_expires_on_time() {
+    let (mut ensemble, follower, mut client) = client_at_follower();
+    ensemble.ask(follower, &mut client, &get("/", true));
+    ensemble.advance(TIMEOUT);
+    let mut writer = connect(&mut ensemble, follower);
+    ensemble.ask(follower, &mut writer, &set("/", b"", -1));
+    assert_eq!(ensemble.receive(follower, &mut client).len(), 1);
+    ensemble.advance(TICK * 7 / 4);
+    assert!(!is_live(&mut ensemble, &client));
+}
+
+#[test]
+fn a_server_that_is_cut_off_just_before_a_ping_leaves_two_thirds_of_the_timeout() {
+    let (mut ensemble, follower, client) = client_at_follower();
+    ensemble.advance(TIMEOUT / 4);
+    ensemble.set_partitioned(Some(follower));
+    while ensemble.is_open(follower, client.conn) {
+        assert!(is_live(&mut ensemble, &client));
+        ensemble.advance(MARGIN);
+    }
+    ensemble.advance(TIMEOUT * 2 / 3 - MARGIN);
+    assert!(is_live(&mut ensemble, &client));
+    ensemble.advance(TICK / 2);
+    assert!(!is_live(&mut ensemble, &client));
+}
+
+#[test]
+fn a_timeout_continues_although_one_leader_after_another_restarts() {
+    let (mut ensemble, follower, client) = client_at_follower();
+    ensemble.disconnect(follower, client.conn);
+    for term in 1..=6 {
+        ensemble.advance(TIMEOUT / 4);
+        assert!(term > 3 || is_live(&mut ensemble, &client));
+        let leader = ensemble.leader();
+        ensemble.stop_server(leader);
+        ensemble.start_server(leader);
+        ensemble.wait_until_all_serve();
+    }
+    assert!(!is_live(&mut ensemble, &client));
+}
+
+#[test]
+fn time_without_a_leader_does_not_count() {
+    let (mut ensemble, follower, client) = client_at_follower();
+    ensemble.advance(TIMEOUT / 2);
+    ensemble.stop_server(ensemble.leader());
+    ensemble.set_partitioned(Some(follower));
+    ensemble.advance(TIMEOUT * 3);
+    ensemble.set_partitioned(None);
+    ensemble.wait_until_all_serve();
+    ensemble.advance(TIMEOUT / 2);
+    assert!(is_live(&mut ensemble, &client));
+    ensemble.advance(TICK * 2);
+    assert!(!is_live(&mut ensemble, &client));
+}
+
+#[test]
+fn a_leader_that_wakes_up_without_a_quorum_does_not_count_its_pause() {
+    let (mut ensemble, follower, client) = client_at_follower();
+    let leader = ensemble.leader();
+    ensemble.stop_server(3 - leader - follower);
+    let suspended = ensemble.suspend(leader);
+    ensemble.advance(TIMEOUT / 2);
+    ensemble.resume(leader, suspended);
+    ensemble.input(leader, replica::io::Input::Timeout);
+    ensemble.run();
+    ensemble.wait_until_all_serve();
+    ensemble.advance(TIMEOUT * 3 / 4);
+    assert!(is_live(&mut ensemble, &client));
+}

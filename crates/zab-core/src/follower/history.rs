@@ -1,0 +1,56 @@
+//! A learner stores its leader's history id and nonces before any of that leader's records. Source: `zab.md` §17.1.
+
+use crate::context::Context;
+use crate::follower::{Follower, Refusal, Stage};
+use crate::history::History;
+use crate::summary::Phase;
+use zk_types::Standing;
+
+impl Follower {
+    pub(super) fn on_history(&mut self, cx: &mut Context, history: History) -> Result<(), Refusal> {
+        let is_expected = cx.settings.history.is_some() && self.phase() != Phase::Discovery;
+        if !is_expected || !history.is_well_formed() {
+            return Err(Refusal::Illegal);
+        }
+        // The leader may have committed its id after the handshake.
+        if cx
+            .history
+            .id()
+            .zip(history.id())
+            .is_some_and(|(own, theirs)| own != theirs)
+        {
+            return Err(Refusal::Contradiction);
+        }
+        self.leader_history = history;
+        self.store_history(cx);
+        Ok(())
+    }
+
+    pub(super) fn store_history(&self, cx: &mut Context) {
+        let leader = &self.leader_history;
+        // An observer master can be behind its observer.
+        if leader.label.is_none() || (cx.history.id().is_some() && leader.id().is_none()) {
+            return;
+        }
+        let history = if matches!(
+            self.stage,
+            Stage::AwaitingSync | Stage::Downloading(_) | Stage::Installing
+        ) {
+            cx.history.storable_part(cx.store.log.segments(), leader)
+        } else {
+            leader.clone()
+        };
+        if history != cx.history {
+            cx.history = history;
+            cx.write_history();
+            self.master.learners.send_history(cx);
+        }
+    }
+}
+
+/// Whether this server is back in its ensemble after a standalone run without writes. It has committed epochs and sessions that
+/// no leader has, so it cannot synchronise from its log.
+pub(super) fn must_start_over(cx: &Context) -> bool {
+    let is_bootstrapping = cx.standing() == Standing::Fresh && cx.votes(cx.me);
+    cx.history.is_replaceable() && !is_bootstrapping
+}

@@ -1,0 +1,155 @@
+//! Identifies a history. Zxids cannot: every ensemble has an epoch 1, and two copies of one continue with the same epoch.
+//!
+//! A history has a random id, and each of its epochs a random nonce. Both are stored beside the log, so records and snapshots
+//! stay readable by servers that know neither. Source: `zab.md` §17.1.
+
+mod origin;
+mod outline;
+#[cfg(test)]
+mod tests;
+
+pub use outline::{Conflict, Outline};
+
+use alloc::vec::Vec;
+use core::fmt;
+use serde::{Deserialize, Serialize};
+use zk_types::{Epoch, ServerId, Zxid};
+
+/// How many nonces are kept. They fit into one disk block.
+pub(crate) const NONCES_MAX: usize = 256;
+
+/// The id that all servers of an ensemble share. It is displayed as 16 hexadecimal digits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct HistoryId(pub u64);
+
+impl fmt::Display for HistoryId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// Which voters are known to have stored an id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Agreement {
+    /// Perhaps no quorum, so a later leader may replace the id.
+    Proposed,
+    /// A quorum. The id is final.
+    Committed,
+    /// All of them, so a voter that has data but no id comes from elsewhere.
+    Unanimous,
+}
+
+/// An id, with the state of the agreement on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Label {
+    pub(crate) id: HistoryId,
+    pub(crate) agreement: Agreement,
+    /// The epoch whose leader drew the id.
+    pub(crate) since: Epoch,
+    /// The last epoch whose leader sent it.
+    pub(crate) ballot: Epoch,
+}
+
+impl Label {
+    pub(crate) fn committed_id(self) -> Option<HistoryId> {
+        (self.agreement >= Agreement::Committed).then_some(self.id)
+    }
+
+    /// The label that a new leader must keep. As in Paxos, only the latest proposal can have reached a quorum.
+    pub(crate) fn prevailing(one: Option<Label>, other: Option<Label>) -> Option<Label> {
+        let rank = |label: &Label| {
+            (
+                label.committed_id().is_some(),
+                label.ballot,
+                label.agreement,
+            )
+        };
+        one.into_iter().chain(other).max_by_key(rank)
+    }
+}
+
+/// The random number that the leader of an epoch drew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Nonce {
+    pub(crate) epoch: Epoch,
+    pub(crate) value: u32,
+}
+
+/// A member's data was continued by a standalone server, and no quorum has adopted the result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StandaloneRun {
+    /// The member, if it had lost neither records nor promises.
+    pub(crate) member: Option<ServerId>,
+    /// Whether a client has written since.
+    pub(crate) has_writes: bool,
+    /// The last record from the ensemble.
+    pub(crate) after: Zxid,
+}
+
+/// The id of a server's history, and the nonces of its recent epochs. The default has neither.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct History {
+    pub(crate) label: Option<Label>,
+    /// Ascending. Epochs that an earlier release led have none.
+    pub(crate) nonces: Vec<Nonce>,
+    pub(crate) standalone: Option<StandaloneRun>,
+}
+
+impl History {
+    /// The history of data that no ensemble has replicated yet, such as an import.
+    pub fn with_id(id: HistoryId) -> History {
+        let label = Label {
+            id,
+            agreement: Agreement::Committed,
+            since: Epoch(0),
+            ballot: Epoch(0),
+        };
+        History {
+            label: Some(label),
+            ..History::default()
+        }
+    }
+
+    /// The id, once a quorum has stored it.
+    pub fn id(&self) -> Option<HistoryId> {
+        self.label?.committed_id()
+    }
+
+    /// Records that an ensemble's data is about to run standalone, `after` its last record. `member` is its server, if that
+    /// still had its vote.
+    pub fn begin_standalone(&mut self, member: Option<ServerId>, after: Zxid) {
+        self.standalone.get_or_insert(StandaloneRun {
+            member,
+            has_writes: false,
+            after,
+        });
+    }
+
+    /// Whether no client has written since [`History::begin_standalone`]. The ensemble's history may then replace this one.
+    pub fn is_replaceable(&self) -> bool {
+        self.standalone.is_some_and(|run| !run.has_writes)
+    }
+
+    pub(crate) fn nonce_of(&self, epoch: Epoch) -> Option<u32> {
+        let at = self
+            .nonces
+            .binary_search_by_key(&epoch, |nonce| nonce.epoch);
+        Some(self.nonces[at.ok()?].value)
+    }
+
+    /// Validates a history from a leader.
+    pub(crate) fn is_well_formed(&self) -> bool {
+        self.label.is_some()
+            && self.standalone.is_none()
+            && self.nonces.len() <= NONCES_MAX
+            && self.nonces.is_sorted_by(|a, b| a.epoch < b.epoch)
+    }
+}
+
+/// What a learner's handshake said about its history.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LearnerHistory {
+    /// Whether it understands `HISTORY`.
+    pub(crate) is_supported: bool,
+    pub(crate) label: Option<Label>,
+}

@@ -1,0 +1,226 @@
+//! Decides whether two servers have the same history, from the summaries in their handshakes.
+
+use super::{Agreement, History, HistoryId, Label, NONCES_MAX, StandaloneRun};
+use crate::standing::may_propose;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+use zk_types::{Epoch, EpochSegments, ServerId, Standing, Zxid, mutant};
+
+/// How many epochs a handshake lists.
+const SENT_EPOCHS_MAX: usize = 20;
+
+/// A summary of a server's history. See [`crate::Zab::update_outline`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outline {
+    pub(crate) label: Option<Label>,
+    pub(super) standalone: Option<StandaloneRun>,
+    pub(crate) standing: Standing,
+    pub(crate) is_voter: bool,
+    pub(crate) is_leading: bool,
+    pub(crate) committed: Zxid,
+    /// The newest epochs of the log, ascending.
+    pub(super) epochs: Vec<EpochEnd>,
+    /// How many nonces were known when `epochs` was built.
+    #[serde(skip)]
+    pub(super) nonce_count: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct EpochEnd {
+    pub(super) last: Zxid,
+    pub(super) nonce: Option<u32>,
+}
+
+/// Why two servers must not replicate to each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Conflict {
+    /// Their ids differ.
+    Foreign,
+    /// One is a voter with data but no id, although all voters of the other's ensemble have stored one.
+    MissingId,
+    /// Each has records that the other lacks, and that it must keep.
+    Fork,
+    /// One leads, and the other has committed a later epoch. Either the leader has been replaced and will notice, or the other
+    /// is a copy that ran by itself.
+    AheadOfLeader,
+}
+
+impl Default for Outline {
+    /// The outline of an empty server.
+    fn default() -> Outline {
+        Outline {
+            label: None,
+            standalone: None,
+            standing: Standing::Fresh,
+            is_voter: false,
+            is_leading: false,
+            committed: Zxid::ZERO,
+            epochs: Vec::new(),
+            nonce_count: 0,
+        }
+    }
+}
+
+impl Outline {
+    pub(crate) fn update(&mut self, history: &History, segments: &EpochSegments, last: Zxid) {
+        match self.epochs.last_mut() {
+            // A nonce is replaced only together with the label.
+            Some(end)
+                if end.last.epoch() == last.epoch()
+                    && self.label == history.label
+                    && self.nonce_count == history.nonces.len() =>
+            {
+                end.last = last;
+            }
+            Some(_) | None => {
+                let end = |&last: &Zxid| EpochEnd {
+                    last,
+                    nonce: history.nonce_of(last.epoch()),
+                };
+                let lasts = newest(segments.lasts(), NONCES_MAX);
+                self.epochs = lasts.iter().map(end).collect();
+            }
+        }
+        self.label = history.label;
+        self.nonce_count = history.nonces.len();
+        self.standalone = history.standalone;
+    }
+
+    /// A copy with so few epochs that it fits into a handshake.
+    #[must_use]
+    pub fn abridged(&self) -> Outline {
+        let epochs = newest(&self.epochs, SENT_EPOCHS_MAX).to_vec();
+        Outline { epochs, ..*self }
+    }
+
+    /// The id, if it is committed.
+    pub fn id(&self) -> Option<HistoryId> {
+        self.label?.committed_id()
+    }
+
+    /// The last record of the log.
+    pub fn last(&self) -> Zxid {
+        self.epochs.last().map_or(Zxid::ZERO, |end| end.last)
+    }
+
+    /// The nonce of the log's last epoch.
+    pub fn last_nonce(&self) -> Option<u32> {
+        self.epochs.last()?.nonce
+    }
+
+    /// Compares two histories. The order does not matter.
+    pub fn conflict_with(&self, other: &Outline) -> Option<Conflict> {
+        let either = |test: fn(&Outline, &Outline) -> bool| test(self, other) || test(other, self);
+        if mutant!("history-id-ignored", differ(self.id(), other.id()), false) {
+            Some(Conflict::Foreign)
+        } else if either(Outline::yields_to) {
+            None
+        } else if mutant!(
+            "missing-history-id-admitted",
+            either(Outline::lacks_id_of),
+            false
+        ) {
+            Some(Conflict::MissingId)
+        } else if mutant!("epoch-nonce-ignored", self.nonces_differ(other), false)
+            || mutant!("forked-log-admitted", either(Outline::branches_from), false)
+        {
+            Some(Conflict::Fork)
+        } else if mutant!(
+            "fork-deposes-the-leader",
+            either(Outline::is_ahead_of_leader),
+            false
+        ) {
+            Some(Conflict::AheadOfLeader)
+        } else {
+            None
+        }
+    }
+
+    /// Whether server `me` can give up its log for that of the voter `peer`, after both ran standalone. As in an election, the log
+    /// that was more recent has every record that the ensemble committed in the other.
+    pub fn is_superseded_by(&self, me: ServerId, other: &Outline, peer: ServerId) -> bool {
+        let (Some(own), Some(theirs)) = (self.standalone, other.standalone) else {
+            return false;
+        };
+        let rank = |run: StandaloneRun, server| {
+            (
+                mutant!("lagging-standalone-run-wins", run.after, Zxid::ZERO),
+                run.has_writes,
+                server,
+            )
+        };
+        mutant!("standalone-runs-never-yield", !own.has_writes, false)
+            && self.id().is_some()
+            && self.id() == other.id()
+            && [self.standing, other.standing] == [Standing::Fresh; 2]
+            && other.is_voter
+            && other.last() >= theirs.after
+            && rank(own, me) < rank(theirs, peer)
+    }
+
+    /// Whether this server will set its log aside when it follows the leader of `other`.
+    fn yields_to(&self, other: &Outline) -> bool {
+        let is_replaceable = self.standalone.is_some_and(|run| !run.has_writes);
+        mutant!("unused-standalone-run-conflicts", is_replaceable, false)
+            && other.standing != Standing::Fresh
+    }
+
+    /// Observers may be upgraded after all voters, and a voter's disk may date from before the id.
+    fn lacks_id_of(&self, other: &Outline) -> bool {
+        let Some(theirs) = other.label else {
+            return false;
+        };
+        let is_later = |end: &EpochEnd| end.last.epoch() >= theirs.since && !end.last.is_marker();
+        theirs.agreement == Agreement::Unanimous
+            && self.id().is_none()
+            && self.label.is_none_or(|own| own.id != theirs.id)
+            && self.is_voter
+            && may_propose(self.standing)
+            && self.epochs.iter().any(is_later)
+    }
+
+    /// Whether an epoch that one of the two has committed had another leader at the other.
+    fn nonces_differ(&self, other: &Outline) -> bool {
+        let committed = self.committed.max(other.committed).epoch();
+        self.epochs.iter().any(|own| {
+            let epoch = own.last.epoch();
+            epoch <= committed && differ(own.nonce, other.end_of(epoch).and_then(|end| end.nonce))
+        })
+    }
+
+    /// Whether `other` has gone on without a record that this server must keep. A standalone server consulted no quorum, so any
+    /// record that it lacks may be committed.
+    fn branches_from(&self, other: &Outline) -> bool {
+        let (own, theirs) = if self.standalone.is_some() || other.standalone.is_some() {
+            (self.last(), other.last())
+        } else {
+            (self.committed, other.committed)
+        };
+        let oldest = other.epochs.first();
+        let is_listed = oldest.is_some_and(|end| end.last.epoch() <= own.epoch());
+        // Each standalone start takes an epoch, so a crash loop can push the branch out of even the full list.
+        let is_unverifiable =
+            other.standalone.is_some() && other.epochs.len() == NONCES_MAX && own != Zxid::ZERO;
+        own <= theirs
+            && (is_listed || is_unverifiable)
+            && other.end_of(own.epoch()).is_none_or(|end| end.last < own)
+    }
+
+    fn is_ahead_of_leader(&self, other: &Outline) -> bool {
+        other.is_leading && self.committed.epoch() > other.last().epoch()
+    }
+
+    fn end_of(&self, epoch: Epoch) -> Option<&EpochEnd> {
+        self.epochs.iter().find(|end| end.last.epoch() == epoch)
+    }
+}
+
+/// Whether both values are known, and differ.
+fn differ<T: PartialEq>(one: Option<T>, other: Option<T>) -> bool {
+    one.zip(other).is_some_and(|(one, other)| one != other)
+}
+
+fn newest<T>(all: &[T], count: usize) -> &[T] {
+    &all[all.len().saturating_sub(count)..]
+}

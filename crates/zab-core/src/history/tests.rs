@@ -1,0 +1,132 @@
+use super::outline::EpochEnd;
+use super::*;
+use zk_types::{Standing, Zxid};
+
+fn label(id: u64, agreement: Agreement, epoch: u32) -> Option<Label> {
+    Some(Label {
+        id: HistoryId(id),
+        agreement,
+        since: Epoch(epoch),
+        ballot: Epoch(epoch),
+    })
+}
+
+/// A voter of history 7 that has committed its whole log. Each row is an epoch, its last counter and its nonce (0 for none).
+fn member(epochs: &[[u32; 3]]) -> Outline {
+    let end = |&[epoch, counter, nonce]: &[u32; 3]| EpochEnd {
+        last: Zxid::new(Epoch(epoch), counter),
+        nonce: (nonce != 0).then_some(nonce),
+    };
+    let mut outline = Outline {
+        label: label(7, Agreement::Unanimous, 1),
+        standing: Standing::Member,
+        is_voter: true,
+        epochs: epochs.iter().map(end).collect(),
+        ..Outline::default()
+    };
+    outline.committed = outline.last();
+    outline
+}
+
+fn compare(one: &Outline, other: &Outline) -> Option<Conflict> {
+    assert_eq!(one.conflict_with(other), other.conflict_with(one));
+    one.conflict_with(other)
+}
+
+#[test]
+fn only_committed_ids_conflict() {
+    let (ours, mut theirs) = (member(&[[2, 5, 22]]), member(&[[1, 0, 11]]));
+    theirs.label = label(8, Agreement::Proposed, 1);
+    assert_eq!(compare(&ours, &theirs), None);
+    theirs.label = label(8, Agreement::Committed, 1);
+    assert_eq!(compare(&ours, &theirs), Some(Conflict::Foreign));
+    assert_eq!(compare(&ours, &Outline::default()), None);
+}
+
+#[test]
+fn a_committed_id_prevails_and_otherwise_the_latest_proposal() {
+    let committed = label(1, Agreement::Committed, 1);
+    let [earlier, later] = [2, 3].map(|n| label(n.into(), Agreement::Proposed, n));
+    for (winner, loser) in [(committed, later), (later, earlier), (earlier, None)] {
+        assert_eq!(Label::prevailing(winner, loser), winner);
+        assert_eq!(Label::prevailing(loser, winner), winner);
+    }
+}
+
+#[test]
+fn forks_conflict_and_prefixes_do_not() {
+    let ours = member(&[[1, 5, 11], [3, 9, 33]]);
+    let fork = Some(Conflict::Fork);
+    assert_eq!(compare(&ours, &member(&[[1, 4, 11]])), None);
+    assert_eq!(compare(&ours, &member(&[[1, 5, 11], [3, 2, 0]])), None);
+    assert_eq!(compare(&ours, &member(&[[1, 5, 11], [3, 9, 34]])), fork);
+    assert_eq!(compare(&ours, &member(&[[1, 5, 11], [2, 0, 22]])), fork);
+    let mut longer = member(&[[1, 6, 11]]);
+    assert_eq!(compare(&ours, &longer), fork);
+    longer.committed = Zxid::new(Epoch(1), 5);
+    assert_eq!(compare(&ours, &longer), None);
+}
+
+#[test]
+fn epochs_that_a_handshake_omits_are_no_conflict() {
+    let epochs: Vec<_> = (1..100).map(|epoch| [epoch, 3, epoch]).collect();
+    assert_eq!(
+        compare(&member(&epochs).abridged(), &member(&epochs[..2])),
+        None
+    );
+}
+
+#[test]
+fn a_voter_needs_the_id_once_all_voters_had_it() {
+    let (mut ours, mut old) = (member(&[[1, 5, 0], [2, 5, 0]]), member(&[[1, 5, 0]]));
+    old.label = None;
+    assert_eq!(compare(&ours, &old), Some(Conflict::MissingId));
+    let observer = Outline {
+        is_voter: false,
+        ..old.clone()
+    };
+    assert_eq!(compare(&ours, &observer), None);
+    for upgraded in [
+        label(7, Agreement::Committed, 1),
+        label(7, Agreement::Unanimous, 2),
+    ] {
+        ours.label = upgraded;
+        assert_eq!(compare(&ours, &old), None);
+    }
+}
+
+#[test]
+fn a_standalone_run_never_displaces_a_members_records() {
+    let run = |has_writes| Outline {
+        standalone: Some(StandaloneRun {
+            member: Some(ServerId(1)),
+            has_writes,
+            after: Zxid::new(Epoch(1), 5),
+        }),
+        standing: Standing::Fresh,
+        ..member(&[[1, 5, 11], [2, 3, 22]])
+    };
+    let mut ours = member(&[[1, 5, 11]]);
+    assert_eq!(compare(&ours, &run(true)), None);
+    ours.is_leading = true;
+    assert_eq!(compare(&ours, &run(true)), Some(Conflict::AheadOfLeader));
+    ours.epochs[0].last = Zxid::new(Epoch(1), 6);
+    assert_eq!(compare(&ours, &run(true)), Some(Conflict::Fork));
+    assert_eq!(compare(&ours, &run(false)), None);
+}
+
+#[test]
+fn a_standalone_run_that_has_outlasted_its_nonces_conflicts() {
+    let epochs: Vec<_> = (5..)
+        .take(NONCES_MAX)
+        .map(|epoch| [epoch, 3, epoch])
+        .collect();
+    let mut run = member(&epochs);
+    run.standalone = Some(StandaloneRun {
+        member: None,
+        has_writes: true,
+        after: Zxid::new(Epoch(1), 4),
+    });
+    assert_eq!(compare(&run, &member(&[[1, 5, 11]])), Some(Conflict::Fork));
+    assert_eq!(compare(&run, &Outline::default()), None);
+}

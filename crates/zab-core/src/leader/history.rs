@@ -1,0 +1,99 @@
+//! The leader's part in agreeing on the history's id. It proposes an id with its epoch marker, and commits it once a quorum has
+//! stored it. Source: `zab.md` §17.1.
+
+use crate::context::Context;
+use crate::history::{Agreement, HistoryId, Label, NONCES_MAX, Nonce};
+use crate::interface::LinkId;
+use crate::leader::Leader;
+use crate::quorum::Quorum;
+use crate::server_set::ServerSet;
+use rand_chacha::rand_core::Rng;
+use zk_types::{Epoch, mutant};
+
+impl Leader {
+    /// Chooses the id and draws the epoch's nonce. They reach the disk before the marker.
+    pub(super) fn begin_history(&self, cx: &mut Context, epoch: Epoch) {
+        if cx.settings.history.is_none() {
+            return;
+        }
+        let reported = mutant!("reported-history-id-ignored", self.reported_label, None);
+        let mut label = Label::prevailing(cx.history.label, reported).unwrap_or_else(|| Label {
+            id: HistoryId(cx.rng.next_u64()),
+            agreement: mutant!(
+                "proposed-history-id-binds",
+                Agreement::Proposed,
+                Agreement::Committed
+            ),
+            since: epoch,
+            ballot: epoch,
+        });
+        label.ballot = epoch;
+        if cx.voters() == ServerSet::from_iter([cx.me]) {
+            label.agreement = Agreement::Unanimous;
+        }
+        let (history, value) = (&mut cx.history, cx.rng.next_u32());
+        history.label = Some(label);
+        history.nonces.retain(|nonce| nonce.epoch < epoch);
+        history.nonces.push(Nonce { epoch, value });
+        if history.nonces.len() > NONCES_MAX {
+            history.nonces.remove(0);
+        }
+        if !cx.settings.runs_standalone {
+            history.standalone = None;
+        }
+        cx.write_history();
+    }
+
+    /// Replaces a proposed id with a late learner's committed one. Discovery misses a committed id if the servers that should
+    /// have reported it were downgraded.
+    pub(super) fn adopt_committed_id(&self, cx: &mut Context, link: LinkId) {
+        let learner = self.learners.by_link.get(&link);
+        if let Some(theirs) = learner.and_then(|learner| learner.history.label)
+            && let Some(Label { ballot, .. }) = cx.history.label
+            && cx.history.id().is_none()
+            && theirs.committed_id().is_some()
+        {
+            self.set_label(cx, Label { ballot, ..theirs });
+        }
+    }
+
+    /// Counts the voters that have stored the id. The epoch must be established.
+    pub(super) fn update_agreement(&self, cx: &mut Context) {
+        let Some(label) = cx.history.label else {
+            return;
+        };
+        let (mut holders, mut has_older_voter) = (self.synced(cx), false);
+        // A voter that awaits readmission is in no quorum yet, but it has stored the id.
+        let mut stored = ServerSet::from_iter([cx.me]);
+        let learners = self.learners.by_link.values();
+        for learner in learners.filter(|it| it.is_synced() && cx.votes(it.server)) {
+            if learner.history.is_supported {
+                stored.insert(learner.server);
+            } else {
+                holders.remove(learner.server);
+                has_older_voter = true;
+            }
+        }
+        let reached = if !cx.quorum().is_quorum(holders) {
+            Agreement::Proposed
+        } else if stored == cx.voters() {
+            Agreement::Unanimous
+        } else {
+            Agreement::Committed
+        };
+        let mut agreement = label.agreement.max(reached);
+        if has_older_voter {
+            // It gets data without the id, and must be admitted after its upgrade.
+            agreement = agreement.min(Agreement::Committed);
+        }
+        if agreement != label.agreement {
+            self.set_label(cx, Label { agreement, ..label });
+        }
+    }
+
+    fn set_label(&self, cx: &mut Context, label: Label) {
+        cx.history.label = Some(label);
+        cx.write_history();
+        self.learners.send_history(cx);
+    }
+}

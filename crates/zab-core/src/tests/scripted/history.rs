@@ -1,0 +1,87 @@
+//! Agreement on the history's id, with learners of this release and of earlier ones.
+
+use super::at_leader::{connect, link, send_ack_epoch};
+use super::*;
+use crate::history::{Agreement, History, HistoryId, Label, Outline};
+
+/// Server 1 of three, which has data without an id, and has been elected.
+fn elected() -> Machine {
+    let mut settings = config(1, 3);
+    settings.history = Some(History::default());
+    let disk = recovered(&[z(1, 0), z(1, 1)], promise(1, Standing::Member));
+    let mut machine = Machine::new(settings, disk);
+    machine.suggest(1);
+    machine
+}
+
+/// Synchronises a follower. One of an earlier release has no outline.
+fn join(machine: &mut Machine, peer: u64, outline: Option<Outline>) {
+    connect(machine, peer);
+    let link = link(peer);
+    if let Some(outline) = outline {
+        machine.step(Input::LearnerHistory { link, outline });
+    }
+    let (accepted, standing) = (Epoch(1), Standing::Member);
+    machine.recv(link, Message::FollowerInfo { accepted, standing });
+    send_ack_epoch(machine, peer);
+    machine.recv(link, Message::Ack { zxid: z(2, 0) });
+}
+
+fn with_id_7(agreement: Agreement) -> Outline {
+    let mut outline = Outline::default();
+    outline.label = Some(Label {
+        id: HistoryId(7),
+        agreement,
+        since: Epoch(1),
+        ballot: Epoch(1),
+    });
+    outline
+}
+
+#[test]
+fn an_id_is_committed_only_by_a_quorum_of_upgraded_voters() {
+    let mut machine = elected();
+    join(&mut machine, 2, None);
+    assert!(machine.zab.next_zxid().is_some());
+    assert!(machine.messages().iter().all(|it| it.name() != "HISTORY"));
+    assert_eq!(machine.zab.history().id(), None);
+
+    join(&mut machine, 3, Some(Outline::default()));
+    let id = machine.zab.history().id();
+    let sent = select!(machine.messages(), Message::History { history } => history.id());
+    assert!(id.is_some());
+    assert_eq!(sent, [None, id]);
+}
+
+#[test]
+fn a_leader_keeps_an_id_that_its_predecessor_may_have_committed() {
+    let mut machine = elected();
+    join(&mut machine, 2, Some(with_id_7(Agreement::Proposed)));
+    assert_eq!(machine.zab.history().id(), Some(HistoryId(7)));
+}
+
+#[test]
+fn a_committed_id_survives_the_downgrade_of_one_of_its_holders() {
+    let mut machine = elected();
+    join(&mut machine, 2, None);
+    join(&mut machine, 3, Some(with_id_7(Agreement::Committed)));
+    assert_eq!(machine.zab.history().id(), Some(HistoryId(7)));
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_ignores_reported_ids_is_killed() {
+    crate::tests::assert_killed(
+        "reported-history-id-ignored",
+        a_leader_keeps_an_id_that_its_predecessor_may_have_committed,
+    );
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_commits_an_id_at_once_is_killed() {
+    crate::tests::assert_killed(
+        "proposed-history-id-binds",
+        an_id_is_committed_only_by_a_quorum_of_upgraded_voters,
+    );
+}

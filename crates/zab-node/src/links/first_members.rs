@@ -1,0 +1,59 @@
+//! Keeps a typo in the leader's config file out of the first member list in the log. See ADR 0017.
+
+use super::Links;
+use super::routes::{CHECKSUMS_MAX, Entry, erase, stated_addresses, update};
+use alloc::string::ToString;
+use quorum_proto::Process;
+use zab_core::Zab;
+use zk_types::{Membership, ServerId, mutant};
+
+impl Links {
+    /// Keeps [`Zab::set_first_members`] up to date. Call it after each step.
+    pub fn update_first_members(&mut self, zab: &mut Zab) {
+        if core::mem::take(&mut self.are_first_members_stale) {
+            zab.set_first_members(mutant!(
+                "first-list-has-the-leaders-typo",
+                self.first_members(),
+                None
+            ));
+        }
+    }
+
+    /// The configured members, with each disputed address replaced by the one that its server states, or else erased.
+    fn first_members(&self) -> Option<Membership> {
+        let mut list = (self.members.version() == 0).then(|| self.members.clone())?;
+        let ids = || self.members.iter().map(|(server, _)| server);
+        // An earlier release would dial an erased address instead of its own file's.
+        let may_erase =
+            ids().all(|id| self.process(id).is_some() || self.links_from(id).next().is_none());
+        for server in ids().filter(|server| *server != self.me && self.is_disputed(*server)) {
+            update(&mut list, server, |member| {
+                match stated_addresses(self, server) {
+                    Some(stated) => member.addresses = stated,
+                    None if may_erase => erase(server, member),
+                    None => {}
+                }
+            });
+        }
+        Membership::parse(&list.to_string()).is_ok().then_some(list)
+    }
+
+    /// Whether other members have reported their config files, and none has this server's address for `server`.
+    fn is_disputed(&self, server: ServerId) -> bool {
+        let Some(address) = Entry::peer(server).of(&self.members) else {
+            return false;
+        };
+        let checksum = Process::checksum(server, &address);
+        let agreements = self.members.iter().filter_map(|(id, _)| {
+            let peer = self.process(id)?;
+            let agrees = peer.configured.contains(&checksum);
+            let is_complete = if id == server {
+                !peer.address.is_empty()
+            } else {
+                peer.configured.len() < CHECKSUMS_MAX
+            };
+            (agrees || is_complete).then_some(agrees)
+        });
+        agreements.max() == Some(false)
+    }
+}

@@ -1,0 +1,347 @@
+//! Admits one process for each server id.
+//!
+//! The links of a new process are held if it is a member, if another process of its server is connected, or if it has moved
+//! to an address that is unknown here. This server then *calls back*: it dials its own address for that id, and admits the
+//! process that answers there. If none does, a connected process stays for as long as it sends.
+
+use super::{Effect, Links, PeerPort, Purpose, Rejection};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::vec::Vec;
+use core::time::Duration;
+use quorum_proto::{Handshake, Process};
+use zab_core::LinkId;
+use zk_types::{Instant, ServerId, mutant};
+
+/// A contested callback waits for a tick, in which a follower answers two pings. It ends
+/// before a held link's handshake times out.
+const CALLBACK_MIN: Duration = Duration::from_secs(1);
+const CALLBACK_MAX: Duration = Duration::from_secs(4);
+
+/// A held link carries only notifications, or a learner's first message.
+const HELD_BYTES_MAX: usize = 16 << 10;
+
+/// The processes that run as the other servers.
+#[derive(Clone)]
+pub(super) struct Processes {
+    pub(super) incarnation: u64,
+    callback_timeout: Duration,
+    admitted: BTreeMap<ServerId, Admitted>,
+    /// The incarnation that last ran beside the one at its server's address. It must answer there itself to be admitted.
+    clones: BTreeMap<ServerId, u64>,
+    callbacks: BTreeMap<ServerId, Callback>,
+    pub(super) held: BTreeMap<LinkId, Held>,
+}
+
+#[derive(Clone)]
+struct Admitted {
+    process: Process,
+    /// Whether an earlier release has connected under this id since. The stated addresses may then be outdated.
+    is_outdated: bool,
+}
+
+#[derive(Clone)]
+struct Callback {
+    link: LinkId,
+    until: Instant,
+    /// The process that caused the callback. It may abandon its link before the callback ends.
+    candidate: Process,
+    /// Whether the admitted process has sent anything since.
+    is_first_alive: bool,
+    /// The link on which this server already followed that server. A later one may lead to the candidate itself.
+    leader_link: Option<LinkId>,
+}
+
+#[derive(Clone)]
+pub(super) struct Held {
+    handshake: Handshake,
+    bytes: usize,
+}
+
+impl Processes {
+    pub(super) fn new(incarnation: u64, tick: Duration) -> Processes {
+        Processes {
+            incarnation,
+            callback_timeout: tick.clamp(CALLBACK_MIN, CALLBACK_MAX),
+            admitted: BTreeMap::new(),
+            clones: BTreeMap::new(),
+            callbacks: BTreeMap::new(),
+            held: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.callbacks.values().map(|callback| callback.until).min()
+    }
+}
+
+impl Links {
+    /// The process that was last admitted as `server`.
+    pub(super) fn process(&self, server: ServerId) -> Option<&Process> {
+        let admitted = self.processes.admitted.get(&server)?;
+        (!admitted.is_outdated).then_some(&admitted.process)
+    }
+
+    fn is_admitted(&self, server: ServerId, process: &Process) -> bool {
+        self.processes
+            .admitted
+            .get(&server)
+            .is_some_and(|known| known.process.incarnation == process.incarnation)
+    }
+
+    pub(super) fn links_from(&self, server: ServerId) -> impl Iterator<Item = LinkId> {
+        let links = self
+            .links
+            .iter()
+            .filter(move |(_, link)| link.sender() == Some(server));
+        links.map(|(id, _)| *id)
+    }
+
+    /// The addresses that this server has for `server`, if `process` has moved and is at none of them.
+    fn expected_elsewhere(&self, server: ServerId, process: &Process) -> Option<&str> {
+        let known = self.addresses.current.get(&server)?;
+        let is_stated = |address| process.address.split('|').any(|stated| stated == address);
+        let is_elsewhere =
+            process.has_moved && !known.is_empty() && !known.split('|').any(is_stated);
+        mutant!("copy-of-a-member-admitted", is_elsewhere, false).then_some(known)
+    }
+
+    fn must_answer(&self, server: ServerId, process: &Process) -> bool {
+        let is_clone = self.processes.clones.get(&server) == Some(&process.incarnation);
+        mutant!("refused-clone-forgotten", is_clone, false)
+            || self.expected_elsewhere(server, process).is_some()
+    }
+
+    /// The link on which this server follows the admitted process of `server`. A leader sends on no other.
+    fn leader_link(&self, server: ServerId) -> Option<LinkId> {
+        self.process(server)?;
+        let (id, _) = self.links.iter().find(|(_, link)| {
+            link.has_message
+                && matches!(link.purpose, Purpose::QuorumOut { to, .. } if to == server)
+        })?;
+        mutant!("clone-of-the-leader-admitted", Some(*id), None)
+    }
+
+    fn is_connected(&self, server: ServerId) -> bool {
+        self.links_from(server).next().is_some() || self.leader_link(server).is_some()
+    }
+
+    fn is_contested(&self, server: ServerId, process: &Process) -> bool {
+        self.is_connected(server) || self.must_answer(server, process)
+    }
+
+    /// Admits the sender's process, or holds its link and returns false.
+    pub(super) fn admit_process(
+        &mut self,
+        now: Instant,
+        id: LinkId,
+        handshake: &Handshake,
+    ) -> bool {
+        let server = handshake.hello.sender;
+        let Some(process) = &handshake.process else {
+            // Earlier releases cannot be told apart.
+            if let Some(admitted) = self.processes.admitted.get_mut(&server) {
+                admitted.is_outdated = true;
+            }
+            self.are_first_members_stale = true;
+            return true;
+        };
+        let is_contested = self.is_contested(server, process);
+        // A member's original may run without a link to this server.
+        let is_doubtful = mutant!(
+            "second-process-admitted",
+            is_contested
+                || mutant!(
+                    "new-voter-not-called-back",
+                    self.mesh.contains_key(&server) || self.members.get(server).is_some(),
+                    false
+                ),
+            self.expected_elsewhere(server, process).is_some()
+        );
+        if self.is_admitted(server, process) || !is_doubtful {
+            self.record_process(server, process);
+            return true;
+        }
+        let handshake = handshake.clone();
+        self.processes.held.insert(
+            id,
+            Held {
+                handshake,
+                bytes: 0,
+            },
+        );
+        self.call_back(now, server, process);
+        false
+    }
+
+    fn call_back(&mut self, now: Instant, server: ServerId, process: &Process) {
+        let (until, is_first_alive) = match self.processes.callbacks.get(&server).cloned() {
+            None if self.is_contested(server, process) => {
+                (now + self.processes.callback_timeout, false)
+            }
+            None => (now + CALLBACK_MIN, false),
+            Some(pending) => {
+                // The server may have restarted again. The pending callback would then time out, and admit the dead process.
+                let is_newer = pending.candidate.incarnation != process.incarnation
+                    && !self.must_answer(server, process);
+                if !mutant!("dead-process-wins-the-callback", is_newer, false) {
+                    return;
+                }
+                self.close(pending.link);
+                (pending.until, pending.is_first_alive)
+            }
+        };
+        let callback = Callback {
+            link: self.dial(Purpose::Callback { to: server }, server, PeerPort::Election),
+            until,
+            candidate: process.clone(),
+            is_first_alive,
+            leader_link: self.leader_link(server),
+        };
+        self.processes.callbacks.insert(server, callback);
+    }
+
+    fn record_process(&mut self, server: ServerId, process: &Process) {
+        if self.process(server) == Some(process) {
+            return;
+        }
+        // Any id may connect as a future member, so the map would otherwise grow without bound.
+        let mut admitted = core::mem::take(&mut self.processes.admitted);
+        admitted.retain(|id, _| {
+            self.newest.get(*id).is_some() || self.links_from(*id).next().is_some()
+        });
+        admitted.insert(
+            server,
+            Admitted {
+                process: process.clone(),
+                is_outdated: false,
+            },
+        );
+        self.processes.admitted = admitted;
+        self.has_address_change = true;
+        self.are_first_members_stale = true;
+    }
+
+    /// Counts the bytes on a held link, or notes that an admitted process still sends.
+    pub(super) fn note_bytes(&mut self, id: LinkId, count: usize) {
+        if self.processes.callbacks.is_empty() {
+            return;
+        }
+        if let Some(held) = self.processes.held.get_mut(&id) {
+            held.bytes += count;
+            if held.bytes > HELD_BYTES_MAX {
+                self.reject(id, "it sends too much before it is admitted".into());
+            }
+        } else {
+            let sender = self.links.get(&id).and_then(super::Link::sender);
+            for (server, callback) in &mut self.processes.callbacks {
+                callback.is_first_alive |=
+                    sender == Some(*server) || callback.leader_link == Some(id);
+            }
+        }
+    }
+
+    pub(super) fn on_callback_reply(&mut self, now: Instant, server: ServerId, reply: &Handshake) {
+        // A wrong address can lead to an unrelated server, which decides nothing.
+        if reply.hello.sender == server && self.check_history(reply).is_ok() {
+            if let (Some(found), Some(callback)) =
+                (&reply.process, self.processes.callbacks.get(&server))
+                && found.incarnation != callback.candidate.incarnation
+            {
+                self.processes
+                    .clones
+                    .insert(server, callback.candidate.incarnation);
+            }
+            self.end_callback(now, server, reply.process.as_ref());
+        } else {
+            self.effects.push_back(Effect::Refused {
+                to: server,
+                port: PeerPort::Election,
+            });
+            self.on_callback_failed(now, server);
+        }
+    }
+
+    /// A contested callback runs to its end, which gives the connected process time to send, and paces the retries.
+    pub(super) fn on_callback_failed(&mut self, now: Instant, server: ServerId) {
+        if let Some(callback) = self.processes.callbacks.get(&server)
+            && !self.is_contested(server, &callback.candidate)
+        {
+            let candidate = callback.candidate.clone();
+            self.end_callback(now, server, Some(&candidate));
+        }
+    }
+
+    pub(super) fn end_unanswered_callbacks(&mut self, now: Instant) {
+        while let Some((&server, callback)) = self
+            .processes
+            .callbacks
+            .iter()
+            .find(|(_, callback)| callback.until <= now)
+        {
+            let candidate = callback.candidate.clone();
+            let is_taken = callback.is_first_alive && self.is_connected(server);
+            let wins = !is_taken && !self.must_answer(server, &candidate);
+            self.end_callback(now, server, wins.then_some(&candidate));
+        }
+    }
+
+    fn end_callback(&mut self, now: Instant, server: ServerId, winner: Option<&Process>) {
+        let Some(callback) = self.processes.callbacks.remove(&server) else {
+            return;
+        };
+        self.close(callback.link);
+        if let Some(winner) = winner.filter(|winner| !self.is_admitted(server, winner)) {
+            let superseded: Vec<LinkId> = self.links_from(server).collect();
+            for link in superseded {
+                self.disconnect(now, link);
+            }
+            self.record_process(server, winner);
+        }
+        let held = self
+            .processes
+            .held
+            .extract_if(.., |_, held| held.handshake.hello.sender == server);
+        let held: Vec<(LinkId, Held)> = held.collect();
+        for (id, Held { handshake, .. }) in held {
+            let loser = handshake
+                .process
+                .as_ref()
+                .filter(|process| !self.is_admitted(server, process));
+            if loser.is_some() && self.is_admitted(server, &callback.candidate) {
+                // It is probably the winner's dead predecessor. A clone dials again, and is reported then.
+                self.close(id);
+                continue;
+            }
+            let outcome = match loser.map(|process| self.why_refused(server, process)) {
+                Some(why) => {
+                    self.reply(id, &handshake);
+                    Err(why)
+                }
+                None => self.on_handshake(now, id, &handshake),
+            };
+            match outcome {
+                Ok(()) => self.decode(now, id, &[]),
+                Err(why) => self.reject(id, why),
+            }
+        }
+    }
+
+    fn why_refused(&self, server: ServerId, process: &Process) -> Rejection {
+        match self.expected_elsewhere(server, process) {
+            Some(known) => has_moved(server, known),
+            None => Rejection::Other(format!(
+                "two processes run as server {server}, and the other one has answered; stop one of them, or give it \
+                 an id and an empty data directory of its own"
+            )),
+        }
+    }
+}
+
+pub(super) fn has_moved(server: ServerId, known: &str) -> Rejection {
+    Rejection::Other(format!(
+        "server {server} has moved from {known}, and this server still has that address for it; if you moved it, \
+         correct server.{server} in this server's config file and restart; if it is a copy, stop it or correct all \
+         of its server.N lines"
+    ))
+}

@@ -1,0 +1,425 @@
+//! Which addresses to use when the configured members and the logged members differ. See ADR 0017.
+//!
+//! 1. A peer is dialled at both addresses, unless the logged list is *foreign*: it has no address in common with the
+//!    configured one.
+//! 2. A server that has moved is admitted only by peers that have its new address (`processes`).
+//! 3. A configured address enters the log only when two servers have it.
+
+use super::{AddressBook, Links};
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use quorum_proto::Process;
+use serde::{Deserialize, Serialize};
+use zk_types::{Member, MemberAddress, Membership, ServerId, is_wildcard_host, mutant};
+
+/// With these limits a handshake fits into the 1 KiB that all releases accept.
+const ADDRESS_BYTES_MAX: usize = 200;
+pub(super) const CHECKSUMS_MAX: usize = 32;
+
+/// A part of a `server.N` line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Part {
+    Peer,
+    Client,
+}
+
+/// One address in a member list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Entry {
+    pub(super) server: ServerId,
+    pub(super) part: Part,
+}
+
+impl Entry {
+    pub(super) fn peer(server: ServerId) -> Entry {
+        Entry {
+            server,
+            part: Part::Peer,
+        }
+    }
+
+    /// The entries that have an address in `list`.
+    pub(super) fn all(list: &Membership) -> impl Iterator<Item = Entry> {
+        let with_part = move |part| list.iter().map(move |(server, _)| Entry { server, part });
+        let entries = with_part(Part::Peer).chain(with_part(Part::Client));
+        entries.filter(|entry| entry.of(list).is_some())
+    }
+
+    /// The address in canonical form; `None` if `list` has none that others could use.
+    pub(super) fn of(self, list: &Membership) -> Option<String> {
+        match self.part {
+            Part::Peer => dialable(list, self.server).map(text),
+            Part::Client => {
+                let client = list.get(self.server)?.client.as_ref()?;
+                Some(format!("{}:{}", client.host, client.port))
+            }
+        }
+    }
+
+    /// Whether both lists have an address, and not the same.
+    fn differs(self, one: &Membership, other: &Membership) -> bool {
+        self.of(one)
+            .zip(self.of(other))
+            .is_some_and(|(one, other)| one != other)
+    }
+
+    fn copy(self, from: &Membership, to: &mut Membership) {
+        if let Some(source) = from.get(self.server) {
+            update(to, self.server, |member| match self.part {
+                Part::Peer => member.addresses.clone_from(&source.addresses),
+                Part::Client => member.client.clone_from(&source.client),
+            });
+        }
+    }
+}
+
+/// Combines the configured addresses with those in the log.
+#[derive(Clone, Debug)]
+pub struct Routes {
+    pub(super) me: ServerId,
+    /// This server's configured address before it was last edited.
+    pub(super) former: Option<String>,
+    /// The configured members at this start.
+    pub(super) file: Membership,
+    /// The configured addresses that are known to be newer than the log's.
+    pub(super) edits: BTreeSet<Entry>,
+    /// No list is foreign from this version on, because the server has served under it with the same configured addresses.
+    pub(super) served_from: Option<u64>,
+    /// Whether `edits` is complete, because the configured members of the last start are known.
+    pub(super) knows_edits: bool,
+    /// The configured addresses that a reconfiguration has replaced since this start.
+    replaced: BTreeSet<Entry>,
+    /// The committed list, once the server has served.
+    served: Option<Membership>,
+}
+
+impl Routes {
+    /// `saved` is the last result of [`Routes::save`], or empty. `logged` is the newest list in the log.
+    pub fn new(me: ServerId, configured: &Membership, saved: &[u8], logged: &Membership) -> Routes {
+        let mut routes = Routes {
+            me,
+            former: None,
+            file: configured.clone(),
+            edits: BTreeSet::new(),
+            served_from: None,
+            knows_edits: false,
+            replaced: BTreeSet::new(),
+            served: None,
+        };
+        routes.load(saved, logged);
+        routes.find_edits(logged);
+        routes
+    }
+
+    /// The configured members at this start.
+    pub fn configured(&self) -> &Membership {
+        &self.file
+    }
+
+    fn find_edits(&mut self, list: &Membership) {
+        // A damaged log can return to a list from before a move that is long complete.
+        let is_moving = self.is_foreign(list) && self.served_from.is_none();
+        let is_all_newer = is_moving || list.version() == self.file.version();
+        let differing = Entry::all(&self.file).filter(|entry| entry.differs(&self.file, list));
+        self.edits.extend(differing.filter(|_| is_all_newer));
+        // A reconfiguration can change the ports of a process, but cannot take it to another host.
+        if !self.knows_edits && self.has_other_host(list, self.me) {
+            self.edits.insert(Entry::peer(self.me));
+        }
+    }
+
+    pub(super) fn has_other_host(&self, list: &Membership, server: ServerId) -> bool {
+        let both = dialable(&self.file, server).zip(dialable(list, server));
+        both.is_some_and(|(configured, logged)| !logged.iter().any(|one| has_host(configured, one)))
+    }
+
+    /// Whether `list` describes another deployment of this data, such as the original of a copy.
+    fn is_foreign(&self, list: &Membership) -> bool {
+        let is_shared = |(server, _)| {
+            let logged = dialable(list, server)?;
+            Some(
+                dialable(&self.file, server)?
+                    .iter()
+                    .any(|one| logged.contains(one)),
+            )
+        };
+        let is_disjoint = list.iter().filter_map(is_shared).max() == Some(false);
+        mutant!("copy-dials-the-original", is_disjoint, false)
+            && self.served_from.is_none_or(|from| list.version() < from)
+    }
+
+    /// The server serves under the committed `list`, so later lists are newer than its configuration.
+    pub fn on_serving(&mut self, list: &Membership) {
+        if self.served.is_none() {
+            self.find_edits(list);
+            self.served = Some(list.clone());
+        }
+        self.on_committed(list);
+    }
+
+    /// Drops the edits that a committed list has adopted or replaced.
+    pub fn on_committed(&mut self, list: &Membership) {
+        if let Some(served) = &self.served
+            && served.version() <= list.version()
+        {
+            if !self.is_foreign(list) {
+                self.served_from.get_or_insert(list.version());
+                let is_replaced = |entry: &Entry| {
+                    entry.of(served) != entry.of(list) && entry.differs(&self.file, list)
+                };
+                self.replaced
+                    .extend(Entry::all(&self.file).filter(is_replaced));
+            }
+            self.served = Some(list.clone());
+        } else if list.version() == 0 {
+            // This is the configured list itself, and the leader's log may have another.
+            return;
+        }
+        self.edits
+            .retain(|edit| !self.replaced.contains(edit) && edit.of(list) != edit.of(&self.file));
+    }
+
+    /// `list` with those configured addresses that take precedence.
+    pub fn apply(&self, list: &Membership) -> Membership {
+        let is_foreign = self.is_foreign(list);
+        let mut applied = list.clone();
+        for entry in Entry::all(&self.file) {
+            let is_edited = self.edits.contains(&entry) && entry.of(list).is_some();
+            let is_missing = entry.part == Part::Peer && is_erased(list, entry.server);
+            if is_foreign || is_missing || mutant!("edited-addresses-ignored", is_edited, false) {
+                entry.copy(&self.file, &mut applied);
+            }
+        }
+        applied
+    }
+
+    /// Whether all that `list` and the configuration say about a member is where it was before the ensemble moved.
+    fn is_unlocated(&self, list: &Membership, server: ServerId) -> bool {
+        is_erased(list, server) || (self.file.get(server).is_none() && self.is_foreign(list))
+    }
+
+    /// The addresses at which to dial `server`, the most likely first. `lists` come from hints and the log, newest first.
+    pub fn addresses(
+        &self,
+        server: ServerId,
+        lists: &[&Membership],
+        links: &Links,
+    ) -> Vec<MemberAddress> {
+        let mut lists = lists
+            .iter()
+            .filter(|list| dialable(list, server).is_some() || is_erased(list, server));
+        let Some(newest) = lists.next() else {
+            // Servers on one machine can reach each other at a wildcard address.
+            let configured = self.file.get(server);
+            return configured
+                .map(|member| member.addresses.clone())
+                .unwrap_or_default();
+        };
+        if self.is_unlocated(newest, server)
+            && let Some(stated) = stated_addresses(links, server)
+        {
+            return stated;
+        }
+        let mut addresses = dialable(&self.apply(newest), server)
+            .unwrap_or_default()
+            .to_vec();
+        let logged = |list| {
+            dialable(list, server)
+                .filter(|_| !self.is_foreign(list))
+                .unwrap_or_default()
+        };
+        let configured =
+            dialable(&self.file, server).filter(|_| !self.replaced.contains(&Entry::peer(server)));
+        // A proposed change of ports may never commit.
+        let older = lists
+            .flat_map(|list| logged(list))
+            .filter(|older| has_host(logged(newest), older));
+        for other in logged(newest)
+            .iter()
+            .chain(older)
+            .chain(configured.unwrap_or_default())
+        {
+            if !addresses.contains(other) {
+                addresses.push(other.clone());
+            }
+        }
+        addresses
+    }
+
+    /// The argument for [`Links::set_addresses`]. `lists` are as for [`Routes::addresses`].
+    pub fn address_book(&self, lists: &[&Membership], links: &Links) -> AddressBook {
+        let newest = lists.first().copied().unwrap_or(&self.file);
+        let mut book = AddressBook::default();
+        for (server, _) in lists
+            .iter()
+            .copied()
+            .chain([newest])
+            .flat_map(Membership::iter)
+        {
+            if !self.is_unlocated(newest, server) {
+                book.current
+                    .entry(server)
+                    .or_insert_with(|| text(&self.addresses(server, lists, links)));
+            }
+        }
+        let own = Entry::peer(self.me);
+        book.own.has_moved = self.edits.contains(&own) || self.is_foreign(newest);
+        let address = own
+            .of(&self.file)
+            .map(|configured| own.of(&self.apply(newest)).unwrap_or(configured));
+        book.own.address = address
+            .filter(|address| address.len() <= ADDRESS_BYTES_MAX)
+            .unwrap_or_default();
+        // Release `9446534` cannot call back, so it gets only moves that are certain.
+        if book.own.has_moved && (self.knows_edits || self.is_foreign(newest)) {
+            let mut earlier = own.of(newest).into_iter().chain(self.former.clone());
+            if let Some(left) =
+                earlier.find(|left| *left != book.own.address && left.len() <= ADDRESS_BYTES_MAX)
+            {
+                book.former = newest
+                    .iter()
+                    .map(|(peer, _)| (peer, left.clone()))
+                    .collect();
+            }
+        }
+        let unedited = self
+            .current_entries()
+            .filter(|entry| !self.edits.contains(entry));
+        let entries = self.edits.iter().copied().chain(unedited);
+        book.own.configured = entries
+            .map(|entry| self.checksum(entry))
+            .take(CHECKSUMS_MAX)
+            .collect();
+        book
+    }
+
+    fn current_entries(&self) -> impl Iterator<Item = Entry> {
+        Entry::all(&self.file).filter(|entry| !self.replaced.contains(entry))
+    }
+
+    fn checksum(&self, entry: Entry) -> [u8; 4] {
+        Process::checksum(entry.server, &entry.of(&self.file).unwrap_or_default())
+    }
+
+    /// The list that a leader should propose in place of the committed `list`, so that new members and clients get the
+    /// edited addresses. Call it when [`Links::take_address_change`] returns true.
+    pub fn correction(&self, list: &Membership, links: &Links) -> Option<Membership> {
+        let applied = self.apply(list);
+        let mut corrected = list.clone();
+        for entry in self.current_entries() {
+            let is_edit = entry.of(&applied) != entry.of(list);
+            if self.is_own_move(entry, list, links)
+                || (is_edit
+                    && mutant!(
+                        "one-file-changes-the-membership",
+                        self.is_seconded(entry, list, links),
+                        true
+                    ))
+            {
+                entry.copy(&self.file, &mut corrected);
+            }
+        }
+        // The result will not be foreign, so any address of the original that stayed in it would be dialled.
+        let is_leaving = self.is_foreign(list) && !self.is_foreign(&corrected);
+        for (server, member) in list.iter() {
+            let is_kept = corrected
+                .get(server)
+                .is_some_and(|new| new.addresses == member.addresses);
+            if is_kept
+                && (is_erased(list, server) || (is_leaving && dialable(list, server).is_some()))
+            {
+                let own = self.file.get(server).filter(|_| server == self.me);
+                let own = own.filter(|_| corrected.iter().all(|(_, other)| !has_wildcard(other)));
+                let stated = own
+                    .map(|own| own.addresses.clone())
+                    .or_else(|| stated_addresses(links, server));
+                update(&mut corrected, server, |member| match stated {
+                    Some(stated) => member.addresses = stated,
+                    None => erase(server, member),
+                });
+            }
+        }
+        // While two servers swap addresses, only one of the edits may be seconded, which gives an invalid list.
+        let is_valid = || Membership::parse(&corrected.to_string()).is_ok();
+        (list.version() != 0 && corrected != *list && is_valid()).then_some(corrected)
+    }
+
+    /// Whether a peer reports that it has moved to the address that is configured for it here.
+    fn is_own_move(&self, entry: Entry, list: &Membership, links: &Links) -> bool {
+        links.process(entry.server).is_some_and(|process| {
+            entry.differs(&self.file, list)
+                && entry.of(&self.file).as_ref() == Some(&process.address)
+                && (process.has_moved
+                    || (!self.knows_edits && self.has_other_host(list, entry.server)))
+        })
+    }
+
+    /// Whether a second member is configured with this address, and its server does not report the logged one.
+    fn is_seconded(&self, entry: Entry, list: &Membership, links: &Links) -> bool {
+        if entry.server == self.me && list.voters().count() == 1 {
+            return true;
+        }
+        let checksum = self.checksum(entry);
+        let has_stayed = |process: &Process| entry.of(list).as_ref() == Some(&process.address);
+        let mut peers = list.iter().filter_map(|(server, _)| links.process(server));
+        peers.any(|peer| peer.configured.contains(&checksum))
+            && !links.process(entry.server).is_some_and(has_stayed)
+    }
+}
+
+pub(super) fn stated_addresses(links: &Links, server: ServerId) -> Option<Vec<MemberAddress>> {
+    let member = Member::parse(&links.process(server)?.address).ok()?;
+    Some(member.addresses).filter(|addresses| !addresses.is_empty())
+}
+
+pub(super) fn update(list: &mut Membership, server: ServerId, change: impl FnOnce(&mut Member)) {
+    if let Some(mut member) = list.get(server).cloned() {
+        change(&mut member);
+        *list = core::mem::take(list).with_member(server, member);
+    }
+}
+
+/// Stands for an unknown host. RFC 6761 reserves the domain, so no release can dial it.
+fn erased_host(server: ServerId) -> String {
+    format!("server-{}.invalid", server.0)
+}
+
+pub(super) fn erase(server: ServerId, member: &mut Member) {
+    member.addresses.truncate(1);
+    if let Some(address) = member.addresses.first_mut() {
+        address.host = erased_host(server);
+    }
+}
+
+fn is_erased(list: &Membership, server: ServerId) -> bool {
+    let first = list.get(server).and_then(|member| member.addresses.first());
+    first.is_some_and(|address| {
+        address.host.starts_with("server-") && address.host == erased_host(server)
+    })
+}
+
+fn has_wildcard(member: &Member) -> bool {
+    member
+        .addresses
+        .iter()
+        .any(|address| is_wildcard_host(&address.host))
+}
+
+fn has_host(addresses: &[MemberAddress], other: &MemberAddress) -> bool {
+    addresses.iter().any(|address| address.host == other.host)
+}
+
+fn dialable(list: &Membership, server: ServerId) -> Option<&[MemberAddress]> {
+    let member = list.get(server)?;
+    let is_usable =
+        !member.addresses.is_empty() && !has_wildcard(member) && !is_erased(list, server);
+    is_usable.then_some(&member.addresses)
+}
+
+fn text(addresses: &[MemberAddress]) -> String {
+    let mut addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
+    addresses.sort_unstable();
+    addresses.join("|")
+}

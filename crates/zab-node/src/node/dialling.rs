@@ -1,0 +1,79 @@
+//! Chooses the address for each dial, and keeps the logged addresses up to date.
+
+use super::{Node, Output, StateMachine};
+use crate::links::PeerPort;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use zab_core::LinkId;
+use zab_core::io::Input as ZabInput;
+use zk_types::{Membership, ServerId};
+
+/// Which of a peer's addresses to dial. A node stays with an address until it fails.
+#[derive(Default)]
+pub(super) struct Dials(BTreeMap<(ServerId, PeerPort), Attempts>);
+
+#[derive(Default)]
+struct Attempts {
+    failures: usize,
+    unconnected: Option<LinkId>,
+}
+
+impl Dials {
+    pub(super) fn on_connected(&mut self, link: LinkId) {
+        for attempts in self.0.values_mut() {
+            attempts.unconnected.take_if(|dialled| *dialled == link);
+        }
+    }
+
+    pub(super) fn on_refused(&mut self, to: ServerId, port: PeerPort) {
+        self.0.entry((to, port)).or_default().failures += 1;
+    }
+}
+
+impl<M: StateMachine> Node<M> {
+    /// The member lists, newest first.
+    fn lists(&self) -> Vec<&Membership> {
+        let lists = [
+            self.hinted_voters.as_ref(),
+            self.zab.pending_members(),
+            Some(self.zab.members()),
+        ];
+        lists.into_iter().flatten().collect()
+    }
+
+    pub(super) fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
+        let addresses = self.routes.addresses(to, &self.lists(), &self.links);
+        if addresses.is_empty() {
+            return self.links.on_closed(self.now, link);
+        }
+        let attempts = self.dials.0.entry((to, port)).or_default();
+        attempts.failures += usize::from(attempts.unconnected.replace(link).is_some());
+        let address = &addresses[attempts.failures % addresses.len()];
+        let port = match port {
+            PeerPort::Election => address.election_port,
+            PeerPort::Quorum => address.quorum_port,
+        };
+        let address = (address.host.clone(), port);
+        self.outputs.push_back(Output::Dial { link, to, address });
+    }
+
+    /// Call this when the members, the hint or the role change.
+    pub(super) fn update_routes(&mut self) {
+        if self.leader().is_some() {
+            self.routes.on_serving(self.zab.members());
+        }
+        let book = self.routes.address_book(&self.lists(), &self.links);
+        self.links.set_addresses(book);
+    }
+
+    pub(super) fn propose_edited_addresses(&mut self) {
+        if self.zab.next_zxid().is_some()
+            && self.zab.pending_members().is_none()
+            && self.links.take_address_change()
+            && let Some(members) = self.routes.correction(self.zab.members(), &self.links)
+        {
+            let payload = Vec::new().into();
+            self.step_zab(ZabInput::ProposeMembers { members, payload });
+        }
+    }
+}

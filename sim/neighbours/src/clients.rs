@@ -1,0 +1,174 @@
+//! Clients that open a session, create at most one znode, and close the session.
+
+use crate::histories::{HistoryId, Write};
+use crate::site::Site;
+use client_core::{ClientRequest, Create};
+use sim_core::internal::{Event, Micros, Port, SocketId};
+use sim_engine::Message;
+use sim_model::bytes::Bytes;
+use sim_model::wire::opcode;
+use sim_oracles::violation::Violation;
+use sim_script::names::{client_name, zxid_name};
+use sim_script::script::Ask;
+use std::collections::BTreeMap;
+
+const TIMEOUT_TICKS: u64 = 3;
+const ALL_PERMISSIONS: i32 = 31;
+
+#[derive(Default)]
+pub(crate) struct Clients {
+    calls: BTreeMap<SocketId, Call>,
+    dialled: u64,
+    pub(crate) answered: u64,
+    /// By server: when the last write that it acknowledged was sent.
+    pub(crate) last_write: BTreeMap<usize, Micros>,
+}
+
+struct Call {
+    server: usize,
+    /// The process and the history of the server when the call began.
+    start: u64,
+    history: HistoryId,
+    began: Micros,
+    create: Option<Create>,
+    received: Vec<u8>,
+    replies: usize,
+}
+
+impl Clients {
+    pub(crate) fn is_calling(&self, server: usize) -> bool {
+        self.calls.values().any(|call| call.server == server)
+    }
+
+    pub(crate) fn submit(&mut self, server: usize, ask: &Ask, site: &mut Site) {
+        let Some(target) = site.servers.get(server).filter(|it| it.is_serving()) else {
+            return;
+        };
+        let create = match ask {
+            Ask::Request(ClientRequest::Create(create)) => Some(create.clone()),
+            Ask::Request(_) | Ask::Close => None,
+        };
+        self.dialled += 1;
+        let socket = SocketId::Client(self.dialled);
+        let call = Call {
+            server,
+            start: target.starts,
+            history: target.history,
+            began: site.machines.now(),
+            create,
+            received: Vec::new(),
+            replies: 0,
+        };
+        self.calls.insert(socket, call);
+        let client = site.machines.client_of(server);
+        site.machines.env.dial(client, socket, server, Port::Client);
+    }
+
+    pub(crate) fn time_out(&mut self, site: &mut Site) {
+        let machines = &mut site.machines;
+        self.calls.retain(|socket, call| {
+            let is_late = machines.now() > call.began + TIMEOUT_TICKS * machines.settings.tick;
+            if is_late {
+                machines.env.close(machines.client_of(call.server), *socket);
+            }
+            !is_late
+        });
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        client: usize,
+        event: Event,
+        site: &mut Site,
+    ) -> Result<(), Violation> {
+        match event {
+            Event::Connected(socket) => {
+                let timeout_ms = i32::try_from(TIMEOUT_TICKS * site.machines.settings.tick / 1_000)
+                    .unwrap_or(i32::MAX);
+                let handshake = Message::handshake(0)
+                    .int(timeout_ms)
+                    .long(0)
+                    .buffer(&[0; 16]);
+                site.machines
+                    .send(client, socket, handshake.flag(false).into_bare_frame());
+            }
+            Event::Bytes(socket, bytes) => self.receive(socket, &bytes, site)?,
+            Event::Closed(socket) => drop(self.calls.remove(&socket)),
+            Event::Start
+            | Event::Stop
+            | Event::Accepted(_)
+            | Event::Sent(..)
+            | Event::DiskDone { .. }
+            | Event::Timeout
+            | Event::BatchEnd => {}
+        }
+        Ok(())
+    }
+
+    fn receive(
+        &mut self,
+        socket: SocketId,
+        bytes: &[u8],
+        site: &mut Site,
+    ) -> Result<(), Violation> {
+        let call = self
+            .calls
+            .get_mut(&socket)
+            .expect("an open socket has a call");
+        let client = site.machines.client_of(call.server);
+        // A later process may run on another volume.
+        let is_same_process = site.servers[call.server].starts == call.start
+            && site.servers[call.server].replica.is_some();
+        call.received.extend_from_slice(bytes);
+        while let Some(frame) = take_frame(&mut call.received) {
+            call.replies += 1;
+            let request = match (&call.create, call.replies) {
+                (Some(create), 1) if is_same_process => {
+                    site.histories.on_sent(call.history, &create.path);
+                    Message::new(opcode::CREATE)
+                        .text(&create.path)
+                        .buffer(create.data.as_deref().unwrap_or_default())
+                        .acl(&[(ALL_PERMISSIONS, "world", "anyone".to_owned())])
+                        .int(0)
+                        .into_frame(1)
+                }
+                (_, 1) => {
+                    call.create = None;
+                    Message::new(opcode::CLOSE_SESSION).into_frame(1)
+                }
+                (Some(create), 2) => {
+                    self.answered += 1;
+                    if let Some(zxid) = zxid_of_success(&frame) {
+                        let text = format!("created {} at {}", create.path, zxid_name(zxid));
+                        site.machines.note(&client_name(call.server), text);
+                        let write = Write {
+                            path: create.path.clone(),
+                            zxid,
+                            at: site.machines.now(),
+                        };
+                        site.histories.on_acknowledged(call.history, write);
+                        self.last_write.insert(call.server, call.began);
+                        if is_same_process {
+                            site.check_tree(call.server, call.began)?;
+                        }
+                    }
+                    Message::new(opcode::CLOSE_SESSION).into_frame(2)
+                }
+                _ => continue,
+            };
+            site.machines.send(client, socket, request);
+        }
+        Ok(())
+    }
+}
+
+fn take_frame(received: &mut Vec<u8>) -> Option<Vec<u8>> {
+    let end = 4 + usize::try_from(Bytes(received).int().ok()?).ok()?;
+    (received.len() >= end).then(|| received.drain(..end).skip(4).collect())
+}
+
+fn zxid_of_success(reply: &[u8]) -> Option<u64> {
+    let mut after_xid = Bytes(reply.get(4..)?);
+    let zxid = after_xid.long().ok()?.cast_unsigned();
+    (after_xid.int().ok()? == 0).then_some(zxid)
+}

@@ -1,0 +1,387 @@
+//! An operator's mistake, from the moment it is made until it is corrected, and the reaction that it requires.
+
+mod making;
+
+use crate::clients::Clients;
+use crate::histories::HistoryId;
+use crate::site::{Site, Volume};
+use sim_core::internal::Micros;
+use sim_oracles::rule::Rule;
+use sim_oracles::violation::Violation;
+
+pub(crate) struct Mistake {
+    stage: Stage,
+    /// The servers that need not serve during this stage.
+    pub(crate) involved: Vec<usize>,
+    /// The earliest end of this stage.
+    pub(crate) until: Micros,
+    duration: Micros,
+    /// Acknowledged writes that must stay on a server's disk.
+    kept: Vec<(usize, String)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Swapped {
+        server: usize,
+        with: usize,
+    },
+    Misaddressed {
+        server: usize,
+    },
+    Unreachable,
+    /// Clones run. Those that are involved have the addresses of the original ensemble.
+    Cloned {
+        original: usize,
+    },
+    /// A member runs standalone, and the others continue the history `parent`.
+    Standalone {
+        server: usize,
+        parent: HistoryId,
+    },
+    /// All members of the history `parent` run standalone, without writes.
+    AllStandalone {
+        parent: HistoryId,
+    },
+    /// A member is back in its ensemble with other writes than `parent`, and its former data is gone.
+    Returned {
+        server: usize,
+        parent: HistoryId,
+    },
+    /// A member runs standalone, and the others are stopped.
+    Shrunk {
+        server: usize,
+        parent: HistoryId,
+    },
+    /// The others are back, without that member's writes.
+    Regrown {
+        server: usize,
+        parent: HistoryId,
+    },
+    /// The spare machines run standalone.
+    Separate,
+    /// They are to form an ensemble, but `server` is not the only one with data.
+    Merged {
+        server: usize,
+    },
+    Corrected,
+}
+
+/// Why a stage cannot end yet. It becomes the run's verdict if it lasts too long.
+pub(crate) type Pending = Violation;
+
+impl Mistake {
+    /// Whether the uninvolved servers must keep their leader. After a correction, readmitting a server may take a new epoch.
+    pub(crate) fn forbids_elections(&self) -> bool {
+        self.stage != Stage::Corrected
+    }
+
+    pub(crate) fn allows_writes(&self, server: usize) -> bool {
+        !matches!(self.stage, Stage::AllStandalone { .. }) || !self.involved.contains(&server)
+    }
+
+    pub(crate) fn has_wrong_file(&self, server: usize) -> bool {
+        self.stage == Stage::Misaddressed { server }
+    }
+
+    /// Whether a crash or a partition would still leave the servers a way to tell which history is the right one.
+    pub(crate) fn tolerates_faults(&self, site: &mut Site) -> bool {
+        if let Stage::Returned { server, .. } | Stage::Swapped { server, .. } = self.stage {
+            return site.servers[server].is_serving()
+                || site.have_peers_diverged(server, site.servers[server].history);
+        }
+        !matches!(self.stage, Stage::Shrunk { .. } | Stage::Regrown { .. })
+    }
+
+    /// Checks a server that has begun to serve. `was_hidden` tells whether a server was recently down or cut off.
+    pub(crate) fn on_serving(
+        &mut self,
+        serving: usize,
+        site: &mut Site,
+        was_hidden: impl Fn(usize) -> bool,
+    ) -> Result<(), Violation> {
+        if let Stage::Cloned { original } = self.stage {
+            let originals = site.machines.group_of(original);
+            for &clone in &self.involved {
+                // A leader serves before the followers that it has counted do.
+                let was_counted = originals.contains(&serving)
+                    && site.servers[clone].has_promised_epoch_of(&site.servers[serving]);
+                if clone != serving && !was_counted {
+                    continue;
+                }
+                let original = originals.start + site.machines.position(clone);
+                if !was_hidden(original) || site.servers[clone].has_own_address(&site.machines) {
+                    return Err(
+                        Rule::OneProcessPerId.violated_by(clone, "joins beside its original")
+                    );
+                }
+                Rule::OneProcessPerId.excused("because the original was down or cut off");
+                site.joined_by_clone.push(site.servers[original].history);
+            }
+        }
+        if let Stage::Regrown { server, parent } = self.stage
+            && self.involved.contains(&serving)
+            && has_missed_records_of(server, serving, site)
+        {
+            // Both sides have records to lose, so the majority continues, and the member must keep its writes and report it.
+            for other in self.involved.extract_if(.., |other| *other != server) {
+                site.servers[other].history = parent;
+            }
+            self.kept.retain(|(holder, _)| *holder == server);
+            self.stage = Stage::Returned { server, parent };
+        }
+        if !self.involved.contains(&serving) {
+            return Ok(());
+        }
+        if let Stage::Shrunk { .. } = self.stage {
+            site.servers[serving].standalone_after = end_of_previous_epoch(serving, site);
+        } else if let Stage::Returned { parent, .. } = self.stage {
+            // It may rejoin if it sets its own writes aside.
+            site.servers[serving].history = parent;
+        } else if let Stage::Merged { .. } = self.stage {
+            return Err(
+                Rule::NoMerge.violated_by(serving, "serves, although two servers brought data")
+            );
+        }
+        Ok(())
+    }
+
+    pub(crate) fn pending(&self, site: &Site, clients: &Clients) -> Option<Pending> {
+        let rule = if self.stage == Stage::Corrected {
+            Rule::MistakeCorrected
+        } else {
+            Rule::MajorityServes
+        };
+        rule.checked();
+        if let Some(server) = site.first_not_serving(&self.involved) {
+            return Some(rule.violated_by(server, "does not serve"));
+        }
+        let involved = || self.involved.iter().copied();
+        let is_silent = |server: &usize| {
+            Rule::ConflictReported.checked();
+            !site.servers[*server].has_reported_conflict
+        };
+        let is_out = |server: &usize| !site.servers[*server].is_serving();
+        let silent = match self.stage {
+            Stage::Swapped { .. } | Stage::Returned { .. } => {
+                involved().filter(is_out).find(is_silent)
+            }
+            Stage::Regrown { .. } | Stage::Merged { .. } => involved()
+                .find(is_out)
+                .filter(|_| involved().all(|it| is_silent(&it))),
+            // The next stage depends on whether the tree has a write, so none may be in flight.
+            Stage::Standalone { .. }
+            | Stage::AllStandalone { .. }
+            | Stage::Shrunk { .. }
+            | Stage::Separate => {
+                let busy = involved().find(|it| is_out(it) || clients.is_calling(*it));
+                return busy.map(|server| {
+                    rule.violated_by(server, "does not answer as a standalone server")
+                });
+            }
+            Stage::Misaddressed { .. }
+            | Stage::Unreachable
+            | Stage::Cloned { .. }
+            | Stage::Corrected => None,
+        };
+        silent.map(|server| {
+            Rule::ConflictReported.violated_by(server, "neither serves nor logs a conflict")
+        })
+    }
+
+    /// Ends this stage. Returns the next one, if any.
+    pub(crate) fn advance(self, site: &mut Site) -> Result<Option<Mistake>, Violation> {
+        for (server, path) in &self.kept {
+            Rule::DataKept.checked();
+            if !site.stores(*server, path) {
+                return Err(Rule::DataKept
+                    .violated_by(*server, &format!("has deleted the acknowledged {path}")));
+            }
+        }
+        let next = match self.stage {
+            Stage::Corrected => {
+                self.correct(site);
+                return Ok(None);
+            }
+            Stage::Standalone { server, parent } | Stage::Shrunk { server, parent } => {
+                self.rejoin(server, parent, site)
+            }
+            Stage::Separate => self.join_spares(site),
+            Stage::Swapped { .. }
+            | Stage::Misaddressed { .. }
+            | Stage::Unreachable
+            | Stage::Cloned { .. }
+            | Stage::AllStandalone { .. }
+            | Stage::Returned { .. }
+            | Stage::Regrown { .. }
+            | Stage::Merged { .. } => {
+                site.machines
+                    .note("fault", "the mistake is corrected".to_owned());
+                self.correct(site);
+                None
+            }
+        };
+        Ok(next.or_else(|| Some(Mistake::new(Stage::Corrected, Vec::new(), 0, site))))
+    }
+
+    fn new(stage: Stage, involved: Vec<usize>, duration: Micros, site: &mut Site) -> Mistake {
+        let last_stored = |server: &usize| {
+            let committed = site.image(*server).committed();
+            let writes = site.histories.acknowledged(site.servers[*server].history);
+            let path = writes
+                .iter()
+                .rfind(|write| write.zxid <= committed)?
+                .path
+                .clone();
+            site.stores(*server, &path).then_some((*server, path))
+        };
+        let kept = involved.iter().filter_map(last_stored).collect();
+        Mistake {
+            stage,
+            involved,
+            until: site.machines.now() + duration,
+            duration,
+            kept,
+        }
+    }
+
+    fn correct(&self, site: &mut Site) {
+        match self.stage {
+            Stage::Swapped { server, with } => making::swap_volumes(server, with, 0, site),
+            Stage::Misaddressed { server } => {
+                site.restart(server, 0);
+                site.servers[server].correct_lines(&site.machines);
+            }
+            Stage::AllStandalone { parent } => {
+                for &server in &self.involved {
+                    site.restart(server, 0);
+                    site.servers[server].is_standalone = false;
+                    site.servers[server].history = parent;
+                }
+            }
+            Stage::Unreachable => site.machines.unreachable.clear(),
+            Stage::Cloned { .. } | Stage::Corrected => {
+                site.machines.spares().for_each(|spare| site.stop(spare));
+            }
+            Stage::Returned { server, parent } => empty_unless_serving(server, parent, site),
+            Stage::Regrown { server, .. } | Stage::Merged { server } => {
+                for other in site
+                    .machines
+                    .group_of(server)
+                    .filter(|other| *other != server)
+                {
+                    empty_unless_serving(other, site.servers[server].history, site);
+                }
+            }
+            Stage::Standalone { .. } | Stage::Shrunk { .. } | Stage::Separate => {
+                unreachable!("another stage follows")
+            }
+        }
+    }
+
+    /// Restarts a standalone member with its member list. Returns `None` if that is all it takes.
+    fn rejoin(&self, server: usize, parent: HistoryId, site: &mut Site) -> Option<Mistake> {
+        let has_written = has_more_than(server, parent, site);
+        let text = if has_written { "with" } else { "without" };
+        site.machines.note(
+            "fault",
+            format!("the standalone member returns {text} writes"),
+        );
+        site.restart(server, 0);
+        site.servers[server].is_standalone = false;
+        if !has_written {
+            site.servers[server].history = parent;
+        }
+        if matches!(self.stage, Stage::Standalone { .. }) {
+            return has_written.then(|| {
+                Mistake::new(
+                    Stage::Returned { server, parent },
+                    vec![server],
+                    self.duration,
+                    site,
+                )
+            });
+        }
+        let group = site.machines.group_of(server);
+        let next = has_written.then(|| {
+            Mistake::new(
+                Stage::Regrown { server, parent },
+                group.clone().collect(),
+                self.duration,
+                site,
+            )
+        });
+        for other in group.filter(|other| *other != server) {
+            // The others form a majority, so they can only know of the newer data if its server is up first.
+            site.restart(other, site.machines.settings.tick);
+            site.servers[other].history = site.servers[server].history;
+        }
+        next
+    }
+
+    /// Restarts the spare machines as an ensemble. Returns `None` if that is all it takes.
+    fn join_spares(&self, site: &mut Site) -> Option<Mistake> {
+        let empty = site.histories.add();
+        let mut with_data = self.involved.clone();
+        with_data.retain(|server| has_more_than(*server, empty, site));
+        site.machines.note(
+            "fault",
+            format!(
+                "the spare machines become an ensemble, {} with data",
+                with_data.len()
+            ),
+        );
+        let history = with_data
+            .first()
+            .map_or(empty, |first| site.servers[*first].history);
+        let spares = site.machines.spares();
+        for spare in spares.clone() {
+            site.restart(spare, 0);
+            site.servers[spare].is_standalone = false;
+            if !with_data.contains(&spare) {
+                site.servers[spare].history = history;
+            }
+        }
+        (with_data.len() > 1).then(|| {
+            Rule::NoMerge.checked();
+            Mistake::new(
+                Stage::Merged {
+                    server: with_data[0],
+                },
+                spares.collect(),
+                self.duration,
+                site,
+            )
+        })
+    }
+}
+
+/// Whether `other` has records that `server` lacked when it began to run standalone.
+fn has_missed_records_of(server: usize, other: usize, site: &mut Site) -> bool {
+    let ends = site.servers[server]
+        .standalone_after
+        .zip(end_of_previous_epoch(other, site));
+    ends.is_some_and(|(own, theirs)| own >> 32 == theirs >> 32 && own < theirs)
+}
+
+fn end_of_previous_epoch(server: usize, site: &mut Site) -> Option<u64> {
+    let image = site.image(server);
+    let ends = image.outline().into_iter().chain([image.base.0]);
+    ends.filter(|end| end >> 32 < image.last() >> 32).max()
+}
+
+fn has_more_than(server: usize, history: HistoryId, site: &Site) -> bool {
+    let replica = site.servers[server]
+        .replica
+        .as_ref()
+        .expect("the server serves");
+    site.histories.foreign_path(history, replica).is_some()
+}
+
+/// The documented way out of a conflict.
+fn empty_unless_serving(server: usize, history: HistoryId, site: &mut Site) {
+    if !site.servers[server].is_serving() {
+        site.restart(server, 0);
+        site.mount(server, Volume::empty(history));
+    }
+}

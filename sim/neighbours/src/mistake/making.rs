@@ -1,0 +1,250 @@
+//! Turns a fault of a script into the first stage of a mistake.
+
+use super::{Mistake, Stage};
+use crate::site::{Site, Volume};
+use sim_core::internal::{Micros, Port, metadata_file};
+use sim_oracles::rule::Rule;
+use sim_script::fault::Fault;
+
+impl Mistake {
+    /// Whether the fault leaves each ensemble a majority, and can be detected. `is_calm` means that no fault was recent.
+    pub(crate) fn is_possible(fault: &Fault, is_calm: bool, site: &mut Site) -> bool {
+        let machines = &site.machines;
+        let voters = machines.settings.voters();
+        let is_member = fault
+            .servers()
+            .first()
+            .is_none_or(|server| machines.members().contains(server));
+        if voters < 3 || !is_member || site.first_not_serving(&[]).is_some() {
+            return false;
+        }
+        #[expect(
+            clippy::wildcard_enum_match_arm,
+            reason = "the other mistakes are always possible"
+        )]
+        match *fault {
+            Fault::SwapDisks { server, with, .. } => {
+                let (own, other) = (site.servers[server].history, site.servers[with].history);
+                // A fork looks like a continuation of an idle ensemble. Only a leader that stays in office can tell that it is none.
+                let keeps_leader = is_calm
+                    && machines.spares().contains(&with)
+                    && !site.servers[server].is_leading();
+                machines.position(server) == machines.position(with)
+                    && site.has_diverged(with, own)
+                    && (keeps_leader
+                        || site.has_diverged(server, other)
+                            && site.have_peers_diverged(server, other))
+            }
+            Fault::VolumeWithoutId { server, .. } => {
+                let from = machines.neighbour_of(server);
+                let (own, other) = (site.servers[server].history, site.servers[from].history);
+                // An observer may be upgraded last, and a member's own volume may date from before the id's epoch.
+                machines.position(server) < voters
+                    && site.has_diverged(from, own)
+                    && site.have_peers_diverged(server, other)
+                    && site.histories.first_epoch(other) >= site.histories.first_epoch(own)
+            }
+            Fault::Misaddress { server, line, .. } => {
+                line != server && machines.group_of(server).contains(&line)
+            }
+            Fault::ShrinkTo { server, .. } => machines.position(server) < voters,
+            Fault::Grow { count, .. } => count <= voters,
+            _ => true,
+        }
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other faults are no mistakes"
+    )]
+    pub(crate) fn make(fault: &Fault, site: &mut Site) -> Mistake {
+        match *fault {
+            Fault::SwapDisks {
+                server,
+                with,
+                duration,
+                crash,
+            } => {
+                let downtime = crash.and_then(|crash| crash.restart_after).unwrap_or(0);
+                swap_volumes(server, with, downtime, site);
+                let mut involved = vec![server, with];
+                involved.retain(|server| site.servers[*server].is_enabled);
+                Mistake::new(Stage::Swapped { server, with }, involved, duration, site)
+            }
+            Fault::Misaddress {
+                server,
+                line,
+                instead,
+                duration,
+            } => {
+                site.restart(server, 0);
+                site.servers[server].edit_line(
+                    site.machines.position(line),
+                    instead,
+                    &site.machines,
+                );
+                Mistake::new(Stage::Misaddressed { server }, vec![server], duration, site)
+            }
+            Fault::VolumeWithoutId { server, duration } => {
+                let parent = site.servers[server].history;
+                let volume = site.copy_volume(site.machines.neighbour_of(server));
+                site.restart(server, 0);
+                site.mount(server, volume);
+                site.machines
+                    .env
+                    .disk(server)
+                    .lose(&metadata_file("history"));
+                Mistake::new(
+                    Stage::Returned { server, parent },
+                    vec![server],
+                    duration,
+                    site,
+                )
+            }
+            Fault::Unreachable { server, duration } => {
+                block_dials(server, &Port::ALL, duration, site)
+            }
+            Fault::UnreachablePort {
+                server,
+                port,
+                duration,
+            } => block_dials(server, &[port], duration, site),
+            Fault::CloneServer {
+                server,
+                unedited,
+                duration,
+            } => {
+                let clone = start_clone(server, site);
+                if !unedited {
+                    site.servers[clone].edit_line(
+                        site.machines.position(clone),
+                        clone,
+                        &site.machines,
+                    );
+                }
+                Rule::OneProcessPerId.checked();
+                Mistake::new(
+                    Stage::Cloned { original: server },
+                    vec![clone],
+                    duration,
+                    site,
+                )
+            }
+            Fault::CloneEnsemble {
+                server,
+                unedited,
+                duration,
+            } => {
+                let involved = clone_ensemble(server, unedited, site);
+                Mistake::new(Stage::Cloned { original: server }, involved, duration, site)
+            }
+            Fault::Standalone { server, duration } => {
+                let parent = site.servers[server].history;
+                start_standalone(server, site);
+                Mistake::new(
+                    Stage::Standalone { server, parent },
+                    vec![server],
+                    duration,
+                    site,
+                )
+            }
+            Fault::StandaloneEnsemble { server, duration } => {
+                let parent = site.servers[server].history;
+                let group = site.machines.group_of(server);
+                for member in group.clone() {
+                    start_standalone(member, site);
+                }
+                Mistake::new(
+                    Stage::AllStandalone { parent },
+                    group.collect(),
+                    duration,
+                    site,
+                )
+            }
+            Fault::ShrinkTo { server, duration } => {
+                let parent = site.servers[server].history;
+                site.machines
+                    .group_of(server)
+                    .for_each(|member| site.stop(member));
+                start_standalone(server, site);
+                Mistake::new(
+                    Stage::Shrunk { server, parent },
+                    vec![server],
+                    duration,
+                    site,
+                )
+            }
+            Fault::Grow { count, duration } => {
+                for spare in site.machines.spares() {
+                    let history = site.histories.add();
+                    site.mount(spare, Volume::empty(history));
+                    site.servers[spare].file = site.machines.member_list(spare);
+                    site.servers[spare].correct_lines(&site.machines);
+                }
+                let involved: Vec<usize> = site.machines.spares().take(count).collect();
+                for spare in &involved {
+                    start_standalone(*spare, site);
+                }
+                Mistake::new(Stage::Separate, involved, duration, site)
+            }
+            _ => unreachable!("`{fault}` cannot be played with neighbours"),
+        }
+    }
+}
+
+pub(super) fn swap_volumes(server: usize, with: usize, downtime: Micros, site: &mut Site) {
+    let [own, other] = [server, with].map(|server| {
+        if site.servers[server].is_enabled {
+            site.restart(server, downtime);
+        }
+        site.copy_volume(server)
+    });
+    site.mount(server, other);
+    site.mount(with, own);
+}
+
+/// Open connections stay, so the server can still win the election that follows.
+fn block_dials(server: usize, ports: &[Port], duration: Micros, site: &mut Site) -> Mistake {
+    site.machines.unreachable = ports.iter().map(|port| (server, *port)).collect();
+    for member in site.machines.group_of(server) {
+        if site.servers[member].is_leading() {
+            site.restart(member, site.machines.settings.tick);
+        }
+    }
+    Mistake::new(Stage::Unreachable, vec![server], duration, site)
+}
+
+fn start_clone(original: usize, site: &mut Site) -> usize {
+    let clone = site.machines.spares().start + site.machines.position(original);
+    let volume = site.copy_volume(original);
+    site.mount(clone, volume);
+    site.servers[clone].file = site.servers[original].file.clone();
+    site.restart(clone, 0);
+    clone
+}
+
+/// Returns the clones that still have the addresses of the original ensemble.
+fn clone_ensemble(server: usize, unedited: bool, site: &mut Site) -> Vec<usize> {
+    let originals = site.machines.group_of(server);
+    let clones: Vec<usize> = originals
+        .map(|original| start_clone(original, site))
+        .collect();
+    if unedited {
+        Rule::OneProcessPerId.checked();
+        return clones;
+    }
+    let fork = site.histories.fork(site.servers[server].history, u64::MAX);
+    for clone in clones {
+        site.servers[clone].history = fork;
+        site.servers[clone].correct_lines(&site.machines);
+    }
+    Vec::new()
+}
+
+fn start_standalone(server: usize, site: &mut Site) {
+    site.restart(server, 0);
+    let last = site.image(server).last();
+    let server = &mut site.servers[server];
+    server.history = site.histories.fork(server.history, last);
+    server.is_standalone = true;
+}

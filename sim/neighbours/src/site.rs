@@ -1,0 +1,216 @@
+//! All servers with their volumes: the operator's actions on them, and the checks that hold at any time.
+
+use crate::histories::{Histories, HistoryId};
+use crate::machines::{Machines, machine_at};
+use crate::server::Server;
+use sim_core::Fault;
+use sim_core::internal::{Micros, SimDisk};
+use sim_model::image::Image;
+use sim_oracles::rule::Rule;
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use sim_trace::trace::Kind;
+use std::collections::BTreeMap;
+
+pub(crate) struct Site {
+    pub(crate) machines: Machines,
+    pub(crate) servers: Vec<Server>,
+    pub(crate) histories: Histories,
+    /// The histories in which a clone has taken the place of its absent original.
+    pub(crate) joined_by_clone: Vec<HistoryId>,
+    /// By server: when it is started next.
+    pub(crate) starts: BTreeMap<usize, Micros>,
+}
+
+/// The contents of a `dataDir`.
+pub(crate) struct Volume {
+    disk: SimDisk,
+    address_history: Vec<u8>,
+    history: HistoryId,
+}
+
+impl Volume {
+    pub(crate) fn empty(history: HistoryId) -> Self {
+        Volume {
+            disk: SimDisk::default(),
+            address_history: Vec::new(),
+            history,
+        }
+    }
+}
+
+impl Site {
+    pub(crate) fn new(mut machines: Machines) -> Self {
+        let mut histories = Histories::default();
+        let of_groups = [(); 3].map(|()| histories.add());
+        let server = |machine| {
+            let mut server = Server::new(machine);
+            server.history = of_groups[machine / machines.settings.servers];
+            server.is_enabled = machines.members().contains(&machine);
+            server.has_initialize_file = server.is_enabled
+                && machines.position(machine) < machines.settings.initialized_servers;
+            server.file = machines.member_list(machine);
+            server.correct_lines(&machines);
+            server
+        };
+        let servers = (0..machines.spares().end).map(server).collect();
+        for spare in machines.spares() {
+            machines.env.crash(spare);
+        }
+        Site {
+            machines,
+            servers,
+            histories,
+            joined_by_clone: Vec::new(),
+            starts: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn stop(&mut self, server: usize) {
+        self.machines.env.crash(server);
+        self.starts.remove(&server);
+        let stopped = &mut self.servers[server];
+        stopped.is_enabled = false;
+        stopped.has_reported_conflict = false;
+        if stopped.replica.take().is_some() {
+            let now = self.machines.now();
+            self.machines
+                .notes
+                .add_as(Kind::Crash, now, server_name(server), "stops".to_owned());
+        }
+    }
+
+    /// Stops the server now, if it runs, and starts it after `downtime`.
+    pub(crate) fn restart(&mut self, server: usize, downtime: Micros) {
+        self.stop(server);
+        self.servers[server].is_enabled = true;
+        self.starts.insert(server, self.machines.now() + downtime);
+    }
+
+    pub(crate) fn start_due_servers(&mut self) {
+        let env = &mut self.machines.env;
+        self.starts.retain(|server, at| {
+            let is_due = *at <= env.now();
+            if is_due {
+                env.inflict(Fault::Restart(*server));
+            }
+            !is_due
+        });
+    }
+
+    pub(crate) fn copy_volume(&mut self, server: usize) -> Volume {
+        Volume {
+            disk: self.machines.env.disk(server).clone(),
+            address_history: self.servers[server].address_history.clone(),
+            history: self.servers[server].history,
+        }
+    }
+
+    pub(crate) fn mount(&mut self, server: usize, volume: Volume) {
+        self.machines.env.disk(server).replace(volume.disk);
+        self.servers[server].address_history = volume.address_history;
+        self.servers[server].history = volume.history;
+    }
+
+    pub(crate) fn image(&mut self, server: usize) -> Image {
+        let mut image = Image::default();
+        image.refresh(self.machines.env.disk(server));
+        image
+    }
+
+    /// Whether the server's disk shows a write as committed that the history `other` cannot have.
+    pub(crate) fn has_diverged(&mut self, server: usize, other: HistoryId) -> bool {
+        let committed = self.image(server).committed();
+        let first = self
+            .histories
+            .first_difference(self.servers[server].history, other);
+        first.is_some_and(|write| write.zxid <= committed)
+    }
+
+    /// Whether that holds for all other servers of the server's group.
+    pub(crate) fn have_peers_diverged(&mut self, server: usize, other: HistoryId) -> bool {
+        let mut group = self.machines.group_of(server);
+        group.all(|peer| peer == server || self.has_diverged(peer, other))
+    }
+
+    /// Whether any file on the server's disk, live or set aside, has the name of this znode.
+    pub(crate) fn stores(&mut self, server: usize, path: &str) -> bool {
+        let name = path.rsplit('/').next().unwrap_or(path).as_bytes();
+        let mut files = self.machines.env.disk(server).durable_files();
+        files.any(|(_, bytes)| bytes.windows(name.len()).any(|window| window == name))
+    }
+
+    /// The first server that should run, and does not serve.
+    pub(crate) fn first_not_serving(&self, except: &[usize]) -> Option<usize> {
+        (0..self.servers.len()).find(|index| {
+            let server = &self.servers[*index];
+            server.is_enabled && !server.is_serving() && !except.contains(index)
+        })
+    }
+
+    /// Checks that a serving server has no foreign write, and all that were acknowledged before the time `before`.
+    pub(crate) fn check_tree(&self, index: usize, before: Micros) -> Result<(), Violation> {
+        let server = &self.servers[index];
+        let Some(replica) = server.replica.as_ref().filter(|_| server.is_serving()) else {
+            return Ok(());
+        };
+        Rule::SeparateHistories.checked();
+        let what = if let Some(path) = self.histories.foreign_path(server.history, replica) {
+            format!("serves {path}, which was written to another history")
+        } else if let Some(write) = self
+            .histories
+            .missing_write(server.history, replica, before)
+        {
+            format!("serves a tree without the acknowledged {}", write.path)
+        } else {
+            return Ok(());
+        };
+        Err(Rule::SeparateHistories.violated_by(index, &what))
+    }
+
+    /// Ends a run without failure if it lost a write or forked because a clone and its original both took part in quorums.
+    /// Each is then an old copy of the other's disk, which no rule can cover.
+    pub(crate) fn excuse_old_copy(&self, violation: Violation) -> Result<(), Violation> {
+        let is_caused = self.joined_by_clone.iter().any(|history| {
+            let mut holders = self
+                .servers
+                .iter()
+                .enumerate()
+                .filter(|(_, it)| it.history == *history);
+            let has_forked = holders.clone().any(|(_, it)| it.has_reported_conflict);
+            let is_outage =
+                [Rule::MajorityServes, Rule::MistakeCorrected].contains(&violation.rule);
+            holders.any(|(index, _)| violation.who.contains(&server_name(index)))
+                && (violation.rule == Rule::SeparateHistories || is_outage && has_forked)
+        });
+        if !is_caused {
+            return Err(violation);
+        }
+        violation
+            .rule
+            .excused("because a clone had voted in place of its absent original");
+        Ok(())
+    }
+
+    pub(crate) fn check_addresses(&self, index: usize) -> Result<(), Violation> {
+        let server = &self.servers[index];
+        // A server that is kept out may have a foreign volume, whose log has its own members.
+        let running = server
+            .replica
+            .as_ref()
+            .filter(|_| server.is_serving())
+            .map(|replica| replica.members());
+        Rule::TypoStaysLocal.checked();
+        for list in running.into_iter().chain([&server.file]) {
+            for ((id, member), machine) in list.iter().zip(self.machines.group_of(index)) {
+                let host = &member.addresses[0].host;
+                if machine_at(host).is_some_and(|listed| listed != machine) {
+                    let what =
+                        format!("lists server {id} at {host}, although its own file was right");
+                    return Err(Rule::TypoStaysLocal.violated_by(index, &what));
+                }
+            }
+        }
+        Ok(())
+    }
+}

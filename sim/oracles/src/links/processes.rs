@@ -1,0 +1,97 @@
+//! The peer processes that a server has met. It holds the links of a new process until it has called that peer back, and
+//! then closes those of the previous one. Source: ADR 0017.
+
+use crate::observation::PeerLink;
+use sim_core::internal::{ConnNumber, Micros, SECOND, Side};
+use sim_model::collections::SortedMap;
+use sim_model::peer_frames::{PeerMessage, Reader};
+
+const CALLBACK_MAX: Micros = 4 * SECOND;
+
+#[derive(Clone, Default)]
+pub(super) struct Processes {
+    conns: SortedMap<ConnNumber, Conn>,
+    /// By peer: the process of its latest handshake.
+    latest: SortedMap<usize, Process>,
+}
+
+#[derive(Clone)]
+enum Conn {
+    Opening(Reader),
+    Open { incarnation: Option<u64> },
+}
+
+#[derive(Clone, Copy)]
+struct Process {
+    incarnation: u64,
+    held_until: Micros,
+    has_answered: bool,
+}
+
+impl Processes {
+    pub(super) fn on_read(&mut self, link: PeerLink, peer: usize, bytes: &[u8], now: Micros) {
+        let conn = self.conns.entry(link.conn).or_default();
+        let Conn::Opening(reader) = conn else { return };
+        let Some(first) = reader.push(bytes).unwrap_or_default().into_iter().next() else {
+            return;
+        };
+        let PeerMessage::Handshake {
+            incarnation,
+            is_callback: false,
+            has_moved,
+        } = first
+        else {
+            *conn = Conn::Open { incarnation: None };
+            return;
+        };
+        *conn = Conn::Open {
+            incarnation: Some(incarnation),
+        };
+        let has_answered = link.side == Side::Dialler;
+        let known = self
+            .latest
+            .get(&peer)
+            .filter(|known| known.incarnation == incarnation);
+        // A moved process is called back again after each rejection.
+        if has_answered || known.is_none_or(|known| has_moved && !known.has_answered) {
+            let held_until = now + CALLBACK_MAX;
+            self.latest.insert(
+                peer,
+                Process {
+                    incarnation,
+                    held_until,
+                    has_answered,
+                },
+            );
+        }
+    }
+
+    pub(super) fn on_close(&mut self, conn: ConnNumber) {
+        self.conns.remove(&conn);
+    }
+
+    pub(super) fn may_hold(&self, peer: usize, now: Micros) -> bool {
+        self.latest
+            .get(&peer)
+            .is_some_and(|process| !process.has_answered && now <= process.held_until)
+    }
+
+    /// Whether another process of `peer` has appeared since this connection's handshake.
+    pub(super) fn is_superseded(&self, conn: ConnNumber, peer: usize) -> bool {
+        let Some(Conn::Open {
+            incarnation: Some(own),
+        }) = self.conns.get(&conn)
+        else {
+            return false;
+        };
+        self.latest
+            .get(&peer)
+            .is_some_and(|latest| latest.incarnation != *own)
+    }
+}
+
+impl Default for Conn {
+    fn default() -> Conn {
+        Conn::Opening(Reader::default())
+    }
+}

@@ -1,0 +1,208 @@
+//! Checks what a lock needs from a session: its client notices a loss before the session expires, has time to reach another
+//! server, and does not keep the lock for long after its death. Every session is treated as if it held a lock.
+
+use super::connection::Connection;
+use super::idle::IdleMoment;
+use super::{Process, ROUNDING, Service};
+use crate::quorum_model::{Servers, bit};
+use crate::rule::Rule;
+use crate::sessions::Lifetimes;
+use crate::violation::Violation;
+use sim_core::internal::{Micros, SECOND};
+
+/// A time in which a server had no contact with a leader.
+#[derive(Clone, Copy)]
+pub(super) struct Outage {
+    pub server: usize,
+    /// When it sent its last confirmed report.
+    pub start: Micros,
+    /// When it had a leader again.
+    pub end: Option<Micros>,
+}
+
+/// How long a session has been silent under working leaders.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Silence {
+    /// The servers that may have activity to report.
+    unreported: Servers,
+    since: Micros,
+    counted: Micros,
+}
+
+impl Silence {
+    pub(super) fn on_activity(&mut self, server: usize, now: Micros) {
+        self.unreported |= bit(server);
+        self.since = now;
+    }
+}
+
+impl Service {
+    pub(crate) fn check_holders(&self, lifetimes: &Lifetimes) -> Result<(), Violation> {
+        let mut connections: Vec<_> = self.connections().collect();
+        connections.sort_by_key(|it| it.session());
+        for expiry in lifetimes.expiries() {
+            let is_leased = self
+                .terms
+                .get(&expiry.epoch)
+                .is_some_and(|term| term.grace > 0);
+            let Some(session) = self.sessions.get(&expiry.session).filter(|_| is_leased) else {
+                continue;
+            };
+            let timeout = session.shortest_timeout.min(expiry.timeout);
+            let id = Some(expiry.session);
+            let rest = &connections[connections.partition_point(|it| it.session() < id)..];
+            let own = &rest[..rest.partition_point(|it| it.session() == id)];
+            for connection in own
+                .iter()
+                .filter(|it| !it.is_read_only() && !it.is_migrating)
+            {
+                self.check_one_holder(connection, timeout, expiry.time)?;
+                let has_moved = own
+                    .iter()
+                    .any(|it| it.accepted > connection.accepted && it.accepted < expiry.time);
+                if !has_moved {
+                    self.check_time_to_move(connection, timeout, expiry.time)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// How far two clocks can drift apart before a session expires.
+    fn drift_within(&self, timeout: Micros) -> Micros {
+        (timeout + self.settings.tick) * 2 * self.settings.drift_ppm / SECOND + ROUNDING
+    }
+
+    fn check_one_holder(
+        &self,
+        connection: &Connection,
+        timeout: Micros,
+        expired: Micros,
+    ) -> Result<(), Violation> {
+        let mut sends = connection
+            .sends
+            .iter()
+            .filter(|sent| connection.closed != Some(**sent));
+        let first = sends.next();
+        let Some(sent) = sends.rfind(|sent| **sent < expired).or(first) else {
+            return Ok(());
+        };
+        Rule::OneHolder.checked();
+        // A later close does not count, because a pause or a partition could have prevented it.
+        let noticed = sent + timeout * 2 / 3;
+        // The lease must leave a quarter tick for drift and the delay to the client.
+        if noticed + self.settings.tick / 4 <= expired + self.drift_within(timeout) {
+            return Ok(());
+        }
+        let what = format!(
+            "answered at {} ms, so its client could stay connected until {} ms, but the session expired at {} ms",
+            sent / 1_000,
+            noticed / 1_000,
+            expired / 1_000
+        );
+        Err(connection.violation(Rule::OneHolder, &what))
+    }
+
+    fn check_time_to_move(
+        &self,
+        connection: &Connection,
+        timeout: Micros,
+        expired: Micros,
+    ) -> Result<(), Violation> {
+        let is_current = |it: &&Outage| {
+            it.server == connection.server
+                && it.start < expired
+                && it.end.is_none_or(|end| end > expired)
+        };
+        let (Some(outage), Some(closed)) =
+            (self.outages.iter().find(is_current), connection.closed)
+        else {
+            return Ok(());
+        };
+        let was_pinging = connection.renewals().any(|it| {
+            it.answered + self.drift_within(timeout) < outage.start
+                && outage.start <= it.request.arrived + timeout / 3
+        });
+        if !was_pinging
+            || !connection.closed_without_leader
+            || !connection.is_pinging(closed)
+            || closed < outage.start
+        {
+            return Ok(());
+        }
+        Rule::TimeToMove.checked();
+        // A paused server closes late. `Rule::BoundedHold` checks that any other does not.
+        let given_up = closed.min(outage.start + timeout / 3 + self.settings.tick);
+        if given_up + timeout * 2 / 3 <= expired + self.drift_within(timeout) {
+            return Ok(());
+        }
+        let what = format!(
+            "gave up at {} ms, and the session with a timeout of {} ms expired at {} ms",
+            given_up / 1_000,
+            timeout / 1_000,
+            expired / 1_000
+        );
+        Err(connection.violation(Rule::TimeToMove, &what))
+    }
+
+    /// Adds up each session's silence across terms. Only the time between close idle moments of one leader counts.
+    pub(super) fn check_dead_holders(
+        &mut self,
+        moment: IdleMoment,
+        leader: &impl Process,
+    ) -> Result<(), Violation> {
+        let Some(&previous) = self.idle_moments.last() else {
+            return Ok(());
+        };
+        let tick = self.settings.tick;
+        // The deadlines are only in memory, and a leader needs a round trip to inherit them.
+        let mut has_inherited = !self
+            .terms
+            .keys()
+            .any(|epoch| previous.epoch < *epoch && *epoch < moment.epoch);
+        for (server, port) in self.ports.iter_mut().enumerate() {
+            if moment.servers & bit(server) != 0 {
+                has_inherited &= *port.first_idle_epoch.get_or_insert(moment.epoch) < moment.epoch;
+            }
+        }
+        let elapsed = self.ports[moment.leader]
+            .clock
+            .elapsed(previous.time, moment.time);
+        for (id, _) in leader.sessions() {
+            let Some(session) = self.sessions.get_mut(&id) else {
+                continue;
+            };
+            let silence = &mut session.silence;
+            let is_new_term = previous.epoch != moment.epoch;
+            // A server renews the sessions whose requests it has not read or answered yet.
+            for connection in self.ports.iter().flat_map(|port| port.open.values()) {
+                if connection.session() == Some(id) && connection.is_waiting() {
+                    silence.on_activity(connection.server, moment.time);
+                }
+            }
+            silence.counted = if silence.unreported != 0 || is_new_term && !has_inherited {
+                0
+            } else if is_new_term || elapsed > tick * 9 / 10 {
+                silence.counted.saturating_sub(tick / 2)
+            } else {
+                silence.counted + elapsed
+            };
+            if moment.time > silence.since + tick * 6 / 10 {
+                silence.unreported &= !moment.servers;
+            }
+            if silence.counted > session.longest_timeout {
+                Rule::DeadHolder.checked();
+            }
+            // If its server has stopped reporting, the leader assumes one more ping.
+            if silence.counted > session.longest_timeout * 4 / 3 + tick * 2 {
+                let what = format!(
+                    "leads, and session {id:#x} with a timeout of {} ms is open after {} ms of silence under working leaders",
+                    session.longest_timeout / 1_000,
+                    silence.counted / 1_000
+                );
+                return Err(Rule::DeadHolder.violated_by(moment.leader, &what));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,86 @@
+//! Passes a run to `sim-neighbours` if it has two ensembles, and otherwise to `sim-engine`.
+
+use sim_core::internal::Tape;
+use sim_engine::report::Report;
+use sim_engine::run as engine;
+use sim_engine::scenario::{self, Outcome};
+use sim_neighbours::{draw, play};
+use sim_oracles::rule::Rule;
+use sim_script::options::{Options, Profile, Tracing};
+use sim_script::scenario::{Scenario, Verdict};
+use sim_script::script::Script;
+
+/// Runs a seed to its verdict.
+pub fn run(options: &Options) -> Report {
+    record(options).0
+}
+
+/// Runs a seed to its verdict, and returns the run as a script.
+pub fn record(options: &Options) -> (Report, Script) {
+    if options.profile != Profile::Neighbours {
+        return engine::record(options);
+    }
+    let script = draw(options.seed);
+    (run_script(&script, options.trace), script)
+}
+
+/// Runs a seed with other keys in the hash tables of its servers. The run must be the same.
+pub fn run_with_hash_salt(options: &Options, salt: u64) -> Report {
+    if options.profile != Profile::Neighbours {
+        return engine::run_with_hash_salt(options, salt);
+    }
+    play(&draw(options.seed), options.trace, salt).report
+}
+
+/// Runs one seed twice; the verdict is [`Verdict::Nondeterminism`] if the trace hashes differ.
+pub fn run_twice(options: &Options) -> Report {
+    if options.profile != Profile::Neighbours {
+        return engine::run_twice(options);
+    }
+    let (first, mut second) = (run(options), run(options));
+    if first.trace_hash != second.trace_hash {
+        second.verdict = Verdict::Nondeterminism;
+        second.rule = Some(Rule::Reproducible.to_string());
+        second.story = vec![
+            format!(
+                "trace hashes {:032x} and {:032x}",
+                first.trace_hash, second.trace_hash
+            ),
+            sim_trace::story::command(options),
+        ];
+    }
+    second
+}
+
+/// Runs a script to its verdict. A recorded script repeats the events of the recorded run.
+pub fn run_script(script: &Script, trace: Tracing) -> Report {
+    if !script.knobs.neighbours {
+        return engine::run_script(script, trace);
+    }
+    play(script, trace, 0).report
+}
+
+/// As [`run_script`]; also returns the noise that can be turned off, and the executed part of the script.
+pub fn run_script_with_tape(script: &Script) -> (Report, Tape, Script) {
+    if !script.knobs.neighbours {
+        return engine::run_script_with_tape(script);
+    }
+    (
+        run_script(script, Tracing::Off),
+        Tape::new(),
+        script.clone(),
+    )
+}
+
+/// Runs a scenario, and compares the result with the expected one.
+pub fn run_scenario(scenario: &Scenario) -> Outcome {
+    if !scenario.script.knobs.neighbours {
+        return scenario::run_scenario(scenario);
+    }
+    let played = play(&scenario.script, Tracing::Off, 0);
+    Outcome {
+        surprise: scenario::surprise(&scenario.expect, &played.report),
+        transcript: played.notes.lines(),
+        report: played.report,
+    }
+}
