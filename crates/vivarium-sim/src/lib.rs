@@ -2,6 +2,7 @@
 #![doc = include_str!("../README.md")]
 
 mod addresses;
+mod boundary;
 mod process;
 mod runtime;
 mod server;

@@ -1,11 +1,13 @@
 //! An application's process: an executor whose sockets and timers are simulated.
 
+use crate::boundary::{Boundary, Wakes};
 use crate::runtime::{Request, SimRuntime, SocketEnd};
 use futures::channel::oneshot;
 use futures::future::LocalBoxFuture;
 use sim_core::internal::{Environment, Event, Port, SocketId};
 use std::collections::BTreeMap;
 use std::mem;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Wake, Waker};
 use std::time::Instant;
@@ -18,6 +20,7 @@ const POLLS_PER_BATCH_MAX: u32 = 250_000;
 pub(crate) struct Process {
     machine: usize,
     runtime: SimRuntime,
+    boundary: Rc<Boundary>,
     tasks: BTreeMap<u64, (LocalBoxFuture<'static, ()>, Waker)>,
     timers: BTreeMap<(Instant, u64), oneshot::Sender<()>>,
     sockets: BTreeMap<SocketId, SocketEnd>,
@@ -26,10 +29,11 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(crate) fn new(machine: usize, runtime: SimRuntime) -> Process {
+    pub(crate) fn new(machine: usize, runtime: SimRuntime, boundary: Rc<Boundary>) -> Process {
         Process {
             machine,
             runtime,
+            boundary,
             tasks: BTreeMap::new(),
             timers: BTreeMap::new(),
             sockets: BTreeMap::new(),
@@ -42,9 +46,42 @@ impl Process {
         let (runtime, id) = (self.runtime.clone(), self.last_id);
         // Within `#[tokio::test]`, tokio's channels would use up the budget of the test's task, which never yields.
         let task = unconstrained(runtime::scope(Arc::new(runtime.clone()), task));
-        let waker = Waker::from(Arc::new(TaskWaker { runtime, id }));
+        let waker = Waker::from(Arc::new(TaskWaker {
+            runtime,
+            id,
+            machine: self.machine,
+            wakes: self.boundary.wakes(),
+        }));
         waker.wake_by_ref();
         self.tasks.insert(id, (Box::pin(task), waker));
+    }
+
+    /// Whether a task has not completed yet, including one that has not started.
+    pub(crate) fn has_tasks(&self) -> bool {
+        let is_spawn = |request| matches!(request, &Request::Spawn(_));
+        !self.tasks.is_empty()
+            || self
+                .runtime
+                .mailbox()
+                .requests
+                .iter()
+                .flatten()
+                .any(is_spawn)
+    }
+
+    /// Ends the process without running a destructor of the application, which could flush a buffer or release a lease.
+    #[expect(
+        clippy::mem_forget,
+        reason = "a future cannot be freed without running its destructors"
+    )]
+    pub(crate) fn kill(mut self) {
+        mem::forget(mem::take(&mut self.tasks));
+        let requests = self.runtime.mailbox().requests.take();
+        for request in requests.into_iter().flatten() {
+            if let Request::Spawn(task) = request {
+                mem::forget(task);
+            }
+        }
     }
 
     /// Whether a task is ready or a request is queued. A task on another machine may have caused that.
@@ -92,9 +129,11 @@ impl Process {
                 return environment.set_timer(self.machine, deadline);
             };
             if let Some((task, waker)) = self.tasks.get_mut(&id)
-                && task
-                    .as_mut()
-                    .poll(&mut Context::from_waker(waker))
+                && self
+                    .boundary
+                    .poll(self.machine, || {
+                        task.as_mut().poll(&mut Context::from_waker(waker))
+                    })
                     .is_ready()
             {
                 self.tasks.remove(&id);
@@ -163,10 +202,13 @@ impl Drop for Process {
 struct TaskWaker {
     runtime: SimRuntime,
     id: u64,
+    machine: usize,
+    wakes: Arc<Wakes>,
 }
 
 impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
+        self.wakes.record(self.machine);
         self.runtime.mailbox().ready.insert(self.id);
     }
 }

@@ -5,7 +5,7 @@ use futures::channel::{mpsc, oneshot};
 use futures::future::{self, BoxFuture, FutureExt};
 use futures::io::{AsyncRead, AsyncWrite};
 use futures::stream::{IntoAsyncRead, TryStreamExt};
-use sim_core::internal::{Rng, START_WALL_MS, SocketId};
+use sim_core::internal::{Rng, SECOND, START_WALL_MS, SocketId};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
@@ -48,6 +48,20 @@ impl Clock {
     }
 }
 
+/// What an application's wall clock shows when the simulation starts: the true time, give or take 1 ms to 10 s.
+pub(crate) fn skewed_wall_start(rng: &mut Rng) -> SystemTime {
+    let skew = Duration::from_micros(rng.log_uniform(1_000, 10 * SECOND));
+    if rng.percent(50) {
+        true_wall_start() + skew
+    } else {
+        true_wall_start() - skew
+    }
+}
+
+pub(crate) fn true_wall_start() -> SystemTime {
+    UNIX_EPOCH + Duration::from_millis(START_WALL_MS.unsigned_abs())
+}
+
 /// An operation that a task needs the executor to carry out.
 pub(crate) enum Request {
     Spawn(BoxFuture<'static, ()>),
@@ -80,12 +94,19 @@ pub(crate) struct Mailbox {
 #[derive(Clone)]
 pub(crate) struct SimRuntime {
     clock: Arc<Clock>,
+    /// What the machine's wall clock showed when the simulation started.
+    wall_start: SystemTime,
     servers: usize,
     mailbox: Arc<Mutex<Mailbox>>,
 }
 
 impl SimRuntime {
-    pub(crate) fn new(clock: Arc<Clock>, servers: usize, rng: Rng) -> SimRuntime {
+    pub(crate) fn new(
+        clock: Arc<Clock>,
+        wall_start: SystemTime,
+        servers: usize,
+        rng: Rng,
+    ) -> SimRuntime {
         let mailbox = Arc::new(Mutex::new(Mailbox {
             requests: Some(Vec::new()),
             ready: BTreeSet::new(),
@@ -94,6 +115,7 @@ impl SimRuntime {
         }));
         SimRuntime {
             clock,
+            wall_start,
             servers,
             mailbox,
         }
@@ -169,7 +191,7 @@ impl Runtime for SimRuntime {
     }
 
     fn system_time(&self) -> SystemTime {
-        UNIX_EPOCH + Duration::from_millis(START_WALL_MS.unsigned_abs()) + self.clock.elapsed()
+        self.wall_start + self.clock.elapsed()
     }
 
     fn random_seed(&self) -> [u8; 32] {

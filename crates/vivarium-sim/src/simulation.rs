@@ -3,8 +3,9 @@
 mod random_faults;
 
 use crate::addresses::client_address;
+use crate::boundary::{Boundary, ThreadWatch};
 use crate::process::Process;
-use crate::runtime::{Clock, SimRuntime};
+use crate::runtime::{Clock, SimRuntime, skewed_wall_start, true_wall_start};
 use crate::server::Server;
 use futures::future::{FutureExt, LocalBoxFuture};
 use replica::Replica;
@@ -21,10 +22,16 @@ use zab_core::Role;
 /// How much simulated time may pass in a method that waits.
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
+/// The stream of random numbers for wall clocks. The environment uses 0, and faults and tasks use 1.
+const WALL_CLOCK_STREAM: u8 = 2;
+
 /// A ZooKeeper ensemble and applications that use it, all on the current thread and in simulated time.
 ///
 /// The seed decides everything: latencies, the order of tasks, random faults, and the random numbers of servers and
 /// clients. If the thread panics, dropping the simulation prints the seed and the faults so far.
+///
+/// Every method that lets time pass panics if an application waits for something outside the simulation, such as a
+/// tokio timer or a thread.
 pub struct Simulation {
     seed: u64,
     environment: Environment,
@@ -37,6 +44,8 @@ pub struct Simulation {
     test_machine: Option<usize>,
     /// The application whose tasks ran last.
     last_active: Option<usize>,
+    boundary: Rc<Boundary>,
+    is_watching_threads: bool,
 }
 
 type Main = dyn FnMut() -> LocalBoxFuture<'static, ()>;
@@ -66,6 +75,8 @@ impl Simulation {
             applications: BTreeMap::new(),
             test_machine: None,
             last_active: None,
+            boundary: Rc::new(Boundary::new()),
+            is_watching_threads: false,
         };
         simulation.wait_until_serving();
         simulation
@@ -79,8 +90,11 @@ impl Simulation {
 
     /// Starts an application on a new machine, and returns the machine's number for use in a [`Fault`].
     ///
-    /// A crash drops all of the application's tasks. `main` is called again when the machine restarts, unless its
-    /// future has completed. A panic in any task fails the test.
+    /// A crash or a power loss ends all of the application's tasks without running their destructors. `main` is called
+    /// again when the machine restarts, unless the application had finished: `main` and all tasks, including those of
+    /// its clients, had completed. A panic in any task fails the test.
+    ///
+    /// The machine's wall clock is ahead or behind by up to ten seconds, as the seed decides.
     pub fn spawn<F>(&mut self, mut main: impl FnMut() -> F + 'static) -> usize
     where
         F: Future<Output = ()> + 'static,
@@ -96,7 +110,7 @@ impl Simulation {
     }
 
     /// Runs the simulation until `future` completes. Use it to prepare znodes and to check results. The future runs on
-    /// a machine of its own, which random faults spare.
+    /// a machine of its own, which random faults spare and whose wall clock is exact.
     ///
     /// # Panics
     /// If it takes more than ten simulated minutes.
@@ -120,7 +134,7 @@ impl Simulation {
 
     /// Lets simulated time pass.
     pub fn run_for(&mut self, duration: Duration) {
-        self.run_until(self.deadline_after(duration), &|_| false);
+        self.watching_threads(|it| it.run_until(it.deadline_after(duration), &|_| false));
     }
 
     /// Inflicts a fault now. Returns false if it was skipped because it does not apply.
@@ -170,12 +184,28 @@ impl Simulation {
     }
 
     fn wait(&mut self, what: &str, is_done: impl Fn(&Simulation) -> bool) {
-        self.run_until(self.deadline_after(WAIT_MAX), &is_done);
+        self.watching_threads(|it| it.run_until(it.deadline_after(WAIT_MAX), &is_done));
         let seconds = WAIT_MAX.as_secs();
         assert!(
             is_done(self),
             "timed out after {seconds} simulated seconds waiting for {what}"
         );
+    }
+
+    /// Calls `run`, and panics if an application has used a thread. The watch costs system calls, so nested calls share it.
+    fn watching_threads(&mut self, run: impl FnOnce(&mut Simulation)) {
+        if self.is_watching_threads || self.applications.is_empty() {
+            return run(self);
+        }
+        let watch = ThreadWatch::start();
+        self.is_watching_threads = true;
+        run(self);
+        self.is_watching_threads = false;
+        if let Some(watch) = watch {
+            watch.finish();
+        }
+        // Checked last, so that a thread cannot escape both checks by ending between them.
+        self.boundary.check_wakes();
     }
 
     /// Runs until `deadline`, or until `is_done` holds between two batches.
@@ -201,10 +231,16 @@ impl Simulation {
         let runs_tasks = matches!(event, Event::BatchEnd | Event::Stop);
         if event == Event::Start {
             let rng = Rng::new(self.rng.next_u64(), 0, 0);
-            let runtime = SimRuntime::new(Arc::clone(&self.clock), self.servers.len(), rng);
-            application.start(Process::new(machine, runtime));
+            let wall_start = if self.test_machine == Some(machine) {
+                true_wall_start()
+            } else {
+                skewed_wall_start(&mut Rng::new(self.seed, WALL_CLOCK_STREAM, machine as u64))
+            };
+            let runtime =
+                SimRuntime::new(Arc::clone(&self.clock), wall_start, self.servers.len(), rng);
+            application.start(Process::new(machine, runtime, Rc::clone(&self.boundary)));
         } else if event == Event::Stop {
-            application.process = None;
+            application.kill();
         } else if let Some(process) = &mut application.process {
             process.handle(event, &mut self.environment);
         }
@@ -216,6 +252,7 @@ impl Simulation {
 
     /// Tasks of different machines can wake each other through channels that the test has given them.
     fn wake_applications(&mut self) {
+        self.boundary.check_wakes();
         for (machine, application) in &self.applications {
             if self.environment.is_active(*machine)
                 && application.process.as_ref().is_some_and(Process::has_work)
@@ -249,6 +286,18 @@ impl Drop for Simulation {
 }
 
 impl Application {
+    fn has_finished(&self) -> bool {
+        self.has_returned.get() && !self.process.as_ref().is_some_and(Process::has_tasks)
+    }
+
+    fn kill(&mut self) {
+        // Only `main` can bring back the tasks that it left running.
+        self.has_returned.set(self.has_finished());
+        if let Some(process) = self.process.take() {
+            process.kill();
+        }
+    }
+
     fn start(&mut self, mut process: Process) {
         if !self.has_returned.get() {
             let (main, has_returned) = (Rc::clone(&self.main), Rc::clone(&self.has_returned));

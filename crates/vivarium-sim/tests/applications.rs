@@ -131,7 +131,7 @@ fn a_session_survives_the_leader() {
 }
 
 #[test]
-fn a_crash_drops_all_tasks_and_a_restart_calls_an_unfinished_main_again() {
+fn a_crash_ends_all_tasks_and_a_restart_calls_an_unfinished_main_again() {
     let mut simulation = Simulation::new(3, 1);
     let ticks = Rc::new(Cell::new(0));
     let counter = Rc::clone(&ticks);

@@ -8,11 +8,15 @@ use std::time::Duration;
 
 impl Simulation {
     /// Lets simulated time pass under random faults of every kind, to servers and to applications. All faults have
-    /// ended when this returns.
+    /// ended when this returns. An application gets faults as long as any of its tasks is running.
     ///
     /// Calm periods alternate with one to three overlapping faults. Many outlast the longest session timeout, so
     /// sessions expire; choose a duration of at least ten timeouts.
     pub fn run_with_faults(&mut self, duration: Duration) {
+        self.watching_threads(|it| it.inflict_random_faults(duration));
+    }
+
+    fn inflict_random_faults(&mut self, duration: Duration) {
         let end = self.deadline_after(duration);
         let mut timeout = 10 * SECOND;
         while self.environment.now() < end {
@@ -50,7 +54,7 @@ impl Simulation {
         let targets = self
             .applications
             .iter()
-            .filter(|(_, it)| !it.has_returned.get());
+            .filter(|(machine, it)| !it.has_finished() && Some(**machine) != self.test_machine);
         let targets: Vec<usize> = targets.map(|(machine, _)| *machine).collect();
         let active = if self.rng.percent(60) {
             self.wait_for_activity(end)
