@@ -193,6 +193,8 @@ pub enum Notice {
         /// The prefix of their new names.
         prefix: String,
     },
+    /// The leader's snapshot is intact, but could not be loaded for this reason. The server asks for another after a pause.
+    SnapshotRefused(String),
 }
 
 impl Notice {

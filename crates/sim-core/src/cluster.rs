@@ -1,20 +1,23 @@
 //! A cluster of any state machine, under faults.
 
+mod builder;
 mod hosts;
+mod observed;
 mod oracle;
+mod report;
 #[cfg(test)]
 mod tests;
 
+pub use self::builder::ClusterBuilder;
 pub use self::oracle::Checkable;
 
 use self::hosts::{Host, address, index_of, server_id};
-use self::oracle::{Check, Oracle};
+use self::oracle::Oracle;
 use crate::clock::{Micros, SECOND};
 use crate::environment::Environment;
 use crate::fault::Fault;
 use crate::rng::Rng;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use zab_node::{Input, RequestError, RequestId, Role, StateMachine};
 
@@ -30,12 +33,14 @@ const POLL_INTERVAL: Micros = SECOND / 50;
 /// same run. Time passes only in the methods that say so.
 ///
 /// # Panics
-/// Any method panics, with the seed and the faults so far, as soon as one of these checks fails:
+/// Any method panics, with the seed and the events so far, as soon as one of these checks fails:
 ///
 /// - **Agreement.** All nodes apply the same commands in the same order. Their replies and states equal those of a
 ///   reference copy that never restarts, so `apply` is deterministic.
 /// - **Durability.** A read sees every command that was committed before it began, whatever has failed since.
-/// - **At most once.** No command is applied twice, or after it was rejected.
+/// - **At most once.** No command is applied twice, or after it was rejected. One from [`Cluster::submit_once`] is applied
+///   exactly once, unless its node stops.
+/// - **No panic** in a node or in its state machine.
 /// - **Snapshots and encoding.** The state and the commands survive being saved and restored.
 /// - **Recovery.** All nodes serve again once the faults have ended.
 /// - The invariants passed to [`Cluster::always`].
@@ -51,8 +56,10 @@ pub struct Cluster<M: StateMachine> {
     pending: BTreeMap<RequestId, (usize, Request)>,
     outcomes: BTreeMap<RequestId, Outcome<M::Reply>>,
     replies: Vec<M::Reply>,
-    /// The nodes that may not be voters.
-    removed: BTreeSet<usize>,
+    /// The nodes that may not be voters, each with the last request to remove it.
+    removed: BTreeMap<usize, RequestId>,
+    /// Requests, answers and changes of role, for the report.
+    events: Vec<(Micros, String)>,
 }
 
 /// The outcome of a request to a [`Cluster`] whose replies are `R`.
@@ -73,11 +80,16 @@ pub enum Outcome<R> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Request {
     Command,
+    CommandOnce,
     /// A read that must see this many commands.
     Read {
         committed: usize,
     },
-    Add(usize),
+    Add {
+        member: usize,
+        /// The removal that this request undoes. One that is under way or comes later may take effect after it.
+        undoes: Option<RequestId>,
+    },
     Remove,
 }
 
@@ -92,27 +104,12 @@ impl<M: Checkable> Cluster<M> {
     /// If the seed is a multiple of 3, the nodes have the default [`zab_node::Settings`]. Otherwise they time out after
     /// 300 ms, and have small log files and frequent snapshots.
     pub fn new(seed: u64, nodes: usize) -> Self {
-        assert!((1..=256).contains(&nodes), "a cluster has 1 to 256 nodes");
-        let mut rng = Rng::new(seed, 0, 1);
-        let mut hosts: Vec<_> = (0..nodes).map(|node| Host::new(node, nodes)).collect();
-        if !seed.is_multiple_of(3) {
-            for host in &mut hosts {
-                host.scale_down(&mut rng);
-            }
-        }
-        let mut cluster = Cluster {
-            seed,
-            environment: Environment::new(seed, nodes),
-            hosts,
-            rng,
-            oracle: Oracle::new(),
-            pending: BTreeMap::new(),
-            outcomes: BTreeMap::new(),
-            replies: Vec::new(),
-            removed: BTreeSet::new(),
-        };
-        cluster.run_until(RECOVERY_MAX, Self::is_healthy);
-        cluster
+        Self::builder(seed, nodes).build()
+    }
+
+    /// Like [`Cluster::new`], with options for settings, spare nodes and upgrades.
+    pub fn builder(seed: u64, voters: usize) -> ClusterBuilder<M> {
+        ClusterBuilder::new(seed, voters)
     }
 
     /// Adds an invariant, which must hold now and after every command.
@@ -123,11 +120,24 @@ impl<M: Checkable> Cluster<M> {
 
     /// Submits a command at a node.
     pub fn submit(&mut self, node: usize, command: M::Command) -> RequestId {
-        self.oracle.on_submitted(self.next_id(), command.clone());
-        self.request(node, Request::Command, |id| {
-            let command = (id.0, command);
-            Input::Submit { id, command }
+        let command = self.note_command(node, command);
+        self.request(node, Request::Command, |id| Input::Submit { id, command })
+    }
+
+    /// Submits a command as [`Input::SubmitOnce`], which is what `zab-tokio` does.
+    pub fn submit_once(&mut self, node: usize, command: M::Command) -> RequestId {
+        let command = self.note_command(node, command);
+        self.request(node, Request::CommandOnce, |id| Input::SubmitOnce {
+            id,
+            command,
         })
+    }
+
+    fn note_command(&mut self, node: usize, command: M::Command) -> (u64, M::Command) {
+        let id = self.next_id();
+        self.record(format!("request {} at node {node}: {command:?}", id.0));
+        self.oracle.on_submitted(id, command.clone());
+        (id.0, command)
     }
 
     /// Submits a copy of a command at every node.
@@ -137,15 +147,17 @@ impl<M: Checkable> Cluster<M> {
         }
     }
 
-    /// Runs until a linearizable read at a node completes. Returns `None` if it fails.
+    /// Runs until a linearizable read at a node completes. Returns `None` if it fails, or the node has not been upgraded.
     pub fn read(&mut self, node: usize) -> Option<&M> {
         let id = self.begin_read(node);
         let deadline = self.environment.now() + RECOVERY_MAX;
         while self.pending.contains_key(&id) && self.environment.now() < deadline {
             self.run(POLL_INTERVAL);
         }
-        let is_readable = *self.outcome(id) == Outcome::Done && self.hosts[node].node.is_some();
-        is_readable.then(|| &self.observed(node).machine)
+        let running = self.hosts[node].node.as_ref();
+        running
+            .filter(|_| *self.outcome(id) == Outcome::Done)?
+            .state()
     }
 
     /// Asks the node `at` to remove `member` from the voters. A removed node keeps running, and follows the leader.
@@ -156,20 +168,62 @@ impl<M: Checkable> Cluster<M> {
         if self.hosts.iter().any(|host| host.is_damaged) {
             return self.reject(RequestError::Busy);
         }
-        self.removed.insert(member);
+        let id = self.next_id();
+        self.record(format!(
+            "request {} at node {at}: remove node {member}",
+            id.0
+        ));
+        self.removed.insert(member, id);
         let server = server_id(member);
         self.request(at, Request::Remove, |id| Input::RemoveMember { id, server })
     }
 
-    /// Asks the node `at` to make `member` a voter again.
+    /// Asks the node `at` to make `member` a voter.
     pub fn add_member(&mut self, at: usize, member: usize) -> RequestId {
         self.check_node(member);
         let (server, address) = (server_id(member), address(member));
-        self.request(at, Request::Add(member), |id| Input::AddMember {
+        self.record(format!(
+            "request {} at node {at}: add node {member}",
+            self.next_id().0
+        ));
+        let is_removing = self
+            .pending
+            .values()
+            .any(|(_, request)| *request == Request::Remove);
+        let undoes = self.removed.get(&member).copied().filter(|_| !is_removing);
+        self.request(at, Request::Add { member, undoes }, |id| Input::AddMember {
             id,
             server,
             address,
         })
+    }
+
+    /// Shuts a node down in an orderly way, and runs until it has stopped. [`Fault::Restart`] starts it again. A paused node is killed.
+    pub fn shut_down(&mut self, node: usize) {
+        self.check_node(node);
+        self.record(format!("node {node} is asked to shut down"));
+        if self.environment.is_active(node) {
+            let check = self.step(node, Input::ShutDown);
+            self.require(check);
+            self.environment.wake(node);
+        }
+        let deadline = self.environment.now() + RECOVERY_MAX;
+        while self.environment.is_active(node) && self.environment.now() < deadline {
+            self.run(POLL_INTERVAL);
+        }
+        if self.environment.is_active(node) {
+            self.require(Err(format!("recovery: node {node} does not shut down")));
+        }
+        self.environment.crash(node);
+        self.run(0);
+    }
+
+    /// Shuts a node down, and restarts it with `M` in place of the version from [`ClusterBuilder::upgrading_from`].
+    pub fn upgrade(&mut self, node: usize) {
+        self.shut_down(node);
+        self.record(format!("node {node} is upgraded"));
+        self.hosts[node].earlier = None;
+        self.inflict(Fault::Restart(node));
     }
 
     /// Inflicts a fault now, unless it does not apply or would leave a majority without its data.
@@ -228,8 +282,11 @@ impl<M: Checkable> Cluster<M> {
 
     /// The running node that leads the newest epoch.
     pub fn leader(&self) -> Option<usize> {
-        let summaries = self.hosts.iter().flat_map(|host| &host.node);
-        let summaries = summaries.map(zab_node::Node::summary);
+        let summaries = self
+            .hosts
+            .iter()
+            .flat_map(Host::get)
+            .map(|node| node.summary());
         let leaders = summaries.filter(|summary| matches!(summary.role, Role::Leading { .. }));
         let newest = leaders.max_by_key(|summary| summary.current);
         newest.map(|summary| index_of(summary.me))
@@ -316,19 +373,5 @@ impl<M: Checkable> Cluster<M> {
             }
             self.run(POLL_INTERVAL);
         }
-    }
-
-    /// Panics with the seed and the list of faults if a check has failed.
-    fn require(&self, check: Check) {
-        let Err(mut report) = check else {
-            return;
-        };
-        let seconds = |at: Micros| Duration::from_micros(at).as_secs_f64();
-        let (seed, now) = (self.seed, seconds(self.environment.now()));
-        let _ = write!(report, "\nSeed {seed} failed at {now:.3} s.");
-        for (at, fault) in self.environment.faults() {
-            let _ = write!(report, "\n  {:.3} s: {fault}", seconds(*at));
-        }
-        panic!("{report}");
     }
 }

@@ -12,7 +12,7 @@ mod queue;
 mod rng;
 mod strategy;
 
-pub use cluster::{Checkable, Cluster, Outcome, ms};
+pub use cluster::{Checkable, Cluster, ClusterBuilder, Outcome, ms};
 pub use fault::Fault;
 pub use strategy::faults;
 

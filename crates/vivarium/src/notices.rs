@@ -267,6 +267,12 @@ impl EventFormatter {
                 );
                 (Level::Warn, text)
             }
+            Notice::SnapshotRefused(reason) => (
+                Level::Error,
+                format!(
+                    "cannot load the leader's snapshot: {reason}; check that both run compatible versions"
+                ),
+            ),
             Notice::SnapshotTaken { zxid } => {
                 (Level::Info, format!("took a snapshot at zxid {zxid}"))
             }

@@ -11,9 +11,9 @@ pub mod store;
 
 pub use links::{PeerPort, accepted_link};
 pub use node::{
-    Input, Node, Notice, Output, RequestError, RequestId, Settings, Snapshot, StartError,
-    StateMachine, UnknownCommand,
+    Change, Context, Input, Node, Notice, Output, RequestError, RequestId, Settings, Snapshot,
+    StartError, StateMachine, UnknownCommand,
 };
-pub use wal::{Disk, DiskTask, RecoveryError, TaskId};
+pub use wal::{Disk, DiskTask, FreeSpace, RecoveryError, RefoundError, TaskId, Wal};
 pub use zab_core::{HistoryId, LinkId, Role, Summary};
 pub use zk_types::{Instant, MemberAddress, ServerId, Zxid};

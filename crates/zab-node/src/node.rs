@@ -1,30 +1,40 @@
 //! One node of a replicated state machine: carries effects between the protocol, the store, the links and the state.
 
+mod applying;
 mod dialling;
+mod encoding;
+mod entry;
+mod fingerprint;
 mod io;
 mod machine;
 mod members;
+mod notice;
+mod proposals;
 mod requests;
+mod senders;
 mod settings;
 mod state;
 
-pub use io::{Input, Notice, Output, RequestError, RequestId, UnknownCommand};
-pub use machine::{Snapshot, StateMachine};
+pub use io::{Change, Input, Output, RequestError, RequestId, UnknownCommand};
+pub use machine::{Context, Snapshot, StateMachine};
+pub use notice::Notice;
 pub use settings::{Settings, StartError};
 
-use crate::links::{self, Links, Routes};
+use crate::links::{self, Links, Need, Routes};
 use crate::store::{self, Copies, SnapshotPolicy, Store};
 use alloc::collections::VecDeque;
 use auth::PeerAuthRules;
+use core::time::Duration;
 use dialling::Dials;
+use proposals::{Proposal, Submission, Term};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use requests::{Proposal, Requests, Submission};
-use state::{State, StateLoader, length_of};
-use wal::Disk;
+use requests::{Requests, Retry};
+use state::{State, StateLoader};
+use wal::{Disk, FreeSpace};
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
-use zab_core::{ConfigRecord, HistoryId, Role, Summary, Zab};
-use zk_types::{Instant, Membership, Record, RecordBody, ServerId};
+use zab_core::{HistoryId, Role, Summary, Zab};
+use zk_types::{Instant, Membership, ServerId};
 
 /// One node of a cluster that replicates the state machine `M`. It does no I/O.
 ///
@@ -45,6 +55,11 @@ pub struct Node<M: StateMachine> {
     state: State<M>,
     loader: StateLoader<M>,
     requests: Requests,
+    term: Term,
+    /// The last [`Input::WallClock`], and when it came.
+    wall_clock: Option<(Instant, Duration)>,
+    /// The deadline of an [`Input::ShutDown`].
+    shutdown: Option<Instant>,
     work: VecDeque<Work>,
     outputs: VecDeque<Output<M::Reply>>,
     is_stopped: bool,
@@ -75,6 +90,7 @@ impl<M: StateMachine> Node<M> {
         let mut rng = ChaCha8Rng::from_seed(settings.seed);
         let mut policy = SnapshotPolicy::new(&protocol);
         (policy.records, policy.jitter) = (settings.snapshot_commands, rng.next_u32());
+        (policy.entries_per_record, policy.scrub_interval) = (1, settings.scrub_interval);
         let mut loader = StateLoader::<M>::default();
         let log = (&settings.wal(), Copies::of(&listed, settings.me));
         let (store, recovered) = Store::open(log, policy, disk, rng.next_u64(), &mut loader)?;
@@ -92,6 +108,13 @@ impl<M: StateMachine> Node<M> {
             committed: recovered.committed,
         };
         let findings = recovered.findings.into_iter().map(Notice::Recovery);
+        // The log and the id keep senders apart even if the caller reuses a seed.
+        let position = history
+            .records
+            .last()
+            .map(|record| record.zxid)
+            .unwrap_or(store.applied());
+        let sender = rng.next_u64() ^ position.0 ^ settings.me.0.rotate_right(8);
         let zab = Zab::start(protocol, history, rng, now);
         let logged = zab.pending_members().unwrap_or(zab.members());
         let mut node = Node {
@@ -106,7 +129,10 @@ impl<M: StateMachine> Node<M> {
             hinted_voters: None,
             state,
             loader,
-            requests: Requests::default(),
+            requests: Requests::new(sender),
+            term: Term::default(),
+            wall_clock: None,
+            shutdown: None,
             work: VecDeque::new(),
             outputs: findings.map(Output::Notice).collect(),
             is_stopped: false,
@@ -125,7 +151,8 @@ impl<M: StateMachine> Node<M> {
     pub fn step(&mut self, now: Instant, input: Input<'_, M::Command>) {
         self.now = now;
         match input {
-            Input::Submit { id, command } => self.submit(id, &command),
+            Input::Submit { id, command } => self.submit(id, &command, Retry::Never),
+            Input::SubmitOnce { id, command } => self.submit(id, &command, Retry::UntilApplied),
             Input::Read { id } => self.read(id),
             Input::AddMember {
                 id,
@@ -136,10 +163,19 @@ impl<M: StateMachine> Node<M> {
                 self.forward(
                     id,
                     Proposal::AddMember(server, address.host, quorum, election),
+                    0,
                 );
             }
-            Input::RemoveMember { id, server } => self.forward(id, Proposal::RemoveMember(server)),
+            Input::RemoveMember { id, server } => {
+                self.forward(id, Proposal::RemoveMember(server), 0);
+            }
             _ if self.is_stopped => {}
+            Input::WallClock(time) => self.wall_clock = Some((now, time)),
+            Input::DiskFull(free) => self.on_disk_full(free),
+            Input::ShutDown => drop(
+                self.shutdown
+                    .get_or_insert(now + self.settings.peer_timeout),
+            ),
             Input::Snapshot => self.store.want_snapshot(now),
             Input::Accepted { link, port } => {
                 assert!(link.0 % 2 == 1, "number accepted links with accepted_link");
@@ -154,6 +190,10 @@ impl<M: StateMachine> Node<M> {
             Input::DiskDone { id, bytes } => drop(self.store.on_disk_done(now, id, bytes)),
             Input::Timeout => {
                 self.links.on_timeout(now);
+                self.store.on_timeout(now);
+                if self.requests.resend_at.is_some_and(|at| at <= now) {
+                    self.resend();
+                }
                 self.work.push_back(Work::Zab(ZabInput::Timeout));
             }
             Input::BatchEnd => self.end_batch(),
@@ -171,7 +211,10 @@ impl<M: StateMachine> Node<M> {
         let deadlines = [
             self.zab.next_deadline(),
             self.links.next_deadline(),
-            self.requests.readiness.next_deadline(),
+            self.store.next_deadline(),
+            self.term.readiness.next_deadline(),
+            self.requests.resend_at,
+            self.shutdown,
         ];
         let next = deadlines.into_iter().flatten().min();
         next.filter(|_| !self.is_stopped)
@@ -202,12 +245,25 @@ impl<M: StateMachine> Node<M> {
     }
 
     fn end_batch(&mut self) {
-        self.propose_edited_addresses();
+        self.propose_housekeeping();
+        self.state.has_earlier_peers = self.uses_format_1();
         self.store.flush();
         self.links.flush();
+        if self
+            .shutdown
+            .is_some_and(|at| at <= self.now || self.is_drained())
+        {
+            self.run_until_idle();
+            return self.stop(Output::ShutDown);
+        }
         if self.leader().is_none() {
             let sync_age = self.store.sync_age(self.now);
-            if let Some(waiting) = self.links.report_waiting(self.now, &self.zab, sync_age) {
+            if let Some(mut waiting) = self.links.report_waiting(self.now, &self.zab, sync_age) {
+                if self.store.awaits_snapshot()
+                    && matches!(waiting.need, Need::Election | Need::Leader)
+                {
+                    waiting.need = Need::Snapshot;
+                }
                 self.notify(Notice::Waiting(waiting));
             }
         }
@@ -223,7 +279,7 @@ impl<M: StateMachine> Node<M> {
             while let Some(effect) = self.store.poll_effect() {
                 self.on_store_effect(effect);
             }
-            if self.finish_readiness_check() {
+            if self.resume_changes() {
                 continue;
             }
             match self.work.pop_front() {
@@ -231,6 +287,9 @@ impl<M: StateMachine> Node<M> {
                 Some(Work::Propose(submission)) => self.on_submission(submission),
                 None => {
                     self.store.pump_snapshot(self.now, &mut self.state);
+                    while let Some(effect) = self.store.poll_effect() {
+                        self.on_store_effect(effect);
+                    }
                     while let Some(task) = self.store.poll_task(self.now) {
                         self.outputs.push_back(Output::Disk(task));
                     }
@@ -275,7 +334,7 @@ impl<M: StateMachine> Node<M> {
                     self.outputs.extend(id.map(|id| Output::Readable { id }));
                 }
                 ZabOutput::App { from, bytes } => self.on_message(from, &bytes),
-                ZabOutput::Note(_) => {}
+                ZabOutput::Note(note) => self.notify(Notice::Protocol(note)),
                 _ => {
                     let (state, loader) = (&mut self.state, &mut self.loader);
                     self.store.on_zab_output(self.now, output, state, loader);
@@ -284,39 +343,13 @@ impl<M: StateMachine> Node<M> {
         }
     }
 
-    fn apply(&mut self, record: &Record) {
-        let zxid = record.zxid;
-        match &record.body {
-            RecordBody::Marker => {}
-            RecordBody::Txn(payload) => match machine::decode(payload) {
-                Ok(command) => {
-                    self.state.command_bytes += length_of(payload);
-                    let reply = self.state.machine.apply(command);
-                    let id = self.requests.proposed.remove(&zxid);
-                    self.outputs
-                        .extend(id.map(|id| Output::Applied { id, reply }));
-                }
-                Err(reason) => return self.stop(UnknownCommand { zxid, reason }),
-            },
-            RecordBody::Config(body) => {
-                if let Some(ConfigRecord { members, .. }) = ConfigRecord::decode(body) {
-                    self.state.members = Some(members);
-                    self.report_members();
-                }
-                let id = self.requests.proposed.remove(&zxid);
-                self.outputs
-                    .extend(id.map(|id| Output::Reconfigured { id }));
-            }
-        }
-        self.store.on_applied(record);
-    }
-
     fn on_role(&mut self, role: Role) {
         if self.leader().is_some() {
             self.links.on_service_ended(self.now);
         }
         self.role = role;
-        self.abandon_requests();
+        self.end_term();
+        self.resend();
         self.store.on_role(role, &mut self.loader);
         self.update_routes();
         self.notify(Notice::Role(role));
@@ -335,11 +368,37 @@ impl<M: StateMachine> Node<M> {
         }
     }
 
-    fn stop(&mut self, error: UnknownCommand) {
+    fn end_term(&mut self) {
+        self.term = Term::default();
+        self.work.retain(|work| !matches!(work, Work::Propose(..)));
+        self.abandon_requests();
+    }
+
+    /// Fails all requests, and ignores all further inputs.
+    fn stop(&mut self, last: Output<M::Reply>) {
         self.is_stopped = true;
         self.role = Role::Looking;
-        self.abandon_requests();
-        self.outputs.push_back(Output::Stop(error));
+        self.end_term();
+        self.fail_retried(u64::MAX, RequestError::OutcomeUnknown);
+        self.outputs.push_back(last);
+    }
+
+    fn on_disk_full(&mut self, free: FreeSpace) {
+        self.store.on_free_space(free);
+        // The log may be able to free space by itself.
+        self.run_until_idle();
+        if self.zab.members().voters().count() > 1 && self.store.wal().waits_for(free.directory) {
+            self.stop(Output::OutOfSpace);
+        }
+    }
+
+    /// Whether a shutdown would leave nothing unanswered, and no follower behind.
+    fn is_drained(&self) -> bool {
+        let summary = self.zab.summary();
+        let mut followers = self.zab.synced_learners(0).into_iter();
+        self.requests.len() == 0
+            && followers.all(|it| !it.counted || it.acked == summary.last)
+            && (self.leader() != Some(summary.me) || summary.committed == summary.last)
     }
 
     fn on_link_effect(&mut self, effect: links::Effect) {
@@ -369,16 +428,19 @@ impl<M: StateMachine> Node<M> {
             store::Effect::Installed => {
                 let loaded = self.loader.loaded.take();
                 self.state = loaded.expect("an installed snapshot was loaded");
+                self.finish_covered();
+                self.report_change(self.store.applied(), None);
                 self.notify(Notice::SnapshotInstalled(self.store.applied()));
             }
             store::Effect::SnapshotTaken { zxid, .. } => self.notify(Notice::SnapshotTaken(zxid)),
             store::Effect::ReplacedFilesKept { prefix } => {
                 self.notify(Notice::ReplacedFilesKept { prefix });
             }
-            store::Effect::BaseWritten { .. }
-            | store::Effect::SetAside { .. }
-            | store::Effect::Corrupt(_) => {
-                unreachable!("a node begins no base, compares no digests and does not scrub")
+            store::Effect::SnapshotFailed(reason) => self.notify(Notice::SnapshotFailed(reason)),
+            store::Effect::SnapshotRefused(reason) => self.notify(Notice::SnapshotRefused(reason)),
+            store::Effect::Corrupt(file) => self.notify(Notice::FileCorrupt(file)),
+            store::Effect::BaseWritten { .. } | store::Effect::SetAside { .. } => {
+                unreachable!("a node begins no base, and compares no digests")
             }
         }
     }

@@ -3,6 +3,7 @@
 //!
 //! The caller owns the state, and lends it as a [`SnapshotSource`] and a [`Loader`].
 
+mod backoff;
 mod copies;
 mod history;
 mod installing;
@@ -18,6 +19,7 @@ pub use snapshots::{SnapshotPolicy, SnapshotSource};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
+use backoff::Backoff;
 use core::time::Duration;
 use installing::Staged;
 use reloading::{RELOAD_TICKET, Reload};
@@ -52,7 +54,12 @@ pub struct Store {
     paced_log_bytes: u64,
     /// When a learner was last sent part of a snapshot.
     sent_at: Option<Instant>,
+    /// Delays the next snapshot after one that could not be read back.
+    snapshot_backoff: Backoff,
     staged: Option<Staged>,
+    /// An install whose failure is reported only after a pause, because each report costs the leader a new snapshot.
+    refused_install: Option<(Instant, Ticket)>,
+    install_backoff: Backoff,
     /// The history that replaces `applied` once the disk has its snapshot.
     installing: Option<(WalTicket, SnapshotMeta)>,
     /// The snapshot being installed, if it was not loaded while it arrived.
@@ -103,6 +110,10 @@ pub enum Effect {
         /// The prefix of their new names.
         prefix: String,
     },
+    /// This server's new snapshot failed [`SnapshotSource::verify_snapshot`] for this reason, so the log is kept.
+    SnapshotFailed(String),
+    /// The [`Loader`] refused a leader's snapshot for this reason. The protocol asks for another after a pause.
+    SnapshotRefused(String),
 }
 
 impl Store {
@@ -132,7 +143,10 @@ impl Store {
             snapshot: SnapshotState::Idle,
             paced_log_bytes: 0,
             sent_at: None,
+            snapshot_backoff: Backoff::default(),
             staged: None,
+            refused_install: None,
+            install_backoff: Backoff::default(),
             installing: None,
             unloaded: None,
             reload: None,
@@ -234,7 +248,7 @@ impl Store {
             }
             ZabOutput::KeepReplacedFiles => self.wal.keep_replaced_files(),
             ZabOutput::Install { ticket, id, meta } => {
-                self.install(ticket, id, meta, source, loader);
+                self.install(now, ticket, (id, meta), source, loader);
             }
             ZabOutput::SetAside { ticket } => {
                 self.abandon_snapshot(source);
@@ -257,7 +271,11 @@ impl Store {
 
     /// When [`Store::on_timeout`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let deadlines = [self.set_aside.deadline(), self.scrubbing.deadline()];
+        let deadlines = [
+            self.set_aside.deadline(),
+            self.scrubbing.deadline(),
+            self.refused_install.map(|(at, _)| at),
+        ];
         deadlines.into_iter().flatten().min()
     }
 
@@ -265,6 +283,10 @@ impl Store {
     pub fn on_timeout(&mut self, now: Instant) {
         self.set_aside_if_due(now);
         self.scrub_if_due(now);
+        if let Some((_, ticket)) = self.refused_install.take_if(|(at, _)| *at <= now) {
+            self.effects
+                .push_back(Effect::Zab(ZabInput::InstallFailed { ticket }));
+        }
     }
 
     /// A write failed for lack of space, and will be retried.

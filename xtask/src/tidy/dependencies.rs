@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 use xtask::{cargo, output};
 
 /// Allowed libraries; all build without std. Without std, `time` cannot read the clock.
-const ALLOWED_LIBRARIES: [&str; 18] = [
+const ALLOWED_LIBRARIES: [&str; 19] = [
     "adler2",
     "base64",
+    "ciborium",
     "constant_time_eq",
     "crc32fast",
     "hashbrown",
@@ -146,7 +147,7 @@ const BANNED_LIBRARIES: [(&str, &str, &str); 15] = [
 ];
 
 /// Dependencies that a crate must not have, even indirectly.
-const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 7] = [
+const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 9] = [
     // The oracles must not share the server's bugs, and must also work on real servers.
     ("sim-model", &["replica"]),
     ("sim-oracles", &["replica"]),
@@ -155,6 +156,8 @@ const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 7] = [
     ("wal-fs", &["replica", "mio", "rustls", "tokio"]),
     ("shell-smol", &["mio", "ring", "rustls", "tokio"]),
     ("shell-tokio", &["shell-std"]),
+    ("zab-node", &["mio", "rustls", "tokio"]),
+    ("zab-tokio", &["replica"]),
 ];
 
 /// Unpublished packages, which libraries may use only in their tests.

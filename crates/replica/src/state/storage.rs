@@ -210,7 +210,12 @@ impl State {
                     self.counts.corrupt_files += 1;
                     self.emit(Output::Notice(Notice::FileCorrupt(file)));
                 }
-                _ => unreachable!("every effect of the store is handled"),
+                store::Effect::SnapshotRefused(reason) => {
+                    self.emit(Output::Notice(Notice::SnapshotRefused(reason)));
+                }
+                store::Effect::SnapshotFailed(_) | _ => {
+                    unreachable!("a tree's snapshot is always readable")
+                }
             }
         }
     }

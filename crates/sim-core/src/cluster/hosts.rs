@@ -1,15 +1,18 @@
 //! Passes the environment's events to the nodes, and carries out their outputs.
 
-use super::oracle::{Check, Checkable, Observed};
+use super::observed::{AnyNode, Running};
+use super::oracle::{Check, Checkable};
 use super::{Cluster, Outcome, Request};
+use crate::disk::{DiskError, SimDisk};
 use crate::environment::{Event, SocketId};
 use crate::network::Port;
 use crate::rng::Rng;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use wal::RecoveryError;
 use zab_node::{
-    Input, LinkId, MemberAddress, Node, Notice, Output, PeerPort, RequestError, RequestId,
-    ServerId, Settings, StartError, StateMachine, accepted_link,
+    Input, Instant, LinkId, MemberAddress, Node, Notice, Output, PeerPort, RequestError, RequestId,
+    Role, ServerId, Settings, StartError, StateMachine, accepted_link,
 };
 use zk_types::Standing;
 
@@ -19,9 +22,19 @@ const ELECTION_PORT: u16 = 2;
 /// The chance, per million, of an extra snapshot after a disk task completes.
 const SNAPSHOT_CHANCE: u32 = 10_000;
 
+/// The most that a node's wall clock is ahead, in milliseconds.
+const SKEW_MS_MAX: u64 = 3_000;
+
+/// Starts a node of some version.
+pub(super) type Start<M> =
+    fn(Settings, &mut SimDisk, Instant) -> Result<Running<M>, StartError<DiskError>>;
+
 /// One machine, and its node while that runs.
 pub(super) struct Host<M: StateMachine> {
-    pub(super) node: Option<Node<Observed<M>>>,
+    pub(super) node: Option<Running<M>>,
+    /// Set until the node is upgraded.
+    pub(super) earlier: Option<Start<M>>,
+    skew_ms: u64,
     /// Kept apart from the disk, like a config file.
     pub(super) settings: Settings,
     /// Whether it may have lost data that it has not fetched again.
@@ -31,10 +44,12 @@ pub(super) struct Host<M: StateMachine> {
 
 impl<M: StateMachine> Host<M> {
     /// A host with the default settings.
-    pub(super) fn new(node: usize, nodes: usize) -> Self {
-        let members = (0..nodes).map(|node| (server_id(node), address(node)));
+    pub(super) fn new(node: usize, voters: usize, rng: &mut Rng) -> Self {
+        let members = (0..voters).map(|node| (server_id(node), address(node)));
         Host {
             node: None,
+            earlier: None,
+            skew_ms: rng.range(0, SKEW_MS_MAX),
             settings: Settings::new(server_id(node), members, [0; 32]),
             is_damaged: false,
             accepted: 0,
@@ -45,6 +60,8 @@ impl<M: StateMachine> Host<M> {
     pub(super) fn scale_down(&mut self, rng: &mut Rng) {
         let settings = &mut self.settings;
         settings.peer_timeout = Duration::from_millis(300);
+        settings.failover_timeout = rng.pick(&[None, Some(Duration::from_millis(150))]);
+        settings.scrub_interval = rng.pick(&[None, Some(Duration::from_secs(1))]);
         settings.catch_up_timeout = Duration::from_secs(1);
         settings.snapshot_commands = rng.pick(&[8, 32, 256]);
         settings.window_bytes = rng.pick(&[256, 1 << 20]);
@@ -52,13 +69,17 @@ impl<M: StateMachine> Host<M> {
         settings.segment_bytes = 4096;
     }
 
+    pub(super) fn get(&self) -> Option<&dyn AnyNode<M>> {
+        self.node.as_ref().map(Running::get)
+    }
+
     pub(super) fn is_serving(&self) -> bool {
-        self.node.as_ref().and_then(Node::leader).is_some()
+        self.get().and_then(AnyNode::leader).is_some()
     }
 
     /// Whether it serves, and is durably recorded as a voter that has lost no data.
     pub(super) fn is_intact(&self) -> bool {
-        let summary = self.node.as_ref().map(Node::summary);
+        let summary = self.get().map(AnyNode::summary);
         self.is_serving()
             && summary
                 .is_some_and(|summary| summary.standing == Standing::Member && summary.settled)
@@ -123,7 +144,7 @@ impl<M: Checkable> Cluster<M> {
             Event::BatchEnd => {
                 self.step(node, Input::BatchEnd)?;
                 let host = &mut self.hosts[node];
-                let deadline = host.node.as_ref().and_then(Node::next_deadline);
+                let deadline = host.get().and_then(AnyNode::next_deadline);
                 self.environment.set_timer(node, deadline);
                 if host.is_damaged && host.is_intact() {
                     host.is_damaged = false;
@@ -138,11 +159,20 @@ impl<M: Checkable> Cluster<M> {
         let mut settings = self.hosts[node].settings.clone();
         settings.seed = self.environment.random_seed();
         let now = self.environment.instant(node);
-        match Node::start(settings, self.environment.disk(node), now) {
+        let current: Start<M> = |settings, disk, now| {
+            Ok(Running::Current(Box::new(Node::start(
+                settings, disk, now,
+            )?)))
+        };
+        let start = self.hosts[node].earlier.unwrap_or(current);
+        match catch(node, || start(settings, self.environment.disk(node), now))? {
             Ok(started) => {
-                let observed = self.hosts[node].node.insert(started).state();
-                self.oracle.check_state(node, observed)?;
-                self.drain(node)
+                let running = self.hosts[node].node.insert(started);
+                self.oracle.check_journal(node, running)?;
+                self.oracle.check_state(node, running)?;
+                let wall_ms =
+                    self.environment.wall(node).0.unsigned_abs() + self.hosts[node].skew_ms;
+                self.step(node, Input::WallClock(Duration::from_millis(wall_ms)))
             }
             Err(StartError::Recovery(RecoveryError::Disk { .. })) => {
                 self.environment.crash(node);
@@ -153,17 +183,26 @@ impl<M: Checkable> Cluster<M> {
     }
 
     pub(super) fn step(&mut self, node: usize, input: Input<'_, (u64, M::Command)>) -> Check {
-        if let Some(running) = &mut self.hosts[node].node {
-            running.step(self.environment.instant(node), input);
-        }
-        self.drain(node)
-    }
-
-    fn drain(&mut self, node: usize) -> Check {
-        if let Some(running) = &self.hosts[node].node {
-            self.oracle.check_journal(node, running.state())?;
-        }
-        while let Some(output) = self.hosts[node].node.as_mut().and_then(Node::poll) {
+        let (now, Some(running)) = (self.environment.instant(node), &mut self.hosts[node].node)
+        else {
+            return Ok(());
+        };
+        catch(node, || running.get_mut().step(now, input)).map_err(|report| {
+            match running
+                .get()
+                .applying()
+                .and_then(|id| self.oracle.submitted(id))
+            {
+                Some(command) => format!("{report}\nIt was applying {command:?}."),
+                None => report,
+            }
+        })?;
+        self.oracle.check_journal(node, running)?;
+        while let Some(output) = self.hosts[node]
+            .node
+            .as_mut()
+            .and_then(|it| it.get_mut().poll())
+        {
             self.on_output(node, output)?;
         }
         Ok(())
@@ -179,7 +218,7 @@ impl<M: Checkable> Cluster<M> {
                 self.finish(id, Outcome::Applied(reply))?;
             }
             Output::Readable { id } => {
-                let count = self.observed(node).count;
+                let count = self.running(node).get().count();
                 if let Request::Read { committed } = self.finish(id, Outcome::Done)?
                     && count < committed
                 {
@@ -189,20 +228,43 @@ impl<M: Checkable> Cluster<M> {
                 }
             }
             Output::Reconfigured { id } => {
-                if let Request::Add(added) = self.finish(id, Outcome::Done)? {
-                    self.removed.remove(&added);
+                self.record(format!("request {} is in force", id.0));
+                if let Request::Add { member, undoes } = self.finish(id, Outcome::Done)?
+                    && self.removed.get(&member) == undoes.as_ref()
+                {
+                    self.removed.remove(&member);
                 }
             }
             Output::Failed { id, error } => {
+                self.record(format!("request {} failed: {error}", id.0));
                 let request = self.finish(id, Outcome::Failed(error))?;
-                if request == Request::Command && error != RequestError::OutcomeUnknown {
+                if error == RequestError::ReplyLost {
+                    if self.oracle.submitted(id).is_some() {
+                        return Err(format!("exactly once: request {} was not applied", id.0));
+                    }
+                } else if error == RequestError::OutcomeUnknown {
+                    let is_stopped = self.hosts[node]
+                        .get()
+                        .and_then(AnyNode::next_deadline)
+                        .is_none();
+                    if request == Request::CommandOnce && !is_stopped {
+                        return Err(format!(
+                            "exactly once: node {node} gave up request {}",
+                            id.0
+                        ));
+                    }
+                } else if matches!(request, Request::Command | Request::CommandOnce) {
                     self.oracle.on_rejected(id)?;
                 }
                 if error == RequestError::InvalidCommand {
                     return Err(format!("encoding: request {}: {error}", id.0));
                 }
             }
-            Output::Members(members) => self.hosts[node].settings.members = members,
+            Output::Members(members) => {
+                let voters: Vec<_> = members.keys().map(|id| id.0).collect();
+                self.record(format!("node {node}: the voters are {voters:?}"));
+                self.hosts[node].settings.members = members;
+            }
             Output::Dial { link, to, address } => {
                 let port = match address.1 {
                     ELECTION_PORT => Port::Election,
@@ -215,19 +277,34 @@ impl<M: Checkable> Cluster<M> {
             Output::Close { link } => self.environment.close(node, socket(link)),
             Output::Disk(task) => self.environment.submit_disk(node, task),
             Output::Stop(error) => return Err(format!("encoding: node {node} stopped: {error}")),
-            Output::Notice(Notice::SnapshotInstalled(_)) => {
-                self.oracle.check_state(node, self.observed(node))?;
-            }
-            Output::Notice(Notice::SnapshotTaken(_)) => self.oracle.check_snapshot()?,
-            Output::Notice(_) | _ => {}
+            Output::ShutDown | Output::OutOfSpace => self.environment.crash(node),
+            Output::Notice(notice) => self.on_notice(node, &notice)?,
+            Output::Changed(_) | _ => {}
         }
         Ok(())
     }
 
-    /// The state of a running node.
-    pub(super) fn observed(&self, node: usize) -> &Observed<M> {
-        let running = self.hosts[node].node.as_ref();
-        running.expect("the node runs").state()
+    fn on_notice(&mut self, node: usize, notice: &Notice) -> Check {
+        let is_role = matches!(
+            notice,
+            Notice::Role(Role::Looking | Role::Leading { .. } | Role::Following { .. })
+        );
+        if is_role || notice.is_warning() {
+            self.record(format!("node {node}: {notice}"));
+        }
+        if let Notice::SnapshotInstalled(_) = notice {
+            self.oracle.check_state(node, self.running(node))
+        } else if let Notice::SnapshotTaken(_) = notice {
+            self.oracle.check_snapshot()
+        } else if let Notice::SnapshotFailed(_) = notice {
+            Err(format!("snapshot: node {node} {notice}"))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn running(&self, node: usize) -> &Running<M> {
+        self.hosts[node].node.as_ref().expect("the node runs")
     }
 
     fn finish(&mut self, id: RequestId, outcome: Outcome<M::Reply>) -> Result<Request, String> {
@@ -235,4 +312,13 @@ impl<M: Checkable> Cluster<M> {
         let pending = self.pending.remove(&id).map(|(_, request)| request);
         pending.ok_or_else(|| format!("at most once: request {} was answered twice", id.0))
     }
+}
+
+/// Turns a panic into a failed check, so that it is reported with the seed.
+fn catch<T>(node: usize, run: impl FnOnce() -> T) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(run)).map_err(|panic| {
+        let message = panic.downcast_ref::<String>().map(String::as_str);
+        let message = message.or(panic.downcast_ref::<&str>().copied());
+        format!("panic at node {node}: {}", message.unwrap_or("no message"))
+    })
 }

@@ -1,10 +1,9 @@
 //! The checks of a cluster: every node must behave like one copy of the state machine that never fails.
 
-use std::cell::RefCell;
+use super::observed::{Applied, Running};
 use std::collections::BTreeMap;
-use std::error::Error;
 use std::fmt::Debug;
-use zab_node::{RequestId, Snapshot, StateMachine};
+use zab_node::{Context, RequestId, StateMachine};
 
 /// A state machine that a [`crate::Cluster`] can compare and print. Derive `Debug` and `PartialEq` for the state, and
 /// also `Clone` for commands and replies.
@@ -16,57 +15,6 @@ pub trait Checkable:
 impl<M> Checkable for M where
     M: StateMachine<Command: Clone + Debug, Reply: Clone + Debug + PartialEq> + Debug + PartialEq
 {
-}
-
-/// The state machine that a node runs: the user's, plus a journal of applied commands.
-pub(super) struct Observed<M: StateMachine> {
-    pub(super) machine: M,
-    /// How many commands it has applied.
-    pub(super) count: usize,
-    is_restoring: bool,
-    /// The position, the request and the reply of each command that the oracle has not seen.
-    journal: RefCell<Vec<(usize, RequestId, M::Reply)>>,
-}
-
-impl<M: StateMachine> Default for Observed<M> {
-    fn default() -> Self {
-        Observed {
-            machine: M::default(),
-            count: 0,
-            is_restoring: false,
-            journal: RefCell::default(),
-        }
-    }
-}
-
-impl<M: StateMachine> StateMachine for Observed<M> {
-    /// A command and its request.
-    type Command = (u64, M::Command);
-    /// The command's position in the history.
-    type Reply = usize;
-
-    fn apply(&mut self, (id, command): Self::Command) -> usize {
-        let (position, reply) = (self.count, self.machine.apply(command));
-        self.count += 1;
-        self.journal
-            .get_mut()
-            .push((position, RequestId(id), reply));
-        position
-    }
-}
-
-impl<M: StateMachine> Snapshot for Observed<M> {
-    fn save(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
-        Box::new(self.count.save().chain(self.machine.save()))
-    }
-
-    fn restore(&mut self, piece: &[u8]) -> Result<(), Box<dyn Error>> {
-        if std::mem::replace(&mut self.is_restoring, true) {
-            self.machine.restore(piece)
-        } else {
-            self.count.restore(piece)
-        }
-    }
 }
 
 /// The error describes the violation.
@@ -87,6 +35,7 @@ pub(super) struct Oracle<M: StateMachine> {
 pub(super) struct Entry<M: StateMachine> {
     id: RequestId,
     command: M::Command,
+    context: Context,
     pub(super) reply: M::Reply,
 }
 
@@ -120,6 +69,11 @@ impl<M: Checkable> Oracle<M> {
         Ok(())
     }
 
+    /// The command of a request that has not entered the history.
+    pub(super) fn submitted(&self, id: RequestId) -> Option<&M::Command> {
+        self.submitted.get(&id)
+    }
+
     pub(super) fn on_acknowledged(&self, id: RequestId, position: usize) -> Check {
         if self.history[position].id != id {
             return Err(format!(
@@ -131,14 +85,20 @@ impl<M: Checkable> Oracle<M> {
     }
 
     /// Checks what a node has applied since the last call.
-    pub(super) fn check_journal(&mut self, node: usize, observed: &Observed<M>) -> Check {
-        let journal = observed.journal.take();
+    pub(super) fn check_journal(&mut self, node: usize, running: &Running<M>) -> Check {
+        let journal = running.get().take_journal();
         if journal.is_empty() {
             return Ok(());
         }
-        for (position, id, reply) in journal {
+        for Applied {
+            position,
+            id,
+            context,
+            reply,
+        } in journal
+        {
             if position == self.history.len() {
-                self.extend(id)?;
+                self.extend(id, context)?;
             }
             let entry = &self.history[position];
             let (command, expected) = (&entry.command, &entry.reply);
@@ -149,23 +109,33 @@ impl<M: Checkable> Oracle<M> {
                     id.0, entry.id.0
                 ));
             }
-            if reply != *expected {
+            if context != entry.context {
+                return Err(format!(
+                    "agreement: node {node} applied {command:?} with {context:?}, and another node with {:?}",
+                    entry.context
+                ));
+            }
+            if let Some(reply) = reply.filter(|reply| reply != expected) {
                 return Err(format!(
                     "agreement: node {node} replied {reply:?} to {command:?} at position {position}, but the reference \
                      copy replied {expected:?}\n{CAUSES}"
                 ));
             }
         }
-        self.check_state(node, observed)
+        self.check_state(node, running)
     }
 
     /// Compares a node's state, if the node is up to date.
-    pub(super) fn check_state(&self, node: usize, observed: &Observed<M>) -> Check {
-        if observed.count == self.history.len() && observed.machine != self.model {
+    pub(super) fn check_state(&self, node: usize, running: &Running<M>) -> Check {
+        let count = running.get().count();
+        if let Some(state) = running
+            .state()
+            .filter(|state| count == self.history.len() && **state != self.model)
+        {
             return Err(format!(
-                "agreement: after {} commands, node {node} has the state\n  {:?}\nbut the reference copy has\n  \
+                "agreement: after {count} commands, node {node} has the state\n  {:?}\nbut the reference copy has\n  \
                  {:?}\n{CAUSES}",
-                observed.count, observed.machine, self.model
+                state, self.model
             ));
         }
         Ok(())
@@ -187,15 +157,25 @@ impl<M: Checkable> Oracle<M> {
         Ok(())
     }
 
-    fn extend(&mut self, id: RequestId) -> Check {
+    fn extend(&mut self, id: RequestId, context: Context) -> Check {
+        if let Some(last) = self.history.last().map(|entry| entry.context)
+            && (context.zxid <= last.zxid || context.time < last.time)
+        {
+            return Err(format!("agreement: {context:?} follows {last:?}"));
+        }
         let command = self.submitted.remove(&id).ok_or_else(|| {
             format!(
                 "at most once: request {} was applied twice, or after its rejection",
                 id.0
             )
         })?;
-        let reply = self.model.apply(command.clone());
-        self.history.push(Entry { id, command, reply });
+        let reply = self.model.apply_with(command.clone(), context);
+        self.history.push(Entry {
+            id,
+            command,
+            context,
+            reply,
+        });
         self.check_invariants()
     }
 
@@ -216,5 +196,4 @@ impl<M: Checkable> Oracle<M> {
     }
 }
 
-const CAUSES: &str =
-    "Either `apply` is not deterministic, or a snapshot or an encoded command loses something.";
+const CAUSES: &str = "Either `apply` is not deterministic, a snapshot or an encoded command loses something, or an upgrade changes the state.";

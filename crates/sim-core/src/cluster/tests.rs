@@ -1,9 +1,14 @@
+mod membership;
+mod protections;
+mod upgrades;
+
 use super::*;
 use crate as sim_core;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
 use proptest::{prop_assert, proptest};
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -39,31 +44,6 @@ proptest! {
         prop_assert!(all_different(cluster.replies()));
     }
 
-    /// Injects faults while commands, reads and membership changes are in flight.
-    #[test]
-    fn nodes_survive_every_fault_while_the_members_change(
-        seed: u64,
-        nodes in 3..=5_usize,
-        faults in sim_core::faults(3, 0..20),
-    ) {
-        let mut cluster = Cluster::<Tickets>::new(seed, nodes);
-        let mut rng = Rng::new(seed, 0, 2);
-        for fault in faults {
-            let (at, member) = (rng.index(nodes), rng.index(nodes));
-            match rng.below(6) {
-                0 => drop(cluster.remove_member(at, member)),
-                1 | 2 => drop(cluster.add_member(at, member)),
-                _ => drop(cluster.begin_read(at)),
-            }
-            cluster.submit_everywhere(Buy);
-            cluster.run(rng.log_uniform(1, 30_000));
-            cluster.inflict(fault);
-            cluster.submit_everywhere(Buy);
-            cluster.run(rng.log_uniform(10_000, SECOND));
-        }
-        let sold = cluster.settle().sold;
-        prop_assert!(cluster.replies().iter().all(|ticket| *ticket <= sold));
-    }
 }
 
 /// Submits a command, and waits for its outcome.
@@ -220,6 +200,7 @@ enum Bug {
     UnsavedState,
     UnsavedCommand(#[serde(skip)] u64),
     Undecodable(#[serde(skip_deserializing)] u64, bool),
+    Panic,
 }
 
 impl StateMachine for Buggy {
@@ -231,6 +212,7 @@ impl StateMachine for Buggy {
         let random = CALLS.replace(CALLS.get() + 1);
         match bug {
             Bug::RandomReply => return random,
+            Bug::Panic => panic!("out of tickets"),
             Bug::RandomState => self.saved = random,
             Bug::UnsavedState => self.unsaved += 1,
             Bug::UnsavedCommand(value) | Bug::Undecodable(value, _) => self.saved = value,
@@ -247,6 +229,7 @@ fn the_built_in_checks_catch_bugs_in_a_state_machine() {
         (Bug::UnsavedState, "unsaved: 0"),
         (Bug::UnsavedCommand(7), "agreement: after 1 commands"),
         (Bug::Undecodable(7, true), "encoding: request 0"),
+        (Bug::Panic, "out of tickets\nIt was applying Panic."),
     ] {
         let message = failure(|| {
             let mut cluster = Cluster::<Buggy>::new(5, 3);
@@ -254,7 +237,14 @@ fn the_built_in_checks_catch_bugs_in_a_state_machine() {
             cluster.settle();
         });
         assert!(message.contains(expected), "{message}");
-        assert!(message.contains("Seed 5 failed"), "{message}");
+        for part in [
+            "Seed 5 failed",
+            "request 0 at node 0: ",
+            ": leading in epoch",
+            "its voters are [0, 1, 2]",
+        ] {
+            assert!(message.contains(part), "{message}");
+        }
     }
 }
 
@@ -303,5 +293,5 @@ fn a_broken_invariant_shrinks_to_the_steps_that_break_it() {
             .contains("\"five seats\" does not hold after Buy"),
         "{reason}"
     );
-    assert!([Fault::Heal; 3].starts_with(&faults), "{faults:?}");
+    assert!([Fault::Heal; 4].starts_with(&faults), "{faults:?}");
 }

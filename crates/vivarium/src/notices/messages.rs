@@ -53,7 +53,7 @@ pub(super) fn need_message(need: &Need, unreachable: &[ServerId]) -> String {
                 "its disk has not completed a write for {seconds} s; check the disk's load and health"
             )
         }
-        _ => UNDESCRIBED.to_owned(),
+        Need::Snapshot | _ => UNDESCRIBED.to_owned(),
     }
 }
 

@@ -10,8 +10,8 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::mpsc::{Sender, channel};
 use std::{collections::BTreeMap, env, error::Error, path::Path, thread::spawn, time::Duration};
 use wal_fs::{DataDirectories, DiskReport, DiskThreads, FileDisk, WhenMissing};
+use zab_node::{FreeSpace, RequestId, ServerId, Settings, accepted_link};
 use zab_node::{Input, Instant, LinkId, MemberAddress, Node, Output, PeerPort};
-use zab_node::{RequestId, ServerId, Settings, accepted_link};
 
 /// An event from another thread for the node's thread.
 enum Event {
@@ -71,6 +71,7 @@ fn run(me: u16, home: &Path) -> Result<(), Box<dyn Error>> {
                 Output::Close { link } => drop(links.remove(&link)),
                 Output::Disk(task) => disk.push(task),
                 Output::Stop(error) => return Err(error.into()),
+                Output::OutOfSpace => return Err("the disk is full".into()),
                 Output::Notice(notice) => eprintln!("{notice}"),
                 // The members of this cluster never change.
                 Output::Reconfigured { .. } | Output::Members(_) | _ => {}
@@ -94,6 +95,9 @@ fn run(me: u16, home: &Path) -> Result<(), Box<dyn Error>> {
                     let id = RequestId(rand::random());
                     clients.insert(id, client);
                     command.map_or(Input::Read { id }, |command| Input::Submit { id, command })
+                }
+                Event::Disk(DiskReport::Done { id, bytes }) if id == FreeSpace::TASK => {
+                    FreeSpace::read(&bytes).map_or(Input::Timeout, Input::DiskFull)
                 }
                 Event::Disk(DiskReport::Done { id, bytes }) => Input::DiskDone { id, bytes },
                 Event::Disk(DiskReport::Full(..)) => continue,

@@ -82,6 +82,18 @@ impl Links {
         (!admitted.is_outdated).then_some(&admitted.process)
     }
 
+    /// Whether a server of release `9446534` or earlier has dialled this one.
+    pub(crate) fn has_earlier_release(&self) -> bool {
+        let mut senders = self.links.values().filter_map(super::Link::sender);
+        senders.any(|server| self.process(server).is_none())
+    }
+
+    /// Whether all members, and all other servers that have dialled this one, run a later release than `9446534`.
+    pub(crate) fn are_all_upgraded(&self) -> bool {
+        let mut others = self.newest.iter().filter(|(server, _)| *server != self.me);
+        others.all(|(server, _)| self.process(server).is_some()) && !self.has_earlier_release()
+    }
+
     fn is_admitted(&self, server: ServerId, process: &Process) -> bool {
         self.processes
             .admitted

@@ -49,6 +49,8 @@ pub enum Need {
         /// For how long it has not finished a sync.
         hangs: Duration,
     },
+    /// This server must receive and load its leader's snapshot.
+    Snapshot,
 }
 
 /// What a server knows about its peers while it waits for them.

@@ -67,9 +67,7 @@ impl<M: StateMachine> Node<M> {
     }
 
     pub(super) fn propose_edited_addresses(&mut self) {
-        if self.zab.next_zxid().is_some()
-            && self.zab.pending_members().is_none()
-            && self.links.take_address_change()
+        if self.links.take_address_change()
             && let Some(members) = self.routes.correction(self.zab.members(), &self.links)
         {
             let payload = Vec::new().into();

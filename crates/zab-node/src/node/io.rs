@@ -1,14 +1,18 @@
 //! The contract between a node and the program around it.
 
-use crate::links::{Need, PeerPort, Rejection, Waiting};
+use super::entry::Entry;
+use super::machine::Context;
+use super::notice::Notice;
+use crate::links::PeerPort;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
+use core::time::Duration;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use wal::{DiskTask, Finding, TaskId};
-use zab_core::{LinkId, Role};
-use zk_types::{MemberAddress, ServerId, Zxid};
+use wal::{DiskTask, FreeSpace, TaskId};
+use zab_core::LinkId;
+use zk_types::{Bytes, MemberAddress, ServerId, Zxid};
 
 /// Pairs a request with its answer. The caller chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -88,6 +92,23 @@ pub enum Input<'a, C> {
     Timeout,
     /// No more inputs are waiting, so the node flushes its log and its messages. Pass this before you sleep.
     BatchEnd,
+    /// Like [`Input::Submit`], but the node waits for a leader, and sends the command again after each election. The command is
+    /// applied exactly once, unless this node stops first. While the cluster has nodes of release `9446534`, this is the same
+    /// as [`Input::Submit`].
+    SubmitOnce {
+        /// The request.
+        id: RequestId,
+        /// The command.
+        command: C,
+    },
+    /// The wall clock, since the Unix epoch, for [`Context::time`]. Pass it after the start, and again to follow the clock's
+    /// adjustments. In between, the node adds the monotonic time.
+    WallClock(Duration),
+    /// A disk task failed for lack of space, and will be retried. The node removes files that it can spare.
+    DiskFull(FreeSpace),
+    /// Refuse new requests, finish those under way, and stop. A leader first brings its followers up to date, so that they
+    /// elect another at once. Answered by [`Output::ShutDown`], within [`crate::Settings::peer_timeout`].
+    ShutDown,
 }
 
 /// Everything that a node with replies `R` asks for. Carry outputs out in order.
@@ -151,9 +172,32 @@ pub enum Output<R> {
     Stop(UnknownCommand),
     /// A message for the log. This is the only output that may be dropped.
     Notice(Notice),
+    /// The state has changed, through any node. Requires [`crate::Settings::reports_changes`].
+    Changed(Change),
+    /// The disk is full, and the node can free no space. Stop it, so that it does not hold up the others. A sole voter waits
+    /// for space instead. Requires [`Input::DiskFull`].
+    OutOfSpace,
+    /// The answer to [`Input::ShutDown`]. Close all links, finish the disk tasks, and drop the node.
+    ShutDown,
 }
 
-/// Why a request has no result. Except after [`RequestError::OutcomeUnknown`], it has had no effect and never will.
+/// A command that was applied, or a snapshot that has replaced the state.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Change {
+    /// The command's context, or that of the last record in the snapshot.
+    pub context: Context,
+    pub(super) payload: Option<Bytes>,
+}
+
+impl Change {
+    /// Decodes the command, whose type is [`crate::StateMachine::Command`]. Returns `None` for a snapshot.
+    pub fn command<C: DeserializeOwned>(&self) -> Option<C> {
+        Entry::parse(self.payload.as_ref()?).ok()?.command().ok()?
+    }
+}
+
+/// Why a request has no result. Except after [`RequestError::OutcomeUnknown`] and [`RequestError::ReplyLost`], it has had no effect and never will.
 // Nodes send this to each other, so new variants go at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[non_exhaustive]
@@ -164,14 +208,17 @@ pub enum RequestError {
     /// The node has no leader. Retry later, or at another node.
     #[error("the node has no leader; retry later, or at another node")]
     NoLeader,
-    /// [`crate::Settings::requests_max`] requests are under way, or another membership change is.
+    /// The node is at [`crate::Settings::requests_max`] or [`crate::Settings::request_bytes_max`], or another membership change
+    /// is under way.
     #[error("the node is busy with earlier requests; retry later")]
     Busy,
     /// The encoded command exceeds [`crate::Settings::command_bytes_max`].
     #[error("the command is larger than command_bytes_max")]
     TooLarge,
-    /// This node cannot encode the command, or the leader cannot decode it.
-    #[error("the command cannot be encoded with postcard, or the leader cannot decode it")]
+    /// The command changes when it is encoded and decoded, or the leader cannot decode it.
+    #[error(
+        "the command does not survive serialisation, or the leader runs a version that cannot decode it"
+    )]
     InvalidCommand,
     /// The change would leave no member, or its id or address is invalid or in use.
     #[error("the change would leave no member, or its id or address is invalid or in use")]
@@ -179,6 +226,12 @@ pub enum RequestError {
     /// Too few of the new members are in sync with the leader to form a majority.
     #[error("too few of the new members are in sync with the leader; start them, then retry")]
     NoQuorum,
+    /// The command of an [`Input::SubmitOnce`] was applied, but this node lagged so far that it caught up from a snapshot, which
+    /// holds no replies. Do not submit it again.
+    #[error(
+        "the command was applied, but its reply is lost because the node caught up from a snapshot"
+    )]
+    ReplyLost,
 }
 
 /// A committed command that this version of the state machine cannot decode.
@@ -192,82 +245,4 @@ pub struct UnknownCommand {
     pub zxid: Zxid,
     /// The decoder's error.
     pub reason: String,
-}
-
-/// Something that an operator may want to know. It displays as a line for a log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Notice {
-    /// The node's role changed. It accepts requests while it is `Leading` or `Following`.
-    Role(Role),
-    /// The node has had no leader for a while. Repeated with growing pauses.
-    Waiting(Waiting),
-    /// Recovery found or repaired damage.
-    Recovery(Finding),
-    /// A peer's link was closed.
-    PeerRejected(Rejection),
-    /// This member was started with a different [`crate::Settings::members`].
-    MembersDiffer(ServerId),
-    /// A snapshot up to this record is durable.
-    SnapshotTaken(Zxid),
-    /// The leader's snapshot up to this record has replaced the state.
-    SnapshotInstalled(Zxid),
-    /// A leader's snapshot was not proven to continue the log, so the files that it replaced were renamed instead of deleted.
-    ReplacedFilesKept {
-        /// The prefix of their new names.
-        prefix: String,
-    },
-}
-
-impl fmt::Display for Notice {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Notice::Role(Role::Looking) => f.write_str("looking for a leader"),
-            Notice::Role(Role::LeadingPrepare { epoch: None }) => f.write_str("elected as leader"),
-            Notice::Role(Role::LeadingPrepare { epoch: Some(epoch) }) => {
-                write!(f, "synchronising followers for epoch {epoch}")
-            }
-            Notice::Role(Role::Leading { epoch }) => write!(f, "leading in epoch {epoch}"),
-            Notice::Role(Role::FollowingPrepare { leader }) => {
-                write!(f, "synchronising with node {leader}")
-            }
-            Notice::Role(Role::Following { leader, epoch }) => {
-                write!(f, "following node {leader} in epoch {epoch}")
-            }
-            Notice::Waiting(waiting) => {
-                write!(f, "no leader for {} s", waiting.waited.as_secs())?;
-                for server in &waiting.unreachable {
-                    write!(f, "; node {server} is unreachable")?;
-                }
-                write!(f, "; {}", advice(&waiting.need))
-            }
-            Notice::Recovery(finding) => finding.fmt(f),
-            Notice::PeerRejected(why) => write!(f, "rejected a connection: {why}"),
-            Notice::MembersDiffer(server) => write!(
-                f,
-                "node {server} has a different member list; start all nodes with the same one"
-            ),
-            Notice::SnapshotTaken(zxid) => write!(f, "took a snapshot at zxid {zxid}"),
-            Notice::ReplacedFilesKept { prefix } => write!(
-                f,
-                "kept the previous files as `{prefix}*`: the leader's snapshot may belong to another history"
-            ),
-            Notice::SnapshotInstalled(zxid) => {
-                write!(f, "installed the leader's snapshot at zxid {zxid}")
-            }
-        }
-    }
-}
-
-fn advice(need: &Need) -> &'static str {
-    match need {
-        Need::AllMembers => "a new cluster starts once all of its members are running",
-        Need::Majority { .. } => "a majority of the members must be running with their data",
-        Need::Refounding { .. } => {
-            "too few members have kept their data; start again from one of them with `Wal::refound`"
-        }
-        Need::Election => "enough members are reachable; check their quorum ports",
-        Need::Leader => "this node has no vote, and waits for the members to elect a leader",
-        Need::Disk { .. } => "this node's disk does not complete its syncs",
-    }
 }

@@ -1,35 +1,84 @@
 //! The traits of a replicated state machine.
 
+use super::encoding::Encoding;
 use alloc::boxed::Box;
-use alloc::string::{String, ToString};
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::error::Error;
+use core::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use zk_types::Zxid;
 
 /// A state that every node keeps a copy of. [`Default`] gives the state before the first command.
 ///
-/// Derive `Serialize` and `Deserialize` to get [`Snapshot`].
+/// Derive `Serialize` and `Deserialize` to get [`Snapshot`], and implement either [`StateMachine::apply`] or
+/// [`StateMachine::apply_with`].
 pub trait StateMachine: Default + Snapshot {
-    /// A change to the state. The log stores it in the [postcard](https://docs.rs/postcard) format, so a later version
-    /// may add enum variants at the end, but must not change existing ones.
+    /// A change to the state. The log stores it with the names of its fields, so a later version may add enum variants, and
+    /// fields with `#[serde(default)]`. Upgrade every node before you submit a command that uses them.
     type Command: Serialize + DeserializeOwned;
 
     /// The result of a command, for the node that submitted it.
     type Reply;
+
+    /// The version of the state's layout, which snapshots record. Raise it for a change that [`Snapshot::restore`] cannot read,
+    /// and implement [`StateMachine::migrate`]. A node refuses a snapshot of a later version.
+    const VERSION: u32 = 0;
 
     /// Applies a committed command. Every node applies the same commands in the same order, and applies them again after
     /// a restart.
     ///
     /// The new state and the reply must depend only on the old state and the command: no clock, no randomness, no I/O,
     /// no iteration over a `HashMap`. Reject a command with an error in the reply, not with a panic.
-    fn apply(&mut self, command: Self::Command) -> Self::Reply;
+    fn apply(&mut self, command: Self::Command) -> Self::Reply {
+        let _ = command;
+        // Fails the build, but only if something calls this default.
+        const { panic!("implement `StateMachine::apply`, or implement and call `apply_with`") }
+    }
+
+    /// Like [`StateMachine::apply`], for a state machine that needs fencing tokens or the time.
+    fn apply_with(&mut self, command: Self::Command, context: Context) -> Self::Reply {
+        let _ = context;
+        self.apply(command)
+    }
+
+    /// Takes the place of [`Snapshot::restore`] for a snapshot of an earlier [`StateMachine::VERSION`]. Typically, it
+    /// restores the piece into the old type, and converts that.
+    ///
+    /// # Errors
+    /// When this version cannot read the piece.
+    fn migrate(&mut self, version: u32, piece: &[u8]) -> Result<(), Box<dyn Error>> {
+        let _ = version;
+        self.restore(piece)
+    }
+}
+
+/// Where and when a command was logged. It is the same on every node, and after every restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Context {
+    /// The command's place in the log. It grows with every command, so it can serve as a fencing token.
+    pub zxid: Zxid,
+    /// The leader's [wall clock](crate::Input::WallClock), since the Unix epoch. It never goes back: after a leader whose
+    /// clock was ahead, it stands still until the next leader's clock has caught up.
+    pub time: Duration,
+}
+
+impl Context {
+    /// A context for a unit test of [`StateMachine::apply_with`].
+    pub fn new(zxid: Zxid, time: Duration) -> Context {
+        Context { zxid, time }
+    }
 }
 
 /// Saves and restores a state, so that the log can be shortened and a node that lags can catch up.
 ///
 /// Any type that implements `Serialize` and `DeserializeOwned` has this trait, and is saved in one piece. The node pauses
 /// for that long, so implement the trait yourself for a state of more than some tens of megabytes.
+///
+/// A node restores each snapshot into a second copy of the state, and keeps its log unless that succeeds.
 pub trait Snapshot {
     /// The state as it is now, in pieces. The node takes them at the pace of its disk and applies commands meanwhile, so
     /// the iterator must own what it returns: a clone of a persistent map, for example.
@@ -40,28 +89,47 @@ pub trait Snapshot {
     /// # Errors
     /// When this version of the state machine cannot read the piece. The node discards the state.
     fn restore(&mut self, piece: &[u8]) -> Result<(), Box<dyn Error>>;
+
+    /// The pieces for a cluster that still has nodes of release `9446534`.
+    #[doc(hidden)]
+    fn save_in_format_1(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
+        self.save()
+    }
 }
 
+/// The start of a piece in CBOR. A piece without a prefix is postcard.
+const CBOR_PREFIX: &[u8] = b"\xd9\xd9\xf7\xff\xffzab";
+/// The start of a piece that holds only an error message. It fails the node's check, so it is never part of a snapshot.
+const ERROR_PREFIX: &[u8] = b"\xd9\xd9\xf7\xff\xfferr";
+
 impl<T: Serialize + DeserializeOwned> Snapshot for T {
-    /// # Panics
-    /// When the state uses a serde feature that postcard lacks, such as `#[serde(flatten)]`.
     fn save(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
-        let piece = postcard::to_allocvec(self)
-            .unwrap_or_else(|error| panic!("postcard cannot encode the state: {error}"));
-        Box::new(core::iter::once(piece))
+        match Encoding::of(self) {
+            Encoding::Cbor => one_piece(Encoding::Cbor.encode(self, CBOR_PREFIX.to_vec())),
+            Encoding::Postcard => self.save_in_format_1(),
+        }
     }
 
     fn restore(&mut self, piece: &[u8]) -> Result<(), Box<dyn Error>> {
-        *self = decode(piece)?;
+        if let Some(reason) = piece.strip_prefix(ERROR_PREFIX) {
+            let reason = String::from_utf8_lossy(reason);
+            return Err(format!("the state cannot be encoded: {reason}").into());
+        }
+        *self = match piece.strip_prefix(CBOR_PREFIX) {
+            Some(cbor) => Encoding::Cbor.decode(cbor)?,
+            None => Encoding::Postcard.decode(piece).map_err(|reason| {
+                format!("{reason} (in postcard, which needs the exact type that was saved)")
+            })?,
+        };
         Ok(())
+    }
+
+    fn save_in_format_1(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
+        one_piece(Encoding::Postcard.encode(self, Vec::new()))
     }
 }
 
-/// Decodes a value that fills `bytes`. Leftover bytes mean that another type was encoded.
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Ok(value),
-        Ok(_) => Err("bytes are left after the value".into()),
-        Err(error) => Err(error.to_string()),
-    }
+fn one_piece(encoded: Result<Vec<u8>, String>) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
+    let piece = encoded.unwrap_or_else(|reason| [ERROR_PREFIX, reason.as_bytes()].concat());
+    Box::new(core::iter::once(piece))
 }

@@ -1,264 +1,260 @@
-//! The path of a request: to the leader, into the log, and back to the caller.
+//! A node's own requests: to the leader, and back to the caller.
 //!
-//! The leader tells a follower the zxid of its request before it sends the record. So the log holds nothing but
-//! commands, and a record from before a restart cannot be mistaken for a new request.
+//! The leader tells a follower the zxid of its request before it sends the record, so a record from before a restart cannot
+//! be mistaken for a new request. A command that is sent again after an election is recognised by its [`Sequence`] instead.
 
+use super::encoding::Encoding;
+use super::entry::Sequence;
 use super::io::{Output, RequestError, RequestId};
-use super::machine::{StateMachine, decode};
-use super::{Node, Work, members};
-use crate::reconfiguration::{
-    ReadinessCheck, ReadinessChecks, has_synced_quorum, needs_readiness_check,
-};
+use super::proposals::{Answer, Proposal, Submission, encode};
+use super::{Node, StateMachine, Work};
 use alloc::collections::BTreeMap;
-use alloc::string::String;
 use alloc::vec::Vec;
-use serde::{Deserialize, Serialize};
+use core::mem::take;
+use zab_core::SyncTag;
 use zab_core::io::Input as ZabInput;
-use zab_core::{Role, SyncTag, Zab};
-use zk_types::{Bytes, MemberAddress, ServerId, Zxid};
-
-/// A request that a node forwards to its leader. Nodes send this to each other, so new variants go at the end.
-#[derive(Serialize, Deserialize)]
-pub(super) enum Proposal {
-    Command(#[serde(with = "zk_types::blob")] Bytes),
-    /// With the host, the quorum port and the election port.
-    AddMember(ServerId, String, u16, u16),
-    RemoveMember(ServerId),
-}
-
-/// A proposal that has reached the leader.
-pub(super) struct Submission {
-    from: ServerId,
-    tag: u64,
-    proposal: Proposal,
-}
-
-/// The zxid assigned to a proposal, or why it was rejected.
-type Answer = Result<Zxid, RequestError>;
+use zk_types::{Bytes, Instant, Zxid};
 
 /// The requests under way at this node. Tags are not reused while the process runs.
 #[derive(Default)]
 pub(super) struct Requests {
     last_tag: u64,
     /// Proposals that the leader has not answered.
-    forwarded: BTreeMap<u64, RequestId>,
-    pub(super) proposed: BTreeMap<Zxid, RequestId>,
+    forwarded: BTreeMap<u64, Pending>,
+    proposed: BTreeMap<Zxid, Pending>,
     pub(super) reads: BTreeMap<u64, RequestId>,
-    pub(super) readiness: ReadinessChecks<Submission>,
+    /// The commands that outlast elections, by their number.
+    retried: BTreeMap<u64, Retried>,
+    next_number: u64,
+    /// See [`Sequence::sender`].
+    sender: u64,
+    /// The size of all commands under way.
+    bytes: usize,
+    pub(super) resend_at: Option<Instant>,
 }
 
-impl<M: StateMachine> Node<M> {
-    pub(super) fn submit(&mut self, id: RequestId, command: &M::Command) {
-        match postcard::to_allocvec(command) {
-            Ok(bytes) if bytes.len() <= self.settings.command_bytes_max => {
-                self.forward(id, Proposal::Command(bytes.into()));
-            }
-            Ok(_) => self.fail(id, RequestError::TooLarge),
-            Err(_) => self.fail(id, RequestError::InvalidCommand),
+struct Pending {
+    id: RequestId,
+    bytes: usize,
+}
+
+struct Retried {
+    id: RequestId,
+    encoding: Encoding,
+    body: Bytes,
+}
+
+/// The tag of every retried command. The leader answers only to refuse one.
+pub(super) const RETRIED_TAG: u64 = 0;
+
+/// What a command does when its node loses the leader.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Retry {
+    Never,
+    UntilApplied,
+}
+
+impl Requests {
+    pub(super) fn new(sender: u64) -> Requests {
+        Requests {
+            sender,
+            ..Requests::default()
         }
     }
 
-    pub(super) fn forward(&mut self, id: RequestId, proposal: Proposal) {
-        let Some(tag) = self.admit(id) else {
-            return;
-        };
-        self.requests.forwarded.insert(tag, id);
-        self.work.push_back(match self.role {
-            Role::Leading { .. } => Work::Propose(Submission {
-                from: self.settings.me,
-                tag,
-                proposal,
-            }),
-            Role::Following { .. }
-            | Role::Looking
-            | Role::LeadingPrepare { .. }
-            | Role::FollowingPrepare { .. } => {
-                let bytes = encode(tag, &proposal);
-                Work::Zab(ZabInput::ToLeader { bytes })
+    pub(super) fn len(&self) -> usize {
+        self.forwarded.len() + self.proposed.len() + self.reads.len() + self.retried.len()
+    }
+
+    /// Ends the request that a record answers, if it is this node's.
+    pub(super) fn finish(&mut self, zxid: Zxid, sequence: Option<Sequence>) -> Option<RequestId> {
+        let (id, bytes) = match sequence {
+            None => self.proposed.remove(&zxid).map(|it| (it.id, it.bytes))?,
+            Some(sequence) if sequence.sender != self.sender => return None,
+            Some(sequence) => {
+                let retried = self.retried.remove(&sequence.number)?;
+                (retried.id, retried.body.len())
             }
-        });
+        };
+        self.bytes -= bytes;
+        Some(id)
+    }
+}
+
+impl<M: StateMachine> Node<M> {
+    pub(super) fn submit(&mut self, id: RequestId, command: &M::Command, retry: Retry) {
+        let is_format_1 = self.uses_format_1();
+        let (encoding, body) = match self.encode_command(command, is_format_1) {
+            Ok(encoded) => encoded,
+            Err(error) => return self.fail(id, error),
+        };
+        let (bytes, body) = (body.len(), Bytes::from(body));
+        if is_format_1 {
+            self.forward(id, Proposal::Postcard(body), bytes);
+        } else if retry == Retry::Never {
+            self.forward(id, Proposal::Command(None, encoding, body), bytes);
+        } else if let Err(error) = self.reserve(bytes) {
+            self.fail(id, error);
+        } else {
+            let number = self.requests.next_number;
+            self.requests.next_number += 1;
+            self.requests
+                .retried
+                .insert(number, Retried { id, encoding, body });
+            self.send_retried(number);
+        }
+    }
+
+    fn encode_command(
+        &self,
+        command: &M::Command,
+        is_format_1: bool,
+    ) -> Result<(Encoding, Vec<u8>), RequestError> {
+        let encodings = [Encoding::Cbor, Encoding::Postcard]
+            .into_iter()
+            .skip(is_format_1.into());
+        let mut error = RequestError::InvalidCommand;
+        // Postcard is also the more compact, so it is tried for a command that is too large.
+        for encoding in encodings {
+            match encoding.encode_verified(command) {
+                Some(body) if body.len() <= self.settings.command_bytes_max => {
+                    return Ok((encoding, body));
+                }
+                Some(_) => error = RequestError::TooLarge,
+                None => {}
+            }
+        }
+        Err(error)
+    }
+
+    pub(super) fn forward(&mut self, id: RequestId, proposal: Proposal, bytes: usize) {
+        if let Some(tag) = self.admit(id, bytes) {
+            self.requests.forwarded.insert(tag, Pending { id, bytes });
+            self.send_to_leader(tag, proposal);
+        }
     }
 
     pub(super) fn read(&mut self, id: RequestId) {
-        if let Some(tag) = self.admit(id) {
+        if let Some(tag) = self.admit(id, 0) {
             self.requests.reads.insert(tag, id);
             let tag = SyncTag(tag);
             self.work.push_back(Work::Zab(ZabInput::Sync { tag }));
         }
     }
 
-    /// Returns a tag for a new request, or fails the request.
-    fn admit(&mut self, id: RequestId) -> Option<u64> {
-        let requests = &self.requests;
-        let count = requests.forwarded.len() + requests.proposed.len() + requests.reads.len();
-        if self.leader().is_none() {
-            self.fail(id, RequestError::NoLeader);
-            return None;
-        }
-        if count >= self.settings.requests_max {
-            self.fail(id, RequestError::Busy);
+    /// Returns a tag for a request that needs a leader now, or fails the request.
+    fn admit(&mut self, id: RequestId, bytes: usize) -> Option<u64> {
+        let leader = self.leader().ok_or(RequestError::NoLeader);
+        if let Err(error) = leader.and_then(|_| self.reserve(bytes)) {
+            self.fail(id, error);
             return None;
         }
         self.requests.last_tag += 1;
         Some(self.requests.last_tag)
     }
 
-    /// A follower's proposal, or the leader's answer.
-    pub(super) fn on_message(&mut self, from: ServerId, bytes: &[u8]) {
-        let Ok((tag, body)) = postcard::take_from_bytes(bytes) else {
-            return;
-        };
-        if self.leader() == Some(from) {
-            let answer = decode(body).unwrap_or(Err(RequestError::OutcomeUnknown));
-            self.on_answer(tag, answer);
-        } else if let Ok(proposal) = decode(body) {
-            self.work.push_back(Work::Propose(Submission {
+    fn reserve(&mut self, bytes: usize) -> Result<(), RequestError> {
+        if self.is_stopped || self.shutdown.is_some() {
+            return Err(RequestError::NoLeader);
+        }
+        let (requests, settings) = (&mut self.requests, &self.settings);
+        if requests.len() >= settings.requests_max
+            || bytes > 0 && requests.bytes >= settings.request_bytes_max
+        {
+            return Err(RequestError::Busy);
+        }
+        requests.bytes += bytes;
+        Ok(())
+    }
+
+    fn send_to_leader(&mut self, tag: u64, proposal: Proposal) {
+        let from = self.settings.me;
+        self.work.push_back(if self.leader() == Some(from) {
+            Work::Propose(Submission {
                 from,
                 tag,
                 proposal,
-            }));
+            })
         } else {
-            let bytes = encode(tag, &Answer::Err(RequestError::InvalidCommand));
-            let answer = ZabInput::ToLearner { to: from, bytes };
-            self.work.push_back(Work::Zab(answer));
-        }
-    }
-
-    pub(super) fn on_submission(&mut self, submission: Submission) {
-        match self.requests.readiness.queue_of(submission.from) {
-            Some(queue) => queue.push(submission),
-            None => self.propose(submission, None),
-        }
-    }
-
-    /// Resumes a reconfiguration whose new voters have been pinged (see [`ReadinessCheck`]). Returns whether there was one.
-    pub(super) fn finish_readiness_check(&mut self) -> bool {
-        let (zab, readiness) = (&self.zab, &mut self.requests.readiness);
-        let answered = |round| zab.synced_learners(round);
-        let Some(check) = readiness.take_finished(self.now, self.settings.me, zab, answered) else {
-            return false;
-        };
-        for later in check.later.into_iter().rev() {
-            self.work.push_front(Work::Propose(later));
-        }
-        self.propose(check.request, Some(check.round));
-        true
-    }
-
-    /// Answers a proposal as the leader, and appends it unless it is rejected. `round` is that of its readiness check.
-    fn propose(&mut self, submission: Submission, round: Option<u64>) {
-        let Submission { from, tag, .. } = submission;
-        let next = self.zab.next_zxid().ok_or(RequestError::NoLeader);
-        let accepted = next.and_then(|zxid| {
-            Ok((
-                zxid,
-                self.validate(&submission.proposal, round.unwrap_or(0))?,
-            ))
+            let bytes = encode(tag, &proposal);
+            Work::Zab(ZabInput::ToLeader { bytes })
         });
-        let (answer, input) = match accepted {
-            Ok((_, ZabInput::ProposeMembers { members, .. }))
-                if round.is_none() && needs_readiness_check(self.zab.members(), &members) =>
-            {
-                let check = ReadinessCheck {
-                    members,
-                    round: self.zab.next_ping_round(),
-                    deadline: self.now + self.settings.tick(),
-                    via: from,
-                    request: submission,
-                    later: Vec::new(),
-                };
-                self.requests.readiness.begin(from, check);
-                return self.step_zab(ZabInput::PingLearners);
-            }
-            Ok((zxid, input)) => (Ok(zxid), Some(input)),
-            Err(error) => (Err(error), None),
+    }
+
+    fn send_retried(&mut self, number: u64) {
+        let requests = &self.requests;
+        if self.leader().is_none() || requests.resend_at.is_some() {
+            return;
+        }
+        let (first, _) = requests.retried.first_key_value().expect("this one waits");
+        let sequence = Sequence {
+            sender: requests.sender,
+            number,
+            waiting: number - first,
         };
-        if from == self.settings.me {
-            self.on_answer(tag, answer);
-        } else {
-            let bytes = encode(tag, &answer);
-            self.step_zab(ZabInput::ToLearner { to: from, bytes });
-        }
-        if let Some(input) = input {
-            self.step_zab(input);
+        let Retried { encoding, body, .. } = &requests.retried[&number];
+        self.send_to_leader(
+            RETRIED_TAG,
+            Proposal::Command(Some(sequence), *encoding, body.clone()),
+        );
+    }
+
+    pub(super) fn resend(&mut self) {
+        self.requests.resend_at = None;
+        for number in self.requests.retried.keys().copied().collect::<Vec<_>>() {
+            self.send_retried(number);
         }
     }
 
-    /// Validates a proposal, and converts it to a protocol input. Only learners that answered ping `round` count as ready.
-    fn validate(&self, proposal: &Proposal, round: u64) -> Result<ZabInput, RequestError> {
-        let me = self.settings.me;
-        match *proposal {
-            // In the log, an undecodable command would stop every node for good.
-            Proposal::Command(ref payload) => match decode::<M::Command>(payload) {
-                Ok(_) => Ok(ZabInput::Propose {
-                    payload: payload.clone(),
-                }),
-                Err(_) => Err(RequestError::InvalidCommand),
-            },
-            Proposal::AddMember(server, ref host, quorum_port, election_port) => {
-                let address = MemberAddress {
-                    host: host.clone(),
-                    quorum_port,
-                    election_port,
-                };
-                reconfigure(&self.zab, me, server, Some(address), round)
-            }
-            Proposal::RemoveMember(server) => reconfigure(&self.zab, me, server, None, round),
-        }
-    }
-
-    fn on_answer(&mut self, tag: u64, answer: Answer) {
+    pub(super) fn on_answer(&mut self, tag: u64, answer: Answer) {
         match (self.requests.forwarded.remove(&tag), answer) {
-            (Some(id), Ok(zxid)) => drop(self.requests.proposed.insert(zxid, id)),
-            (Some(id), Err(error)) => self.fail(id, error),
+            (Some(pending), Ok(zxid)) => drop(self.requests.proposed.insert(zxid, pending)),
+            (Some(Pending { id, bytes }), Err(error)) => {
+                self.requests.bytes -= bytes;
+                self.fail(id, error);
+            }
+            (None, _) if tag == RETRIED_TAG => {
+                self.requests
+                    .resend_at
+                    .get_or_insert(self.now + self.settings.tick());
+            }
             (None, _) => {}
         }
     }
 
     /// The term is over, so its leader will answer nothing more.
     pub(super) fn abandon_requests(&mut self) {
-        self.requests.readiness.clear();
-        self.work.retain(|work| !matches!(work, Work::Propose(..)));
-        let proposed = core::mem::take(&mut self.requests.proposed).into_values();
-        let forwarded = core::mem::take(&mut self.requests.forwarded).into_values();
-        for id in proposed.chain(forwarded) {
+        let proposed = take(&mut self.requests.proposed).into_values();
+        let forwarded = take(&mut self.requests.forwarded).into_values();
+        for Pending { id, bytes } in proposed.chain(forwarded) {
+            self.requests.bytes -= bytes;
             self.fail(id, RequestError::OutcomeUnknown);
         }
-        for id in core::mem::take(&mut self.requests.reads).into_values() {
+        for id in take(&mut self.requests.reads).into_values() {
             self.fail(id, RequestError::NoLeader);
         }
     }
 
-    fn fail(&mut self, id: RequestId, error: RequestError) {
+    /// Answers the commands that a leader's snapshot covers.
+    pub(super) fn finish_covered(&mut self) {
+        match self.state.senders.progress(self.requests.sender) {
+            Some(progress) => {
+                self.fail_retried(progress.refused_below, RequestError::OutcomeUnknown);
+                self.fail_retried(progress.next, RequestError::ReplyLost);
+            }
+            None => self.fail_retried(u64::MAX, RequestError::OutcomeUnknown),
+        }
+    }
+
+    pub(super) fn fail_retried(&mut self, below: u64, error: RequestError) {
+        let later = self.requests.retried.split_off(&below);
+        for retried in core::mem::replace(&mut self.requests.retried, later).into_values() {
+            self.requests.bytes -= retried.body.len();
+            self.fail(retried.id, error);
+        }
+    }
+
+    pub(super) fn fail(&mut self, id: RequestId, error: RequestError) {
         self.outputs.push_back(Output::Failed { id, error });
     }
-}
-
-/// Proposes the members in force with `server` at `address`, or without it.
-fn reconfigure(
-    zab: &Zab,
-    me: ServerId,
-    server: ServerId,
-    address: Option<MemberAddress>,
-    round: u64,
-) -> Result<ZabInput, RequestError> {
-    if zab.pending_members().is_some() {
-        return Err(RequestError::Busy);
-    }
-    let mut addresses = members::to_addresses(zab.members_to_change());
-    match address {
-        Some(address) => addresses.insert(server, address),
-        None => addresses.remove(&server),
-    };
-    let members = members::from_addresses(&addresses).map_err(|_| RequestError::InvalidMembers)?;
-    if !has_synced_quorum((zab.members(), &members), me, &zab.synced_learners(round)) {
-        return Err(RequestError::NoQuorum);
-    }
-    let payload = Bytes::from(Vec::new());
-    Ok(ZabInput::ProposeMembers { members, payload })
-}
-
-fn encode(tag: u64, body: &impl Serialize) -> Bytes {
-    let bytes = postcard::to_allocvec(&(tag, body));
-    bytes.expect("our own messages are encodable").into()
 }

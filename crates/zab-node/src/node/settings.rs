@@ -16,7 +16,7 @@ const TICKS_PER_TIMEOUT: u32 = 4;
 pub struct Settings {
     /// This node, from 0 to 255.
     pub me: ServerId,
-    /// The voters, until the log names others. A node that is not among them follows the leader without a vote, and
+    /// The voters of a new cluster. From then on the log names them. A node that is not among them follows the leader without a vote, and
     /// accepts requests, until [`crate::Input::AddMember`] adds it.
     ///
     /// A peer is dialled at its address here and at the one in the log. To move a node, change its address on every node. If
@@ -30,13 +30,20 @@ pub struct Settings {
     pub is_new: bool,
     /// How long a leader or a follower may be silent before it counts as failed. Default: 2 s.
     pub peer_timeout: Duration,
+    /// After this much silence, a majority of the followers replaces its leader without waiting for `peer_timeout`. It must
+    /// exceed the longest pause of a healthy node, such as [`crate::Snapshot::save`]. Default: 1 s.
+    pub failover_timeout: Option<Duration>,
     /// How long a node may take to catch up with a new leader. Default: 20 s.
     pub catch_up_timeout: Duration,
     /// The most requests that may be under way at this node. Default: 1,024.
     pub requests_max: usize,
+    /// A node accepts no further command while its commands under way have this size. The link to the leader must carry that
+    /// much within `peer_timeout`. Default: 4 MiB.
+    pub request_bytes_max: usize,
     /// The size of the largest encoded command, up to 256 MiB. Default: 1 MiB.
     pub command_bytes_max: usize,
-    /// The most commands between snapshots. Default: 100,000.
+    /// The most commands between snapshots of a small state. Beyond 1 MiB, a snapshot also waits until the commands since the
+    /// last one are at least twice as large as the state. Default: 100,000.
     pub snapshot_commands: u32,
     /// How much of the log stays in memory. A node that lags further is sent a snapshot. Default: 16 MiB.
     pub window_bytes: usize,
@@ -44,6 +51,10 @@ pub struct Settings {
     pub segment_bytes: u64,
     /// How much of a snapshot is written or sent at once, up to 1 MiB. Default: 64 KiB.
     pub chunk_bytes: u32,
+    /// How often a node rereads its files, and replaces corrupt ones with a snapshot. Default: a day.
+    pub scrub_interval: Option<Duration>,
+    /// Whether the node reports every change of its state as [`crate::Output::Changed`]. Default: `false`.
+    pub reports_changes: bool,
 }
 
 /// Why a node cannot start. `E` is the disk's error.
@@ -71,13 +82,17 @@ impl Settings {
             seed,
             is_new: false,
             peer_timeout: Duration::from_secs(2),
+            failover_timeout: Some(Duration::from_secs(1)),
             catch_up_timeout: Duration::from_secs(20),
             requests_max: 1_024,
+            request_bytes_max: 4 << 20,
             command_bytes_max: 1 << 20,
             snapshot_commands: 100_000,
             window_bytes: 16 << 20,
             segment_bytes: 16 << 20,
             chunk_bytes: 64 << 10,
+            scrub_interval: Some(Duration::from_secs(86_400)),
+            reports_changes: false,
         }
     }
 
@@ -95,6 +110,15 @@ impl Settings {
                 "catch_up_timeout must be between peer_timeout and a day",
             ),
             (self.requests_max > 0, "requests_max must be at least 1"),
+            (
+                self.request_bytes_max > 0,
+                "request_bytes_max must be at least 1",
+            ),
+            (
+                self.scrub_interval
+                    .is_none_or(|interval| interval <= *timeouts.end() * 365),
+                "scrub_interval must be at most a year",
+            ),
             (
                 self.command_bytes_max <= 256 << 20,
                 "command_bytes_max must be at most 256 MiB",
@@ -124,7 +148,7 @@ impl Settings {
         protocol.finalize_wait = protocol.finalize_wait.min(tick);
         let (first, _) = protocol.notification_interval;
         protocol.notification_interval = (first.min(tick), self.peer_timeout);
-        protocol.failover_timeout = None;
+        protocol.failover_timeout = self.failover_timeout;
         protocol.reconfigurable = true;
         protocol.window_bytes_max = self.window_bytes;
         protocol.chunk_bytes = self.chunk_bytes;

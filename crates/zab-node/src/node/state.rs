@@ -1,6 +1,8 @@
 //! The replicated state of a node, and the body of its snapshots. See `docs/formats/node.md`.
 
-use super::machine::{StateMachine, decode};
+use super::encoding::Encoding;
+use super::machine::StateMachine;
+use super::senders::Senders;
 use crate::store::{Loader, SnapshotSource};
 use alloc::boxed::Box;
 use alloc::format;
@@ -9,8 +11,11 @@ use alloc::vec::Vec;
 use wal::{Refused, SnapshotSink};
 use zk_types::{Membership, SnapshotMeta};
 
-/// The start of the first piece: a name and the format version.
-const MAGIC: &[u8] = b"zab-node\x01";
+/// The start of the first piece: the format version follows it.
+const MAGIC: &[u8] = b"zab-node";
+
+/// The size up to which a state does not lengthen the interval between snapshots.
+const SMALL_STATE_BYTES: u64 = 1 << 20;
 
 /// The part of a node that is equal on all nodes after the same records.
 #[derive(Default)]
@@ -18,25 +23,45 @@ pub(super) struct State<M> {
     pub(super) machine: M,
     /// The members, once a record has named them.
     pub(super) members: Option<Membership>,
+    /// 2 once any entry had that format, and otherwise 1 once there was an entry.
+    pub(super) format: Option<u8>,
+    /// The latest time in any entry.
+    pub(super) time_ms: u64,
+    pub(super) senders: Senders,
     /// The size of the last snapshot that was written or loaded.
     snapshot_bytes: u64,
-    /// The size of the commands since that snapshot began.
-    pub(super) command_bytes: u64,
-    writer: Option<Writer>,
+    /// The size and the number of the commands since that snapshot began.
+    command_bytes: u64,
+    commands: u64,
+    /// Whether this node must write its snapshots in format 1.
+    pub(super) has_earlier_peers: bool,
+    writer: Option<Writer<M>>,
+    /// Why the last snapshot could not be read back.
+    failure: Option<String>,
+}
+
+impl<M> State<M> {
+    pub(super) fn count_command(&mut self, payload: &[u8]) {
+        self.command_bytes += length_of(payload);
+        self.commands += 1;
+    }
 }
 
 /// Splits a snapshot's length-prefixed pieces into chunks.
-struct Writer {
+struct Writer<M> {
     pieces: Box<dyn Iterator<Item = Vec<u8>> + Send>,
     piece: Vec<u8>,
     /// How much of `piece` is written.
     offset: usize,
     written: u64,
+    /// The written pieces are restored into this, to prove that they can be.
+    copy: M,
+    is_piece_unchecked: bool,
 }
 
-impl Writer {
+impl<M: StateMachine> Writer<M> {
     /// The next chunk, which is empty at the end.
-    fn chunk(&mut self, bytes_max: usize) -> Vec<u8> {
+    fn chunk(&mut self, bytes_max: usize) -> Result<Vec<u8>, String> {
         let mut chunk = Vec::new();
         while chunk.len() < bytes_max {
             let rest = &self.piece[self.offset..];
@@ -44,41 +69,73 @@ impl Writer {
                 let count = rest.len().min(bytes_max - chunk.len());
                 chunk.extend_from_slice(&rest[..count]);
                 self.offset += count;
+            } else if core::mem::take(&mut self.is_piece_unchecked) {
+                // Not right after `save`, so that a large piece causes two pauses with heartbeats between them.
+                self.copy
+                    .restore(&self.piece)
+                    .map_err(|error| error.to_string())?;
             } else if let Some(piece) = self.pieces.next() {
                 chunk.extend(length_of(&piece).to_be_bytes());
-                (self.piece, self.offset) = (piece, 0);
+                (self.piece, self.offset, self.is_piece_unchecked) = (piece, 0, true);
             } else {
                 break;
             }
         }
         self.written += length_of(&chunk);
-        chunk
+        Ok(chunk)
     }
 }
 
 impl<M: StateMachine> SnapshotSource for State<M> {
     fn begin_snapshot(&mut self) -> Vec<u8> {
-        let header = postcard::to_extend(&self.members, MAGIC.to_vec());
-        let header = header.expect("members are always encodable");
+        let is_format_1 = self
+            .format
+            .map_or(self.has_earlier_peers, |format| format == 1)
+            && M::VERSION == 0;
+        let (header, pieces) = if is_format_1 {
+            let header = postcard::to_extend(&(1_u8, &self.members), MAGIC.to_vec());
+            (header, self.machine.save_in_format_1())
+        } else {
+            let fields = (
+                2_u8,
+                &self.members,
+                M::VERSION,
+                self.format,
+                self.time_ms,
+                &self.senders,
+            );
+            (
+                postcard::to_extend(&fields, MAGIC.to_vec()),
+                self.machine.save(),
+            )
+        };
+        let header = header.expect("the header is encodable");
         self.snapshot_bytes += core::mem::take(&mut self.command_bytes);
+        self.commands = 0;
         self.writer = Some(Writer {
-            pieces: Box::new(self.machine.save().fuse()),
+            pieces: Box::new(pieces.fuse()),
             piece: Vec::new(),
             offset: 0,
             written: 0,
+            copy: M::default(),
+            is_piece_unchecked: false,
         });
         [&length_of(&header).to_be_bytes()[..], &header].concat()
     }
 
     fn snapshot_chunk(&mut self, bytes_max: usize) -> Option<Vec<u8>> {
         let writer = self.writer.as_mut().expect("a snapshot was begun");
-        let chunk = writer.chunk(bytes_max);
-        if chunk.is_empty() {
-            self.snapshot_bytes = writer.written;
-            self.writer = None;
-            return None;
+        match writer.chunk(bytes_max) {
+            Ok(chunk) if !chunk.is_empty() => return Some(chunk),
+            Ok(_) => self.snapshot_bytes = writer.written,
+            Err(reason) => self.failure = Some(reason),
         }
-        Some(chunk)
+        self.writer = None;
+        None
+    }
+
+    fn verify_snapshot(&mut self) -> Result<(), String> {
+        self.failure.take().map_or(Ok(()), Err)
     }
 
     fn abandon_snapshot(&mut self) {
@@ -93,6 +150,14 @@ impl<M: StateMachine> SnapshotSource for State<M> {
     fn data_bytes(&self) -> u64 {
         self.snapshot_bytes
     }
+
+    /// How many commands of the recent size make four times the state. A snapshot is due after at least half as many.
+    fn entries(&self) -> usize {
+        let command_bytes = self.command_bytes.checked_div(self.commands).unwrap_or(0);
+        let entries =
+            4 * self.snapshot_bytes.saturating_sub(SMALL_STATE_BYTES) / command_bytes.max(1);
+        usize::try_from(entries).unwrap_or(usize::MAX)
+    }
 }
 
 /// Rebuilds a state from the body of a snapshot, which arrives in arbitrary chunks.
@@ -100,8 +165,8 @@ impl<M: StateMachine> SnapshotSource for State<M> {
 pub(super) struct StateLoader<M> {
     /// The beginning of the next piece.
     buffer: Vec<u8>,
-    /// The state so far, once the header is read.
-    loading: Option<State<M>>,
+    /// The state so far, and the version that saved it, once the header is read.
+    loading: Option<(State<M>, u32)>,
     pub(super) loaded: Option<State<M>>,
 }
 
@@ -114,15 +179,16 @@ impl<M: StateMachine> SnapshotSink for StateLoader<M> {
         self.buffer.extend_from_slice(bytes);
         let mut rest = &self.buffer[..];
         while let Some((piece, after)) = split_piece(rest) {
-            if let Some(state) = &mut self.loading {
-                let restored = state.machine.restore(piece);
+            if let Some((state, version)) = &mut self.loading {
+                let restored = if *version == M::VERSION {
+                    state.machine.restore(piece)
+                } else {
+                    state.machine.migrate(*version, piece)
+                };
                 restored.map_err(|error| refused(error.to_string()))?;
                 state.snapshot_bytes += length_of(piece);
             } else {
-                self.loading = Some(State {
-                    members: read_header(piece).map_err(refused)?,
-                    ..State::default()
-                });
+                self.loading = Some(read_header(piece).map_err(refused)?);
             }
             rest = after;
         }
@@ -134,7 +200,7 @@ impl<M: StateMachine> SnapshotSink for StateLoader<M> {
         if !core::mem::take(&mut self.buffer).is_empty() || self.loading.is_none() {
             return Err(refused(OTHER_FORMAT.into()));
         }
-        self.loaded = self.loading.take();
+        self.loaded = self.loading.take().map(|(state, _)| state);
         Ok(())
     }
 
@@ -151,9 +217,33 @@ impl<M: StateMachine> Loader for StateLoader<M> {
 
 const OTHER_FORMAT: &str = "another program, or a newer version of zab-node, wrote it";
 
-fn read_header(piece: &[u8]) -> Result<Option<Membership>, String> {
-    let members = piece.strip_prefix(MAGIC).ok_or(OTHER_FORMAT)?;
-    decode(members).map_err(|error| format!("its member list is invalid: {error}"))
+/// Returns a state with a default machine, and the machine's version.
+fn read_header<M: StateMachine>(piece: &[u8]) -> Result<(State<M>, u32), String> {
+    let invalid = |error| format!("its header is invalid: {error}");
+    let (mut state, mut version) = (State::default(), 0);
+    match piece.strip_prefix(MAGIC) {
+        Some([1, fields @ ..]) => {
+            state.members = Encoding::Postcard.decode(fields).map_err(invalid)?;
+            state.format = Some(1);
+        }
+        Some([2, fields @ ..]) => {
+            (
+                state.members,
+                version,
+                state.format,
+                state.time_ms,
+                state.senders,
+            ) = Encoding::Postcard.decode(fields).map_err(invalid)?;
+        }
+        Some(_) | None => return Err(OTHER_FORMAT.into()),
+    }
+    if version > M::VERSION {
+        return Err(format!(
+            "version {version} of the state machine wrote it, and this is version {}",
+            M::VERSION
+        ));
+    }
+    Ok((state, version))
 }
 
 /// The first piece and what follows it, if the piece is complete.
@@ -162,7 +252,7 @@ fn split_piece(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     rest.split_at_checked(usize::try_from(u64::from_be_bytes(*length)).ok()?)
 }
 
-pub(super) fn length_of(bytes: &[u8]) -> u64 {
+fn length_of(bytes: &[u8]) -> u64 {
     u64::try_from(bytes.len()).expect("a length fits 64 bits")
 }
 

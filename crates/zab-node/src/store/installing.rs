@@ -2,10 +2,11 @@
 //! which replaces the old one once the snapshot is durable. For large states, see `reloading.rs`.
 
 use super::{Effect, SnapshotSource, Store};
-use wal::{SnapshotReader, SnapshotSink, Ticket as WalTicket, Unread};
+use alloc::string::String;
+use wal::{SnapshotError, SnapshotReader, SnapshotSink, Ticket as WalTicket, Unread};
 use zab_core::Ticket;
 use zab_core::io::Input as ZabInput;
-use zk_types::{Membership, SnapshotId, SnapshotMeta};
+use zk_types::{Instant, Membership, SnapshotId, SnapshotMeta};
 
 /// Builds a state from a snapshot, next to the state in use, and keeps it until the caller takes it.
 pub trait Loader: SnapshotSink {
@@ -21,9 +22,16 @@ pub(super) struct Staged {
     reader: Option<SnapshotReader>,
     /// Whether the chunks are loaded as they arrive, and not only verified.
     is_loaded: bool,
+    /// Why the loader refused the contents, although they are intact.
+    refusal: Option<String>,
 }
 
 impl Store {
+    /// Whether this server receives a leader's snapshot, or is about to ask for another.
+    pub fn awaits_snapshot(&self) -> bool {
+        self.staged.is_some() || self.installing.is_some() || self.refused_install.is_some()
+    }
+
     pub(super) fn stage(
         &mut self,
         id: SnapshotId,
@@ -45,6 +53,7 @@ impl Store {
                 id,
                 reader,
                 is_loaded,
+                refusal: None,
             });
         }
         // If the earlier chunks were abandoned, the install fails and the leader starts again.
@@ -52,6 +61,7 @@ impl Store {
             id,
             reader: None,
             is_loaded: false,
+            refusal: None,
         });
         assert_eq!(staged.id, id, "chunks belong to one snapshot");
         let sink: &mut dyn SnapshotSink = if staged.is_loaded {
@@ -60,8 +70,11 @@ impl Store {
             &mut Unread
         };
         if let Some(reader) = &mut staged.reader
-            && reader.push(bytes, sink).is_err()
+            && let Err(error) = reader.push(bytes, sink)
         {
+            if let SnapshotError::Refused { reason } = error {
+                staged.refusal = Some(reason);
+            }
             loader.discard();
             staged.reader = None;
         }
@@ -77,9 +90,9 @@ impl Store {
 
     pub(super) fn install(
         &mut self,
+        now: Instant,
         ticket: Ticket,
-        id: SnapshotId,
-        meta: SnapshotMeta,
+        (id, meta): (SnapshotId, SnapshotMeta),
         source: &mut dyn SnapshotSource,
         loader: &mut dyn Loader,
     ) {
@@ -93,6 +106,9 @@ impl Store {
             self.wal.install(WalTicket(ticket.0), id, &meta);
             self.unloaded = (!staged.is_loaded).then_some(id);
             self.installing = Some((WalTicket(ticket.0), meta));
+        } else if let Some(reason) = staged.refusal {
+            self.refused_install = Some((self.install_backoff.on_failure(now), ticket));
+            self.effects.push_back(Effect::SnapshotRefused(reason));
         } else {
             loader.discard();
             let failed = ZabInput::InstallFailed { ticket };

@@ -1,6 +1,7 @@
 //! Snapshots of this server's own state: when they are due, and how they are written while records are applied.
 
 use super::{CONTRACT, Effect, Store};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 use wal::Ticket;
@@ -28,6 +29,14 @@ pub trait SnapshotSource {
 
     /// The next bytes, about `bytes_max` of them, or `None` at the end.
     fn snapshot_chunk(&mut self, bytes_max: usize) -> Option<Vec<u8>>;
+
+    /// Says whether the snapshot that has just ended can be loaded. If not, it is abandoned.
+    ///
+    /// # Errors
+    /// The reason why it cannot.
+    fn verify_snapshot(&mut self) -> Result<(), String> {
+        Ok(())
+    }
 
     /// Cancels the snapshot, if it has not ended.
     fn abandon_snapshot(&mut self);
@@ -136,6 +145,7 @@ impl Store {
         // During an install, the current state's log may already be gone. A state that is ahead of the log waits for the next
         // batch, so that a snapshot never covers records that a crash could remove from the log.
         if should_begin
+            && !self.snapshot_backoff.is_pausing(now)
             && self.installing.is_none()
             && !self.set_aside.is_pending()
             && self.wal.has_issued(self.applied.zxid)
@@ -155,6 +165,11 @@ impl Store {
                     self.wal.try_snapshot_chunk(&chunk).expect(CONTRACT);
                 }
                 None => {
+                    if let Err(reason) = source.verify_snapshot() {
+                        self.abandon_snapshot(source);
+                        self.snapshot_backoff.on_failure(now);
+                        return self.effects.push_back(Effect::SnapshotFailed(reason));
+                    }
                     if matches!(self.installing, Some((BASE_TICKET, _))) {
                         self.wal.try_finish_base(BASE_TICKET).expect(CONTRACT);
                     } else {

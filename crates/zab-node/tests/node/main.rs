@@ -4,6 +4,7 @@
 #[path = "../../examples/kv/map.rs"]
 mod map;
 mod property;
+mod serde_types;
 mod single;
 
 #[test]

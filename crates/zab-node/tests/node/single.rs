@@ -17,7 +17,7 @@ fn address(id: u64) -> MemberAddress {
     }
 }
 
-fn settings(members: u64) -> Settings {
+pub(crate) fn settings(members: u64) -> Settings {
     let members = (1..=members).map(|id| (ServerId(id), address(id)));
     let mut settings = Settings::new(ServerId(1), members, [7; 32]);
     settings.segment_bytes = 4096;
@@ -26,7 +26,10 @@ fn settings(members: u64) -> Settings {
 }
 
 /// Runs a node until it is idle, and returns the outputs that are not for the disk.
-fn run<M: StateMachine>(node: &mut Node<M>, disk: &mut SimDisk) -> Vec<Output<M::Reply>> {
+pub(crate) fn run<M: StateMachine>(
+    node: &mut Node<M>,
+    disk: &mut SimDisk,
+) -> Vec<Output<M::Reply>> {
     let mut outputs = Vec::new();
     node.step(Instant::ZERO, Input::BatchEnd);
     while let Some(output) = node.poll() {
@@ -43,13 +46,13 @@ fn run<M: StateMachine>(node: &mut Node<M>, disk: &mut SimDisk) -> Vec<Output<M:
     outputs
 }
 
-fn start<M: StateMachine>(settings: Settings, disk: &mut SimDisk) -> Node<M> {
+pub(crate) fn start<M: StateMachine>(settings: Settings, disk: &mut SimDisk) -> Node<M> {
     let mut node = Node::start(settings, disk, Instant::ZERO).unwrap();
     run(&mut node, disk);
     node
 }
 
-fn submit<M: StateMachine>(node: &mut Node<M>, command: M::Command) {
+pub(crate) fn submit<M: StateMachine>(node: &mut Node<M>, command: M::Command) {
     let id = RequestId(1);
     node.step(Instant::ZERO, Input::Submit { id, command });
 }
@@ -58,7 +61,7 @@ fn put(key: usize) -> Command {
     Command::Put(key.to_string(), "value".into())
 }
 
-fn errors<R>(outputs: &[Output<R>]) -> Vec<RequestError> {
+pub(crate) fn errors<R>(outputs: &[Output<R>]) -> Vec<RequestError> {
     let error = |output: &Output<R>| {
         let Output::Failed { error, .. } = output else {
             return None;

@@ -1,0 +1,98 @@
+//! The options of a [`Cluster`].
+
+use super::hosts::{Host, Start};
+use super::observed::{Earlier, Observed, Running};
+use super::oracle::Oracle;
+use super::{Checkable, Cluster, RECOVERY_MAX, RequestId};
+use crate::environment::Environment;
+use crate::rng::Rng;
+use std::collections::BTreeMap;
+use zab_node::{Node, Settings, StateMachine};
+
+/// Options for a [`Cluster`]; see [`Cluster::builder`].
+#[must_use]
+#[non_exhaustive]
+pub struct ClusterBuilder<M: StateMachine> {
+    seed: u64,
+    voters: usize,
+    spare_nodes: usize,
+    settings: Box<dyn FnMut(&mut Settings)>,
+    earlier: Option<Start<M>>,
+}
+
+impl<M: Checkable> ClusterBuilder<M> {
+    pub(super) fn new(seed: u64, voters: usize) -> Self {
+        ClusterBuilder {
+            seed,
+            voters,
+            spare_nodes: 0,
+            settings: Box::new(|_| ()),
+            earlier: None,
+        }
+    }
+
+    /// Changes the settings that the seed has chosen for each node.
+    pub fn settings(mut self, change: impl FnMut(&mut Settings) + 'static) -> Self {
+        self.settings = Box::new(change);
+        self
+    }
+
+    /// Adds nodes that follow the leader without a vote, until [`Cluster::add_member`]. They are numbered after the voters.
+    pub fn spare_nodes(mut self, count: usize) -> Self {
+        self.spare_nodes = count;
+        self
+    }
+
+    /// Makes each node run the state machine `Old` until [`Cluster::upgrade`].
+    ///
+    /// Commands, replies and invariants remain those of `M`. An upgraded node must have the state that `M` would have reached
+    /// from the beginning, because it cannot know from which snapshots the other nodes were upgraded.
+    pub fn upgrading_from<Old: StateMachine + 'static>(mut self) -> Self
+    where
+        M: 'static,
+    {
+        self.earlier = Some(|settings, disk, now| {
+            let node = Node::<Observed<M, Earlier<M, Old>>>::start(settings, disk, now)?;
+            Ok(Running::Earlier(Box::new(node)))
+        });
+        self
+    }
+
+    /// Starts the nodes with empty disks, and runs until they all serve.
+    ///
+    /// # Panics
+    /// Without a voter, or with more than 256 nodes.
+    pub fn build(mut self) -> Cluster<M> {
+        let (seed, nodes) = (self.seed, self.voters + self.spare_nodes);
+        assert!(
+            self.voters > 0 && nodes <= 256,
+            "a cluster has 1 to 256 nodes"
+        );
+        let mut rng = Rng::new(seed, 0, 1);
+        let host = |node| {
+            let mut host = Host::new(node, self.voters, &mut rng);
+            if !seed.is_multiple_of(3) {
+                host.scale_down(&mut rng);
+            }
+            (self.settings)(&mut host.settings);
+            host.earlier = self.earlier;
+            host
+        };
+        let mut cluster = Cluster {
+            seed,
+            environment: Environment::new(seed, nodes),
+            hosts: (0..nodes).map(host).collect(),
+            rng,
+            oracle: Oracle::new(),
+            pending: BTreeMap::new(),
+            outcomes: BTreeMap::new(),
+            replies: Vec::new(),
+            removed: (self.voters..nodes)
+                .map(|spare| (spare, RequestId(0)))
+                .collect(),
+            events: Vec::new(),
+        };
+        cluster.run_until(RECOVERY_MAX, Cluster::is_healthy);
+        cluster
+    }
+}

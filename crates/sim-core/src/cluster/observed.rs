@@ -1,0 +1,219 @@
+//! Wraps the user's state machine, so that the oracle sees what each node applies.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::cell::RefCell;
+use std::error::Error;
+use std::marker::PhantomData;
+use zab_node::{
+    Context, Input, Instant, Node, Output, RequestId, ServerId, Snapshot, StateMachine, Summary,
+};
+
+/// A command that a node has applied.
+pub(super) struct Applied<R> {
+    pub(super) position: usize,
+    pub(super) id: RequestId,
+    pub(super) context: Context,
+    /// `None` from an earlier version, whose replies may have another type.
+    pub(super) reply: Option<R>,
+}
+
+/// The state machine that a node runs: version `V` of the user's, with the commands and replies of version `M`.
+pub(super) struct Observed<M: StateMachine, V: Version<M> = Current<M>> {
+    pub(super) version: V,
+    /// How many commands it has applied.
+    pub(super) count: usize,
+    is_restoring: bool,
+    /// Stays set if `apply` panics.
+    applying: Option<RequestId>,
+    /// What the oracle has not seen.
+    journal: RefCell<Vec<Applied<M::Reply>>>,
+}
+
+pub(super) trait Version<M: StateMachine>: Default {
+    type Machine: StateMachine;
+    fn machine(&self) -> &Self::Machine;
+    fn machine_mut(&mut self) -> &mut Self::Machine;
+    fn apply(&mut self, command: M::Command, context: Context) -> Option<M::Reply>;
+}
+
+#[derive(Default)]
+pub(super) struct Current<M>(pub(super) M);
+
+#[derive(Default)]
+pub(super) struct Earlier<M, Old>(Old, PhantomData<M>);
+
+impl<M: StateMachine> Version<M> for Current<M> {
+    type Machine = M;
+
+    fn machine(&self) -> &M {
+        &self.0
+    }
+
+    fn machine_mut(&mut self) -> &mut M {
+        &mut self.0
+    }
+
+    fn apply(&mut self, command: M::Command, context: Context) -> Option<M::Reply> {
+        Some(self.0.apply_with(command, context))
+    }
+}
+
+impl<M: StateMachine, Old: StateMachine> Version<M> for Earlier<M, Old> {
+    type Machine = Old;
+
+    fn machine(&self) -> &Old {
+        &self.0
+    }
+
+    fn machine_mut(&mut self) -> &mut Old {
+        &mut self.0
+    }
+
+    fn apply(&mut self, command: M::Command, context: Context) -> Option<M::Reply> {
+        let command = convert(&command).unwrap_or_else(|error| {
+            panic!(
+                "the earlier version cannot decode the command ({error}); upgrade every node first"
+            )
+        });
+        self.0.apply_with(command, context);
+        None
+    }
+}
+
+/// Reads a command as the earlier version would read it from the log.
+fn convert<T: DeserializeOwned>(value: &impl Serialize) -> Result<T, ciborium::value::Error> {
+    ciborium::Value::serialized(value)?.deserialized()
+}
+
+impl<M: StateMachine, V: Version<M>> Default for Observed<M, V> {
+    fn default() -> Self {
+        Observed {
+            version: V::default(),
+            count: 0,
+            is_restoring: false,
+            applying: None,
+            journal: RefCell::default(),
+        }
+    }
+}
+
+impl<M: StateMachine, V: Version<M>> StateMachine for Observed<M, V> {
+    /// A command and its request.
+    type Command = (u64, M::Command);
+    /// The command's position in the history.
+    type Reply = usize;
+    const VERSION: u32 = V::Machine::VERSION;
+
+    fn apply_with(&mut self, (id, command): Self::Command, context: Context) -> usize {
+        let (position, id) = (self.count, RequestId(id));
+        self.applying = Some(id);
+        let reply = self.version.apply(command, context);
+        (self.applying, self.count) = (None, position + 1);
+        self.journal.get_mut().push(Applied {
+            position,
+            id,
+            context,
+            reply,
+        });
+        position
+    }
+
+    fn migrate(&mut self, version: u32, piece: &[u8]) -> Result<(), Box<dyn Error>> {
+        if self.is_restoring {
+            self.version.machine_mut().migrate(version, piece)
+        } else {
+            self.restore(piece)
+        }
+    }
+}
+
+impl<M: StateMachine, V: Version<M>> Snapshot for Observed<M, V> {
+    fn save(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
+        Box::new(self.count.save().chain(self.version.machine().save()))
+    }
+
+    fn restore(&mut self, piece: &[u8]) -> Result<(), Box<dyn Error>> {
+        if std::mem::replace(&mut self.is_restoring, true) {
+            self.version.machine_mut().restore(piece)
+        } else {
+            self.count.restore(piece)
+        }
+    }
+}
+
+/// A node of any version.
+pub(super) trait AnyNode<M: StateMachine> {
+    fn step(&mut self, now: Instant, input: Input<'_, (u64, M::Command)>);
+    fn poll(&mut self) -> Option<Output<usize>>;
+    fn next_deadline(&self) -> Option<Instant>;
+    fn leader(&self) -> Option<ServerId>;
+    fn summary(&self) -> Summary;
+    fn count(&self) -> usize;
+    fn applying(&self) -> Option<RequestId>;
+    fn take_journal(&self) -> Vec<Applied<M::Reply>>;
+}
+
+impl<M: StateMachine, V: Version<M>> AnyNode<M> for Node<Observed<M, V>> {
+    fn step(&mut self, now: Instant, input: Input<'_, (u64, M::Command)>) {
+        self.step(now, input);
+    }
+
+    fn poll(&mut self) -> Option<Output<usize>> {
+        self.poll()
+    }
+
+    fn next_deadline(&self) -> Option<Instant> {
+        self.next_deadline()
+    }
+
+    fn leader(&self) -> Option<ServerId> {
+        self.leader()
+    }
+
+    fn summary(&self) -> Summary {
+        self.summary()
+    }
+
+    fn count(&self) -> usize {
+        self.state().count
+    }
+
+    fn applying(&self) -> Option<RequestId> {
+        self.state().applying
+    }
+
+    fn take_journal(&self) -> Vec<Applied<M::Reply>> {
+        self.state().journal.take()
+    }
+}
+
+/// A running node.
+pub(super) enum Running<M: StateMachine> {
+    Current(Box<Node<Observed<M>>>),
+    Earlier(Box<dyn AnyNode<M>>),
+}
+
+impl<M: StateMachine> Running<M> {
+    pub(super) fn get(&self) -> &dyn AnyNode<M> {
+        match self {
+            Running::Current(node) => &**node,
+            Running::Earlier(node) => &**node,
+        }
+    }
+
+    pub(super) fn get_mut(&mut self) -> &mut dyn AnyNode<M> {
+        match self {
+            Running::Current(node) => &mut **node,
+            Running::Earlier(node) => &mut **node,
+        }
+    }
+
+    /// The state, unless the node runs the earlier version.
+    pub(super) fn state(&self) -> Option<&M> {
+        match self {
+            Running::Current(node) => Some(&node.state().version.0),
+            Running::Earlier(_) => None,
+        }
+    }
+}

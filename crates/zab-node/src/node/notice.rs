@@ -1,0 +1,168 @@
+//! Messages for a node's log.
+
+use crate::links::{Need, Rejection, Waiting};
+use alloc::string::String;
+use core::fmt;
+use wal::{File, Finding};
+use zab_core::Role;
+use zab_core::io::Note;
+use zk_types::{ServerId, Standing, Zxid};
+
+/// Something that an operator may want to know. It displays as a line for a log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Notice {
+    /// The node's role changed. It accepts requests while it is `Leading` or `Following`.
+    Role(Role),
+    /// The node has had no leader for a while. Repeated with growing pauses.
+    Waiting(Waiting),
+    /// Recovery found or repaired damage.
+    Recovery(Finding),
+    /// A peer's link was closed.
+    PeerRejected(Rejection),
+    /// This member was started with a different [`crate::Settings::members`].
+    MembersDiffer(ServerId),
+    /// A snapshot up to this record is durable.
+    SnapshotTaken(Zxid),
+    /// The leader's snapshot up to this record has replaced the state.
+    SnapshotInstalled(Zxid),
+    /// A leader's snapshot was not proven to continue the log, so the files that it replaced were renamed instead of deleted.
+    ReplacedFilesKept {
+        /// The prefix of their new names.
+        prefix: String,
+    },
+    /// A snapshot could not be read back, for this reason. The log grows until one can.
+    SnapshotFailed(String),
+    /// The leader's snapshot could not be restored, for this reason. The node asks for another after a growing pause.
+    SnapshotRefused(String),
+    /// The scrub found a corrupt file. A snapshot follows, so that a restart does not need the file.
+    FileCorrupt(File),
+    /// An event of the protocol.
+    Protocol(Note),
+}
+
+impl Notice {
+    /// Whether something is wrong that may need an operator.
+    pub fn is_warning(&self) -> bool {
+        if let Notice::Protocol(note) = self {
+            let is_routine = matches!(
+                note,
+                Note::Elected { .. }
+                    | Note::Synchronising { .. }
+                    | Note::Standing(Standing::Member)
+            );
+            return !is_routine;
+        }
+        !matches!(
+            self,
+            Notice::Role(_) | Notice::SnapshotTaken(_) | Notice::SnapshotInstalled(_)
+        )
+    }
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Notice::Role(Role::Looking) => f.write_str("looking for a leader"),
+            Notice::Role(Role::LeadingPrepare { epoch: None }) => f.write_str("elected as leader"),
+            Notice::Role(Role::LeadingPrepare { epoch: Some(epoch) }) => {
+                write!(f, "synchronising followers for epoch {epoch}")
+            }
+            Notice::Role(Role::Leading { epoch }) => write!(f, "leading in epoch {epoch}"),
+            Notice::Role(Role::FollowingPrepare { leader }) => {
+                write!(f, "synchronising with node {leader}")
+            }
+            Notice::Role(Role::Following { leader, epoch }) => {
+                write!(f, "following node {leader} in epoch {epoch}")
+            }
+            Notice::Waiting(waiting) => {
+                write!(f, "no leader for {} s", waiting.waited.as_secs())?;
+                for server in &waiting.unreachable {
+                    write!(f, "; node {server} is unreachable")?;
+                }
+                write!(f, "; {}", advice(&waiting.need))
+            }
+            Notice::Recovery(finding) => finding.fmt(f),
+            Notice::PeerRejected(why) => write!(f, "rejected a connection: {why}"),
+            Notice::MembersDiffer(server) => write!(
+                f,
+                "node {server} has a different member list; start all nodes with the same one"
+            ),
+            Notice::SnapshotTaken(zxid) => write!(f, "took a snapshot at zxid {zxid}"),
+            Notice::ReplacedFilesKept { prefix } => write!(
+                f,
+                "kept the previous files as `{prefix}*`: the leader's snapshot may belong to another history"
+            ),
+            Notice::SnapshotFailed(reason) => write!(
+                f,
+                "cannot read back a snapshot ({reason}); the log grows until the state's serialisation is fixed"
+            ),
+            Notice::SnapshotRefused(reason) => write!(
+                f,
+                "cannot restore the leader's snapshot ({reason}); run a version of the state machine that can"
+            ),
+            Notice::FileCorrupt(file) => write!(
+                f,
+                "{} is corrupt or missing; taking a snapshot to replace it",
+                file.name
+            ),
+            Notice::Protocol(note) => describe(note, f),
+            Notice::SnapshotInstalled(zxid) => {
+                write!(f, "installed the leader's snapshot at zxid {zxid}")
+            }
+        }
+    }
+}
+
+fn advice(need: &Need) -> &'static str {
+    match need {
+        Need::AllMembers => "a new cluster starts once all of its members are running",
+        Need::Majority { .. } => "a majority of the members must be running with their data",
+        Need::Refounding { .. } => {
+            "too few members have kept their data; start again from one of them with `Wal::refound`"
+        }
+        Need::Election => "enough members are reachable; check their quorum ports",
+        Need::Leader => "this node has no vote, and waits for the members to elect a leader",
+        Need::Snapshot => "this node has yet to receive and restore the leader's snapshot",
+        Need::Disk { .. } => "this node's disk does not complete its syncs",
+    }
+}
+
+fn describe(note: &Note, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match note {
+        Note::Elected { leader } => write!(f, "node {leader} was elected"),
+        Note::Synchronising { learner, plan } => {
+            write!(f, "synchronising node {learner} by {plan}")
+        }
+        Note::IllegalMessage { from, what } => write!(
+            f,
+            "closed the connection to node {from}, which sent {what} out of turn; check that both run compatible versions"
+        ),
+        Note::Contradiction { with } => write!(
+            f,
+            "this node's history conflicts with that of node {with}, so one of them lost committed commands; copy both \
+             directories before you change anything"
+        ),
+        Note::QuorumLost => f.write_str("stepping down: a majority no longer follows"),
+        Note::Standing(Standing::Member) => f.write_str("this node may vote"),
+        Note::Standing(_) => {
+            f.write_str("this node may not vote until it has caught up with a leader")
+        }
+        Note::LockedOut { learner } => write!(
+            f,
+            "starting a new epoch: node {learner} has accepted a later one"
+        ),
+        Note::CounterExhausted => {
+            f.write_str("starting a new epoch: the zxid counter is exhausted")
+        }
+        Note::DiskStalled => f.write_str("stopped serving until this node's disk has caught up"),
+        Note::LeaderSilent { leader } => {
+            write!(f, "leader {leader} has been silent for failover_timeout")
+        }
+        Note::LeaderAbandoned { leader } => write!(
+            f,
+            "leaving leader {leader}, which is silent; if it only paused, raise failover_timeout"
+        ),
+        Note::EpochsSkipped { .. } | _ => f.write_str("starting a new epoch"),
+    }
+}

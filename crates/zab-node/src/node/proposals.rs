@@ -1,0 +1,261 @@
+//! The leader's part: validates the proposals of all nodes, and appends them to the log.
+
+use super::encoding::Encoding;
+use super::entry::{Entry, Header, Sequence};
+use super::io::RequestError;
+use super::requests::RETRIED_TAG;
+use super::{Node, StateMachine, Work, members};
+use crate::reconfiguration::{
+    ReadinessCheck, ReadinessChecks, has_synced_quorum, needs_readiness_check,
+};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+use zab_core::Zab;
+use zab_core::io::Input as ZabInput;
+use zk_types::{Bytes, MemberAddress, ServerId, Zxid};
+
+/// A request that a node forwards to its leader. Nodes send this to each other, so new variants go at the end.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Proposal {
+    /// A command in format 1.
+    Postcard(#[serde(with = "zk_types::blob")] Bytes),
+    /// With the host, the quorum port and the election port.
+    AddMember(ServerId, String, u16, u16),
+    RemoveMember(ServerId),
+    Command(
+        Option<Sequence>,
+        Encoding,
+        #[serde(with = "zk_types::blob")] Bytes,
+    ),
+}
+
+/// A proposal that has reached the leader.
+pub(super) struct Submission {
+    pub(super) from: ServerId,
+    pub(super) tag: u64,
+    pub(super) proposal: Proposal,
+}
+
+/// The zxid assigned to a proposal, or why it was rejected.
+pub(super) type Answer = Result<Zxid, RequestError>;
+
+/// The leader's state within one term.
+#[derive(Default)]
+pub(super) struct Term {
+    pub(super) readiness: ReadinessChecks<Submission>,
+    /// Membership changes that wait until the log names the current members.
+    early_changes: Vec<Submission>,
+    has_proposed_upgrade: bool,
+}
+
+impl<M: StateMachine> Node<M> {
+    /// Whether the cluster may have nodes of release `9446534`, which stop at a record in format 2.
+    pub(super) fn uses_format_1(&self) -> bool {
+        match self.state.format {
+            Some(format) => format == 1,
+            None => self.links.has_earlier_release(),
+        }
+    }
+
+    /// Appends the records that no request asks for.
+    pub(super) fn propose_housekeeping(&mut self) {
+        if self.zab.next_zxid().is_none() || self.zab.pending_members().is_some() {
+            return;
+        }
+        // Otherwise a node that restarts with the members of an uncommitted change would take them for the previous ones.
+        if self.zab.members().version() == 0 {
+            let (members, payload) = (self.zab.members_to_change().clone(), Vec::new().into());
+            self.step_zab(ZabInput::ProposeMembers { members, payload });
+        } else if self.state.format == Some(1)
+            && !self.term.has_proposed_upgrade
+            && self.links.are_all_upgraded()
+        {
+            self.term.has_proposed_upgrade = true;
+            let payload = Entry::encode(&Header::default(), &[]);
+            self.step_zab(ZabInput::Propose { payload });
+        } else {
+            self.propose_edited_addresses();
+        }
+    }
+
+    /// A follower's proposal, or the leader's answer.
+    pub(super) fn on_message(&mut self, from: ServerId, bytes: &[u8]) {
+        let Ok((tag, body)) = postcard::take_from_bytes(bytes) else {
+            return;
+        };
+        if self.leader() == Some(from) {
+            let answer = Encoding::Postcard.decode(body);
+            self.on_answer(tag, answer.unwrap_or(Err(RequestError::OutcomeUnknown)));
+        } else if let Ok(proposal) = Encoding::Postcard.decode(body) {
+            self.work.push_back(Work::Propose(Submission {
+                from,
+                tag,
+                proposal,
+            }));
+        } else {
+            let bytes = encode(tag, &Answer::Err(RequestError::InvalidCommand));
+            let answer = ZabInput::ToLearner { to: from, bytes };
+            self.work.push_back(Work::Zab(answer));
+        }
+    }
+
+    pub(super) fn on_submission(&mut self, submission: Submission) {
+        let is_change = matches!(
+            submission.proposal,
+            Proposal::AddMember(..) | Proposal::RemoveMember(_)
+        );
+        match self.term.readiness.queue_of(submission.from) {
+            Some(queue) => queue.push(submission),
+            None if is_change && self.zab.members().version() == 0 => {
+                self.term.early_changes.push(submission);
+            }
+            None => self.propose(submission, None),
+        }
+    }
+
+    /// Resumes the membership changes that can continue. Returns whether there was one.
+    pub(super) fn resume_changes(&mut self) -> bool {
+        if self.zab.members().version() > 0 && !self.term.early_changes.is_empty() {
+            let changes = self.term.early_changes.drain(..);
+            self.work.extend(changes.map(Work::Propose));
+            return true;
+        }
+        let (zab, readiness) = (&self.zab, &mut self.term.readiness);
+        let answered = |round| zab.synced_learners(round);
+        let Some(check) = readiness.take_finished(self.now, self.settings.me, zab, answered) else {
+            return false;
+        };
+        for later in check.later.into_iter().rev() {
+            self.work.push_front(Work::Propose(later));
+        }
+        self.propose(check.request, Some(check.round));
+        true
+    }
+
+    /// Answers a proposal as the leader, and appends it unless it is rejected. `round` is that of its readiness check.
+    fn propose(&mut self, submission: Submission, round: Option<u64>) {
+        let Submission { from, tag, .. } = submission;
+        // A leader that shuts down still finishes its own requests.
+        let is_open = self.shutdown.is_none() || from == self.settings.me;
+        let next = self
+            .zab
+            .next_zxid()
+            .filter(|_| is_open)
+            .ok_or(RequestError::NoLeader);
+        let accepted = next.and_then(|zxid| {
+            Ok((
+                zxid,
+                self.validate(&submission.proposal, round.unwrap_or(0))?,
+            ))
+        });
+        let (answer, input) = match accepted {
+            Ok((_, ZabInput::ProposeMembers { members, .. }))
+                if round.is_none() && needs_readiness_check(self.zab.members(), &members) =>
+            {
+                let check = ReadinessCheck {
+                    members,
+                    round: self.zab.next_ping_round(),
+                    deadline: self.now + self.settings.tick(),
+                    via: from,
+                    request: submission,
+                    later: Vec::new(),
+                };
+                self.term.readiness.begin(from, check);
+                return self.step_zab(ZabInput::PingLearners);
+            }
+            Ok((_, input)) if tag == RETRIED_TAG => return self.step_zab(input),
+            Ok((zxid, input)) => (Ok(zxid), Some(input)),
+            Err(error) => (Err(error), None),
+        };
+        if from == self.settings.me {
+            self.on_answer(tag, answer);
+        } else {
+            let bytes = encode(tag, &answer);
+            self.step_zab(ZabInput::ToLearner { to: from, bytes });
+        }
+        if let Some(input) = input {
+            self.step_zab(input);
+        }
+    }
+
+    /// Validates a proposal, and converts it to a protocol input. Only learners that answered ping `round` count as ready.
+    ///
+    /// In the log, an undecodable command would stop every node for good.
+    fn validate(&self, proposal: &Proposal, round: u64) -> Result<ZabInput, RequestError> {
+        let me = self.settings.me;
+        let payload = match *proposal {
+            Proposal::Postcard(ref payload) => match Entry::parse(payload) {
+                Ok(entry) if entry.header.is_none() && entry.command::<M::Command>().is_ok() => {
+                    payload.clone()
+                }
+                Ok(_) | Err(_) => return Err(RequestError::InvalidCommand),
+            },
+            Proposal::Command(..) if self.uses_format_1() => return Err(RequestError::Busy),
+            Proposal::Command(sequence, encoding, ref body) => {
+                let mut header = Header {
+                    time_ms: self.wall_time_ms(),
+                    sequence,
+                    encoding: Some(encoding),
+                };
+                match (encoding.decode::<M::Command>(body), sequence) {
+                    (Ok(_), _) => Entry::encode(&header, body),
+                    (Err(_), None) => return Err(RequestError::InvalidCommand),
+                    // An earlier leader may have logged it, so only the log can decide.
+                    (Err(_), Some(_)) => {
+                        header.encoding = None;
+                        Entry::encode(&header, &[])
+                    }
+                }
+            }
+            Proposal::AddMember(server, ref host, quorum_port, election_port) => {
+                let address = MemberAddress {
+                    host: host.clone(),
+                    quorum_port,
+                    election_port,
+                };
+                return reconfigure(&self.zab, me, server, Some(address), round);
+            }
+            Proposal::RemoveMember(server) => {
+                return reconfigure(&self.zab, me, server, None, round);
+            }
+        };
+        Ok(ZabInput::Propose { payload })
+    }
+
+    fn wall_time_ms(&self) -> u64 {
+        let time = self
+            .wall_clock
+            .map(|(at, time)| time.saturating_add(self.now.since(at)));
+        u64::try_from(time.unwrap_or_default().as_millis()).unwrap_or(u64::MAX)
+    }
+}
+
+/// Proposes the members in force with `server` at `address`, or without it.
+fn reconfigure(
+    zab: &Zab,
+    me: ServerId,
+    server: ServerId,
+    address: Option<MemberAddress>,
+    round: u64,
+) -> Result<ZabInput, RequestError> {
+    if zab.pending_members().is_some() {
+        return Err(RequestError::Busy);
+    }
+    let mut addresses = members::to_addresses(zab.members_to_change());
+    match address {
+        Some(address) => addresses.insert(server, address),
+        None => addresses.remove(&server),
+    };
+    let members = members::from_addresses(&addresses).map_err(|_| RequestError::InvalidMembers)?;
+    if !has_synced_quorum((zab.members(), &members), me, &zab.synced_learners(round)) {
+        return Err(RequestError::NoQuorum);
+    }
+    let payload = Bytes::from(Vec::new());
+    Ok(ZabInput::ProposeMembers { members, payload })
+}
+
+pub(super) fn encode(tag: u64, body: &impl Serialize) -> Bytes {
+    let bytes = postcard::to_allocvec(&(tag, body));
+    bytes.expect("our own messages are encodable").into()
+}

@@ -1,0 +1,184 @@
+//! Configures and starts a node.
+
+use crate::driver::{self, Channels, Event};
+use crate::handle::{Lifecycle, Shared};
+use crate::network::{Listeners, Network};
+use crate::notice::{self, Notify};
+use crate::stream::Transport;
+use crate::{Handle, Members, Notice, StartError, Status};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread;
+use tokio::sync::{Mutex, Semaphore, broadcast, mpsc, oneshot, watch};
+use wal_fs::WhenMissing;
+use zab_node::{MemberAddress, Role, ServerId, Settings, StateMachine, Wal};
+
+/// As much as a main thread has, because serde recurses into nested states.
+const STACK_BYTES: usize = 8 << 20;
+
+/// The configuration of a node.
+#[must_use]
+pub struct Builder {
+    settings: Settings,
+    directory: PathBuf,
+    listen: Option<MemberAddress>,
+    #[cfg(feature = "tls")]
+    tls: Option<tls::TlsOptions>,
+    notify: Notify,
+    change_capacity: usize,
+}
+
+impl Builder {
+    /// Node `id` of a cluster, with its data in `directory`, which is created if it is missing. A new cluster starts once
+    /// all of its `members` are running.
+    ///
+    /// After a membership change, pass the new [`Status::members`] at the next start. An old list is harmless while the
+    /// node has its data, but nodes that have lost their disks could bootstrap a second cluster from it. The node does not
+    /// save the list for you, because a copy in `directory` would be lost with the data. It warns with
+    /// [`Notice::MembersChanged`] after each change, and after each start with an old list.
+    pub fn new(id: ServerId, directory: impl Into<PathBuf>, members: &Members) -> Builder {
+        let members = members.iter().map(|(id, address)| (*id, address.clone()));
+        let mut settings = Settings::new(id, members, rand::random());
+        settings.reports_changes = true;
+        Builder {
+            settings,
+            directory: directory.into(),
+            listen: None,
+            #[cfg(feature = "tls")]
+            tls: None,
+            notify: Arc::new(move |notice| notice::log(id, &notice)),
+            change_capacity: 4_096,
+        }
+    }
+
+    /// Listens here instead of at this node's address in the member list. A node that is not a member yet needs this.
+    pub fn listen(mut self, address: MemberAddress) -> Builder {
+        self.listen = Some(address);
+        self
+    }
+
+    /// Changes timeouts, limits and other [`Settings`].
+    pub fn settings(mut self, change: impl FnOnce(&mut Settings)) -> Builder {
+        change(&mut self.settings);
+        self
+    }
+
+    /// Requires mutual TLS between nodes, from PEM files that are read at the start. Both sides must present a certificate
+    /// issued by `ca`, and a dialled node's certificate must name its host in the member list. A certificate with an
+    /// extended key usage needs both `serverAuth` and `clientAuth`.
+    ///
+    /// Any client certificate from `ca` can act as any node, so use a separate CA for each cluster.
+    #[cfg(feature = "tls")]
+    pub fn tls(
+        mut self,
+        ca: impl Into<PathBuf>,
+        certificate: impl Into<PathBuf>,
+        key: impl Into<PathBuf>,
+    ) -> Builder {
+        let pem = |path: PathBuf, key_path| {
+            let mut store = tls::Store::new(path);
+            (store.kind, store.key_path) = (Some(tls::StoreKind::Pem), key_path);
+            Some(store)
+        };
+        let mut options = tls::TlsOptions::default();
+        options.key_store = pem(certificate.into(), Some(key.into()));
+        options.trust_store = pem(ca.into(), None);
+        options.trusts_system = false;
+        self.tls = Some(options);
+        self
+    }
+
+    /// Passes notices to `handler`, which must not block. By default they go to `tracing`, and if there is no global
+    /// subscriber, warnings go to standard error.
+    pub fn on_notice(mut self, handler: impl Fn(Notice) + Send + Sync + 'static) -> Builder {
+        self.notify = Arc::new(handler);
+        self
+    }
+
+    /// How many changes stay in memory for the slowest subscriber of [`Handle::changes`]. It is rounded up to a power of
+    /// two, and is at most 2^20. Default: 4,096.
+    pub fn change_capacity(mut self, changes: usize) -> Builder {
+        self.change_capacity = changes.clamp(1, 1 << 20);
+        self
+    }
+
+    /// Opens the ports, recovers from the directory, and returns without waiting for a leader. The state machine runs on
+    /// a thread of its own, and the sockets on the current runtime.
+    ///
+    /// # Errors
+    /// When the configuration is invalid, a port or the directory is in use, or recovery fails.
+    ///
+    /// # Panics
+    /// Outside a tokio runtime with I/O and timers enabled.
+    pub async fn start<M>(self) -> Result<Handle<M>, StartError>
+    where
+        M: StateMachine<Command: Clone + Send, Reply: Send> + 'static,
+    {
+        let (transport, id) = (self.transport()?, self.settings.me);
+        let address = self.listen.as_ref().or(self.settings.members.get(&id));
+        let listeners = Listeners::bind(address.ok_or(StartError::NoAddress(id))?).await?;
+
+        let (events, inbox) = std::sync::mpsc::channel();
+        let (dials, dials_received) = mpsc::unbounded_channel();
+        let (stopped, lifecycle) = watch::channel(None);
+        let channels = Channels {
+            inbox,
+            events: events.clone(),
+            dials,
+            status: watch::Sender::new(Status {
+                id,
+                role: Role::Looking,
+                leader: None,
+                members: self.settings.members.clone().into_iter().collect(),
+            }),
+            changes: broadcast::Sender::new(self.change_capacity),
+            notify: Arc::clone(&self.notify),
+        };
+        let permits = self.settings.requests_max.min(Semaphore::MAX_PERMITS);
+        // The handle exists before the thread, so that dropping this future stops the thread.
+        let handle = Handle(Arc::new(Shared {
+            events: events.clone(),
+            room: Mutex::new(Arc::new(Semaphore::new(permits))),
+            status: channels.status.subscribe(),
+            changes: channels.changes.downgrade(),
+            lifecycle: Lifecycle(lifecycle),
+        }));
+
+        let ((started, recovered), ports_in_use) = (oneshot::channel(), stopped.clone());
+        let (settings, directory) = (self.settings, self.directory);
+        thread::Builder::new()
+            .name(format!("zab-node-{id}"))
+            .stack_size(STACK_BYTES)
+            .spawn(move || driver::run(settings, directory, channels, started, &stopped))
+            .map_err(StartError::Thread)?;
+        recovered.await.expect("the thread catches panics")?;
+
+        let report = Box::new(move |event| drop(events.send(Event::Link(event))));
+        let network = Network::new(transport, report, &self.notify);
+        tokio::spawn(async move {
+            network.run(listeners, dials_received).await;
+            drop(ports_in_use);
+        });
+        Ok(handle)
+    }
+
+    /// Prepares this stopped node to bootstrap its cluster again, after a majority has lost its data. Then start all other
+    /// members with empty directories. Commands that only they had are lost.
+    ///
+    /// Call it once, and only if the other nodes' data is gone for good. It blocks while it reads the directory.
+    ///
+    /// # Errors
+    /// When the directory is in use, or its data is missing, incomplete or another node's.
+    pub fn refound(self) -> Result<(), StartError> {
+        let mut disk = driver::open_disk(&self.directory, WhenMissing::Refuse)?;
+        Ok(Wal::refound(&mut disk, self.settings.me)?)
+    }
+
+    fn transport(&self) -> Result<Transport, StartError> {
+        #[cfg(feature = "tls")]
+        if let Some(options) = &self.tls {
+            return Ok(Transport::tls(options)?);
+        }
+        Ok(Transport::Plain)
+    }
+}

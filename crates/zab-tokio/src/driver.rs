@@ -1,0 +1,275 @@
+//! The node's thread: passes events to the node, and carries out its outputs.
+//!
+//! Recovery, `apply` and snapshots may take long, so they do not run on the caller's runtime.
+
+use crate::clock::{self, Clock};
+use crate::link::{self, LinkEvent, Outbox};
+use crate::network::Dial;
+use crate::notice::{Notify, Throttled};
+use crate::requests::{Request, Requests};
+use crate::{Notice, StartError, Status, StopReason};
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender};
+use std::time::Duration;
+use tokio::sync::{broadcast, mpsc, oneshot, watch};
+use wal_fs::{DataDirectories, DirectoryError, DiskReport, DiskThreads, FileDisk, WhenMissing};
+use zab_node::{FreeSpace, Input, LinkId, Node, Output, Role, Settings, StateMachine};
+
+/// Bounds the time between two flushes of the log and the links.
+const BATCH_EVENTS_MAX: usize = 1_024;
+
+/// The channel is unbounded, but each source has a bound: requests and received bytes hold permits, and the log limits its
+/// disk tasks.
+pub(crate) enum Event<M: StateMachine> {
+    Request(Request<M>),
+    Link(LinkEvent),
+    Disk(DiskReport),
+    ShutDown,
+}
+
+/// The node's side of its channels. Dropping it disconnects the handles and the network.
+pub(crate) struct Channels<M: StateMachine> {
+    pub(crate) inbox: Receiver<Event<M>>,
+    pub(crate) events: Sender<Event<M>>,
+    pub(crate) dials: mpsc::UnboundedSender<Dial>,
+    pub(crate) status: watch::Sender<Status>,
+    pub(crate) changes: broadcast::Sender<zab_node::Change>,
+    pub(crate) notify: Notify,
+}
+
+struct Driver<'a, M: StateMachine> {
+    node: Node<M>,
+    clock: Clock,
+    directory: PathBuf,
+    disk: &'a DiskThreads,
+    disk_notices: Throttled,
+    links: BTreeMap<LinkId, Outbox>,
+    unsent_bytes_max: usize,
+    requests: Requests<M>,
+    is_shutting_down: bool,
+    channels: Channels<M>,
+}
+
+/// The body of the node's thread. The directory is free when it returns.
+pub(crate) fn run<M>(
+    settings: Settings,
+    directory: PathBuf,
+    channels: Channels<M>,
+    started: oneshot::Sender<Result<(), StartError>>,
+    stopped: &watch::Sender<Option<StopReason>>,
+) where
+    M: StateMachine<Command: Clone + Send, Reply: Send> + 'static,
+{
+    let (clock, unsent_bytes_max) = (Clock::start(), unsent_bytes_max(&settings));
+    let recover = || -> Result<_, StartError> {
+        let mut disk = open_disk(&directory, WhenMissing::Create)?;
+        let node = Node::<M>::start(settings, &mut disk, clock.now())?;
+        let events = channels.events.clone();
+        let threads = DiskThreads::start(&disk, move |it| drop(events.send(Event::Disk(it))));
+        Ok((node, threads.map_err(StartError::Thread)?))
+    };
+    let (node, disk) = match catch_panic(recover).unwrap_or_else(|panic| Err(panic.into())) {
+        Ok(recovered) => recovered,
+        Err(error) => return drop(started.send(Err(error))),
+    };
+    let _ = started.send(Ok(()));
+
+    let (notify, status) = (Arc::clone(&channels.notify), channels.status.clone());
+    let driver = Driver {
+        node,
+        clock,
+        directory,
+        disk: &disk,
+        disk_notices: Throttled::new(&notify),
+        links: BTreeMap::new(),
+        unsent_bytes_max,
+        requests: Requests::new(),
+        is_shutting_down: false,
+        channels,
+    };
+    let (Ok(reason) | Err(reason)) = catch_panic(move || driver.run());
+    status.send_modify(|it| (it.role, it.leader) = (Role::Looking, None));
+    drop(status);
+    // First, because the program may exit as soon as it sees the reason. The handler may be what panicked.
+    let _ = catch_panic(|| notify(Notice::Stopped(reason.clone())));
+    // Callers must not wait for a disk that hangs.
+    stopped.send_replace(Some(reason));
+    disk.finish();
+}
+
+pub(crate) fn open_disk(directory: &Path, missing: WhenMissing) -> Result<FileDisk, StartError> {
+    match DataDirectories::open(directory, directory, missing) {
+        Err(DirectoryError::InUse(path)) => Err(StartError::DirectoryInUse(path)),
+        opened => opened.map(FileDisk::new).map_err(StartError::Directory),
+    }
+}
+
+fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, StopReason> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| StopReason::from_panic(&*panic))
+}
+
+/// More than a healthy link ever has waiting: the log window for a follower that catches up, and every node's commands.
+fn unsent_bytes_max(settings: &Settings) -> usize {
+    let of_one_node = (settings.request_bytes_max).saturating_add(settings.command_bytes_max);
+    let of_all = of_one_node.saturating_mul(settings.members.len().max(8));
+    (of_all.saturating_add(settings.window_bytes)).saturating_add(16 << 20)
+}
+
+impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
+    fn run(mut self) -> StopReason {
+        loop {
+            if let Err(reason) = self.run_batch() {
+                return reason;
+            }
+        }
+    }
+
+    fn run_batch(&mut self) -> Result<(), StopReason> {
+        self.carry_out()?;
+        let retry = self.requests.next_deadline(self.node.leader());
+        let retry = retry.filter(|_| !self.is_shutting_down);
+        let deadline = self.node.next_deadline().into_iter().chain(retry).min();
+        let timeout = deadline.map_or(Duration::MAX, |at| at.since(self.clock.now()));
+        let first = self.channels.inbox.recv_timeout(timeout);
+        self.step(Input::WallClock(clock::wall_time()));
+        if let Ok(event) = first {
+            self.on_event(event)?;
+            for _ in 1..BATCH_EVENTS_MAX {
+                let Ok(event) = self.channels.inbox.try_recv() else {
+                    break;
+                };
+                self.on_event(event)?;
+            }
+        }
+        self.start_requests()?;
+        self.step(Input::Timeout);
+        self.step(Input::BatchEnd);
+        Ok(())
+    }
+
+    fn step(&mut self, input: Input<'_, M::Command>) {
+        self.node.step(self.clock.now(), input);
+    }
+
+    fn on_event(&mut self, event: Event<M>) -> Result<(), StopReason> {
+        match event {
+            Event::Request(request) => self.requests.push(request),
+            Event::Link(LinkEvent::Accepted(link, port, outbox)) => {
+                self.links.insert(link, outbox);
+                self.step(Input::Accepted { link, port });
+            }
+            Event::Link(LinkEvent::Connected(link)) => self.step(Input::Connected { link }),
+            Event::Link(LinkEvent::Bytes(link, bytes, _permit)) => {
+                let bytes = &bytes;
+                self.step(Input::Bytes { link, bytes });
+            }
+            Event::Link(LinkEvent::Closed(link)) => self.on_closed(link),
+            Event::Link(LinkEvent::RuntimeGone) => return Err(StopReason::RuntimeGone),
+            Event::Disk(DiskReport::Done { id, bytes }) if id == FreeSpace::TASK => {
+                if let Some(free) = FreeSpace::read(&bytes) {
+                    self.step(Input::DiskFull(free));
+                }
+            }
+            Event::Disk(DiskReport::Done { id, bytes }) => self.step(Input::DiskDone { id, bytes }),
+            Event::Disk(DiskReport::Full(_, error)) => {
+                self.disk_notices.notify(Notice::DiskFull(error));
+            }
+            Event::Disk(DiskReport::Failed(error)) => return Err(StopReason::Disk(error.into())),
+            Event::ShutDown => {
+                self.start_requests()?;
+                self.is_shutting_down = true;
+                self.step(Input::ShutDown);
+            }
+        }
+        Ok(())
+    }
+
+    fn on_closed(&mut self, link: LinkId) {
+        if self.links.remove(&link).is_some() {
+            self.step(Input::Closed { link });
+        }
+    }
+
+    fn start_requests(&mut self) -> Result<(), StopReason> {
+        self.carry_out()?;
+        if self.node.leader().is_none() {
+            self.requests.drop_cancelled();
+        }
+        // One reading of the clock, so that a refused request is not tried again in this loop.
+        let now = self.clock.now();
+        while !self.is_shutting_down
+            && let Some(input) = self.requests.start_next(now, self.node.leader())
+        {
+            self.step(input);
+            // A refusal must be known before the next command, which would overtake this one.
+            self.carry_out()?;
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self) -> Result<(), StopReason> {
+        // A node fails its requests just before it stops. Their callers get the reason for the stop instead.
+        let mut failures = Vec::new();
+        while let Some(output) = self.node.poll() {
+            match output {
+                Output::Applied { id, reply } => {
+                    self.requests.succeed(id, Some(reply), self.node.state());
+                }
+                Output::Readable { id } | Output::Reconfigured { id } => {
+                    self.requests.succeed(id, None, self.node.state());
+                }
+                Output::Failed { id, error } => failures.push((id, error)),
+                Output::Members(members) => {
+                    let members: crate::Members = members.into_iter().collect();
+                    let status = &self.channels.status;
+                    status.send_modify(|it| it.members = members.clone());
+                    (self.channels.notify)(Notice::MembersChanged(members));
+                }
+                Output::Dial { link, address, .. } => {
+                    let (outbox, end) = link::channel(link);
+                    self.links.insert(link, outbox);
+                    let _ = self.channels.dials.send(Dial { address, end });
+                }
+                Output::Send { link, bytes } => match self.links.get(&link) {
+                    Some(outbox) if outbox.unsent_bytes() > self.unsent_bytes_max => {
+                        (self.channels.notify)(Notice::PeerTooSlow);
+                        self.on_closed(link);
+                    }
+                    Some(outbox) => outbox.send(bytes),
+                    None => {}
+                },
+                Output::Close { link } => drop(self.links.remove(&link)),
+                Output::Disk(task) => self.disk.push(task),
+                Output::Notice(notice) => self.on_notice(notice),
+                Output::Changed(change) => drop(self.channels.changes.send(change)),
+                Output::Stop(command) => return Err(StopReason::UnknownCommand(command)),
+                Output::OutOfSpace => return Err(StopReason::OutOfSpace(self.directory.clone())),
+                Output::ShutDown => return Err(StopReason::ShutDown),
+                _ => {}
+            }
+        }
+        for (id, error) in failures {
+            self.requests.fail(self.clock.now(), id, error);
+        }
+        Ok(())
+    }
+
+    fn on_notice(&self, notice: zab_node::Notice) {
+        if let zab_node::Notice::Role(role) = notice {
+            self.channels.status.send_modify(|status| {
+                status.role = role;
+                status.leader = match role {
+                    Role::Leading { .. } => Some(status.id),
+                    Role::Following { leader, .. } => Some(leader),
+                    Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => {
+                        None
+                    }
+                };
+            });
+        }
+        (self.channels.notify)(Notice::Node(notice));
+    }
+}

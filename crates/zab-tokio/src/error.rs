@@ -1,0 +1,110 @@
+//! Why a node does not start, why it stops, and why a call fails.
+
+use std::any::Any;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use wal_fs::{DirectoryError, DiskError};
+use zab_node::{RequestError, ServerId, UnknownCommand};
+
+/// Why a call on a [`crate::Handle`] has no result.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// This request failed. The node keeps running.
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    /// The node has stopped. A command or a membership change that was under way may still take effect on the other nodes.
+    #[error(transparent)]
+    Stopped(#[from] StopReason),
+}
+
+/// Why a node has stopped.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StopReason {
+    /// [`crate::Handle::shutdown`] was called, or the last handle was dropped.
+    #[error("the node was shut down; use another node, or start this one again")]
+    ShutDown,
+    /// The state machine, the notice handler or the node panicked with this message.
+    #[error(
+        "the node stopped after a panic: {0}; if the state machine panicked on a command, restart with a version that \
+         handles it, because every start applies the command again"
+    )]
+    Panicked(String),
+    /// The log holds a command that this version of the state machine cannot decode.
+    #[error("the node stopped: {0}")]
+    UnknownCommand(UnknownCommand),
+    /// The disk with this directory is full. A sole voter waits for space instead of stopping.
+    #[error(
+        "the node stopped because the disk of {} is full; free up disk space without deleting anything in that \
+         directory, then restart the node",
+        .0.display()
+    )]
+    OutOfSpace(PathBuf),
+    /// A file operation failed.
+    #[error("the node stopped because its disk failed: {0}")]
+    Disk(Arc<DiskError>),
+    /// The runtime that served the node's sockets is gone.
+    #[error(
+        "the node stopped because its tokio runtime was shut down; start it on a runtime that outlives it"
+    )]
+    RuntimeGone,
+}
+
+impl StopReason {
+    pub(crate) fn from_panic(payload: &(dyn Any + Send)) -> StopReason {
+        let formatted = payload.downcast_ref::<String>().map(String::as_str);
+        let message = formatted.or_else(|| payload.downcast_ref::<&str>().copied());
+        StopReason::Panicked(message.unwrap_or("no message").to_owned())
+    }
+}
+
+/// Why a node cannot start.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The node has no address to listen on.
+    #[error(
+        "node {0} is not in the member list and has no listen address; add it to the list of a new cluster, or call \
+         `Builder::listen` to join an existing one"
+    )]
+    NoAddress(ServerId),
+    /// A port cannot be opened.
+    #[error(
+        "cannot listen on port {port} of {host}: {source}; check that the address is local and the port is free"
+    )]
+    Listen {
+        /// The host name or IP address.
+        host: String,
+        /// The port.
+        port: u16,
+        /// The system's error.
+        source: io::Error,
+    },
+    /// A certificate or a key is unusable.
+    #[cfg(feature = "tls")]
+    #[error("cannot set up TLS: {0}")]
+    Tls(#[from] tls::TlsError),
+    /// Another node has locked the directory.
+    #[error(
+        "the directory {} is in use by another node; stop that node, or give this one its own directory",
+        .0.display()
+    )]
+    DirectoryInUse(PathBuf),
+    /// The directory cannot be used.
+    #[error(transparent)]
+    Directory(DirectoryError),
+    /// A setting is invalid, or recovery failed.
+    #[error(transparent)]
+    Node(#[from] zab_node::StartError<DiskError>),
+    /// The directory cannot bootstrap a cluster.
+    #[error(transparent)]
+    Refound(#[from] zab_node::RefoundError<DiskError>),
+    /// A thread cannot be started.
+    #[error("cannot start a thread: {0}; check the limits on threads and memory")]
+    Thread(#[source] io::Error),
+    /// The node stopped while it replayed its log.
+    #[error(transparent)]
+    Stopped(#[from] StopReason),
+}

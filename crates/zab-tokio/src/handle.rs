@@ -1,0 +1,198 @@
+//! The caller's side of a running node.
+
+use crate::driver::Event;
+use crate::requests::{Action, Request};
+use crate::{Changes, Error, Members, StopReason};
+use std::fmt;
+use std::marker::PhantomData;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Arc, mpsc};
+use tokio::sync::{Mutex, Semaphore, broadcast, oneshot, watch};
+use tokio::task::coop::unconstrained;
+use zab_node::{MemberAddress, RequestError, Role, ServerId, StateMachine};
+
+/// A running node. Clones refer to the same node, and dropping the last one shuts it down.
+///
+/// Calls wait for as long as the cluster has no leader. Use [`tokio::time::timeout`] to limit that.
+pub struct Handle<M: StateMachine>(pub(crate) Arc<Shared<M>>);
+
+/// A node's view of its cluster. It may be stale, so do not use it as a lock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Status {
+    /// This node.
+    pub id: ServerId,
+    /// Its role. A stopped node is [`Role::Looking`].
+    pub role: Role,
+    /// The leader, while this node serves requests.
+    pub leader: Option<ServerId>,
+    /// The voters. Until the node first has a leader, this is the list that it was started with.
+    pub members: Members,
+}
+
+pub(crate) struct Shared<M: StateMachine> {
+    pub(crate) events: mpsc::Sender<Event<M>>,
+    /// One permit for each unanswered request. The lock keeps callers in order between getting a permit and sending.
+    pub(crate) room: Mutex<Arc<Semaphore>>,
+    pub(crate) status: watch::Receiver<Status>,
+    pub(crate) changes: broadcast::WeakSender<zab_node::Change>,
+    pub(crate) lifecycle: Lifecycle,
+}
+
+/// Gets its value when the node stops, and is closed when the directory and the ports are free.
+#[derive(Clone)]
+pub(crate) struct Lifecycle(pub(crate) watch::Receiver<Option<StopReason>>);
+
+impl<M: StateMachine> Handle<M> {
+    /// Replicates a command, and returns the reply once this node has applied it. The command is applied exactly once,
+    /// however many elections intervene.
+    ///
+    /// The call waits while the node is at [`crate::Settings::requests_max`] or [`crate::Settings::request_bytes_max`].
+    /// Commands of one node are applied in the order in which their futures were first polled.
+    ///
+    /// If the future is dropped, the command is applied once or not at all, and other calls are unaffected. So do not
+    /// submit it again after a timeout unless it is idempotent.
+    ///
+    /// # Errors
+    /// - [`Error::Stopped`]: this node stopped. If the call began before that, the command was or will be applied at most
+    ///   once. To retry it at another node, give it a key that the state machine checks.
+    /// - [`RequestError::TooLarge`], [`RequestError::InvalidCommand`]: the command was not applied.
+    /// - [`RequestError::ReplyLost`]: it was applied, but this node caught up from a snapshot.
+    /// - [`RequestError::OutcomeUnknown`]: it was applied at most once. This needs a node that caught up from a snapshot
+    ///   without a record of its commands, or a cluster that still has nodes of release `9446534`.
+    pub async fn submit(&self, command: M::Command) -> Result<M::Reply, Error> {
+        self.call(|reply| Action::Submit(command, reply)).await
+    }
+
+    /// Calls `read` on a state that includes every command acknowledged before this call, at any node. Retries across
+    /// elections, and writes nothing to the log. This is cancel-safe.
+    ///
+    /// `read` runs on the node's thread, so keep it short.
+    ///
+    /// # Errors
+    /// When the node has stopped.
+    ///
+    /// # Panics
+    /// When `read` panics. The node keeps running.
+    pub async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&M) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let (result, received) = oneshot::channel();
+        let read = Box::new(move |state: &M| {
+            let _ = result.send(catch_unwind(AssertUnwindSafe(|| read(state))));
+        });
+        self.call(|done| Action::Read(read, done)).await?;
+        let result = received.await.expect("a read runs before it is answered");
+        Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
+    }
+
+    /// Adds a voter, or changes its address. First start the new node with the current members and
+    /// [`crate::Builder::listen`], and wait until a [`Handle::read`] succeeds there. Waits for any earlier change.
+    ///
+    /// # Errors
+    /// [`RequestError::NoQuorum`], [`RequestError::InvalidMembers`], or [`Error::Stopped`]. After
+    /// [`RequestError::OutcomeUnknown`], check [`Status::members`] or repeat the call.
+    pub async fn add_member(&self, id: ServerId, address: MemberAddress) -> Result<(), Error> {
+        self.call(|done| Action::Reconfigure(id, Some(address), done))
+            .await
+    }
+
+    /// Removes a voter, which may be the leader or this node. It follows without a vote until you shut it down.
+    ///
+    /// # Errors
+    /// As [`Handle::add_member`].
+    pub async fn remove_member(&self, id: ServerId) -> Result<(), Error> {
+        self.call(|done| Action::Reconfigure(id, None, done)).await
+    }
+
+    /// The node's status, and its later changes. The channel closes when the node stops.
+    ///
+    /// The node updates the value, so do not hold a borrow of it for long.
+    pub fn status(&self) -> watch::Receiver<Status> {
+        self.0.status.clone()
+    }
+
+    /// Subscribes to the changes that this node applies from now on. A slow subscriber never delays the node.
+    pub fn changes(&self) -> Changes<M> {
+        let sender = self.0.changes.upgrade();
+        Changes {
+            // A stopped node has no sender, and its subscribers get a closed channel.
+            receiver: sender.map_or_else(|| broadcast::channel(1).1, |it| it.subscribe()),
+            lifecycle: self.0.lifecycle.clone(),
+            machine: PhantomData,
+        }
+    }
+
+    /// Waits until the node has stopped, for any reason.
+    pub async fn stopped(&self) -> StopReason {
+        self.0.lifecycle.stopped().await
+    }
+
+    /// Stops the node, and waits until its directory and its ports are free. Requests under way get up to
+    /// [`crate::Settings::peer_timeout`] to finish. A leader brings its followers up to date, so that they elect another
+    /// at once. Once polled, the shutdown continues even if the future is dropped.
+    ///
+    /// # Errors
+    /// When the node had stopped for another reason. The directory and the ports are free in that case too.
+    pub async fn shutdown(&self) -> Result<(), StopReason> {
+        let _ = self.0.events.send(Event::ShutDown);
+        self.0.lifecycle.released().await;
+        let reason = self.stopped().await;
+        if matches!(reason, StopReason::ShutDown) {
+            return Ok(());
+        }
+        Err(reason)
+    }
+
+    async fn call<T>(
+        &self,
+        action: impl FnOnce(oneshot::Sender<Result<T, RequestError>>) -> Action<M>,
+    ) -> Result<T, Error> {
+        let (answer, answered) = oneshot::channel();
+        {
+            // A task that is out of budget would otherwise not get its place in the queue.
+            let room = unconstrained(self.0.room.lock()).await;
+            let permit = Arc::clone(&room).acquire_owned().await;
+            let request = Request::new(action(answer), permit.expect("it is never closed"));
+            let _ = self.0.events.send(Event::Request(request));
+        }
+        match answered.await {
+            Ok(result) => Ok(result?),
+            Err(_) => Err(self.stopped().await.into()),
+        }
+    }
+}
+
+impl<M: StateMachine> Clone for Handle<M> {
+    fn clone(&self) -> Self {
+        Handle(Arc::clone(&self.0))
+    }
+}
+
+impl<M: StateMachine> fmt::Debug for Handle<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let status = self.0.status.borrow().clone();
+        f.debug_tuple("Handle").field(&status).finish()
+    }
+}
+
+impl<M: StateMachine> Drop for Shared<M> {
+    fn drop(&mut self) {
+        let _ = self.events.send(Event::ShutDown);
+    }
+}
+
+impl Lifecycle {
+    pub(crate) async fn stopped(&self) -> StopReason {
+        let mut receiver = self.0.clone();
+        let reason = receiver.wait_for(Option::is_some).await;
+        let reason = reason.ok().and_then(|reason| reason.clone());
+        reason.expect("the node's thread reports why it ends")
+    }
+
+    async fn released(&self) {
+        let mut receiver = self.0.clone();
+        while receiver.changed().await.is_ok() {}
+    }
+}

@@ -1,0 +1,26 @@
+#![forbid(unsafe_code)]
+#![doc = include_str!("../README.md")]
+
+mod builder;
+mod changes;
+mod clock;
+mod driver;
+mod error;
+mod handle;
+mod link;
+mod members;
+mod network;
+mod notice;
+mod requests;
+mod stream;
+
+pub use builder::Builder;
+pub use changes::{Change, Changes};
+pub use error::{Error, StartError, StopReason};
+pub use handle::{Handle, Status};
+pub use members::{Members, ParseError, parse_address};
+pub use notice::Notice;
+pub use zab_node;
+pub use zab_node::{
+    Context, MemberAddress, RequestError, Role, ServerId, Settings, Snapshot, StateMachine, Zxid,
+};

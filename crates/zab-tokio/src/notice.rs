@@ -1,0 +1,111 @@
+//! Messages for the log, and their default destination.
+
+use crate::clock::Clock;
+use crate::{Members, StopReason};
+use std::fmt;
+use std::io::{self, Write};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tracing::subscriber::NoSubscriber;
+use wal_fs::DiskError;
+use zab_node::{Instant, ServerId};
+
+/// Something that an operator may want to know. It displays as a line for a log.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Notice {
+    /// A message from the protocol or the storage.
+    Node(zab_node::Notice),
+    /// The members differ from the list that the node was started with, or from the last one reported.
+    MembersChanged(Members),
+    /// A connection failed in its TLS handshake or later. Reported at most once a second for each direction.
+    ConnectionFailed {
+        /// The peer's address.
+        peer: String,
+        /// What went wrong.
+        error: io::Error,
+    },
+    /// A connection could not be accepted. Reported at most once a second.
+    AcceptFailed(io::Error),
+    /// A connection was closed because its peer had too much data waiting.
+    PeerTooSlow,
+    /// A write waits for disk space. Reported at most once a second.
+    DiskFull(DiskError),
+    /// The node has stopped. This is the last notice from the node's thread.
+    Stopped(StopReason),
+}
+
+impl Notice {
+    /// Whether something is wrong that may need an operator.
+    pub fn is_warning(&self) -> bool {
+        if let Notice::Node(notice) = self {
+            return notice.is_warning();
+        }
+        !matches!(self, Notice::Stopped(StopReason::ShutDown))
+    }
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Notice::Node(notice) => notice.fmt(f),
+            Notice::MembersChanged(members) => write!(
+                f,
+                "the members are now {members}; use this list for the node's next start"
+            ),
+            Notice::ConnectionFailed { peer, error } => {
+                write!(f, "the connection with {peer} failed: {error}")
+            }
+            Notice::AcceptFailed(error) => {
+                write!(f, "cannot accept a connection: {error}; retrying")
+            }
+            Notice::PeerTooSlow => f.write_str(
+                "closed the connection to a peer that does not keep up; check its load and the network",
+            ),
+            Notice::DiskFull(error) => error.fmt(f),
+            Notice::Stopped(StopReason::ShutDown) => f.write_str("shut down"),
+            Notice::Stopped(reason) => reason.fmt(f),
+        }
+    }
+}
+
+pub(crate) type Notify = Arc<dyn Fn(Notice) + Send + Sync>;
+
+/// Logs through `tracing`. Without a subscriber, warnings go to standard error.
+pub(crate) fn log(node: ServerId, notice: &Notice) {
+    if !notice.is_warning() {
+        tracing::info!(node = node.0, "{notice}");
+    } else if tracing::dispatcher::get_default(|it| it.is::<NoSubscriber>()) {
+        // `eprintln!` would panic if standard error is closed.
+        let _ = writeln!(io::stderr(), "node {node}: {notice}");
+    } else {
+        tracing::warn!(node = node.0, "{notice}");
+    }
+}
+
+/// Passes on at most one notice a second, for failures that repeat at every retry.
+pub(crate) struct Throttled {
+    notify: Notify,
+    clock: Clock,
+    next: Mutex<Instant>,
+}
+
+impl Throttled {
+    pub(crate) fn new(notify: &Notify) -> Throttled {
+        Throttled {
+            notify: Arc::clone(notify),
+            clock: Clock::start(),
+            next: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn notify(&self, notice: Notice) {
+        let now = self.clock.now();
+        let mut next = self.next.lock().expect("nothing panics under this lock");
+        if *next <= now {
+            *next = now + Duration::from_secs(1);
+            drop(next);
+            (self.notify)(notice);
+        }
+    }
+}

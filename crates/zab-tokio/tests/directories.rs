@@ -1,0 +1,117 @@
+//! Data directories of an earlier release, of another cluster, and of a cluster that has lost its quorum.
+
+use crate::cluster::{Cluster, Command, Node, run, values};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use tokio::sync::mpsc;
+use zab_tokio::{Notice, StateMachine, zab_node};
+
+fn copy_files(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for file in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        fs::copy(file.path(), to.join(file.file_name())).unwrap();
+    }
+}
+
+/// A stopped cluster of three that has applied `value`.
+async fn stopped_with(value: u64) -> Cluster {
+    let cluster = Cluster::new(3);
+    let nodes = cluster.start_all(|it| it).await;
+    nodes[0].submit(Command::Push(value)).await.unwrap();
+    for node in &nodes {
+        assert_eq!(values(node).await, [value]);
+    }
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+    cluster
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Map(BTreeMap<String, String>);
+
+#[derive(Clone, Serialize, Deserialize)]
+enum MapCommand {
+    Put(String, String),
+}
+
+impl StateMachine for Map {
+    type Command = MapCommand;
+    type Reply = ();
+
+    fn apply(&mut self, MapCommand::Put(key, value): MapCommand) {
+        self.0.insert(key, value);
+    }
+}
+
+/// Node 1 of the example `kv` wrote the directory: 23 commands are in its snapshot, and 17 more in its log.
+#[test]
+fn data_of_release_9446534_opens_whole() {
+    run(async {
+        let mut cluster = Cluster::new(2);
+        cluster.members = [(crate::cluster::id(1), cluster.address(1))]
+            .into_iter()
+            .collect();
+        let old = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data-9446534");
+        copy_files(&old, &cluster.home.path().join("1/vivarium-1"));
+        for count in [40, 41] {
+            let node = cluster.builder(1).start::<Map>().await.unwrap();
+            let entry = |number| (format!("key{number}"), format!("value{number}"));
+            let map = node.read(|map| map.0.clone()).await.unwrap();
+            assert_eq!(map, (0..count).map(entry).collect());
+            let (key, value) = entry(count);
+            node.submit(MapCommand::Put(key, value)).await.unwrap();
+            node.shutdown().await.unwrap();
+        }
+    });
+}
+
+#[test]
+fn a_node_with_another_clusters_directory_is_rejected() {
+    run(async {
+        let (ours, theirs) = (stopped_with(1).await, stopped_with(2).await);
+        fs::remove_dir_all(ours.home.path().join("2")).unwrap();
+        fs::rename(theirs.home.path().join("2"), ours.home.path().join("2")).unwrap();
+        let (rejected, mut rejections) = mpsc::unbounded_channel();
+        let stranger = ours.builder(2).on_notice(move |notice| {
+            if let Notice::Node(zab_node::Notice::PeerRejected(reason)) = notice {
+                let _ = rejected.send(reason.to_string());
+            }
+        });
+        let stranger: Node = stranger.start().await.unwrap();
+        let nodes = [ours.start(0).await, ours.start(1).await];
+        let reason = rejections.recv().await.unwrap();
+        assert!(reason.contains("histor"), "{reason}");
+        for node in &nodes {
+            assert_eq!(values(node).await, [1]);
+        }
+        assert_eq!(stranger.status().borrow().leader, None);
+    });
+}
+
+#[test]
+fn a_cluster_moves_to_new_addresses() {
+    run(async {
+        let (old, mut new) = (stopped_with(1).await, Cluster::new(3));
+        new.home = old.home;
+        let nodes = new.start_all(|it| it).await;
+        assert_eq!(nodes[2].submit(Command::Push(2)).await.unwrap(), 2);
+    });
+}
+
+#[test]
+fn one_survivor_refounds_a_cluster_that_lost_its_quorum() {
+    run(async {
+        let cluster = stopped_with(1).await;
+        for lost in ["1", "2"] {
+            fs::remove_dir_all(cluster.home.path().join(lost)).unwrap();
+        }
+        assert!(cluster.builder(1).refound().is_err());
+        cluster.builder(0).refound().unwrap();
+        for node in &cluster.start_all(|it| it).await {
+            assert_eq!(values(node).await, [1]);
+        }
+    });
+}

@@ -1,0 +1,141 @@
+//! Starting and stopping.
+
+use crate::cluster::{Cluster, Command, List, leader, run, values};
+use std::time::Duration;
+use zab_tokio::{Error, StartError, StopReason};
+
+#[test]
+fn a_leader_hands_over_without_a_timeout_and_frees_its_directory_and_ports() {
+    run(async {
+        let cluster = Cluster::new(3);
+        // Longer than the test may take.
+        let timeout = Duration::from_secs(600);
+        let patient = |builder: zab_tokio::Builder| {
+            builder.settings(|it| {
+                (it.peer_timeout, it.catch_up_timeout) = (timeout, timeout);
+                it.failover_timeout = None;
+            })
+        };
+        let nodes = cluster.start_all(patient).await;
+        let old = leader(&nodes[0]).await;
+        let (last, stopped) =
+            tokio::join!(biased; nodes[old].submit(Command::Push(1)), nodes[old].shutdown());
+        assert_eq!((last.unwrap(), stopped.unwrap()), (1, ()));
+        let late = nodes[old].submit(Command::Push(9)).await;
+        assert!(matches!(late, Err(Error::Stopped(StopReason::ShutDown))));
+        assert_eq!(nodes[old].status().borrow().leader, None);
+
+        let survivor = &nodes[(old + 1) % 3];
+        assert_eq!(survivor.submit(Command::Push(2)).await.unwrap(), 2);
+        assert_ne!(leader(survivor).await, old);
+        let restarted = patient(cluster.builder(old)).start().await.unwrap();
+        assert_eq!(values(&restarted).await, [1, 2]);
+    });
+}
+
+#[test]
+fn a_panic_in_apply_fails_waiting_and_later_calls() {
+    run(async {
+        let cluster = Cluster::new(1);
+        let nodes = cluster
+            .start_all(|it| it.settings(|it| it.requests_max = 2))
+            .await;
+        let commands = [
+            Command::Panic,
+            Command::Push(1),
+            Command::Push(2),
+            Command::Push(3),
+        ];
+        let mut results = futures::future::join_all(commands.map(|it| nodes[0].submit(it))).await;
+        results.push(nodes[0].read(|_| 0).await);
+        for result in results {
+            let error = result.unwrap_err();
+            assert!(matches!(error, Error::Stopped(StopReason::Panicked(_))));
+            assert!(error.to_string().contains("a bad command"), "{error}");
+        }
+        assert!(matches!(
+            nodes[0].shutdown().await,
+            Err(StopReason::Panicked(_))
+        ));
+
+        let reason = match cluster.builder(0).start::<List>().await {
+            Ok(node) => node.stopped().await.to_string(),
+            Err(error) => error.to_string(),
+        };
+        assert!(reason.contains("a bad command"), "{reason}");
+    });
+}
+
+#[test]
+fn a_failed_disk_stops_the_node() {
+    run(async {
+        let cluster = Cluster::new(1);
+        let nodes = cluster.start_all(|it| it).await;
+        let home = cluster.home.path();
+        std::fs::rename(home.join("0"), home.join("moved")).unwrap();
+        let error = loop {
+            if let Err(error) = nodes[0]
+                .submit(Command::Padded(0, "x".repeat(100_000)))
+                .await
+            {
+                break error;
+            }
+        };
+        assert!(
+            matches!(error, Error::Stopped(StopReason::Disk(_))),
+            "{error}"
+        );
+    });
+}
+
+#[test]
+fn a_shutdown_without_a_leader_ends_waiting_calls() {
+    run(async {
+        let cluster = Cluster::new(3);
+        let builder = cluster
+            .builder(0)
+            .settings(|it| it.peer_timeout = Duration::from_millis(100));
+        let node = builder.start::<List>().await.unwrap();
+        let (submit, read, stopped) =
+            tokio::join!(biased; node.submit(Command::Push(1)), node.read(|_| 0), node.shutdown());
+        stopped.unwrap();
+        for result in [submit, read] {
+            assert!(matches!(result, Err(Error::Stopped(StopReason::ShutDown))));
+        }
+    });
+}
+
+#[test]
+fn a_node_stops_with_its_last_handle_or_its_runtime() {
+    let cluster = Cluster::new(1);
+    let node = run(cluster.start(0));
+    assert!(matches!(run(node.shutdown()), Err(StopReason::RuntimeGone)));
+    run(async {
+        let mut changes = cluster.start(0).await.changes();
+        assert!(matches!(changes.recv().await, Err(StopReason::ShutDown)));
+    });
+}
+
+#[test]
+fn a_start_says_what_is_wrong() {
+    run(async {
+        let cluster = Cluster::new(1);
+        let _running = cluster.start(0).await;
+        let error = async |builder: zab_tokio::Builder| builder.start::<List>().await.unwrap_err();
+        assert!(matches!(
+            error(cluster.builder(0)).await,
+            StartError::Listen { .. }
+        ));
+        assert!(matches!(
+            error(cluster.builder(1)).await,
+            StartError::NoAddress(_)
+        ));
+        let elsewhere = |node| cluster.builder(node).listen(cluster.address(1));
+        assert!(matches!(
+            error(elsewhere(0)).await,
+            StartError::DirectoryInUse(_)
+        ));
+        let invalid = elsewhere(1).settings(|it| it.requests_max = 0);
+        assert!(error(invalid).await.to_string().contains("requests_max"));
+    });
+}

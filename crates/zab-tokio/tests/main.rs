@@ -1,0 +1,18 @@
+//! Real nodes on loopback.
+#![expect(clippy::unwrap_used, reason = "the tests' helpers may panic too")]
+
+mod cluster;
+mod commands;
+mod directories;
+mod lifecycle;
+mod members;
+#[cfg(feature = "tls")]
+mod tls;
+
+#[test]
+fn the_guide_shows_the_example_that_is_compiled() {
+    let guide = include_str!("../../../docs/reusing-the-crates.md");
+    let code = include_str!("../examples/jobs/main.rs");
+    let (_, code) = code.split_once("\n\n").unwrap();
+    assert!(guide.contains(&format!("```rust\n{code}```")), "{code}");
+}
