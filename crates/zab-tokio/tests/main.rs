@@ -1,5 +1,9 @@
 //! Real nodes on loopback.
 #![expect(clippy::unwrap_used, reason = "the tests' helpers may panic too")]
+#![expect(
+    clippy::print_stdout,
+    reason = "a failed test shows the nodes' notices"
+)]
 
 mod cluster;
 mod commands;
