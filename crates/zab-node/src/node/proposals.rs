@@ -3,7 +3,6 @@
 use super::encoding::Encoding;
 use super::entry::{Entry, Header, Sequence};
 use super::io::RequestError;
-use super::requests::RETRIED_TAG;
 use super::{Node, StateMachine, Work, members};
 use crate::reconfiguration::{
     ReadinessCheck, ReadinessChecks, has_synced_quorum, needs_readiness_check,
@@ -14,6 +13,9 @@ use serde::{Deserialize, Serialize};
 use zab_core::Zab;
 use zab_core::io::Input as ZabInput;
 use zk_types::{Bytes, MemberAddress, ServerId, Zxid};
+
+/// The tag of every retried command. The leader answers only to refuse one.
+pub(super) const RETRIED_TAG: u64 = 0;
 
 /// A request that a node forwards to its leader. Nodes send this to each other, so new variants go at the end.
 #[derive(Serialize, Deserialize)]

@@ -6,7 +6,7 @@
 use super::encoding::Encoding;
 use super::entry::Sequence;
 use super::io::{Output, RequestError, RequestId};
-use super::proposals::{Answer, Proposal, Submission, encode};
+use super::proposals::{Answer, Proposal, RETRIED_TAG, Submission, encode};
 use super::{Node, StateMachine, Work};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -43,9 +43,6 @@ struct Retried {
     encoding: Encoding,
     body: Bytes,
 }
-
-/// The tag of every retried command. The leader answers only to refuse one.
-pub(super) const RETRIED_TAG: u64 = 0;
 
 /// What a command does when its node loses the leader.
 #[derive(Clone, Copy, PartialEq, Eq)]
