@@ -75,19 +75,19 @@ fn a_node_with_another_clusters_directory_is_rejected() {
         fs::remove_dir_all(ours.home.path().join("2")).unwrap();
         fs::rename(theirs.home.path().join("2"), ours.home.path().join("2")).unwrap();
         let (rejected, mut rejections) = mpsc::unbounded_channel();
-        let stranger = ours.builder(2).on_notice(move |notice| {
+        let foreign = ours.builder(2).on_notice(move |notice| {
             if let Notice::Node(zab_node::Notice::PeerRejected(reason)) = notice {
                 let _ = rejected.send(reason.to_string());
             }
         });
-        let stranger: Node = stranger.start().await.unwrap();
+        let foreign: Node = foreign.start().await.unwrap();
         let nodes = [ours.start(0).await, ours.start(1).await];
         let reason = rejections.recv().await.unwrap();
         assert!(reason.contains("histor"), "{reason}");
         for node in &nodes {
             assert_eq!(values(node).await, [1]);
         }
-        assert_eq!(stranger.status().borrow().leader, None);
+        assert_eq!(foreign.status().borrow().leader, None);
     });
 }
 

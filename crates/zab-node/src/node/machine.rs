@@ -125,7 +125,9 @@ impl<T: Serialize + DeserializeOwned> Snapshot for T {
     }
 
     fn save_in_format_1(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
-        one_piece(Encoding::Postcard.encode(self, Vec::new()))
+        // Postcard numbers the variants of an enum, so it can read back another value without an error.
+        let encoded = Encoding::Postcard.encode_verified(self);
+        one_piece(encoded.ok_or_else(|| "postcard does not read back the same value".into()))
     }
 }
 

@@ -8,7 +8,7 @@ use sim_core::internal::SimDisk;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use wal::DiskOp;
-use zab_node::{Disk, Input, Instant, Node, Notice, Output, RequestError, StateMachine};
+use zab_node::{Disk, Input, Instant, Node, Notice, Output, RequestError, Snapshot, StateMachine};
 
 /// Keeps every command.
 #[derive(Serialize, Deserialize)]
@@ -203,4 +203,13 @@ fn snapshots_of_a_large_state_cost_less_than_its_commands() {
     }
     let (state_bytes, command_bytes) = (KEYS * VALUE_BYTES, 12 * KEYS * VALUE_BYTES);
     assert!((state_bytes..command_bytes).contains(&snapshot_bytes));
+}
+
+#[test]
+fn a_state_that_postcard_would_change_is_not_saved() {
+    // `Some(None)` rules out CBOR, and postcard reads `Deposit` back as `Withdraw`.
+    let state = (Some(None::<u8>), Account::Deposit(100));
+    let mut copy = (None::<Option<u8>>, Account::Deposit(0));
+    let restored = copy.restore(&state.save().next().unwrap());
+    assert!(restored.is_err(), "{copy:?}");
 }
