@@ -54,13 +54,13 @@ fn tokio_timers_are_refused() {
 fn tokio_tasks_are_refused_even_if_nothing_waits_for_them() {
     in_every_context(|| {
         assert_fails("runtime::spawn", || {
-            run(async || drop(tokio::spawn(async {})))
+            run(async || drop(tokio::spawn(async {})));
         });
         assert_fails("runtime::spawn", || {
-            run(async || drop(tokio::task::spawn_local(async {})))
+            run(async || drop(tokio::task::spawn_local(async {})));
         });
         assert_fails("blocking threads", || {
-            run(async || drop(tokio::task::spawn_blocking(|| ())))
+            run(async || drop(tokio::task::spawn_blocking(|| ())));
         });
     });
 }
@@ -78,7 +78,10 @@ fn tokio_sockets_are_refused() {
 async fn the_runtime_of_the_test_is_refused() {
     let handle = Handle::current();
     assert_fails("runtime::spawn", || {
-        run(move || future::ready(drop(handle.spawn(async {}))))
+        run(move || {
+            drop(handle.spawn(async {}));
+            future::ready(())
+        });
     });
     assert_fails("yield_now", || run(tokio::task::yield_now));
 }
