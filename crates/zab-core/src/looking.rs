@@ -164,11 +164,16 @@ impl Looking {
         self.within_reach.insert(server);
         if cx.is_remote && cx.quorum().is_quorum(self.within_reach) {
             cx.is_remote = false;
-            if let Some(own) = cx.own_vote()
-                && self.election.propose(own) == Recipients::All
-            {
-                cx.notify_all(self.election.vote(), PeerState::Looking);
-            }
+            self.restore_rank(cx);
+        }
+    }
+
+    /// Stands for election with the true log, after a time of ranking last.
+    fn restore_rank(&mut self, cx: &mut Context) {
+        if let Some(own) = cx.own_vote()
+            && self.election.propose(own) == Recipients::All
+        {
+            cx.notify_all(self.election.vote(), PeerState::Looking);
         }
     }
 
@@ -210,6 +215,10 @@ impl Looking {
             Timer::Resend => {
                 if now >= cx.out_of_reach.1 || !cx.quorum().is_quorum(self.within_reach) {
                     cx.out_of_reach.0 = ServerSet::EMPTY;
+                }
+                // The others have had their chance, and this server may be the only one that can gather a quorum.
+                if cx.passed_over.take_if(|until| now >= *until).is_some() {
+                    self.restore_rank(cx);
                 }
                 if now.since(self.began_at) >= cx.dial_timeout() {
                     if let Some(vote) = self.election.best_claimed_leader(cx.out_of_reach.0) {

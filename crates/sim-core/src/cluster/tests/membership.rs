@@ -14,27 +14,50 @@ proptest! {
         spare in 0..2_usize,
         faults in sim_core::faults(3, 0..20),
     ) {
-        let mut cluster = Cluster::<Tickets>::builder(seed, nodes - spare).spare_nodes(spare).build();
-        let mut rng = Rng::new(seed, 0, 2);
-        for fault in faults {
-            let (at, member) = (rng.index(nodes), rng.index(nodes));
-            match rng.below(7) {
-                0 => drop(cluster.remove_member(at, member)),
-                1 | 2 => drop(cluster.add_member(at, member)),
-                3 => cluster.shut_down(at),
-                _ => drop(cluster.begin_read(at)),
-            }
-            cluster.submit_everywhere(Buy);
-            (0..nodes).for_each(|node| _ = cluster.submit_once(node, Buy));
-            cluster.run(rng.log_uniform(1, 30_000));
-            cluster.inflict(fault);
-            cluster.submit_everywhere(Buy);
-            cluster.submit_once(member, Buy);
-            cluster.run(rng.log_uniform(10_000, SECOND));
-        }
-        let sold = cluster.settle().sold;
-        prop_assert!(cluster.replies().iter().all(|ticket| *ticket <= sold));
+        change_members_under_faults(seed, nodes, spare, faults);
     }
+}
+
+fn change_members_under_faults(seed: u64, nodes: usize, spare: usize, faults: Vec<Fault>) {
+    let mut cluster = Cluster::<Tickets>::builder(seed, nodes - spare)
+        .spare_nodes(spare)
+        .build();
+    let mut rng = Rng::new(seed, 0, 2);
+    for fault in faults {
+        let (at, member) = (rng.index(nodes), rng.index(nodes));
+        match rng.below(7) {
+            0 => drop(cluster.remove_member(at, member)),
+            1 | 2 => drop(cluster.add_member(at, member)),
+            3 => cluster.shut_down(at),
+            _ => drop(cluster.begin_read(at)),
+        }
+        cluster.submit_everywhere(Buy);
+        (0..nodes).for_each(|node| _ = cluster.submit_once(node, Buy));
+        cluster.run(rng.log_uniform(1, 30_000));
+        cluster.inflict(fault);
+        cluster.submit_everywhere(Buy);
+        cluster.submit_once(member, Buy);
+        cluster.run(rng.log_uniform(10_000, SECOND));
+    }
+    let sold = cluster.settle().sold;
+    assert!(cluster.replies().iter().all(|ticket| *ticket <= sold));
+}
+
+#[test]
+fn the_only_node_that_can_gather_a_quorum_stands_again_after_a_failed_term() {
+    use Fault::{CorruptDisk, Crash, Heal, Isolate, PowerLoss, Restart};
+    let faults = vec![
+        Crash(2),
+        Isolate(2),
+        Heal,
+        PowerLoss(0),
+        CorruptDisk(1),
+        Crash(2),
+        Crash(0),
+        Crash(0),
+        Restart(0),
+    ];
+    change_members_under_faults(8_455_982_872_481_058_978, 4, 0, faults);
 }
 
 #[test]
