@@ -195,7 +195,22 @@ fn a_leak_of_containers_leaves_room_for_the_parents_of_locks() {
             .write(&create(&format!("/leak/{index}"), CONTAINER))
             .is_ok()
     };
-    assert!((0..5_000).take_while(leak).count() < 1_500);
+    assert!((0..5_000).take_while(leak).count() < 1_600);
     server.make("/locks");
     server.write(&create("/locks/a", CONTAINER)).unwrap();
+}
+
+#[test]
+fn a_crowd_that_leaks_ephemerals_leaves_room_for_the_container_of_a_lock() {
+    let mut server = Server::new();
+    server.make("/leak");
+    leave_room(&mut server, 0);
+    server.pending.reserve_memory(64 << 10);
+    for index in 0..500 {
+        let leaker = Requester::new(SessionId(100 + index % 47), &[]);
+        let outcome = server.write_as(&leaker, &create(&format!("/leak/{index}"), EPHEMERAL));
+        assert!(index < 400 || outcome.is_err());
+    }
+    server.write(&create("/lock", CONTAINER)).unwrap();
+    server.write(&create("/lock/holder", EPHEMERAL)).unwrap();
 }

@@ -97,18 +97,14 @@ impl Preparation<'_> {
     /// The part shrinks as similar znodes accumulate, so a leak stops while there is still room for smaller users.
     fn reserve_for_create(&self, create: &CreateTxn) -> u64 {
         let reserve = self.pending.memory_reserve();
-        let (part, similar) = if let NodeKind::Ephemeral(session) = create.kind {
-            let owned = self.tree.ephemeral_count_of(session) + self.pending.created_count(session);
-            (reserve / 4 * 3, owned as u64)
+        let similar = if let NodeKind::Ephemeral(session) = create.kind {
+            (self.tree.ephemeral_count_of(session) + self.pending.created_count(session)) as u64
         } else if create.data.as_ref().is_none_or(|data| data.is_empty()) {
             // Clients create the parents of a lock one by one, so any empty znode may be one.
             let parent = parent_of(&create.path)
                 .ok()
                 .and_then(|path| self.lookup(path));
-            (
-                reserve / 2,
-                parent.map_or(0, |parent| parent.children.into()),
-            )
+            parent.map_or(0, |parent| parent.children.into())
         } else {
             return 0;
         };
@@ -119,7 +115,16 @@ impl Preparation<'_> {
         } else {
             HALVING_NODES
         };
-        part.saturating_mul(halving) / (halving + others)
+        // A crowd's third ephemerals stop short of the containers that locks need, and a leak of containers leaves room
+        // for two ephemerals of each session.
+        let eighths = if matches!(create.kind, NodeKind::Ephemeral(_)) {
+            6
+        } else if is_container {
+            5
+        } else {
+            4
+        };
+        (reserve / 8 * eighths).saturating_mul(halving) / (halving + others)
     }
 }
 
