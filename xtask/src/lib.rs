@@ -100,7 +100,7 @@ fn build_as(profile: &str, package: &str, binary: &str) -> Result<PathBuf> {
 
 fn build_command(profile: &str, package: &str, binary: &str) -> Command {
     let mut command = cargo();
-    command.args(["build", "--quiet", "--profile", profile]);
+    command.args(["build", "--profile", profile]);
     command.args(["--package", package, "--bin", binary]);
     command
 }
@@ -130,7 +130,7 @@ pub enum Search {
 /// Builds the simulator and returns its path. Mutants are deliberate bugs that can be enabled to test the simulator.
 pub fn build_simulator(search: Search, has_mutants: bool) -> Result<PathBuf> {
     let mut command = cargo();
-    command.args(["build", "--quiet", "--bin", "simulate"]);
+    command.args(["build", "--bin", "simulate"]);
     let profile = match search {
         Search::Short => {
             like_tests(&mut command);
@@ -143,12 +143,20 @@ pub fn build_simulator(search: Search, has_mutants: bool) -> Result<PathBuf> {
         }
     };
     let mut directory = target();
-    if has_mutants {
+    if has_mutants && cfg!(unix) && search == Search::Short {
+        // Cargo keeps the workspace's artifacts apart for each wrapper, and shares the dependencies.
+        command.env(
+            "RUSTC_WORKSPACE_WRAPPER",
+            root().join("xtask/rustc-with-mutants"),
+        );
+    } else if has_mutants {
         with_mutants(&mut command);
         directory.push("mutants");
     }
     run(&mut command)?;
-    Ok(directory.join(profile).join("simulate"))
+    Ok(directory
+        .join(profile)
+        .join(format!("simulate{}", std::env::consts::EXE_SUFFIX)))
 }
 
 /// Builds the simulator with mutants for a long search, and returns its path.

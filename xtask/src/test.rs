@@ -2,7 +2,7 @@
 
 use crate::progress::with_progress;
 use crate::read_options;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use lexopt::{Parser, ValueExt};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode, Stdio};
@@ -14,9 +14,10 @@ use xtask::{cargo, like_tests, program, root, shown, target};
 const HELP: &str = "\
 Run all tests, including doctests, then a range of simulation seeds.
 
-Usage: cargo xtask test [--seeds A..B]
+Usage: cargo xtask test [--seeds A..B] [--only NAME]
 
-  --seeds A..B   Seeds for short simulation runs; 0..0 skips them [default: 0..200]";
+  --seeds A..B   Seeds for short simulation runs; 0..0 skips them [default: 0..200]
+  --only NAME    Run only the tests with NAME in their path, and no doctests or seeds";
 
 /// The default simulation seeds.
 pub(crate) const SEEDS: &str = "0..200";
@@ -36,18 +37,31 @@ struct Counts {
 }
 
 pub(crate) fn run(args: Parser) -> Result<ExitCode> {
-    let mut seeds = SEEDS.to_owned();
+    let (mut seeds, mut only) = (SEEDS.to_owned(), None);
     let should_run = read_options(args, HELP, |name, args| {
-        if name == "seeds" {
-            seeds = args.value()?.string()?;
+        match name {
+            "seeds" => seeds = args.value()?.string()?,
+            "only" => only = Some(args.value()?.string()?),
+            _ => return Ok(false),
         }
-        Ok(name == "seeds")
+        Ok(true)
     })?;
-    if should_run {
-        run_all(&seeds, Compiler::Rustc, Vec::new(), || Ok(true))
-    } else {
-        Ok(ExitCode::SUCCESS)
+    match only {
+        _ if !should_run => Ok(ExitCode::SUCCESS),
+        Some(name) => run_only(&name),
+        None => run_all(&seeds, Compiler::Rustc, Vec::new(), || Ok(true)),
     }
+}
+
+/// Selects tests by name, because selecting a package would change the features of its dependencies and rebuild them.
+fn run_only(name: &str) -> Result<ExitCode> {
+    let (counts, all_passed) = cargo_test(Compiler::Rustc, Some(name), || {})?;
+    ensure!(
+        !all_passed || counts.passed > 0,
+        "no test has `{name}` in its path"
+    );
+    println!("{} passed, {} failed", counts.passed, counts.failed);
+    Ok(ExitCode::from(u8::from(!all_passed)))
 }
 
 /// Runs the tests, then the simulation seeds. `tidy` runs concurrently once the tests are built, because they leave CPU
@@ -88,7 +102,7 @@ pub(crate) fn run_all(
 /// The seeds together count as one test. Calls `on_built` before the first test runs.
 fn run_tests_and_seeds(seeds: &str, compiler: Compiler, on_built: impl FnOnce()) -> Result<Counts> {
     println!("test: running all tests and doctests");
-    let (mut counts, all_ran) = cargo_test(compiler, on_built)?;
+    let (mut counts, all_ran) = cargo_test(compiler, None, on_built)?;
     if !all_ran && counts.failed == 0 {
         println!("test: cargo failed before it ran every test");
         counts.failed = 1;
@@ -115,9 +129,16 @@ fn simulate(seeds: &str) -> Result<bool> {
 
 /// Runs `cargo test` and sums its results. Also returns whether cargo succeeded, because a build failure produces no
 /// counts. Calls `on_built` once cargo has released its build lock.
-fn cargo_test(compiler: Compiler, on_built: impl FnOnce()) -> Result<(Counts, bool)> {
+fn cargo_test(
+    compiler: Compiler,
+    only: Option<&str>,
+    on_built: impl FnOnce(),
+) -> Result<(Counts, bool)> {
     let mut command: Command = cargo();
     like_tests(command.args(["test", "--no-fail-fast"])).stdout(Stdio::piped());
+    if let Some(name) = only {
+        command.args(["--tests", "--", name]);
+    }
     if compiler == Compiler::Clippy {
         // Cargo keeps the artifacts of each wrapper apart, so an earlier build cannot hide a warning.
         command.env(
@@ -153,7 +174,10 @@ fn cargo_test(compiler: Compiler, on_built: impl FnOnce()) -> Result<(Counts, bo
             // Passed tests are counted, not listed.
             if line.ends_with(" ... ok") {
                 passed.fetch_add(1, Relaxed);
-            } else if !line.is_empty() {
+            } else if !line.is_empty()
+                && line != "running 0 tests"
+                && parse_counts(&line) != Some(Counts::default())
+            {
                 println!("{line}");
             }
         }

@@ -6,6 +6,7 @@ mod files;
 mod links;
 mod modules;
 mod no_std;
+mod platforms;
 mod scripts;
 mod sources;
 mod tools;
@@ -18,7 +19,8 @@ use std::process::ExitCode;
 
 const HELP: &str = "\
 Check formatting, dependencies between crates, links, packaging, lints and docs,
-and that the protocol crates build without the standard library.
+that the protocol crates build without the standard library, and that the code
+compiles for macOS and Windows.
 
 Usage: cargo xtask tidy [--quick]
 
@@ -102,9 +104,10 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
         ("links between documents", links::check),
         ("tests named in documents", claims::check),
     ];
-    let slow: [(&str, Check); 5] = [
+    let slow: [(&str, Check); 6] = [
         ("clippy", tools::check_clippy),
         ("pure crates build for 32 bits without std", no_std::check),
+        ("macOS and Windows", platforms::check),
         ("a shell builds without TLS", tools::check_without_tls),
         ("packages", tools::check_packages),
         ("documentation", tools::check_documentation),

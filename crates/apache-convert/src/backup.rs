@@ -1,11 +1,16 @@
 //! Backups: snapshots of Vivarium or Apache ZooKeeper in separate files.
 
-use super::compressed::{decompress, may_begin_with};
+use super::compressed::{GZIP, decompress, decompress_within, may_begin_with};
 use super::history::read_snapshot_only;
-use replica::StoredState;
+use flate2::read::MultiGzDecoder;
+use replica::{BackupReader, StoredState};
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::Arc;
 use vivarium_log::{Level, Log};
-use znode_tree::TreeConfig;
+use znode_tree::{Backup, Spool, TreeConfig};
 
 /// Reads a whole backup, and verifies it.
 ///
@@ -24,6 +29,72 @@ pub fn read_backup(file: &[u8]) -> Result<StoredState, String> {
     }
     Err(NO_BACKUP.to_owned())
 }
+
+/// Like [`read_backup`], with at most about `memory_max` bytes of memory, and `spool_max` bytes of the empty file `spool`.
+///
+/// # Errors
+/// As [`read_backup`], and when either limit does not suffice.
+pub fn spool_backup(
+    file: &mut dyn Read,
+    mut spool: File,
+    (memory_max, spool_max): (u64, u64),
+) -> Result<Backup, String> {
+    let unreadable = |error: io::Error| format!("cannot read the backup: {error}");
+    let damaged = |why| format!("the backup is damaged: {why}");
+    let read = |file: &mut dyn Read, length: u64, mut to: Vec<u8>| {
+        file.take(length).read_to_end(&mut to).map_err(unreadable)?;
+        Ok::<_, String>(to)
+    };
+    let magic = read(file, 2, Vec::new())?;
+    let mut file: Box<dyn Read> = if magic == GZIP {
+        Box::new(MultiGzDecoder::new(magic.chain(file)))
+    } else {
+        Box::new(magic.chain(file))
+    };
+    let mut part = read(&mut file, PART_BYTES, Vec::new())?;
+    if !part.starts_with(VIVARIUM_MAGIC) {
+        if !may_be_backup(&part) {
+            return Err(NO_BACKUP.to_owned());
+        }
+        // Apache's format is parsed as a whole, and its tree can be three times as large as the file.
+        let bytes_max = memory_max / 4;
+        let whole = read(&mut file, bytes_max, part)?;
+        let contents = decompress_within(&whole, bytes_max).map_err(unreadable)?;
+        return Ok(read_backup(&contents.ok_or(APACHE_TOO_LARGE)?)?.tree.into());
+    }
+    let (mut reader, mut spooled) = (BackupReader::new(TreeConfig::new(rand::random())), 0);
+    while !part.is_empty() {
+        let values = reader.push(&part).map_err(damaged)?;
+        spooled += values.len() as u64;
+        if reader.memory_bytes() > memory_max {
+            return Err("the backup has more znodes than this server has memory for; raise vivarium.memoryLimit".into());
+        }
+        if spooled > spool_max {
+            return Err(
+                "the backup needs more than half of the free space in dataDir; free up disk space"
+                    .into(),
+            );
+        }
+        let written = spool.write_all(&values);
+        written.map_err(|error| format!("cannot copy the backup to dataDir: {error}"))?;
+        part = read(&mut file, PART_BYTES, Vec::new())?;
+    }
+    reader.finish(Arc::new(SpoolFile(spool))).map_err(damaged)
+}
+
+#[derive(Debug)]
+struct SpoolFile(File);
+
+impl Spool for SpoolFile {
+    fn read(&self, offset: u64, value: &mut [u8]) -> Result<(), String> {
+        let read = self.0.read_exact_at(value, offset);
+        read.map_err(|error| format!("cannot read the copy of the backup in dataDir: {error}"))
+    }
+}
+
+const PART_BYTES: u64 = 256 << 10;
+const APACHE_TOO_LARGE: &str = "this server lacks the memory to read such a large Apache snapshot; convert it with \
+    `vivarium import` and `vivarium backup --from`, and restore the result";
 
 /// Whether a file with these first bytes may be a backup.
 pub fn may_be_backup(beginning: &[u8]) -> bool {

@@ -6,7 +6,7 @@ use flate2::read::MultiGzDecoder;
 use std::borrow::Cow;
 use std::io::{self, Read};
 
-const GZIP: [u8; 2] = [0x1f, 0x8b];
+pub(crate) const GZIP: [u8; 2] = [0x1f, 0x8b];
 const SNAPPY: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// The magic and two versions.
 const SNAPPY_HEADER_BYTES: usize = 16;
@@ -16,15 +16,28 @@ const SNAPPY_HEADER_BYTES: usize = 16;
 /// # Errors
 /// When it is compressed and damaged.
 pub(crate) fn decompress(file: &[u8]) -> io::Result<Cow<'_, [u8]>> {
-    if file.starts_with(&GZIP) {
+    Ok(decompress_within(file, u64::MAX)?.expect("no memory is that large"))
+}
+
+/// Like [`decompress`]; `None` unless the file and its contents are shorter than `bytes_max`.
+pub(crate) fn decompress_within(file: &[u8], bytes_max: u64) -> io::Result<Option<Cow<'_, [u8]>>> {
+    let contents = if file.len() as u64 >= bytes_max {
+        return Ok(None);
+    } else if file.starts_with(&GZIP) {
         let mut contents = Vec::new();
-        MultiGzDecoder::new(file).read_to_end(&mut contents)?;
-        return Ok(Cow::Owned(contents));
-    }
-    if file.starts_with(&SNAPPY) {
-        return decompress_snappy(file).map(Cow::Owned);
-    }
-    Ok(Cow::Borrowed(file))
+        MultiGzDecoder::new(file)
+            .take(bytes_max)
+            .read_to_end(&mut contents)?;
+        Cow::Owned(contents)
+    } else if file.starts_with(&SNAPPY) {
+        let Some(contents) = decompress_snappy(file, bytes_max)? else {
+            return Ok(None);
+        };
+        Cow::Owned(contents)
+    } else {
+        Cow::Borrowed(file)
+    };
+    Ok(((contents.len() as u64) < bytes_max).then_some(contents))
 }
 
 /// Whether the decompressed contents may start with one of `magics`, judging only by the file's first bytes.
@@ -39,18 +52,21 @@ pub(crate) fn may_begin_with(beginning: &[u8], magics: &[&[u8]]) -> bool {
     read.is_ok() && has_magic(&first)
 }
 
-fn decompress_snappy(file: &[u8]) -> io::Result<Vec<u8>> {
+fn decompress_snappy(file: &[u8], bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
     let mut rest = file.get(SNAPPY_HEADER_BYTES..).ok_or_else(truncated)?;
     let mut decoder = snap::raw::Decoder::new();
     let mut contents = Vec::new();
     while let Some((length, blocks)) = rest.split_first_chunk() {
         let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| truncated())?;
         let (block, next) = blocks.split_at_checked(length).ok_or_else(truncated)?;
+        if (contents.len() + snap::raw::decompress_len(block)?) as u64 >= bytes_max {
+            return Ok(None);
+        }
         contents.extend(decoder.decompress_vec(block)?);
         rest = next;
     }
     if rest.is_empty() {
-        Ok(contents)
+        Ok(Some(contents))
     } else {
         Err(truncated())
     }

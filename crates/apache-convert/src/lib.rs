@@ -15,7 +15,7 @@ mod new_directory;
 mod past;
 
 pub use arguments::{ExportArguments, ImportArguments, InspectArguments, InspectOptions};
-pub use backup::{NO_BACKUP, may_be_backup, read_backup};
+pub use backup::{NO_BACKUP, may_be_backup, read_backup, spool_backup};
 #[expect(deprecated, reason = "released names stay")]
 pub use compat::inspect;
 pub use export::export;

@@ -1,7 +1,7 @@
 //! `vivarium restore`: reverts the tree of a serving ensemble to a backup.
 //!
-//! The machine runs next to one server. It compares that server's tree with the backup, a few znodes at a time, and
-//! submits the differences in batches. Each batch becomes one transaction. If there are several, all but the last
+//! The machine runs next to one server. It compares that server's tree with the backup, a few znodes at a time. Unless it
+//! foresees that the leader would refuse a step, it submits the differences in batches. Each batch becomes one transaction. If there are several, all but the last
 //! mark the restore as incomplete, and the last one deletes the marker.
 
 #[cfg(test)]
@@ -9,7 +9,7 @@ mod tests;
 
 use alloc::borrow::ToOwned;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
@@ -57,6 +57,8 @@ pub enum Output {
 pub struct Limits {
     /// The size at which a batch is full. A smaller restore is atomic.
     pub batch_bytes: usize,
+    /// The number of steps at which a batch is full.
+    pub batch_steps: usize,
     /// How many znodes are compared for each [`Input::Tree`].
     pub znodes_per_read: usize,
     /// How long to wait for the outcome of a batch.
@@ -67,10 +69,27 @@ pub struct Limits {
     pub attempts: u32,
 }
 
+impl Limits {
+    /// The defaults, with batches that suit a memory limit of this many bytes. A leader holds several copies of a batch,
+    /// and a kilobyte for each step.
+    pub fn for_memory(limit: u64) -> Limits {
+        let (usual, limit) = (
+            Limits::default(),
+            usize::try_from(limit).unwrap_or(usize::MAX),
+        );
+        Limits {
+            batch_bytes: usual.batch_bytes.min(limit / 64),
+            batch_steps: (limit >> 15).max(1),
+            ..usual
+        }
+    }
+}
+
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
             batch_bytes: 8 << 20,
+            batch_steps: usize::MAX,
             // Less than a millisecond of work.
             znodes_per_read: 1_000,
             timeout: Duration::from_secs(30),
@@ -135,6 +154,8 @@ pub struct Restore {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Comparing,
+    /// A batch was complete at this time. Loading its values may block, so that waits until the tree is released.
+    Loading(Instant),
     /// Waits for the outcome of a batch, until this time.
     Submitted(Instant),
     Pausing(Instant),
@@ -188,9 +209,11 @@ impl Restore {
         match (self.state, input) {
             (State::Comparing, Input::Tree(tree)) => {
                 self.restoration.look(tree, self.limits.znodes_per_read);
+                if let Some(obstacle) = self.restoration.obstacle() {
+                    return self.fail(obstacle.to_string());
+                }
                 if self.is_dry_run {
-                    // Discard the steps: a dry run only needs their counts.
-                    self.restoration.take();
+                    self.restoration.discard();
                 } else if self.restoration.is_over() {
                     self.marker_deletions = self.restoration.unmarking(tree);
                 }
@@ -215,12 +238,25 @@ impl Restore {
             (State::Submitted(_), Input::Unknown) => self.retry(now),
             (State::Submitted(until), Input::Timeout) if until <= now => self.retry(now),
             (State::Pausing(until), Input::Timeout) if until <= now => self.submit(now),
-            (State::Comparing | State::Submitted(_) | State::Pausing(_) | State::Finished, _) => {}
+            (
+                State::Comparing
+                | State::Loading(_)
+                | State::Submitted(_)
+                | State::Pausing(_)
+                | State::Finished,
+                _,
+            ) => {}
         }
     }
 
-    /// The next thing to do.
+    /// The next thing to do. This may read the backup's [`znode_tree::Spool`].
     pub fn poll_output(&mut self) -> Option<Output> {
+        if let State::Loading(now) = self.state {
+            match self.restoration.try_take() {
+                Ok(steps) => self.begin_batch(now, steps),
+                Err(reason) => self.fail(reason),
+            }
+        }
         self.output.take()
     }
 
@@ -228,17 +264,23 @@ impl Restore {
     pub fn next_deadline(&self) -> Option<Instant> {
         match self.state {
             State::Submitted(until) | State::Pausing(until) => Some(until),
-            State::Comparing | State::Finished => None,
+            State::Comparing | State::Loading(_) | State::Finished => None,
         }
     }
 
     fn advance(&mut self, now: Instant) {
-        if !self.restoration.is_over() && self.restoration.bytes() < self.limits.batch_bytes {
+        let is_full = self.restoration.bytes() >= self.limits.batch_bytes
+            || self.restoration.step_count() >= self.limits.batch_steps;
+        if is_full || self.restoration.is_over() {
+            (self.state, self.output) = (State::Loading(now), None);
+        } else {
             let (done, total) = self.restoration.position();
             self.enter(State::Comparing, Output::ReadTree { done, total });
-            return;
         }
-        (self.batch, self.attempts) = (self.restoration.take(), 0);
+    }
+
+    fn begin_batch(&mut self, now: Instant, steps: Vec<RestoreStep>) {
+        (self.batch, self.attempts) = (steps, 0);
         self.changes = self.batch.len();
         if self.restoration.is_over() {
             self.batch.append(&mut self.marker_deletions);

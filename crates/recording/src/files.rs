@@ -4,6 +4,7 @@ use crate::entry::{Ending, Entry};
 use crate::recorder::{Pending, Recorder};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
+#[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,9 +25,11 @@ pub struct RecordTo {
 /// When the directory cannot be used.
 pub fn record(to: &RecordTo) -> io::Result<Recorder> {
     let mut builder = DirBuilder::new();
-    builder.recursive(true).mode(0o700).create(&to.directory)?;
+    #[cfg(unix)]
+    builder.mode(0o700);
+    builder.recursive(true).create(&to.directory)?;
     let run = to.directory.join(next_run_name(&to.directory)?);
-    DirBuilder::new().mode(0o700).create(&run)?;
+    builder.recursive(false).create(&run)?;
     let mut writer = Writer {
         part: open_part(&run, 1)?,
         run,
@@ -81,7 +84,9 @@ fn next_run_name(directory: &Path) -> io::Result<String> {
 
 fn open_part(run: &Path, number: u32) -> io::Result<File> {
     let mut options = File::options();
-    options.write(true).create_new(true).mode(0o600);
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    options.mode(0o600);
     options.open(run.join(part_name(number)))
 }
 

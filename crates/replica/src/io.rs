@@ -236,7 +236,8 @@ pub enum Output {
         /// Success means that this server has applied the end of the session.
         outcome: Result<(), EvictError>,
     },
-    /// A message for the log. This is the only output that a shell may drop.
+    /// A message for the log. This is the only output that a shell may drop. If it drops a [`Notice::Audit`], it must record
+    /// that entries were lost.
     Notice(Notice),
 }
 

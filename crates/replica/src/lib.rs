@@ -61,7 +61,9 @@ pub use rules::{
     SessionRules,
 };
 pub use settings::Settings;
-pub use state::{Moment, Past, PastState, Reach, ReadStateError, StoredState, transaction_of};
+pub use state::{
+    BackupReader, Moment, Past, PastState, Reach, ReadStateError, StoredState, transaction_of,
+};
 pub use zab_node::links::{Need, PeerKerberosToken, PeerPort, accepted_link};
 pub use zk_types::{ClientAddress, PeerRole, ServerLine, ServerLineError};
 pub use znode_tree::{Limit, Measure, QuotaPassed, Restoration, RestoreCounts, RestoreStep};

@@ -382,6 +382,7 @@ impl Replica {
             }
         }
         self.state.pump_snapshot(self.now);
+        self.report.set_undo_since(self.state.undo_since());
         while let Some(task) = self.state.poll_task(self.now) {
             self.outputs.push_back(Output::Disk(task));
         }

@@ -109,6 +109,10 @@ pub struct Settings {
     /// by default.
     #[serde(default)]
     pub scrub_interval: Option<Duration>,
+    /// How long the log is kept so that a mistake can be undone, as far as the disk has room (`vivarium.undoWindow`); an
+    /// hour by default.
+    #[serde(default)]
+    pub undo_window: Option<Duration>,
     /// The units of [`crate::Replica::work`] after which each kind of work waits for the next turn. The default of
     /// 65,536 is about 3 ms.
     #[serde(default = "turn_budget_default")]
@@ -164,6 +168,7 @@ impl From<Config> for Settings {
             linearizable_reads: false,
             compares_digests: true,
             scrub_interval: Some(Duration::from_secs(86_400)),
+            undo_window: Some(Duration::from_secs(3_600)),
         }
     }
 }

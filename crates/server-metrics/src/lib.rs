@@ -62,6 +62,7 @@ pub struct Report {
     descriptors: (u64, u64),
     /// The mask that `gtmk` reports. It has no other effect.
     trace_mask: i64,
+    undo_since: Option<Instant>,
 }
 
 /// Counts of elections and synchronisations, with times in milliseconds.
@@ -97,7 +98,13 @@ impl Report {
             pipeline: Pipeline::new(now),
             descriptors: (0, 0),
             trace_mask: 306, // Apache's default.
+            undo_since: None,
         }
+    }
+
+    /// Notes the time to which the log reaches back.
+    pub fn set_undo_since(&mut self, time: Option<Instant>) {
+        self.undo_since = time;
     }
 
     /// Records the end of a batch of inputs. The first call measures the startup time, because the clock is not read

@@ -1,8 +1,9 @@
 //! A cursor over ASN.1 values. The caller knows from the format which type comes next.
 
-use der::asn1::{AnyRef, GeneralizedTime, ObjectIdentifier, UtcTime};
-use der::{Error, Reader, SliceReader};
+use der::asn1::{AnyRef, ObjectIdentifier};
+use der::{Decode, Error, Reader, SliceReader};
 use std::borrow::Cow;
+use x509_cert::time::Time;
 
 /// The unread DER values in a byte slice.
 pub(crate) struct DerReader<'a>(SliceReader<'a>);
@@ -64,18 +65,19 @@ impl<'a> DerReader<'a> {
         self.expect(BIT_STRING)?.get(1..).ok_or(MALFORMED)
     }
 
-    /// The next value, a time, in seconds since 1970.
+    /// The next value, a time, in seconds since 1970. An earlier time, which the library refuses, counts as 1970.
     pub(crate) fn time(&mut self) -> Result<u64, &'static str> {
-        let value = self.any()?;
-        let time = value
-            .decode_as()
-            .map(|time: UtcTime| time.to_unix_duration());
-        let time = time.or_else(|_| {
-            value
-                .decode_as()
-                .map(|time: GeneralizedTime| time.to_unix_duration())
-        });
-        Ok(time.map_err(malformed)?.as_secs())
+        let whole = self.raw_tlv()?;
+        match whole {
+            [UTC_TIME, 13, b'5' | b'6', ..] | [GENERALIZED_TIME, 15, b'0', ..] => Ok(0),
+            [GENERALIZED_TIME, 15, b'1', century, decade, ..] if [*century, *decade] < *b"97" => {
+                Ok(0)
+            }
+            _ => Ok(Time::from_der(whole)
+                .map_err(malformed)?
+                .to_unix_duration()
+                .as_secs()),
+        }
     }
 
     /// The tags and contents of all remaining values.
@@ -203,7 +205,8 @@ pub(crate) const INTEGER: u8 = 0x02;
 pub(crate) const BIT_STRING: u8 = 0x03;
 pub(crate) const OCTET_STRING: u8 = 0x04;
 pub(crate) const OID: u8 = 0x06;
+pub(crate) const UTC_TIME: u8 = 0x17;
+pub(crate) const GENERALIZED_TIME: u8 = 0x18;
 pub(crate) const SEQUENCE: u8 = 0x30;
-pub(crate) const SET: u8 = 0x31;
 /// The end-of-contents marker after an indefinite-length value.
 const END: [u8; 2] = [0, 0];

@@ -1,12 +1,17 @@
 //! The fields of an X.509 certificate, as slices of its original bytes.
 //!
-//! Typed parsers reject certificates that Java accepts, for a long serial number or an OID with a large arc.
+//! `x509-cert` parses names, times, keys and extensions. It cannot take the whole certificate, because it rejects some that
+//! Java accepts: for a date before 1970, or an OID with a large arc in an extension that nobody reads.
 //!
 //! Source: RFC 5280 §4.1 and §4.2.
 
 use crate::asn1::{BOOLEAN, DerReader, INTEGER, MALFORMED, OCTET_STRING, OID, SEQUENCE};
+use crate::subject::canonical;
+use der::DecodeOwned;
+use der::oid::AssociatedOid;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use x509_cert::ext::pkix::{BasicConstraints, KeyUsage};
 
 #[derive(Debug)]
 pub(crate) struct Certificate<'a> {
@@ -19,7 +24,7 @@ pub(crate) struct Certificate<'a> {
     pub(crate) serial: &'a [u8],
     /// This field and the next three include their tag and length.
     pub(crate) issuer: &'a [u8],
-    pub(crate) validity: &'a [u8],
+    validity: &'a [u8],
     pub(crate) subject: &'a [u8],
     pub(crate) public_key: &'a [u8],
     is_v3: bool,
@@ -85,6 +90,21 @@ impl<'a> Certificate<'a> {
         Ok(times.time()?..=times.time()?)
     }
 
+    /// An extension, if it is present.
+    pub(crate) fn extension<T: AssociatedOid + DecodeOwned>(
+        &self,
+    ) -> Result<Option<T>, &'static str> {
+        let found = self.extensions.get(T::OID.as_bytes());
+        found
+            .map(|it| T::from_der(it.value).map_err(|_| MALFORMED))
+            .transpose()
+    }
+
+    /// Whether its issuer has its own name, as when a CA renews its key.
+    pub(crate) fn is_self_issued(&self) -> bool {
+        canonical(self.issuer) == canonical(self.subject)
+    }
+
     /// The tags and contents of the members of an extension that is a SEQUENCE; none if it is absent.
     pub(crate) fn members(&self, id: &[u8]) -> Result<Vec<(u8, &'a [u8])>, &'static str> {
         match self.extensions.get(id) {
@@ -101,14 +121,25 @@ impl<'a> Certificate<'a> {
         if !self.is_v3 {
             return is_trusted;
         }
-        let is_ca = self
-            .members(BASIC_CONSTRAINTS)
-            .is_ok_and(|members| matches!(members.first(), Some((BOOLEAN, [flag])) if *flag != 0));
-        let signs = |usage: &Extension<'_>| {
-            let bits = DerReader::of(usage.value).and_then(|mut value| value.bits());
-            matches!(bits, Ok([first, ..]) if first & KEY_CERT_SIGN != 0)
-        };
-        is_ca && self.extensions.get(KEY_USAGE).is_none_or(signs)
+        let signs = self
+            .extension::<KeyUsage>()
+            .is_ok_and(|it| it.is_none_or(|usage| usage.key_cert_sign()));
+        signs && self.basic_constraints().is_some_and(|(is_ca, _)| is_ca)
+    }
+
+    /// Whether it claims to be a CA, and how many CAs may follow it.
+    pub(crate) fn basic_constraints(&self) -> Option<(bool, Option<u8>)> {
+        match (
+            self.extension::<BasicConstraints>(),
+            self.members(BASIC_CONSTRAINTS).as_deref(),
+        ) {
+            (Ok(constraints), _) => constraints.map(|it| (it.ca, it.path_len_constraint)),
+            // keytool writes 2^31 - 1 for no limit, and the library reads only one byte.
+            (Err(_), Ok([(BOOLEAN, [1..=0xff]), (INTEGER, [0..=0x7f, _, ..])])) => {
+                Some((true, None))
+            }
+            (Err(_), _) => None,
+        }
     }
 
     /// Whether its extended key usage, if it has one, allows this purpose.
@@ -154,7 +185,6 @@ pub(crate) const DIRECTORY: u8 = 0xa4;
 pub(crate) const URI: u8 = 0x86;
 pub(crate) const ADDRESS: u8 = 0x87;
 
-const KEY_CERT_SIGN: u8 = 0x04;
 const ANY_USAGE: &[u8] = &[0x55, 0x1d, 37, 0];
 const SERVER_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
 const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];

@@ -35,7 +35,7 @@ pub(crate) fn are_satisfied(path: &[&Certificate<'_>]) -> Result<bool, &'static 
         }
         for (at, certificate) in path[..height].iter().enumerate() {
             // A CA that renews its own key is exempt.
-            if at > 0 && certificate.issuer == certificate.subject {
+            if at > 0 && certificate.is_self_issued() {
                 continue;
             }
             let emails = values_of(certificate.subject, EMAIL_ADDRESS);

@@ -19,6 +19,7 @@ mod own;
 mod path;
 mod pem;
 mod pkcs12;
+mod policy;
 mod refusal;
 mod reload;
 mod revocation;

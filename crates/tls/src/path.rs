@@ -2,28 +2,30 @@
 //!
 //! webpki enforces the profile of the Web PKI, and company CAs do not follow it: they issue version 1 leaves, leaves with
 //! `CA:TRUE`, critical policies and PSS signatures with any salt. So webpki gets a *normalised* copy of each certificate,
-//! which has only what path validation needs. It builds the path and checks dates, basic constraints, path lengths and
-//! constraints on host names.
+//! which has only what path validation needs. It builds the path, and checks dates and constraints on host names.
 //!
 //! The issuer did not sign the copy. Its signature field therefore holds the whole original, and [`OriginalSignature`]
 //! verifies that. This is sound because a copy is a function of its original, and webpki sees nothing but copies.
 
-use crate::asn1::{BIT_STRING, INTEGER, OCTET_STRING, OID, SEQUENCE, encode};
+use crate::asn1::{BIT_STRING, BOOLEAN, INTEGER, MALFORMED, OCTET_STRING, OID, SEQUENCE, encode};
 use crate::certificate::{
     ALTERNATIVE_NAMES, BASIC_CONSTRAINTS, Certificate, EXTENDED_KEY_USAGE, KEY_USAGE,
     NAME_CONSTRAINTS,
 };
-use crate::constraints;
 use crate::names::HostNames;
 use crate::refusal::Rejection;
 use crate::signature::{Algorithm, PublicKey};
 use crate::subject::canonical;
+use crate::{constraints, policy};
+use der::{DateTime, Encode};
 use rustls::pki_types::{
     AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm,
     TrustAnchor, UnixTime,
 };
 use std::sync::OnceLock;
+use std::time::Duration;
 use webpki::{EndEntityCert, KeyUsage, VerifiedPath, anchor_from_trusted_cert};
+use x509_cert::time::Time;
 
 /// The CAs at which a path may end.
 #[derive(Debug, Default)]
@@ -71,6 +73,12 @@ impl Anchors {
             }));
             if !path.iter().all(|it| understands_extensions(it)) {
                 return Err(webpki::Error::UnsupportedCriticalExtension);
+            }
+            if !has_allowed_length(&path) {
+                return Err(webpki::Error::PathLenConstraintViolated);
+            }
+            if policy::is_satisfied(&path) != Ok(true) {
+                return Err(POLICY_VIOLATED);
             }
             path.push(&anchor);
             match constraints::are_satisfied(&path) {
@@ -128,9 +136,8 @@ fn normalise(
             }
         }
         Role::Authority => {
-            if let Some(constraints) = original.extensions.get(BASIC_CONSTRAINTS) {
-                add(BASIC_CONSTRAINTS, constraints.value);
-            }
+            // Without a path length, because webpki would count a CA that renews its key.
+            add(BASIC_CONSTRAINTS, &[SEQUENCE, 3, BOOLEAN, 1, 0xff]);
             if let Some(constraints) = constraints::host_constraints(original)? {
                 add(NAME_CONSTRAINTS, &constraints);
             }
@@ -145,13 +152,19 @@ fn normalise(
     };
     let algorithm = encode(SEQUENCE, &[ORIGINAL]);
     let wrap = |bytes| encode(BIT_STRING, &[&[0], bytes]);
+    let time = |seconds: &u64| {
+        let time = DateTime::from_unix_duration(Duration::from_secs(*seconds));
+        time.and_then(|time| Time::from(time).to_der())
+            .map_err(|_| MALFORMED)
+    };
+    let period = original.period()?;
     let version_3 = [0xa0, 3, INTEGER, 1, 2];
     let fields: [&[u8]; 8] = [
         &version_3,
         &encode(INTEGER, &[&[1]]),
         &algorithm,
         &encode(SEQUENCE, &[&canonical(original.issuer)]),
-        original.validity,
+        &encode(SEQUENCE, &[&time(period.start())?, &time(period.end())?]),
         &encode(SEQUENCE, &[&canonical(original.subject)]),
         &encode(SEQUENCE, &[&algorithm, &wrap(original.public_key)]),
         &extensions,
@@ -160,24 +173,24 @@ fn normalise(
     Ok(encode(SEQUENCE, &[&fields, &algorithm, &wrap(original.der)]).into())
 }
 
-/// Whether every critical extension is either enforced or restricts nothing. Any policy is acceptable here, so policies
-/// restrict nothing unless a CA requires an explicit one.
+/// Whether no CA of a path, leaf first, has more CAs below it than it allows.
+fn has_allowed_length(path: &[&Certificate<'_>]) -> bool {
+    (1..path.len()).all(|height| {
+        let below = path[1..height].iter().filter(|it| !it.is_self_issued());
+        let limit = path[height]
+            .basic_constraints()
+            .and_then(|(_, limit)| limit);
+        limit.is_none_or(|limit| below.count() <= limit.into())
+    })
+}
+
+/// Whether every critical extension is either enforced or restricts nothing.
 fn understands_extensions(certificate: &Certificate<'_>) -> bool {
     let mut critical = certificate
         .extensions
         .iter()
         .filter(|(_, it)| it.is_critical);
-    critical.all(|(id, _)| match *id {
-        KEY_USAGE | EXTENDED_KEY_USAGE | ALTERNATIVE_NAMES => true,
-        BASIC_CONSTRAINTS | NAME_CONSTRAINTS | CRL_DISTRIBUTION_POINTS => true,
-        POLICIES | POLICY_MAPPINGS | INHIBIT_ANY_POLICY => true,
-        POLICY_CONSTRAINTS => certificate.members(id).is_ok_and(|members| {
-            members
-                .iter()
-                .all(|(tag, _)| *tag != REQUIRE_EXPLICIT_POLICY)
-        }),
-        _ => false,
-    })
+    critical.all(|(id, _)| UNDERSTOOD.contains(id))
 }
 
 /// The one signature algorithm of normalised certificates.
@@ -229,6 +242,9 @@ fn rejection(error: &webpki::Error) -> Rejection {
         Error::NameConstraintViolation => {
             "it has a name that the name constraints of its CA forbid"
         }
+        Error::UnknownRevocationStatus => {
+            "a CA in its chain requires a certificate policy that it lacks"
+        }
         Error::PathLenConstraintViolated => "its chain is longer than a CA in it allows",
         Error::UnsupportedCriticalExtension => {
             "it, or a CA in its chain, has a critical extension that is not supported"
@@ -248,4 +264,18 @@ const POLICIES: &[u8] = &[0x55, 0x1d, 32];
 const POLICY_MAPPINGS: &[u8] = &[0x55, 0x1d, 33];
 const POLICY_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 36];
 const INHIBIT_ANY_POLICY: &[u8] = &[0x55, 0x1d, 54];
-const REQUIRE_EXPLICIT_POLICY: u8 = 0x80;
+const UNDERSTOOD: [&[u8]; 10] = [
+    KEY_USAGE,
+    EXTENDED_KEY_USAGE,
+    ALTERNATIVE_NAMES,
+    BASIC_CONSTRAINTS,
+    NAME_CONSTRAINTS,
+    CRL_DISTRIBUTION_POINTS,
+    POLICIES,
+    POLICY_MAPPINGS,
+    POLICY_CONSTRAINTS,
+    INHIBIT_ANY_POLICY,
+];
+
+/// webpki has no error for policies. It cannot raise this one itself, because no revocation list is passed to it.
+const POLICY_VIOLATED: webpki::Error = webpki::Error::UnknownRevocationStatus;

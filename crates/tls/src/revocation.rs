@@ -5,7 +5,7 @@
 //!
 //! Source: RFC 5280 §5.
 
-use crate::asn1::{DerReader, INTEGER, SEQUENCE};
+use crate::asn1::{DerReader, GENERALIZED_TIME, INTEGER, SEQUENCE, UTC_TIME};
 use crate::certificate::{Certificate, DIRECTORY, extensions};
 use crate::options::as_utf8;
 use crate::pem;
@@ -76,8 +76,6 @@ fn unpadded(serial: &[u8]) -> &[u8] {
     &serial[serial.iter().take_while(|byte| **byte == 0).count()..]
 }
 
-const UTC_TIME: u8 = 0x17;
-const GENERALIZED_TIME: u8 = 0x18;
 const REASON: &[u8] = &[0x55, 0x1d, 21];
 const CERTIFICATE_ISSUER: &[u8] = &[0x55, 0x1d, 29];
 /// The reason with which a delta list ends a hold.

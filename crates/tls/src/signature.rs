@@ -5,12 +5,14 @@
 
 use crate::asn1::{DerReader, INTEGER, MALFORMED, OID};
 use crate::certificate::Certificate;
+use der::Decode;
 use der::asn1::ObjectIdentifier;
 use p521::ecdsa::signature::hazmat::PrehashVerifier;
 use ring::signature::{self as fast, UnparsedPublicKey, VerificationAlgorithm};
 use rsa::{BoxedUint, Pss};
 use rustls::SignatureScheme;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
+use x509_cert::spki::SubjectPublicKeyInfoRef;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyType {
@@ -52,13 +54,13 @@ pub(crate) struct PublicKey<'a> {
 impl<'a> PublicKey<'a> {
     /// Parses a `SubjectPublicKeyInfo`. The error says what is not supported.
     pub(crate) fn parse(info: &'a [u8]) -> Result<PublicKey<'a>, &'static str> {
-        let mut fields = DerReader::of(info)?.inner()?;
-        let (mut algorithm, bytes) = (fields.inner()?, fields.bits()?);
-        let kind = match algorithm.oid()? {
+        let info = SubjectPublicKeyInfoRef::from_der(info).map_err(|_| MALFORMED)?;
+        let (algorithm, bytes) = (info.algorithm, info.subject_public_key.raw_bytes());
+        let kind = match algorithm.oid {
             RSA => KeyType::Rsa,
             PSS => KeyType::RsaPss,
             ED25519 => KeyType::Ed25519,
-            EC => match algorithm.oid() {
+            EC => match algorithm.parameters_oid() {
                 Ok(P256) => KeyType::P256,
                 Ok(P384) => KeyType::P384,
                 Ok(P521) => KeyType::P521,

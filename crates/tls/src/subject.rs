@@ -4,34 +4,20 @@
 //! Source: RFC 2253, and `X500Principal.getName()` where the two differ: `=` and `#` are escaped
 //! wherever they stand.
 
-use crate::asn1::{DerReader, MALFORMED, OCTET_STRING, OID, SEQUENCE, SET, encode};
+use crate::asn1::{OCTET_STRING, OID, SEQUENCE, encode};
 use crate::certificate::Certificate;
-use der::asn1::{AnyRef, ObjectIdentifier};
-use der::{Encode, Tag};
+use der::asn1::ObjectIdentifier;
+use der::{Decode, Encode, Tag, Tagged};
+use x509_cert::attr::AttributeTypeAndValue as Attribute;
+use x509_cert::name::Name;
 
-struct Attribute<'a> {
-    oid: ObjectIdentifier,
-    value: AnyRef<'a>,
-}
-
-/// The relative distinguished names of a name, each with its attributes. Source: RFC 5280 §4.1.2.4.
-fn parse(name: &[u8]) -> Result<Vec<Vec<Attribute<'_>>>, &'static str> {
-    let mut outer = DerReader::of(name)?;
-    let mut sets = DerReader::of(outer.expect(SEQUENCE)?)?;
-    let mut parts = Vec::new();
-    while !sets.is_empty() {
-        let (mut set, mut part) = (DerReader::of(sets.expect(SET)?)?, Vec::new());
-        while !set.is_empty() {
-            let mut fields = DerReader::of(set.expect(SEQUENCE)?)?;
-            let (oid, value) = (fields.oid()?, fields.any()?);
-            if !fields.is_empty() {
-                return Err(MALFORMED);
-            }
-            part.push(Attribute { oid, value });
-        }
-        parts.push(part);
-    }
-    outer.is_empty().then_some(parts).ok_or(MALFORMED)
+/// The relative distinguished names of a name, each with its attributes.
+fn parse(name: &[u8]) -> Result<Vec<Vec<Attribute>>, der::Error> {
+    let name = Name::from_der(name)?;
+    Ok(name
+        .iter_rdn()
+        .map(|part| part.iter().cloned().collect())
+        .collect())
 }
 
 /// A DER certificate's subject in RFC 2253 form, such as `CN=app,O=Example`; `None` if it cannot be parsed.
@@ -62,7 +48,7 @@ pub(crate) fn canonical(name: &[u8]) -> Vec<u8> {
     let Ok(parsed) = parse(name) else {
         return name.to_vec();
     };
-    let attribute = |attribute: &Attribute<'_>| {
+    let attribute = |attribute: &Attribute| {
         let value = match text(attribute) {
             Some(text) => {
                 let words: Vec<&str> = text.split_whitespace().collect();
@@ -81,7 +67,7 @@ pub(crate) fn canonical(name: &[u8]) -> Vec<u8> {
     encoded
 }
 
-fn attribute(attribute: &Attribute<'_>) -> String {
+fn attribute(attribute: &Attribute) -> String {
     let oid = attribute.oid.to_string();
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid);
     match (keyword, text(attribute)) {
@@ -100,9 +86,9 @@ fn attribute(attribute: &Attribute<'_>) -> String {
     clippy::wildcard_enum_match_arm,
     reason = "all other types are no texts"
 )]
-fn text(attribute: &Attribute<'_>) -> Option<String> {
+fn text(attribute: &Attribute) -> Option<String> {
     let value = attribute.value.value();
-    match attribute.value.header().tag() {
+    match attribute.value.tag() {
         Tag::Utf8String | Tag::PrintableString | Tag::Ia5String => {
             Some(String::from_utf8_lossy(value).into_owned())
         }
@@ -154,6 +140,8 @@ mod tests {
     use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
     use std::sync::LazyLock;
 
+    const SET: u8 = 0x31;
+
     static KEY: LazyLock<KeyPair> = LazyLock::new(|| KeyPair::generate().unwrap());
 
     /// Splits a subject into its unescaped attributes, in reverse order.
@@ -185,7 +173,7 @@ mod tests {
         let pair = |oid: &[u8], value| encode(SEQUENCE, &[oid, &text(value)]);
         let both = encode(SET, &[&pair(&common, "a"), &pair(&unit, "b")]);
         let name = encode(SEQUENCE, &[&both, &encode(SET, &[&pair(&common, "c")])]);
-        let shown = |part: &Vec<Attribute<'_>>| part.iter().map(attribute).collect::<Vec<_>>();
+        let shown = |part: &Vec<Attribute>| part.iter().map(attribute).collect::<Vec<_>>();
         let parts: Vec<_> = parse(&name).unwrap().iter().map(shown).collect();
         assert_eq!(parts, [vec!["CN=a", "OU=b"], vec!["CN=c"]]);
 

@@ -3,7 +3,7 @@
 mod support;
 
 use rcgen::{
-    BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType,
+    BasicConstraints, CertificateParams, CertificateRevocationListParams, CustomExtension, DnType,
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, RevokedCertParams, date_time_ymd,
 };
 use rustls::pki_types::CertificateDer;
@@ -382,5 +382,48 @@ fn a_copied_certificate_is_useless_without_its_key() {
         }
         let refusal = support::advance(&mut client, &mut down, &mut up);
         assert_refused(refusal, "the handshake was not signed with its key");
+    }
+}
+
+#[test]
+fn paths_get_the_verdicts_of_rfc_5280() {
+    let pki = Pki::new();
+    let server =
+        Acceptor::new(&pki.options("server.pem", &pki.issue(leaf("localhost", 2)))).unwrap();
+    let verdict = |params, parent: &CertAndKey| {
+        connect(&pki.client(&CertAndKey::new(params, Some(parent))), &server)
+    };
+    let with = |mut params: CertificateParams, id: u64, value: &[u8]| {
+        let extension = CustomExtension::from_oid_content(&[2, 5, 29, id], value.to_vec());
+        params.custom_extensions.push(extension);
+        params
+    };
+
+    let mut old = leaf("client", 3);
+    old.not_before = date_time_ymd(1969, 12, 31);
+    verdict(old, &pki.root).unwrap();
+
+    // A CA that renews its key does not count towards a path length.
+    let mut last = authority(4);
+    last.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    let last = pki.issue(last);
+    let below = |serial| CertAndKey::new(authority(serial), Some(&last));
+    verdict(leaf("client", 5), &below(4)).unwrap();
+    assert_refused(
+        verdict(leaf("client", 5), &below(6)),
+        "longer than a CA in it allows",
+    );
+
+    let (require_explicit_policy, policy) = ([0x30, 3, 0x80, 1, 0], |arc| {
+        [0x30, 6, 0x30, 4, 6, 2, 0x2a, arc]
+    });
+    let strict = pki.issue(with(
+        with(authority(7), 36, &require_explicit_policy),
+        32,
+        &policy(1),
+    ));
+    verdict(with(leaf("client", 8), 32, &policy(1)), &strict).unwrap();
+    for params in [leaf("client", 8), with(leaf("client", 8), 32, &policy(2))] {
+        assert_refused(verdict(params, &strict), "requires a certificate policy");
     }
 }

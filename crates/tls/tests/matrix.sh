@@ -133,7 +133,7 @@ good 'critical policies' between=1 extensions="$HOST"$'\ncertificatePolicies=cri
 good 'anyExtendedKeyUsage' extensions="$HOST"$'\nextendedKeyUsage=anyExtendedKeyUsage'
 bad 'serverAuth alone' 'clientAuth' extensions="$HOST"$'\nextendedKeyUsage=serverAuth'
 bad 'an unknown critical extension' 'critical extension' extensions="$HOST"$'\n1.3.6.1.4.1.32473.2=critical,ASN1:NULL'
-bad 'a required policy that is absent' 'critical extension' between=1 \
+bad 'a required policy that is absent' 'certificate policy' between=1 \
     ca="$CA"$'\npolicyConstraints=critical,requireExplicitPolicy:0'
 good 'a permitted subject' between=1 ca="$CONSTRAINED,permitted;dirName:inside,permitted;DNS:localhost$DIRECTORIES"
 bad 'a subject that is not permitted' "$FORBIDDEN" between=1 ca="$CONSTRAINED,permitted;dirName:outside$DIRECTORIES"
@@ -208,7 +208,7 @@ bad 'an address that is not permitted' "$FORBIDDEN" between=1 extensions="$HOST,
     ca="$CONSTRAINED,permitted;IP:10.0.0.0/255.0.0.0"
 bad 'clientAuth alone' 'serverAuth' extensions="$HOST"$'\nextendedKeyUsage=clientAuth'
 differs 'name constraints in the root' accepts "$FORBIDDEN" root_extensions="$CONSTRAINED,permitted;DNS:example.org"
-differs 'a required policy that is present' accepts 'critical extension' between=1 \
+good 'a required policy that is present' between=1 \
     extensions="$HOST"$'\ncertificatePolicies=1.3.6.1.4.1.32473.1' \
     ca="$CA"$'\ncertificatePolicies=1.3.6.1.4.1.32473.1\npolicyConstraints=critical,requireExplicitPolicy:0'
 differs 'no digitalSignature' rejects accepts extensions="$HOST"$'\nkeyUsage=critical,keyEncipherment'

@@ -47,6 +47,20 @@ impl HttpPorts {
         }
     }
 
+    /// Only an admin port on loopback, for a server without a config file whose client port is on loopback too.
+    pub fn local(port: u16, data_dir: &std::path::Path, requires_client_tls: bool) -> HttpPorts {
+        HttpPorts {
+            admin: Some(AdminPort::local(port)),
+            process: ProcessInfo {
+                directory: data_dir.join(DataDirectories::SUBDIRECTORY),
+                requires_client_tls,
+                ..ProcessInfo::default()
+            },
+            metrics: Vec::new(),
+            certificates: Certificates::default(),
+        }
+    }
+
     /// Serves the ports on the current tokio runtime until it ends. They report that the server is starting until
     /// [`ServerHandle::started`] is called.
     pub fn open(self, log: Log) -> ServerHandle {

@@ -36,10 +36,15 @@ pub(crate) fn request(
         &authorization,
         body,
     );
-    check_status(
-        &server,
-        answer.map_err(|source| no_answer(&server, source))?,
-    )
+    let answer = answer.map_err(|source| no_answer(&server, source))?;
+    if matches!(answer.status, 401 | 403) && !authorization.ends_with(':') {
+        let why = "wrong super user name or password; compare them with DigestAuthenticationProvider.superDigest";
+        return Err(BackupError::Refused {
+            server,
+            why: why.to_owned(),
+        });
+    }
+    check_status(&server, answer)
 }
 
 /// The super user's `NAME:PASSWORD`. The password is empty if the user authenticates with a certificate.
@@ -68,7 +73,7 @@ fn connector(
     options: &SessionOptions,
 ) -> Result<Option<Connector>, String> {
     let mut flags = TlsFlags::default();
-    flags.on = admin.tls;
+    flags.on = admin.tls || admin.server.starts_with("https://");
     flags.cert.clone_from(&admin.cert);
     flags.key.clone_from(&admin.key);
     flags.ca.clone_from(&admin.ca);
@@ -114,6 +119,10 @@ fn check_status(server: &str, mut answer: Reply) -> Result<Reply, BackupError> {
 
 /// Splits `--server` into `host:port` and the URL prefix of the commands (`admin.commandURL`).
 pub(crate) fn split_server(server: &str) -> (String, &str) {
+    let server = ["http://", "https://"]
+        .iter()
+        .find_map(|scheme| server.strip_prefix(scheme))
+        .unwrap_or(server);
     let (server, url) = server.split_at(server.find('/').unwrap_or(server.len()));
     let url = match url.trim_end_matches('/') {
         "" => "/commands",
@@ -136,6 +145,7 @@ mod tests {
         for (server, host, url) in [
             ("zoo1", "zoo1:8080", "/commands"),
             ("zoo1:1/", "zoo1:1", "/commands"),
+            ("http://zoo1:1/commands", "zoo1:1", "/commands"),
             ("[::1]/ops", "[::1]:8080", "/ops"),
             ("[::1]:1/a/b/", "[::1]:1", "/a/b"),
         ] {

@@ -1,6 +1,6 @@
 //! The command-line arguments.
 
-use crate::moment::{parse_time, parse_zxid};
+use crate::moment::parse_zxid;
 use clap::Args;
 use std::path::PathBuf;
 use zk_types::{WallTime, Zxid};
@@ -79,8 +79,8 @@ pub struct BackupOptions {
     /// The last transaction to include, in hexadecimal (0x100000007) or decimal
     #[arg(long, value_name = "ZXID", requires = "from", conflicts_with_all = ["server", "until"], value_parser = parse_zxid)]
     pub(crate) until_zxid: Option<Zxid>,
-    /// The last time to include: 2026-11-22T05:26:49+01:00, or '2026-11-22 04:26:49.007' in UTC
-    #[arg(long, value_name = "TIME", requires = "from", conflicts_with = "server", value_parser = parse_time)]
+    /// The last time to include, such as 2026-11-22T05:26:49+01:00; without a zone it is in UTC
+    #[arg(long, value_name = "TIME", requires = "from", conflicts_with = "server", value_parser = vivarium_log::parse::time)]
     pub(crate) until: Option<WallTime>,
 }
 

@@ -83,6 +83,18 @@ fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastStat
             "this server's history has no zxid {wanted}; the backup ends at the one before, {last}"
         ));
     }
+    if options.until.is_some() {
+        log.info(format_args!(
+            "at {}, the last zxid was {last}",
+            moment::describe(moment)
+        ));
+    }
+    if let Some(later) = past.last_in_time {
+        log.warn(format_args!(
+            "a clock has jumped: the backup ends at zxid {last}, before the first later transaction, but zxid {later} is \
+             not later either; to include it, pass --until-zxid {later}"
+        ));
+    }
     if committed < last {
         log.warn(format_args!(
             "the backup includes records after zxid {committed} that this server's log does not show to be committed, \

@@ -59,10 +59,10 @@ impl Date {
         )
     }
 
-    /// As in the log: `2026-11-22 04:26:49.007`.
+    /// As in the log: `2026-11-22 04:26:49.007Z`.
     pub fn log(&self) -> impl fmt::Display {
         format!(
-            "{} {}.{:03}",
+            "{} {}.{:03}Z",
             self.0.date(),
             self.time(),
             self.0.millisecond()
@@ -97,7 +97,7 @@ mod tests {
     fn the_other_forms_show_the_same_moment() {
         let date = Date::of(WallTime(1_795_321_609_007));
         assert_eq!(format!("{}", date.build()), "11/22/2026 04:26 UTC");
-        assert_eq!(format!("{}", date.log()), "2026-11-22 04:26:49.007");
+        assert_eq!(format!("{}", date.log()), "2026-11-22 04:26:49.007Z");
         assert_eq!(format!("{}", date.http()), "Sun, 22 Nov 2026 04:26:49 GMT");
     }
 }

@@ -2,6 +2,7 @@
 #![doc = include_str!("../README.md")]
 
 mod date;
+pub mod parse;
 
 pub use date::Date;
 
@@ -11,6 +12,7 @@ use shell_core::Clock;
 use std::fmt;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
+use zk_types::Printable;
 
 /// The severity of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -104,7 +106,13 @@ fn is_stderr_writable() -> bool {
 }
 
 fn text_line(date: &Date, level: Level, text: &dyn fmt::Display) -> String {
-    let mut line = format!("{} {:<5} {text}", date.log(), level.to_string());
+    let text = text.to_string();
+    let mut line = format!(
+        "{} {:<5} {}",
+        date.log(),
+        level.to_string(),
+        Printable::new(&text)
+    );
     line.truncate(line.floor_char_boundary(LINE_BYTES_MAX));
     line.push('\n');
     line
@@ -182,6 +190,8 @@ mod tests {
     fn a_text_line_starts_with_time_and_level() {
         let date = Date::of(WallTime(1_795_321_609_007));
         let line = text_line(&date, Level::Info, &"server 3: serves");
-        assert_eq!(line, "2026-11-22 04:26:49.007 INFO  server 3: serves\n");
+        assert_eq!(line, "2026-11-22 04:26:49.007Z INFO  server 3: serves\n");
+        let line = text_line(&date, Level::Info, &"/a\nINFO \u{202e}");
+        assert!(line.ends_with("/a\\nINFO \\u{202e}\n"), "{line}");
     }
 }

@@ -86,6 +86,14 @@ impl Ensemble {
         self.servers[self.index(server)].address
     }
 
+    /// A handle for queries to a server; `None` while it is killed.
+    pub fn inspector(&self, server: u64) -> Option<shell_std::Inspector> {
+        self.servers[self.index(server)]
+            .hosted
+            .as_ref()
+            .map(Hosted::inspector)
+    }
+
     /// The leader's number, if a majority of the servers are reachable and agree on it.
     pub fn leader(&mut self) -> Option<u64> {
         let majority = self.majority();

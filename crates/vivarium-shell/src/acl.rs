@@ -25,7 +25,8 @@ pub fn parse(text: &str) -> Result<Vec<Acl>, AclError> {
 
 /// Formats an entry on two lines, as zkCli does.
 pub fn show(acl: &Acl) -> String {
-    format!("'{},'{}\n: {}", acl.scheme, acl.id, acl.perms.letters())
+    let [scheme, id] = [&acl.scheme, &acl.id].map(|text| zk_types::Printable::new(text));
+    format!("'{scheme},'{id}\n: {}", acl.perms.letters())
 }
 
 /// The permissions as letters, in zkCli's order.

@@ -80,7 +80,8 @@ impl SessionOptions {
             let text = read(file)?;
             let lines: Vec<&str> = text
                 .lines()
-                .filter(|line| !line.trim().is_empty())
+                .map(str::trim)
+                .filter(|line| !line.is_empty() && !line.starts_with('#'))
                 .collect();
             if lines.is_empty() || lines.iter().any(|line| !line.contains(':')) {
                 return Err(format!(

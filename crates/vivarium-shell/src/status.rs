@@ -59,12 +59,14 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
         rows.iter().all(|row| row.status.is_ok())
     };
     rows.extend(other_members(&reports));
+    rows::cap_lags(&mut rows);
     let shortage = rows.iter().find_map(|row| row.memory_shortage.as_ref());
     let warning = shortage.map(|shortage| format!("\n{}", memory_warning(shortage)));
     let text = if arguments.json {
         as_json(&rows, tls.is_some())
     } else {
         as_table(&rows)
+            + &undo_line(&rows)
             + &restore_warnings(rows.iter().flat_map(|row| &row.status))
             + &warning.unwrap_or_default()
     };
@@ -185,6 +187,18 @@ pub fn read(answer: &str) -> Result<Status, String> {
     })
 }
 
+/// Names the server whose log reaches back furthest.
+fn undo_line(rows: &[Row]) -> String {
+    let reaches = rows
+        .iter()
+        .filter_map(|row| Some((row.undo_reach_seconds?, &row.server)));
+    let Some((seconds, server)) = reaches.max() else {
+        return String::new();
+    };
+    let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
+    format!("\n\nUndo reaches back at least {hours}h {minutes}m {seconds}s on {server}.")
+}
+
 pub(crate) fn memory_warning(shortage: &MemoryShortage) -> String {
     let lines: Vec<String> = shortage.to_string().lines().map(printable).collect();
     format!("WARNING: {}", lines.join("\n"))
@@ -195,7 +209,8 @@ fn restore_warnings<'s>(statuses: impl Iterator<Item = &'s Status>) -> String {
     let paths: BTreeSet<_> = statuses
         .flat_map(|status| &status.incomplete_restores)
         .collect();
-    let warning = |path| {
+    let warning = |path: &String| {
+        let path = printable(path);
         format!(
             "\nWARNING: incomplete restore: {path} is partly restored; if the restore was interrupted, run it again"
         )
@@ -240,6 +255,15 @@ mod tests {
              a:2181  follower  2      0x200000007  0/0.5/3                 1\n\
              b:2181  DOWN: refused"
         );
+    }
+
+    #[test]
+    fn the_newest_server_is_never_behind() {
+        let mut rows = [SRVR.to_owned(), SRVR.replace("07", "09")]
+            .map(|it| Row::queried(String::new(), read(&it), None));
+        rows.iter_mut().for_each(|row| row.behind = Some(5));
+        rows::cap_lags(&mut rows);
+        assert_eq!(rows.map(|row| row.behind), [Some(2), Some(0)]);
     }
 
     #[test]

@@ -17,14 +17,16 @@ pub(crate) fn aligned(rows: &[Vec<String>]) -> Vec<String> {
 
 /// Escapes control and bidirectional characters, because paths and user names come from untrusted clients.
 pub(crate) fn printable(text: &str) -> String {
-    let mut shown = String::new();
-    for letter in text.chars() {
-        let reorders = matches!(letter, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        if letter.is_control() || reorders {
-            shown.extend(letter.escape_default());
-        } else {
-            shown.push(letter);
-        }
-    }
-    shown
+    zk_types::Printable::new(text).to_string()
+}
+
+/// Like [`printable`], but keeps lines and tabs.
+pub(crate) fn printable_lines(text: &str) -> String {
+    let line = |line: &str| {
+        line.split('\t')
+            .map(printable)
+            .collect::<Vec<_>>()
+            .join("\t")
+    };
+    text.split('\n').map(line).collect::<Vec<_>>().join("\n")
 }

@@ -6,6 +6,7 @@
     reason = "the view is refreshed by the real clock"
 )]
 
+mod keys;
 mod screen;
 
 use crate::arguments::SERVERS_HELP;
@@ -135,7 +136,11 @@ fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), S
         if writeln!(io::stdout(), "{clear}{text}").is_err() || once {
             return Ok(());
         }
-        thread::sleep(REFRESH);
+        match is_live.then(|| keys::wait_for_quit(REFRESH)).flatten() {
+            Some(true) => return Ok(()),
+            Some(false) => {}
+            None => thread::sleep(REFRESH),
+        }
     }
 }
 

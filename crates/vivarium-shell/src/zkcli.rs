@@ -17,13 +17,14 @@ pub mod words;
 
 use crate::arguments::ShellArguments;
 use crate::options::SessionOptions;
+use crate::table::printable_lines;
 use answer::Answer;
 use commands::{COMMANDS, Call, CallError, Verb, find};
 use failure::Failure;
 use serde_json::{Value, json};
 use session::ShellSession;
 use std::cell::RefCell;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::process::{self, ExitCode};
 use std::rc::Rc;
 
@@ -179,8 +180,10 @@ impl Printer {
     }
 }
 
-/// Prints a result. A closed pipe is ignored; any other write error ends the process.
+/// Prints a result, which is escaped only for a terminal. A closed pipe is ignored; any other write error ends the process.
 fn out(text: &str) {
+    let escaped = io::stdout().is_terminal().then(|| printable_lines(text));
+    let text = escaped.as_deref().unwrap_or(text);
     match writeln!(io::stdout().lock(), "{text}") {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             err(&format!("cannot write the result: {error}"));
@@ -192,5 +195,5 @@ fn out(text: &str) {
 
 /// Prints to standard error, ignoring failures.
 fn err(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "{text}");
+    let _ = writeln!(io::stderr().lock(), "{}", printable_lines(text));
 }

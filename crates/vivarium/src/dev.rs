@@ -7,12 +7,15 @@ use crate::notices;
 use crate::outcome::ServeError;
 use crate::running::{self, StopSignals};
 use crate::version;
+use replica::auth::DigestAlgorithm;
 use shell_std::tls::{Store, TlsOptions};
 use shell_std::{ClientEncryption, PeerEncryption, ServerSettings, SpawnError};
 use std::env;
 use std::io::{self, Write};
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use vivarium_admin::HttpPorts;
 use vivarium_log::Log;
 use vivarium_server::{Builder, Ensemble, EnsembleError};
 
@@ -39,7 +42,8 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
         arguments.servers,
         directory.display()
     ));
-    let builder = configure(arguments, &directory, tls.clone(), log)?;
+    let password = format!("{:016x}", rand::random::<u64>());
+    let builder = configure(arguments, &directory, tls.clone(), &password, log)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
@@ -60,7 +64,21 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
                 () = signals.asked() => return Ok(ensemble.stop().await?),
             }
         }
-        let banner = banner(&ensemble.connect_string(), &directory, tls.as_ref());
+        let port = console_port(arguments)?;
+        let console = HttpPorts::local(port, &directory.join("server-1"), has_tls).open(log);
+        console.started(ensemble.inspector(1).expect("no server was killed"));
+        while tokio::net::TcpStream::connect(("127.0.0.1", port))
+            .await
+            .is_err()
+        {
+            tokio::task::yield_now().await;
+        }
+        let banner = banner(
+            &ensemble.connect_string(),
+            (port, &password),
+            &directory,
+            tls.as_ref(),
+        );
         // One write: a program may close the pipe once it knows the connect string.
         io::stdout().write_all(banner.as_bytes())?;
         tokio::select! {
@@ -71,20 +89,36 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
     })
 }
 
+/// The usual admin port if it is free, or else any free port.
+fn console_port(arguments: &DevArguments) -> io::Result<u16> {
+    let usual = if arguments.client_port == 0 { 0 } else { 8_080 };
+    let bind = |port| TcpListener::bind(("127.0.0.1", port));
+    Ok(bind(usual).or_else(|_| bind(0))?.local_addr()?.port())
+}
+
 /// The startup banner: the connect string and the next steps.
-fn banner(connect_string: &str, directory: &Path, tls: Option<&Certificates>) -> String {
+fn banner(
+    connect_string: &str,
+    (port, password): (u16, &str),
+    directory: &Path,
+    tls: Option<&Certificates>,
+) -> String {
     let program = env::args().next();
     let options = tls.map(|tls| {
         let (authority, client) = (tls.authority.display(), tls.client.display());
         format!(" --ca {authority} --cert {client}")
     });
-    format!(
-        "connect string: {connect_string}\n\
-         shell:          {} shell -s {connect_string}{}\n\
-         data:           {}\n\
-         stop:           Ctrl-C\n",
+    let (program, options) = (
         program.as_deref().unwrap_or("vivarium"),
         options.unwrap_or_default(),
+    );
+    format!(
+        "connect string: {connect_string}\n\
+         console:        http://127.0.0.1:{port}/ (sign in as super, with the password {password})\n\
+         shell:          {program} shell -s {connect_string}{options}\n\
+         top:            {program} top -s {connect_string}{options} --auth digest:super:{password}\n\
+         data:           {}\n\
+         stop:           Ctrl-C\n",
         directory.display()
     )
 }
@@ -131,6 +165,7 @@ fn configure(
     arguments: &DevArguments,
     directory: &Path,
     tls: Option<Certificates>,
+    password: &str,
     log: Log,
 ) -> Result<Builder, ServeError> {
     let mut builder = Ensemble::builder(arguments.servers).data_dir(directory);
@@ -144,10 +179,12 @@ fn configure(
     let tick = Duration::from_millis(arguments.tick_ms.into());
     let version = version::apache_form();
     let environment = facts::environment(&version);
+    let super_digest = DigestAlgorithm::Sha1.id_of(&format!("super:{password}"));
     // Override the builder's defaults, which are meant for tests.
     let adjust = move |settings: &mut ServerSettings| {
         settings.replica.has_spare_connections = true;
         let config = &mut settings.replica.config;
+        config.auth.super_digest = Some(super_digest.clone());
         config.init_limit = 10;
         config.sync_limit = 5;
         config.session_timeout_min = tick * 2;

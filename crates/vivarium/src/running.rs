@@ -46,6 +46,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
         linearizable_reads,
         compares_digests,
         scrub_interval_seconds,
+        undo_window_seconds,
         kerberos,
         audit,
         io_threads,
@@ -83,6 +84,9 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     if let Some(seconds) = scrub_interval_seconds {
         settings.replica.scrub_interval =
             (seconds > 0).then(|| Duration::from_secs(seconds.into()));
+    }
+    if let Some(seconds) = undo_window_seconds {
+        settings.replica.undo_window = (seconds > 0).then(|| Duration::from_secs(seconds.into()));
     }
     settings.replica.observer_masters = observer_port.is_some();
     if let Some(limit) = observer_snapshots_max.and_then(|limit| usize::try_from(limit).ok()) {

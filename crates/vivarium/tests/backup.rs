@@ -320,7 +320,6 @@ async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
     let (address, acl) = (zk.server.address(), Acl::open());
     let client = Client::open(&address, ConnectSettings::default());
     let client = client.await.unwrap();
-    // A restore writes the newest znodes first, so it reaches /lock only after committing its first batch.
     let mut znodes = vec![("/lock".to_owned(), 0), ("/lock/child".to_owned(), 0)];
     znodes.extend((0..10).map(|number| (format!("/{number}"), 1_000_000)));
     for (path, length) in &znodes {
@@ -341,11 +340,15 @@ async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
         .unwrap();
     let (code, output) = zk.run_admin("restore", &[&file]);
     assert!(
-        code == Some(1) && output.contains("partly restored; run the restore again"),
+        code == Some(1)
+            && output.contains("is now ephemeral; end its session first: nothing was changed"),
         "{output}"
     );
 
     zk.shell(&["delete", "/lock"]);
+    // What an interrupted restore leaves behind.
+    zk.shell(&["create", "/zookeeper/restoring"]);
+    zk.shell(&["create", "/zookeeper/restoring/%2F"]);
     zk.server.kill();
     let mut zk = AdminServer::start(&home);
     let status = |more: &[&str]| run(&[&["status", "-s", &zk.server.address()], more].concat()).1;
@@ -413,7 +416,10 @@ fn only_the_super_user_gets_a_backup() {
     fs::write(home.path().join("password"), "wrong").unwrap();
     let (code, output) = server.run_admin("backup", &[&text(&file)]);
     assert_eq!(code, Some(1));
-    assert!(output.contains("only for the super user"), "{output}");
+    assert!(
+        output.contains("wrong super user name or password"),
+        "{output}"
+    );
     assert!(!file.exists());
     // The client port does not speak HTTP.
     let (code, _, output) = run(&["backup", "-s", &server.server.address(), &text(&file)]);
@@ -483,4 +489,38 @@ fn an_https_port_rejects_plain_text() {
         code != Some(0) && error.contains("comes from an authority that is not in the trust store"),
         "{error}"
     );
+}
+
+#[tokio::test]
+async fn a_backup_that_does_not_fit_changes_nothing() {
+    let (home, small_home) = (TestDir::new(), TestDir::new());
+    let mut zk = AdminServer::start(&home);
+    let client = Client::open(&zk.server.address(), ConnectSettings::default())
+        .await
+        .unwrap();
+    for index in 0..9 {
+        let (path, data) = (format!("/{index}"), vec![0; 1_000_000]);
+        client
+            .create(&path, &data, CreateMode::Persistent, &Acl::open())
+            .await
+            .unwrap();
+    }
+    let file = text(&home.path().join("backup.viv"));
+    assert_eq!(zk.run_admin("backup", &[&file]).0, Some(0));
+    let mut small = AdminServer::start_with(&small_home, "vivarium.memoryLimit=16MiB");
+    small.shell(&["create", "/live", ""]);
+    for option in ["--dry-run", "--yes"] {
+        let (code, output) = small.run_admin("restore", &[option, &file]);
+        assert!(
+            code == Some(1) && output.contains("raise vivarium.memoryLimit"),
+            "{output}"
+        );
+    }
+    assert_eq!(small.shell(&["ls", "/"]), "[live, zookeeper]\n");
+    assert_eq!(
+        small.run_admin("restore", &["--path", "/0", &file]).0,
+        Some(0)
+    );
+    zk.server.stop();
+    small.server.stop();
 }

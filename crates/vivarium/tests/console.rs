@@ -3,6 +3,7 @@
 use crate::support::http::{get, get_status, send_raw};
 use crate::support::{Process, TestDir, shell_ok};
 use serde_json::Value;
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode};
 
 const SETTINGS: &str = "admin.enableServer=true\nadmin.serverPort=0\n\
                         DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=\n";
@@ -214,5 +215,46 @@ fn only_the_super_user_sees_the_load_and_evicts() {
     assert_eq!(get_json(&port, "/console/top", SUPER).0, 200);
     assert_eq!(post(&port, evict, SUPER, ""), 404);
     assert_eq!(post(&port, "/console/evict?session=x", SUPER, ""), 400);
+    server.stop();
+}
+
+#[tokio::test]
+async fn anonymous_users_see_no_protected_name_and_no_digest() {
+    let home = TestDir::new();
+    let (mut server, port) = start_server(&home);
+    let address = server.address();
+    shell_ok(&address, &["create", "/closed", "", "world:anyone:c"]);
+    shell_ok(
+        &address,
+        &["create", "/open", "", "world:anyone:cra,digest:app:hash:r"],
+    );
+    let client = Client::open(&address, ConnectSettings::default())
+        .await
+        .unwrap();
+    let (acl, mut watches) = (Acl::open(), Vec::new());
+    for path in ["/closed/secret", "/open/public"] {
+        client
+            .create(path, b"", CreateMode::Ephemeral, &acl)
+            .await
+            .unwrap();
+        watches.push(client.get_data_and_watch(path).await.unwrap());
+    }
+    for command in ["dump", "watches", "watches_by_path"] {
+        let names = |headers| {
+            let body = get(&port, &format!("/commands/{command}"), headers).2;
+            [body.contains("secret"), body.contains("public")]
+        };
+        assert_eq!(
+            [names(""), names(SUPER)],
+            [[false, true], [true, true]],
+            "{command}"
+        );
+    }
+    let shows_digest = |headers| {
+        get(&port, "/console/node?path=/open", headers)
+            .2
+            .contains("app:hash")
+    };
+    assert_eq!([shows_digest(""), shows_digest(SUPER)], [false, true]);
     server.stop();
 }

@@ -1,5 +1,6 @@
 //! `vivarium dev`, with `shell` and `status` against it.
 
+use crate::support::http::get;
 use crate::support::{Process, TestDir, expect_exit, run, shell, shell_ok};
 use serde_json::Value;
 
@@ -107,4 +108,20 @@ fn dev_with_tls_prints_a_working_shell_command_and_rejects_plain_text() {
     assert_eq!(code, Some(1));
     assert!(error.contains("the port requires TLS"), "{error}");
     dev.stop();
+}
+
+#[test]
+fn dev_prints_a_console_and_a_top_command_that_work() {
+    let home = TestDir::new();
+    let (mut ensemble, _) = dev(&home);
+    let console = ensemble.wait_for_stdout("console:");
+    let port = console.split_once("http://127.0.0.1:").unwrap().1;
+    let (status, _, body) = get(port.split_once('/').unwrap().0, "/console/ensemble", "");
+    assert!(status == 200 && body.contains("leader"), "{body}");
+    let top = ensemble.wait_for_stdout("top:");
+    let mut words = vec!["top", "--once"];
+    words.extend(top.split_once(" top ").unwrap().1.split(' '));
+    let (code, _, error) = run(&words);
+    assert_eq!(code, Some(0), "{error}");
+    ensemble.stop();
 }

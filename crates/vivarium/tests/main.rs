@@ -6,6 +6,8 @@ mod apache;
 mod audit;
 mod backup;
 mod console;
+// The entry point runs only in the Linux image.
+#[cfg(target_os = "linux")]
 mod container;
 mod copies;
 mod ensemble;

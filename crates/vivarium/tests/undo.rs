@@ -146,3 +146,34 @@ fn any_kept_moment_can_be_backed_up_and_the_directories_stay_as_they_are() {
     );
     assert_eq!(children(&["--until-zxid", field(4, "previous_zxid")]), 3);
 }
+
+#[test]
+fn the_undo_window_keeps_the_log_through_many_snapshots_and_a_restart() {
+    for (window, is_within_reach) in [("1h", true), ("0", false)] {
+        let home = TestDir::new();
+        let (file, data) = (text(&home.path().join("undo.viv")), text(&home.data()));
+        for start in 0..2 {
+            let mut zk = AdminServer::start_with(
+                &home,
+                &format!("preAllocSize=64\nvivarium.undoWindow={window}"),
+            );
+            for index in 0..5 {
+                zk.shell(&["create", &format!("/{start}-{index}"), &"x".repeat(70_000)]);
+                // Each of these backups writes a snapshot.
+                assert_eq!(zk.run_admin("backup", &[&file]).0, Some(0));
+            }
+            let status = run(&["status", "-s", &zk.server.address()]).1;
+            assert!(status.contains("Undo reaches back at least"), "{status}");
+            zk.server.stop();
+        }
+        let (code, _, error) = run(&[
+            "backup",
+            "--from",
+            &data,
+            "--until-zxid",
+            "0x100000002",
+            &file,
+        ]);
+        assert_eq!(code == Some(0), is_within_reach, "{error}");
+    }
+}

@@ -1,18 +1,20 @@
 //! Implements the log's [`Disk`] trait with real files in the log and snapshot directories.
 
+mod scrub;
+
 use crate::allocation::SyncSizes;
 use crate::data_directory::{DataDirectories, FILE_MODE};
 use crate::retry::pause;
 use rustix::fs::statvfs;
 use rustix::io::Errno;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::mem;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 use std::{panic, thread};
 use wal::{Directory, Disk, DiskOp, File, FreeSpace};
@@ -29,6 +31,10 @@ pub struct FileDisk {
 struct Shared {
     directories: DataDirectories,
     open: Mutex<BTreeMap<File, Arc<fs::File>>>,
+    /// Every operation shares this lock. Copying a deleted file back takes it exclusively.
+    operations: RwLock<()>,
+    /// The files that were copied back, until the scrub has reported them.
+    lost: Mutex<BTreeSet<File>>,
     stopping: AtomicBool,
     log_syncs: SyncSizes,
 }
@@ -61,6 +67,8 @@ impl FileDisk {
         let shared = Shared {
             directories,
             open: Mutex::default(),
+            operations: RwLock::default(),
+            lost: Mutex::default(),
             stopping: AtomicBool::new(false),
             log_syncs: SyncSizes::default(),
         };
@@ -146,7 +154,12 @@ impl FileDisk {
         let handle = Arc::new(handle);
         let mut open = self.open_files();
         if open.len() >= OPEN_FILES_MAX {
-            open.clear();
+            // The small files and the newest segments stay open, so that the scrub can copy them back.
+            let is_segment = |file: &File| file.name.starts_with("log.");
+            let newest = open.keys().filter(|it| is_segment(it)).nth_back(1).cloned();
+            open.retain(|file, _| {
+                !file.name.contains('.') || is_segment(file) && Some(file) >= newest.as_ref()
+            });
         }
         open.insert(file.clone(), Arc::clone(&handle));
         handle
@@ -288,24 +301,6 @@ impl FileDisk {
         Ok(bytes)
     }
 
-    /// Drops the range of a read from the page cache, so that the read sees what the device holds.
-    pub(crate) fn evict(&self, read: &DiskOp) {
-        #[cfg(target_os = "linux")]
-        if let DiskOp::Read {
-            file,
-            offset,
-            bytes_max,
-        } = read
-            && let Ok(Some(handle)) = self.handle(file, Create::No)
-            && let length @ Some(_) = std::num::NonZeroU64::new(u64::from(*bytes_max))
-        {
-            // If the system ignores the advice, the read verifies the cached copy.
-            let _ = rustix::fs::fadvise(&*handle, *offset, length, rustix::fs::Advice::DontNeed);
-        }
-        #[cfg(not(target_os = "linux"))]
-        let _ = read;
-    }
-
     fn list_directory(&self, directory: Directory) -> io::Result<Vec<(File, u64)>> {
         let mut files = Vec::new();
         for entry in fs::read_dir(self.directory(directory))? {
@@ -341,6 +336,8 @@ impl Disk for FileDisk {
     }
 
     fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
+        let shared = Arc::clone(&self.shared);
+        let _running = shared.operations.read();
         match op {
             DiskOp::Allocate { file, bytes } => {
                 self.allocate(file, *bytes)

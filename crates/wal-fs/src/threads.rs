@@ -98,10 +98,12 @@ impl Worker {
             if is_stopping && task.lane != Lane::Log {
                 return;
             }
-            if task.is_scrub() {
-                self.runner.disk.evict(&task.op);
-            }
-            let may_continue = match self.runner.run(task, !is_stopping) {
+            let attempt = if task.is_scrub() && !self.runner.disk.prepare_scrub(&task.op) {
+                self.runner.complete(task, Ok(Vec::new()))
+            } else {
+                self.runner.run(task, !is_stopping)
+            };
+            let may_continue = match attempt {
                 Attempt::Done => true,
                 Attempt::Failed => false,
                 Attempt::Retry(task) => self.wait_for_space(task),
@@ -237,6 +239,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn every_lane_waits_for_space_and_removals_overtake_in_the_background() {
         let home = tempfile::tempdir().unwrap();
         let directories =

@@ -11,6 +11,7 @@ mod reloading;
 mod scrubbing;
 mod set_aside;
 mod snapshots;
+mod undo;
 
 pub use copies::Copies;
 pub use installing::Loader;
@@ -67,6 +68,8 @@ pub struct Store {
     reload: Option<Reload>,
     set_aside: SetAside,
     scrubbing: Scrubbing,
+    /// When each snapshot within reach of the log was complete, oldest first.
+    snapshot_times: Vec<(Instant, Zxid)>,
     /// When each sync under way began.
     syncs: BTreeMap<TaskId, Instant>,
     effects: VecDeque<Effect>,
@@ -129,7 +132,15 @@ impl Store {
         new_storage_id: u64,
         loader: &mut dyn Loader,
     ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
-        let (wal, recovered) = copies::recover(config, copies, disk, new_storage_id, loader)?;
+        let mut recovery = config.clone();
+        if policy.undo_window.is_some() {
+            recovery.snapshots_kept = WalConfig::SNAPSHOTS_KEPT_MAX;
+        }
+        let (mut wal, recovered) =
+            copies::recover(&recovery, copies, disk, new_storage_id, loader)?;
+        if policy.undo_window.is_some() {
+            wal.enable_undo(config.snapshots_kept);
+        }
         let applied = match &recovered.base {
             Some((_, meta)) => meta.clone(),
             None => empty_history(),
@@ -152,6 +163,7 @@ impl Store {
             reload: None,
             set_aside: SetAside::default(),
             scrubbing: Scrubbing::default(),
+            snapshot_times: Vec::new(),
             syncs: BTreeMap::new(),
             effects: VecDeque::new(),
         };

@@ -17,6 +17,7 @@ mod membership;
 mod mutants;
 mod op;
 mod path;
+mod printable;
 mod record;
 mod server_line;
 mod stat;
@@ -37,6 +38,7 @@ pub use membership::{Membership, MembershipError};
 pub use mutants::{activate_mutant, mutant_is_active};
 pub use op::{CreateCall, CreateOp, Op, RawAcl, RawPath};
 pub use path::{PathError, ZnodePath};
+pub use printable::Printable;
 pub use record::{
     Chain, EpochSegments, Promise, Record, RecordBody, SnapshotId, SnapshotMeta, Standing,
 };

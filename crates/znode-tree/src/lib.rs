@@ -48,7 +48,9 @@ pub use pending::Pending;
 pub use progress::Progress;
 pub use read::{AclEntry, AclList, Children, EphemeralCursor};
 pub use requester::{EphemeralRight, Refusal, Requester};
-pub use restoration::{Restoration, RestoreCounts, RestoreStep, RestoredNode};
+pub use restoration::{
+    Backup, Obstacle, Restoration, RestoreCounts, RestoreStep, RestoredNode, Spool,
+};
 pub use stored::StoredNode;
 pub use survey::Survey;
 pub use tree::Tree;

@@ -1,11 +1,16 @@
 //! Computes the steps that restore a backup, incrementally, while the live tree keeps changing.
 
+pub(crate) mod backup;
+mod forecast;
 mod marker;
 mod step;
 
+pub use backup::{Backup, Spool};
+pub use forecast::Obstacle;
 pub use step::{RestoreStep, RestoredNode};
 
 use crate::Tree;
+use crate::footprint::acl_bytes;
 use crate::listing::Walk;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT, has_overflowed_before, is_later};
 use crate::path::{is_within, moved, or_root, split};
@@ -14,6 +19,8 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
+use backup::Spooled;
+use forecast::Forecast;
 use marker::MARKERS;
 use step::Blob;
 use zk_types::{ErrorCode, Identity, NodeKind, ZnodePath, Zxid};
@@ -36,7 +43,7 @@ pub struct RestoreCounts {
 /// sessions stay, with their ancestors.
 #[derive(Clone, Debug)]
 pub struct Restoration {
-    backup: Tree,
+    backup: Backup,
     /// The subtree's path in the backup. `target` is its path in the live tree.
     root: String,
     target: String,
@@ -51,7 +58,15 @@ pub struct Restoration {
     /// For each backup node, the number of its children that are not restored, unless that is zero.
     omitted_children: BTreeMap<NodeIndex, u32>,
     phase: Phase,
+    forecast: Forecast,
+    tree_bytes_max: u64,
+    obstacle: Option<Obstacle>,
+    shrinks_first: bool,
+    /// The nodes of the backup that were restored ahead of the others.
+    shrunk: BTreeSet<NodeIndex>,
     steps: Vec<RestoreStep>,
+    /// The indexes of the steps whose values are still in the spool.
+    unloaded: Vec<(usize, Spooled)>,
     bytes: usize,
 }
 
@@ -61,6 +76,8 @@ enum Phase {
     FindExtra(Option<Walk>, Vec<Box<str>>),
     /// Deletes these nodes, the last one first.
     DeleteExtra(Vec<Box<str>>),
+    /// Like `Compare`, but only for values that become shorter.
+    Shrink(NodeIndex),
     /// Compares the next node of the backup.
     Compare(NodeIndex),
     Done,
@@ -72,6 +89,15 @@ impl Restoration {
     /// # Errors
     /// `NoNode` when the backup has no such node, or the node is ephemeral.
     pub fn new(backup: Tree, root: &str) -> Result<Restoration, ErrorCode> {
+        Restoration::of(backup.into(), root)
+    }
+
+    /// Like [`Restoration::new`], for a backup whose values may be spooled.
+    ///
+    /// # Errors
+    /// As [`Restoration::new`].
+    pub fn of(whole: Backup, root: &str) -> Result<Restoration, ErrorCode> {
+        let backup = &whole.tree;
         let index = backup.find(root).ok_or(ErrorCode::NoNode)?;
         if is_ephemeral(&backup.nodes[index]) || is_within(root, MARKERS) {
             return Err(ErrorCode::NoNode);
@@ -94,8 +120,8 @@ impl Restoration {
         }
         let mut nodes = 1;
         backup.walk_below(index, &mut |_| nodes += 1);
-        Ok(Restoration {
-            backup,
+        let restoration = Restoration {
+            backup: whole,
             root: String::from(root),
             target: String::from(root),
             skipped: MARKERS,
@@ -105,9 +131,54 @@ impl Restoration {
             nodes_total: nodes,
             omitted_children,
             phase: Phase::FindExtra(None, Vec::new()),
+            forecast: Forecast::default(),
+            tree_bytes_max: u64::MAX,
+            obstacle: None,
+            shrinks_first: false,
+            shrunk: BTreeSet::new(),
             steps: Vec::new(),
+            unloaded: Vec::new(),
             bytes: 0,
-        })
+        };
+        Ok(restoration.measured())
+    }
+
+    /// Adds up what the restored nodes will take.
+    fn measured(mut self) -> Restoration {
+        let (tree, root) = (&self.backup.tree, self.root_index());
+        let (mut forecast, mut acls, mut at) = (Forecast::default(), BTreeSet::new(), root);
+        while at != NO_NODE {
+            let (node, source) = (&tree.nodes[at], tree.path_of(at));
+            if !is_ephemeral(node) && !is_within(&source, self.skipped) {
+                let length = self.backup.data_length(at);
+                forecast.backup_nodes +=
+                    forecast::size(&moved(&source, &self.root, &self.target), length);
+                forecast.longest_value = forecast.longest_value.max(length);
+                if acls.insert(node.acl) {
+                    forecast.backup_acls += acl_bytes(tree.acls.get(node.acl)) as u64;
+                }
+            }
+            at = tree.next_in_preorder(at, root);
+        }
+        self.forecast = forecast;
+        self
+    }
+
+    fn root_index(&self) -> NodeIndex {
+        self.backup
+            .tree
+            .find(&self.root)
+            .expect("checked at the start")
+    }
+
+    /// Sets the size that the live tree may reach; see [`Tree::memory_bytes`].
+    pub fn limit_memory(&mut self, tree_bytes_max: u64) {
+        self.tree_bytes_max = tree_bytes_max;
+    }
+
+    /// Why the restore cannot complete. This is known before the first step is found.
+    pub fn obstacle(&self) -> Option<&Obstacle> {
+        self.obstacle.as_ref()
     }
 
     /// Restores the subtree at `target` instead of its own path. Missing ancestors are created empty. A copy of the
@@ -124,12 +195,12 @@ impl Restoration {
             *self.omitted_children.entry(ROOT).or_default() += 1;
         }
         self.target = String::from(target);
-        Ok(self)
+        Ok(self.measured())
     }
 
     /// The last transaction in the backup.
     pub fn backup_zxid(&self) -> Zxid {
-        self.backup.last_zxid()
+        self.backup.tree.last_zxid()
     }
 
     /// The effect of the steps found so far.
@@ -152,94 +223,212 @@ impl Restoration {
         self.bytes
     }
 
-    /// The steps that were found since the last call, in their order.
-    pub fn take(&mut self) -> Vec<RestoreStep> {
-        self.bytes = 0;
-        core::mem::take(&mut self.steps)
+    /// The number of steps that were found and not taken.
+    pub fn step_count(&self) -> usize {
+        self.steps.len()
     }
 
-    /// Compares about `nodes_max` more nodes. Stops early after about 1 MiB of steps, so that the caller can bound the
-    /// size of its transactions.
-    pub fn look(&mut self, live: &Tree, nodes_max: usize) {
-        let bytes_max = self.bytes.saturating_add(BATCH_BYTES);
-        match &mut self.phase {
-            Phase::FindExtra(walk, extra) => {
-                let superuser = [Identity {
-                    scheme: String::from("super"),
-                    id: String::new(),
-                }];
-                let cursor = walk
-                    .take()
-                    .map_or_else(|| live.begin_walk(&self.target, &superuser), Ok);
-                if let Ok(mut cursor) = cursor {
-                    let backup = &self.backup;
-                    live.go_on_walking(&mut cursor, &superuser, nodes_max, &mut |path| {
-                        let source = moved(path, &self.target, &self.root);
-                        let found = backup.find(&source);
-                        let is_restored = found.is_some_and(|at| !is_ephemeral(&backup.nodes[at]))
-                            && !is_within(&source, self.skipped);
-                        if live
-                            .find(path)
-                            .is_some_and(|at| is_ephemeral(&live.nodes[at]))
-                        {
-                            pin_ancestors(path, &mut self.pinned);
-                        } else if !is_restored && !is_within(path, MARKERS) {
-                            extra.push(Box::from(path));
-                            self.nodes_total += 1;
-                        }
-                        true
-                    });
-                    if !cursor.is_over() {
-                        *walk = Some(cursor);
-                        return;
-                    }
-                }
-                let extra = core::mem::take(extra);
-                self.phase = Phase::DeleteExtra(extra);
+    /// The steps that were found since the last call, in their order.
+    ///
+    /// # Panics
+    /// When the [`Spool`] fails. [`Restoration::new`] uses none.
+    pub fn take(&mut self) -> Vec<RestoreStep> {
+        self.try_take().expect("the spool is readable")
+    }
+
+    /// Like [`Restoration::take`]. This is the only other method that reads the [`Spool`].
+    ///
+    /// # Errors
+    /// When the spool fails.
+    pub fn try_take(&mut self) -> Result<Vec<RestoreStep>, String> {
+        let (mut steps, unloaded) = (
+            core::mem::take(&mut self.steps),
+            core::mem::take(&mut self.unloaded),
+        );
+        self.bytes = 0;
+        for (step, spooled) in unloaded {
+            if let RestoreStep::Put(node) = &mut steps[step] {
+                node.data = Some(Blob(self.backup.load(spooled)?));
             }
-            Phase::DeleteExtra(extra) => {
-                let mut extra = core::mem::take(extra);
-                for _ in 0..nodes_max {
-                    let Some(path) = extra.pop() else { break };
-                    // A pinned node still gets its step, because the session may end first.
-                    self.counts.deleted += usize::from(!self.pinned.contains(&path));
-                    self.nodes_done += 1;
-                    self.push(RestoreStep::Delete(path));
-                    if self.bytes >= bytes_max {
-                        break;
-                    }
-                }
-                if !extra.is_empty() {
-                    self.phase = Phase::DeleteExtra(extra);
-                    return;
-                }
-                if self.root == self.target {
-                    self.restore_ancestors(live);
-                } else {
-                    self.create_ancestors(live);
-                }
-                let root = self.backup.find(&self.root).expect("checked in new");
-                self.phase = Phase::Compare(root);
-            }
-            Phase::Compare(at) => {
-                let root = self.backup.find(&self.root).expect("checked in new");
-                let mut at = *at;
-                for _ in 0..nodes_max {
-                    self.restore_node(live, at);
-                    self.nodes_done += 1;
-                    at = self.backup.next_in_preorder(at, root);
-                    if at == NO_NODE {
-                        self.phase = Phase::Done;
-                        return;
-                    }
-                    if self.bytes >= bytes_max {
-                        break;
-                    }
-                }
-                self.phase = Phase::Compare(at);
-            }
-            Phase::Done => {}
         }
+        Ok(steps)
+    }
+
+    /// Drops the steps that were found, for a dry run.
+    pub fn discard(&mut self) {
+        self.unloaded.clear();
+        self.take();
+    }
+
+    /// Compares about `nodes_max` more nodes. Stops early after about 1 MiB of steps or of compared values, so that the
+    /// caller can bound the size of its transactions, and the time that it holds the tree.
+    pub fn look(&mut self, live: &Tree, nodes_max: usize) {
+        self.phase = match core::mem::replace(&mut self.phase, Phase::Done) {
+            Phase::FindExtra(walk, extra) => self.find_extra(live, nodes_max, walk, extra),
+            Phase::DeleteExtra(extra) => self.delete_extra(live, nodes_max, extra),
+            Phase::Shrink(at) => {
+                match self.compare(live, nodes_max, at, Restoration::shrink_node) {
+                    NO_NODE => Phase::Compare(self.root_index()),
+                    at => Phase::Shrink(at),
+                }
+            }
+            Phase::Compare(at) => match self.compare(live, nodes_max, at, Restoration::finish_node)
+            {
+                NO_NODE => Phase::Done,
+                at => Phase::Compare(at),
+            },
+            Phase::Done => Phase::Done,
+        };
+    }
+
+    fn find_extra(
+        &mut self,
+        live: &Tree,
+        nodes_max: usize,
+        walk: Option<Walk>,
+        mut extra: Vec<Box<str>>,
+    ) -> Phase {
+        let superuser = [Identity {
+            scheme: String::from("super"),
+            id: String::new(),
+        }];
+        let target = self.target.clone();
+        if let Ok(mut cursor) = walk.map_or_else(|| live.begin_walk(&target, &superuser), Ok) {
+            live.go_on_walking(&mut cursor, &superuser, nodes_max, &mut |path| {
+                if self.visit(live, path) {
+                    extra.push(Box::from(path));
+                    self.nodes_total += 1;
+                }
+                true
+            });
+            if !cursor.is_over() {
+                return Phase::FindExtra(Some(cursor), extra);
+            }
+            self.visit(live, &target);
+        }
+        let mut ancestors = target
+            .match_indices('/')
+            .skip(1)
+            .map(|(end, _)| &target[..end]);
+        let is_blocked = |path: &&str| {
+            live.find(path)
+                .is_some_and(|at| is_ephemeral(&live.nodes[at]))
+        };
+        if let Some(path) = ancestors.find(is_blocked) {
+            self.forecast.ephemeral_parent = Some(path.into());
+        }
+        self.obstacle = self.forecast.obstacle(live, self.tree_bytes_max);
+        self.shrinks_first = self.forecast.must_shrink_first(live, self.tree_bytes_max);
+        Phase::DeleteExtra(extra)
+    }
+
+    /// The node of the backup that is restored at `path`.
+    fn source_of(&self, path: &str) -> Option<NodeIndex> {
+        let (tree, source) = (&self.backup.tree, moved(path, &self.target, &self.root));
+        let found = tree.find(&source);
+        found.filter(|at| !is_ephemeral(&tree.nodes[*at]) && !is_within(&source, self.skipped))
+    }
+
+    /// How many children of a backup's node are restored.
+    fn wanted_children(&self, at: NodeIndex) -> u32 {
+        self.backup.tree.nodes[at].children - self.omitted_children.get(&at).copied().unwrap_or(0)
+    }
+
+    /// Adds a live node to the forecast, and returns whether it is to be deleted.
+    fn visit(&mut self, live: &Tree, path: &str) -> bool {
+        let node = &live.nodes[live.find(path).expect("it was listed")];
+        let source = self.source_of(path);
+        if is_ephemeral(node) {
+            if source.is_some_and(|at| self.wanted_children(at) > 0) {
+                self.forecast.ephemeral_parent = Some(path.into());
+            }
+            self.pin_ancestors(live, path);
+            return false;
+        }
+        if is_within(path, MARKERS) {
+            return false;
+        }
+        let wanted = source.map(|at| self.backup.data_length(at));
+        self.forecast.replace(live, path, node, wanted);
+        source.is_none()
+    }
+
+    fn pin_ancestors(&mut self, live: &Tree, mut path: &str) {
+        while let Some((parent, _)) = split(path)
+            && self.pinned.insert(Box::from(parent))
+        {
+            if is_within(parent, &self.target)
+                && self.source_of(parent).is_none()
+                && let Some(at) = live.find(parent)
+            {
+                self.forecast.keep(parent, &live.nodes[at]);
+            }
+            path = parent;
+        }
+    }
+
+    fn delete_extra(&mut self, live: &Tree, nodes_max: usize, mut extra: Vec<Box<str>>) -> Phase {
+        let bytes_max = self.bytes.saturating_add(BATCH_BYTES);
+        for _ in 0..nodes_max {
+            let Some(path) = extra.pop() else { break };
+            // A pinned node still gets its step, because the session may end first.
+            self.counts.deleted += usize::from(!self.pinned.contains(&path));
+            self.nodes_done += 1;
+            self.push(RestoreStep::Delete(path));
+            if self.bytes >= bytes_max {
+                break;
+            }
+        }
+        if !extra.is_empty() {
+            return Phase::DeleteExtra(extra);
+        }
+        if self.root == self.target {
+            self.restore_ancestors(live);
+        } else {
+            self.create_ancestors(live);
+        }
+        if self.shrinks_first {
+            Phase::Shrink(self.root_index())
+        } else {
+            Phase::Compare(self.root_index())
+        }
+    }
+
+    /// Calls `each` for the nodes of the backup from `at` on, and returns the next one.
+    fn compare(
+        &mut self,
+        live: &Tree,
+        nodes_max: usize,
+        mut at: NodeIndex,
+        each: fn(&mut Restoration, &Tree, NodeIndex),
+    ) -> NodeIndex {
+        let (root, bytes_before, mut compared) = (self.root_index(), self.bytes, 0);
+        for _ in 0..nodes_max {
+            each(self, live, at);
+            compared += self.backup.data_length(at);
+            at = self.backup.tree.next_in_preorder(at, root);
+            if at == NO_NODE || compared.max(self.bytes - bytes_before) >= BATCH_BYTES {
+                break;
+            }
+        }
+        at
+    }
+
+    fn shrink_node(&mut self, live: &Tree, at: NodeIndex) {
+        let source = self.backup.tree.path_of(at);
+        let present = live.find(&moved(&source, &self.root, &self.target));
+        if present.is_some_and(|it| forecast::length(&live.nodes[it]) > self.backup.data_length(at))
+        {
+            self.shrunk.insert(at);
+            self.restore_node(live, at);
+        }
+    }
+
+    fn finish_node(&mut self, live: &Tree, at: NodeIndex) {
+        if !self.shrunk.remove(&at) {
+            self.restore_node(live, at);
+        }
+        self.nodes_done += 1;
     }
 
     fn push(&mut self, step: RestoreStep) {
@@ -256,11 +445,11 @@ impl Restoration {
             if live.find(path).is_some() {
                 break;
             }
-            missing.push(self.backup.find(path).expect("a node has a parent"));
+            missing.push(self.backup.tree.find(path).expect("a node has a parent"));
         }
         for at in missing.into_iter().rev() {
             // Only one child is restored. The others must still count, or their sequential names would be reused.
-            let others = self.backup.nodes[at].children.saturating_sub(1);
+            let others = self.backup.tree.nodes[at].children.saturating_sub(1);
             let others = zk_types::mutant!("restore-reuses-sequential-names", others, 0);
             self.omitted_children.insert(at, others);
             self.restore_node(live, at);
@@ -283,23 +472,23 @@ impl Restoration {
 
     /// Adds the step for a node that differs.
     fn restore_node(&mut self, live: &Tree, at: NodeIndex) {
-        let node = &self.backup.nodes[at];
-        let source = self.backup.path_of(at);
+        let node = &self.backup.tree.nodes[at];
+        let source = self.backup.tree.path_of(at);
         let path = moved(&source, &self.root, &self.target);
         if is_ephemeral(node) || is_within(&source, self.skipped) || path == CONFIG {
             return;
         }
-        let acl = self.backup.acls.get(node.acl);
+        let acl = self.backup.tree.acls.get(node.acl);
         let present = live.find(&path).map(|at| &live.nodes[at]);
         // Each child that the restore creates increments the sequence counter, so start lower by the number of missing children.
-        let wanted = node.children - self.omitted_children.get(&at).copied().unwrap_or(0);
+        let wanted = self.wanted_children(at);
         let missing = wanted.saturating_sub(present.map_or(0, |present| present.children));
         let missing = i32::try_from(missing).unwrap_or(i32::MAX);
         let created = node.cversion.wrapping_sub(missing);
         match present {
             Some(present) if is_stats_node(&path) || is_ephemeral(present) => return,
             Some(present) => {
-                let is_same = present.data == node.data
+                let is_same = self.backup.has_data(at, present.data.as_deref())
                     && (present.version, present.aversion) == (node.version, node.aversion)
                     && live.acls.get(present.acl) == acl
                     && present.kind() == node.kind();
@@ -321,15 +510,11 @@ impl Restoration {
             aversion: node.aversion,
             created,
         });
+        if let Some(spooled) = self.backup.spooled(at) {
+            self.unloaded.push((self.steps.len(), spooled));
+            self.bytes += spooled.length as usize;
+        }
         self.push(step);
-    }
-}
-
-fn pin_ancestors(mut path: &str, pinned: &mut BTreeSet<Box<str>>) {
-    while let Some((parent, _)) = split(path)
-        && pinned.insert(Box::from(parent))
-    {
-        path = parent;
     }
 }
 

@@ -2,8 +2,9 @@
 
 use crate::support::*;
 use std::collections::BTreeMap;
-use zk_types::{Acl, ErrorCode, Op, TxnHeader, WallTime, Zxid};
-use znode_tree::{Restoration, RestoreStep, Tree};
+use std::sync::Arc;
+use zk_types::{Acl, ErrorCode, Op, SessionId, TxnHeader, WallTime, Zxid};
+use znode_tree::{Loader, Obstacle, Pending, Restoration, RestoreStep, Tree, TreeConfig};
 
 /// The fields of a node that a restore sets.
 #[derive(Clone, Debug, PartialEq)]
@@ -347,4 +348,82 @@ fn a_marker_stays_until_its_subtree_is_restored_and_is_never_restored_itself() {
     apply(&mut server, &steps).unwrap();
     restore(&mut server, &partly_restored, "/", 1);
     assert_eq!(server.names("/zookeeper"), ["config", "quota"]);
+}
+
+/// Restores `backup` through a spool, one step at a time, and returns the obstacle or the tree's largest size.
+fn restore_within(server: &mut Server, mut backup: Tree, limit: u64) -> Result<u64, Obstacle> {
+    let mut loader = Loader::for_backup(TreeConfig::new([5, 6]));
+    backup.begin_snapshot();
+    while let Some(chunk) = backup.snapshot_chunk(100) {
+        loader.push(&chunk).unwrap();
+    }
+    let spool = Arc::new(loader.take_spooled());
+    let mut restoration = Restoration::of(loader.finish_backup(spool).unwrap(), "/").unwrap();
+    restoration.limit_memory(limit);
+    let mut peak = 0;
+    while !restoration.is_over() {
+        restoration.look(&server.tree, 1);
+        if let Some(obstacle) = restoration.obstacle() {
+            assert_eq!(restoration.step_count(), 0);
+            return Err(obstacle.clone());
+        }
+        for step in restoration.take() {
+            let (zxid, time) = (Zxid(server.tree.last_zxid().0 + 1), WallTime(1));
+            let mut pending = Pending::new();
+            let txn = server
+                .tree
+                .prepare_restoration(&mut pending, (zxid, time), &[step]);
+            let header = TxnHeader {
+                session: SessionId::NONE,
+                cxid: 0,
+                zxid,
+                time,
+            };
+            server.tree.apply(&header, &txn.unwrap(), &mut |_| {});
+            peak = peak.max(server.tree.memory_bytes());
+        }
+    }
+    Ok(peak)
+}
+
+fn with_values(sizes: &[(&str, usize)]) -> Server {
+    let mut server = Server::new();
+    for (path, size) in sizes {
+        server
+            .write(&create_with(path, &"x".repeat(*size)))
+            .unwrap();
+    }
+    server
+}
+
+#[test]
+fn a_backup_that_does_not_fit_is_refused_before_the_first_step() {
+    let backup = with_values(&[("/a", 5_000), ("/b", 5_000)]).tree;
+    let needed = backup.memory_bytes();
+    let mut server = with_values(&[("/a", 10), ("/other", 7_000)]);
+    let allowed = needed - 1;
+    let refused = restore_within(&mut server, backup.clone(), allowed);
+    assert!(
+        matches!(refused, Err(Obstacle::Memory { needed: said, .. }) if said == needed),
+        "{refused:?}"
+    );
+    assert_eq!(
+        restore_within(&mut server, backup.clone(), needed),
+        Ok(needed)
+    );
+    assert_matches_backup(&server.tree, &nodes(&backup));
+}
+
+#[test]
+fn values_shrink_before_others_grow_if_memory_is_short() {
+    let [small, large] = [[("/a", 10), ("/b", 9_000)], [("/a", 9_000), ("/b", 10)]];
+    for (live, backup) in [(small, large), (large, small)] {
+        let (mut server, backup) = (with_values(&live), with_values(&backup).tree);
+        let limit = backup.memory_bytes();
+        assert_eq!(
+            restore_within(&mut server, backup.clone(), limit),
+            Ok(limit)
+        );
+        assert_matches_backup(&server.tree, &nodes(&backup));
+    }
 }

@@ -85,6 +85,12 @@ impl AdminPort {
         Ok(port.ok())
     }
 
+    /// The defaults, on this port of 127.0.0.1.
+    pub fn local(port: u16) -> AdminPort {
+        let defaults = AdminPort::read(&Settings::default()).expect("the defaults are valid");
+        AdminPort { port, ..defaults }
+    }
+
     fn read(settings: &Settings) -> Result<AdminPort, ConfigError> {
         let mut tls = tls(settings)?;
         let super_certificate = tls

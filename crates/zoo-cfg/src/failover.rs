@@ -1,19 +1,25 @@
 //! `vivarium.failoverTimeout`: how soon a silent leader is replaced.
 
 use super::settings::{ConfigError, Settings};
+use std::ops::RangeInclusive;
 use std::time::Duration;
+use vivarium_log::parse;
 
 const KEY: &str = "vivarium.failoverTimeout";
-const DEFAULT_MS: u32 = 1_000;
+const DEFAULT: Duration = Duration::from_secs(1);
 /// A smaller value was probably meant as seconds or ticks, and would cause constant elections.
-const MIN_MS: u32 = 100;
+const RANGE: RangeInclusive<Duration> =
+    Duration::from_millis(100)..=Duration::from_millis(u32::MAX as u64);
 
 /// Returns `None` if the timeout is disabled.
 pub(crate) fn failover_timeout(settings: &Settings) -> Result<Option<Duration>, ConfigError> {
     let expected = "a time of at least 100 milliseconds, or 0 to rely on syncLimit";
-    let parse = |text: &str| text.parse().ok().filter(|ms| *ms == 0 || *ms >= MIN_MS);
-    let ms = settings.parsed(KEY, expected, parse)?.unwrap_or(DEFAULT_MS);
-    Ok((ms > 0).then(|| Duration::from_millis(ms.into())))
+    let parse = |text: &str| {
+        let timeout = parse::duration(text, Duration::from_millis(1)).ok();
+        timeout.filter(|it| it.is_zero() || RANGE.contains(it))
+    };
+    let timeout = settings.parsed(KEY, expected, parse)?.unwrap_or(DEFAULT);
+    Ok((!timeout.is_zero()).then_some(timeout))
 }
 
 #[cfg(test)]
@@ -32,7 +38,8 @@ mod tests {
         assert_eq!(default.unwrap(), Some(Duration::from_secs(1)));
         assert_eq!(read("100").unwrap(), Some(Duration::from_millis(100)));
         assert_eq!(read("0").unwrap(), None);
-        for wrong in ["99", "-1", "2s"] {
+        assert_eq!(read("2s").unwrap(), Some(Duration::from_secs(2)));
+        for wrong in ["99", "-1", "2x"] {
             assert!(read(wrong).is_err(), "{wrong}");
         }
     }

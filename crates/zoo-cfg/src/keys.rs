@@ -45,6 +45,10 @@ pub enum Reads {
     True,
     /// A boolean that is on only for `yes`.
     Yes,
+    /// Like `Integer`, in seconds, or a duration with a unit.
+    Seconds,
+    /// Like `Integer`, in KiB, or a size with a unit.
+    Kibibytes,
 }
 
 /// Keys with the same origin and the same class. A name with `*` at its end stands for every longer name.

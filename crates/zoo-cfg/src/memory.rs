@@ -22,7 +22,8 @@ pub(crate) fn memory_limit(
     let found = settings.parsed(KEY, expected, |text| match text.to_lowercase().as_str() {
         "auto" => Some(system_limit(read)),
         "off" | "0" => Some(None),
-        size => parse_size(size)
+        size => vivarium_log::parse::size(size)
+            .ok()
             .filter(|bytes| *bytes >= BYTES_MIN)
             .map(|bytes| Some((bytes, KEY))),
     })?;
@@ -39,24 +40,6 @@ pub(crate) fn memory_limit(
         Warning::note(text)
     });
     Ok(Some(bytes))
-}
-
-/// A size in lower case. `g` is binary, as in `-Xmx2g`, and so are `gi` and `gib`; `gb` is decimal.
-fn parse_size(size: &str) -> Option<u64> {
-    let number = size.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    let unit = &size[number.len()..];
-    let prefix = unit.get(..1).and_then(|prefix| "kmgt".find(prefix));
-    let factor: u128 = match prefix.map(|index| (index, &unit[1..])) {
-        None if matches!(unit, "" | "b") => 1,
-        Some((index, "" | "i" | "ib")) => 1024_u128.pow(u32::try_from(index + 1).ok()?),
-        Some((index, "b")) => 1000_u128.pow(u32::try_from(index + 1).ok()?),
-        None | Some(_) => return None,
-    };
-    let number = number.trim_end();
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
-    let scale = 10_u128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
-    u64::try_from(u128::from(digits) * factor / scale).ok()
 }
 
 /// The smallest limit that Linux reports, and its source.

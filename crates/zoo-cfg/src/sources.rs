@@ -59,6 +59,8 @@ pub struct Configured {
     pub compares_digests: bool,
     /// Seconds between scrubs, 0 for none; `None` for the default (`vivarium.scrubInterval`).
     pub scrub_interval_seconds: Option<u32>,
+    /// Seconds for which the log is kept; `None` for the default (`vivarium.undoWindow`).
+    pub undo_window_seconds: Option<u32>,
     /// The server's Kerberos key, for authenticating clients.
     pub kerberos: Option<KerberosSettings>,
     /// Where the audit log goes; `None` without one.
@@ -155,6 +157,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         linearizable_reads: linearizable_reads(&settings).map_err(invalid)?,
         compares_digests: settings.is_on("digest.enabled") != Some(false),
         scrub_interval_seconds: settings.count("vivarium.scrubInterval"),
+        undo_window_seconds: settings.count("vivarium.undoWindow"),
         watch_history_kib: settings.count("vivarium.watchHistorySizeInKb"),
         kerberos,
         audit,

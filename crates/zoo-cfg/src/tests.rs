@@ -160,7 +160,7 @@ fn an_unparsable_value_is_the_default_with_a_warning() {
     let mut lenient = 0;
     for key in TOPICS.iter().flat_map(|topic| topic.keys) {
         let values = match key.reads {
-            Reads::Integer | Reads::Long => ["", "many"],
+            Reads::Integer | Reads::Long | Reads::Seconds | Reads::Kibibytes => ["", "many"],
             Reads::True if is_restricting_switch(key.name) => continue,
             Reads::True | Reads::Yes => ["1", "on"],
             Reads::Strictly | Reads::Text => continue,

@@ -239,6 +239,11 @@ impl Image {
             .map_or(0, |manifest| manifest.snapshots.len())
     }
 
+    /// The zxid of the oldest snapshot that the manifest lists.
+    pub fn oldest_snapshot(&self) -> Option<u64> {
+        Some(self.manifest.as_ref()?.snapshots.first()?.0)
+    }
+
     /// The last record of each epoch after the base.
     pub fn outline(&self) -> Vec<u64> {
         let mut outline: Vec<u64> = Vec::new();

@@ -163,7 +163,7 @@ impl Oracles {
             self.load.on_role(server, role)?;
         }
         self.check_protocol_notice(server, now, &observed.zab, notice)?;
-        self.check_retention(server, observed, notice)?;
+        self.check_retention(server, now, observed, notice)?;
         self.check_digest_notice(server, observed, notice)?;
         self.check_scrub_notice(server, observed, notice)
     }

@@ -75,6 +75,7 @@ pub struct Limits {
     /// Unless this is 0, snapshots are at least `znode count / snapshot_nodes_per_txn` transactions apart.
     pub snapshot_nodes_per_txn: usize,
     pub snapshots_kept: usize,
+    pub undo_window: Option<Micros>,
 }
 
 /// A server's end of a connection to an election or quorum port.

@@ -1,15 +1,21 @@
 //! Reads the CPU time and memory use of other processes.
 
 use anyhow::{Context, Result};
-use nix::time::{clock_getcpuclockid, clock_gettime};
-use nix::unistd::Pid;
 use std::fs;
 use std::time::Duration;
 
 /// User and system time of a process with all its threads, including ended threads.
+#[cfg(target_os = "linux")]
 pub(crate) fn cpu_time(pid: u32) -> Result<Duration> {
+    use nix::time::{clock_getcpuclockid, clock_gettime};
+    use nix::unistd::Pid;
     let clock = clock_getcpuclockid(Pid::from_raw(i32::try_from(pid)?))?;
     Ok(clock_gettime(clock)?.into())
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn cpu_time(_: u32) -> Result<Duration> {
+    anyhow::bail!("measuring the CPU time of another process needs Linux")
 }
 
 /// Resident bytes of a process.

@@ -232,11 +232,5 @@ fn format_acl(acl: &[Acl]) -> String {
 }
 
 fn escape_controls(text: &str) -> String {
-    text.chars()
-        .flat_map(|character| {
-            let escaped = character.is_control().then(|| character.escape_default());
-            let plain = (!character.is_control()).then_some(character);
-            escaped.into_iter().flatten().chain(plain)
-        })
-        .collect()
+    zk_types::Printable::new(text).to_string()
 }

@@ -71,7 +71,9 @@ impl Replica {
         data_bytes(self.state.tree(), self.state.sessions())
     }
 
-    pub(super) fn show_memory(&self) -> MemoryShown {
+    /// The memory limit and its use. Not a stable API.
+    #[doc(hidden)]
+    pub fn show_memory(&self) -> MemoryShown {
         MemoryShown {
             limit: self.memory.budget.limit(),
             data: self.data_bytes(),

@@ -110,6 +110,7 @@ impl Replica {
             linearizable_reads,
             compares_digests,
             scrub_interval,
+            undo_window,
             turn_budget,
             listen: _,
             observer_port: _,
@@ -157,6 +158,7 @@ impl Replica {
         base_settings.pinned_bytes_max = budget.pinned_log();
         let mut snapshots = snapshot_policy(&config, budget, &base_settings, jitter);
         snapshots.scrub_interval = scrub_interval;
+        snapshots.undo_window = undo_window;
         let state_config = StateConfig {
             wal: wal_config(&config),
             snapshots,

@@ -156,6 +156,10 @@ impl Replica {
         }
         let mut report = EnsembleReport::new(view, self.history_id().map(|id| id.0));
         report.memory_shortage = self.memory_shortage();
+        report.undo_reach_seconds = self
+            .state
+            .undo_since()
+            .map(|at| self.now.since(at).as_secs());
         let bytes = report.to_frame();
         self.outputs.push_back(Output::ClientSend { conn, bytes });
         self.order.close(conn);

@@ -138,7 +138,7 @@ impl Replica {
             if listing.session.replace(session) != Some(session) {
                 let _ = writeln!(listing.text, "{session}:");
             }
-            let _ = writeln!(listing.text, "\t{path}");
+            let _ = writeln!(listing.text, "\t{}", zk_types::Printable::new(&path));
         }
         false
     }
@@ -154,7 +154,7 @@ impl Replica {
                 if listing.session.replace(session) != Some(session) {
                     let _ = writeln!(listing.text, "{session}");
                 }
-                let _ = writeln!(listing.text, "\t{path}");
+                let _ = writeln!(listing.text, "\t{}", zk_types::Printable::new(path));
             }
         }
     }
@@ -171,7 +171,7 @@ impl Replica {
                 .filter_map(|conn| self.clients.session_of(conn));
             for (number, session) in sessions.enumerate() {
                 if number == 0 {
-                    let _ = writeln!(listing.text, "{path}");
+                    let _ = writeln!(listing.text, "{}", zk_types::Printable::new(path));
                 }
                 let _ = writeln!(listing.text, "\t{session}");
             }

@@ -4,6 +4,7 @@
 //! snapshots, and `migration.rs` handles state that comes from an Apache ensemble.
 
 mod apply;
+mod backup;
 mod migration;
 mod past;
 mod replicated;
@@ -11,6 +12,7 @@ mod standalone;
 mod storage;
 mod stored;
 
+pub use backup::BackupReader;
 pub(crate) use migration::DurableBase;
 pub use past::{Moment, Past, PastState, Reach};
 pub(crate) use standalone::{Deployment, Recovery, is_client_write};

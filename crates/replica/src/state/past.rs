@@ -17,7 +17,7 @@ pub enum Moment {
     Latest,
     /// After the last record with this zxid or a lower one.
     Zxid(Zxid),
-    /// Before the first transaction that is later than this, by its leader's clock.
+    /// Before the first transaction that is later than this, by its leader's clock. See [`PastState::last_in_time`].
     Time(WallTime),
 }
 
@@ -38,6 +38,8 @@ pub struct PastState {
     pub state: StoredState,
     /// The last zxid of the state that is known to be committed. An election may have discarded later records.
     pub committed: Zxid,
+    /// For a [`Moment::Time`]: the last transaction that is not later, if it comes after this state. A clock has jumped then.
+    pub last_in_time: Option<Zxid>,
 }
 
 /// An inclusive range of moments that can be restored.
@@ -112,7 +114,13 @@ impl Past {
         }
         let last = state.tree.last_zxid();
         let committed = mutant!("restore-point-hides-doubt", span.committed.min(last), last);
-        Ok(PastState { state, committed })
+        let is_in_time = |record: &&Record| matches!((moment, time_of(record)), (Moment::Time(time), Some(at)) if at.0 <= time.0);
+        let last_in_time = span.records.iter().skip(count).rfind(is_in_time);
+        Ok(PastState {
+            state,
+            committed,
+            last_in_time: last_in_time.map(|record| record.zxid),
+        })
     }
 }
 

@@ -164,6 +164,10 @@ impl State {
         self.store.wal().is_log_space_short()
     }
 
+    pub(crate) fn undo_since(&self) -> Option<Instant> {
+        self.store.undo_since()
+    }
+
     /// See [`wal::Wal::free_bytes`].
     pub(crate) fn free_disk_bytes(&self) -> Option<u64> {
         self.store.wal().free_bytes()

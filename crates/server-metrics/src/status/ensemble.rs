@@ -159,6 +159,8 @@ pub struct EnsembleReport {
     /// Set while the memory is full or almost full.
     #[serde(with = "wire::optional")]
     pub memory_shortage: Option<MemoryShortage>,
+    /// How far back the server's log reaches, at least.
+    pub undo_reach_seconds: Option<u64>,
 }
 
 impl EnsembleReport {
@@ -168,6 +170,7 @@ impl EnsembleReport {
             view,
             history_id,
             memory_shortage: None,
+            undo_reach_seconds: None,
         }
     }
 

@@ -58,7 +58,11 @@ pub(super) fn server(server: &Server<'_>, clients: Clients) -> String {
         let _ = writeln!(text, "Proposal sizes last/min/max: {last}/{min}/{max}");
     }
     for path in server.state.tree.incomplete_restores().take(RESTORES_MAX) {
-        let _ = writeln!(text, "Incomplete restore: {path}");
+        let _ = writeln!(
+            text,
+            "Incomplete restore: {}",
+            zk_types::Printable::new(&path)
+        );
     }
     text
 }

@@ -90,7 +90,7 @@ fn ephemerals(server: &Server<'_>, text: &mut String) {
     for session in tree.sessions_with_ephemerals() {
         let _ = writeln!(text, "{session}:");
         tree.ephemerals_of(session, "", &mut |path| {
-            let _ = writeln!(text, "\t{path}");
+            let _ = writeln!(text, "\t{}", zk_types::Printable::new(path));
         });
     }
 }

@@ -2,6 +2,7 @@
 //! server's state machine.
 
 use super::addresses::{self, Port, address, address_fields};
+use super::console::Viewer;
 use super::json::{Fields, Json, field};
 use super::operation::Operation;
 use super::super_user::{self, Refusal};
@@ -88,7 +89,7 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             .query(Replica::disk_bytes)
             .await
             .map(|(log, data)| vec![field("datadir_size", data), field("logdir_size", log)]),
-        "dump" => call.query(dump).await,
+        "dump" => call.query_paths(dump).await,
         "environment" => call.environment().await,
         "get_trace_mask" => call.trace_mask().await,
         "hash" => call.query(Replica::digests).await.map(|digests| {
@@ -171,7 +172,13 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             ]
         }),
         "watches" => call
-            .query(Replica::watches_by_session)
+            .query_paths(|replica, is_shown| {
+                let mut watches = replica.watches_by_session();
+                for (_, paths) in &mut watches {
+                    paths.retain(|path| is_shown(path));
+                }
+                watches
+            })
             .await
             .map(|watches| {
                 let paths = |(session, paths): (SessionId, Vec<String>)| {
@@ -180,12 +187,19 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
                 let watches: Fields = watches.into_iter().map(paths).collect();
                 vec![field("session_id_to_watched_paths", watches)]
             }),
-        "watches_by_path" => call.query(Replica::watches_by_path).await.map(|watches| {
-            let sessions =
-                |(path, sessions): (String, Vec<SessionId>)| field(&path, ids(&sessions));
-            let watches: Fields = watches.into_iter().map(sessions).collect();
-            vec![field("path_to_session_ids", watches)]
-        }),
+        "watches_by_path" => call
+            .query_paths(|replica, is_shown| {
+                let mut watches = replica.watches_by_path();
+                watches.retain(|(path, _)| is_shown(path));
+                watches
+            })
+            .await
+            .map(|watches| {
+                let sessions =
+                    |(path, sessions): (String, Vec<SessionId>)| field(&path, ids(&sessions));
+                let watches: Fields = watches.into_iter().map(sessions).collect();
+                vec![field("path_to_session_ids", watches)]
+            }),
         "zabstate" => {
             let host = admin.process.client_host.clone();
             let state = move |replica: &Replica| zab_state(replica, host.as_deref());
@@ -233,6 +247,30 @@ impl Call<'_> {
                 Err(json_error(503, self.name, "the server is not responding"))
             }
         }
+    }
+
+    /// Like [`Call::query`], with a filter for the paths that the user may see.
+    async fn query_paths<T: Send + 'static>(
+        &self,
+        query: fn(&Replica, PathFilter<'_>) -> T,
+    ) -> CommandResult<T> {
+        let certificate = self.admin.super_certificate.as_ref();
+        let has_certificate = super_user::has_certificate(self.request, certificate).await;
+        let header = self.request.header("authorization").map(str::to_owned);
+        let requires_tls = self.admin.process.requires_client_tls;
+        self.query(move |replica| {
+            let is_super = has_certificate
+                || super_user::check(header.as_deref(), &replica.config().auth).is_ok();
+            let viewer = if is_super {
+                Viewer::SuperUser
+            } else {
+                Viewer::Anonymous
+            };
+            query(replica, &|path| {
+                viewer.may_name(replica, requires_tls, path)
+            })
+        })
+        .await
     }
 
     /// Queries the replica even if it is not serving clients.
@@ -359,7 +397,9 @@ fn configuration(replica: &Replica) -> Fields {
     ]
 }
 
-fn dump(replica: &Replica) -> Fields {
+type PathFilter<'f> = &'f dyn Fn(&str) -> bool;
+
+fn dump(replica: &Replica, is_shown: PathFilter<'_>) -> Fields {
     let deadlines = replica.deadlines().into_iter();
     let deadlines: Fields = deadlines
         .map(|(at, sessions)| field(&at.as_millis().to_string(), ids(&sessions)))
@@ -369,7 +409,9 @@ fn dump(replica: &Replica) -> Fields {
     let ephemerals: Fields = owners
         .map(|session| {
             let mut paths = Vec::new();
-            tree.ephemerals_of(session, "", &mut |path| paths.push(Json::from(path)));
+            tree.ephemerals_of(session, "", &mut |path| {
+                paths.extend(is_shown(path).then(|| Json::from(path)));
+            });
             field(&session.0.to_string(), Json::List(paths))
         })
         .collect();

@@ -14,6 +14,7 @@ mod znodes;
 use super::{Admin, answer};
 use crate::http::{Body, Method, Request, Response};
 pub(super) use changes::Writer;
+pub(super) use viewer::Viewer;
 
 /// Answers the console's requests; `None` for other paths.
 pub(super) async fn serve(admin: &Admin, request: &Request, body: &mut Body) -> Option<Response> {

@@ -5,12 +5,13 @@ use super::operation::Operation;
 use super::{Admin, json_error};
 use crate::http::{Body, Request, Response};
 use crate::server_handle::ServerHandle;
-use apache_convert::{NO_BACKUP, may_be_backup, read_backup};
+use apache_convert::spool_backup;
+use hyper::body::{Buf, Bytes};
 use ops_core::restore::{Failure, Input, Limits, Output, Progress, Restore};
 use replica::io::RestoreError;
-use replica::{Restoration, RestoreCounts};
+use replica::{Replica, Restoration, RestoreCounts};
 use shell_core::Clock;
-use std::io;
+use std::io::{self, Read};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedMutexGuard, mpsc};
@@ -24,6 +25,7 @@ type ChunkSender = mpsc::Sender<io::Result<Vec<u8>>>;
 struct Job {
     restoration: Restoration,
     zxid: Zxid,
+    limits: Limits,
     is_dry_run: bool,
     _guard: OwnedMutexGuard<()>,
 }
@@ -88,15 +90,28 @@ async fn prepare(
     }
     let guard = Arc::clone(&admin.restoring).try_lock_owned();
     let guard = guard.map_err(|_| (429, "another backup is being restored".to_owned()))?;
-    let file = receive(body).await;
-    let file = file.map_err(|why| invalid(&format!("the upload of the backup failed: {why}")))?;
-    let file = file.ok_or_else(|| invalid(NO_BACKUP))?;
+    let memory = admin.server.query_privileged(Memory::of).await;
+    let memory = memory.map_err(|why| (503, why.message().to_owned()))?;
+    let (parts, receiver) = mpsc::channel(4);
+    let directory = admin.process.directory.clone();
     let read = tokio::task::spawn_blocking(move || {
-        let state = read_backup(&file)?;
-        drop(file);
-        let zxid = state.tree.last_zxid();
+        let unwritable = |error| {
+            format!(
+                "cannot create a temporary file in {}: {error}",
+                directory.display()
+            )
+        };
+        let spool = tempfile::tempfile_in(&directory).map_err(unwritable)?;
+        // The log needs the other half.
+        let volume = rustix::fs::fstatvfs(&spool)
+            .ok()
+            .filter(|it| it.f_blocks > 0);
+        let spool_max = volume.map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize) / 2);
+        let mut upload = Upload(receiver, Bytes::new());
+        let backup = spool_backup(&mut upload, spool, (memory.free, spool_max))?;
         let missing = |_| format!("the backup has no znode {subtree}, or it is ephemeral");
-        let mut restoration = Restoration::new(state.tree, &subtree).map_err(missing)?;
+        let mut restoration = Restoration::of(backup, &subtree).map_err(missing)?;
+        restoration.limit_memory(memory.tree_max);
         if let Some(to) = to {
             let reserved = |_| {
                 format!("cannot restore to {to}; choose a path other than / and outside /zookeeper")
@@ -104,15 +119,17 @@ async fn prepare(
             restoration = restoration.to(&to).map_err(reserved)?;
         }
         Ok::<_, String>(Job {
+            zxid: restoration.backup_zxid(),
             restoration,
-            zxid,
+            limits: Limits::for_memory(memory.smallest_limit),
             is_dry_run,
             _guard: guard,
         })
     });
-    let read = read
-        .await
-        .map_err(|_| invalid("the backup cannot be read"))?;
+    let received = receive(body, parts).await;
+    let read = read.await;
+    received.map_err(|why| invalid(&format!("the upload of the backup failed: {why}")))?;
+    let read = read.map_err(|_| invalid("the backup cannot be read"))?;
     read.map_err(|why| invalid(&why))
 }
 
@@ -132,7 +149,7 @@ impl Job {
         };
         let clock = Clock::start();
         let began = clock.now();
-        let machine = start(began, self.restoration, Limits::default());
+        let machine = start(began, self.restoration, self.limits);
         let command = field("command", "restore");
         let outcome = drive_restore(server, machine, clock, chunks).await;
         if !self.is_dry_run {
@@ -170,24 +187,49 @@ fn json_chunk(fields: Fields) -> Vec<u8> {
     format!("{}\n", Json::Object(fields)).into_bytes()
 }
 
-/// Buffers the upload in memory, where it is parsed anyway: the server may need its free disk space for the log.
-/// Returns `None`, and discards the rest, if the first bytes are not those of a backup.
-async fn receive(body: &mut Body) -> io::Result<Option<Vec<u8>>> {
-    let mut file = Vec::new();
-    let mut is_recognised = false;
-    while let Some(part) = body.next().await? {
-        file.extend_from_slice(&part);
-        if is_recognised || file.len() < SNIFF_BYTES {
-            continue;
-        }
-        is_recognised = may_be_backup(&file[..SNIFF_BYTES]);
-        if !is_recognised {
-            // Drain the body: a client that is still sending would lose the response.
-            while body.next().await?.is_some() {}
-            return Ok(None);
+/// The room for a restore, in bytes.
+struct Memory {
+    /// The smallest memory limit among the voters.
+    smallest_limit: u64,
+    tree_max: u64,
+    /// What this server can spare for the backup. An eighth of its limit stays free for the log and the clients.
+    free: u64,
+}
+
+impl Memory {
+    fn of(replica: &Replica) -> Memory {
+        let memory = replica.show_memory();
+        let sessions = memory.data - replica.tree().memory_bytes();
+        let data_limit = memory.data_limit.unwrap_or(u64::MAX);
+        let taken = memory.data + memory.watches as u64;
+        Memory {
+            smallest_limit: data_limit.saturating_mul(2),
+            tree_max: data_limit.saturating_sub(sessions),
+            free: (memory.limit.unwrap_or(u64::MAX) / 8 * 7).saturating_sub(taken),
         }
     }
-    Ok(Some(file))
+}
+
+/// Reads the whole body even if the backup is refused early, because a client that is still sending would lose the response.
+async fn receive(body: &mut Body, parts: mpsc::Sender<Bytes>) -> io::Result<()> {
+    while let Some(part) = body.next().await? {
+        let _ = parts.send(part).await;
+    }
+    Ok(())
+}
+
+/// The body as a blocking reader: the parts to come, and the rest of the current one.
+struct Upload(mpsc::Receiver<Bytes>, Bytes);
+
+impl Read for Upload {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.1.is_empty()
+            && let Some(part) = self.0.blocking_recv()
+        {
+            self.1 = part;
+        }
+        (&mut self.1).reader().read(buffer)
+    }
 }
 
 /// Does the I/O for a [`Restore`] until it has finished.
@@ -246,6 +288,3 @@ async fn drive_restore(
         machine().handle(clock.now(), input);
     }
 }
-
-/// Enough to detect the content type of a compressed file.
-const SNIFF_BYTES: usize = 64 * 1024;

@@ -5,7 +5,7 @@ use tls::Expiry;
 use zoo_cfg::Configured;
 
 /// The expiry time of each port that has TLS.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Certificates(Vec<(&'static str, Expiry)>);
 
 impl Certificates {

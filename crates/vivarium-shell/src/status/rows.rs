@@ -21,6 +21,8 @@ pub(super) struct Row {
     pub(super) behind: Option<u64>,
     history_id: Option<String>,
     pub(super) memory_shortage: Option<MemoryShortage>,
+    /// Known only for a server that was asked directly.
+    pub(super) undo_reach_seconds: Option<u64>,
 }
 
 impl Row {
@@ -45,6 +47,7 @@ impl Row {
             behind: own.and_then(|own| own.lag),
             history_id: report.and_then(history_id),
             memory_shortage: report.and_then(|report| report.memory_shortage.clone()),
+            undo_reach_seconds: report.and_then(|report| report.undo_reach_seconds),
         }
     }
 
@@ -77,7 +80,18 @@ impl Row {
             id: Some(id),
             behind: member.lag,
             memory_shortage: report.memory_shortage.clone(),
+            undo_reach_seconds: None,
         }
+    }
+}
+
+/// The leader measured the lags earlier than the zxids were read. No server is further behind than its zxid shows.
+pub(super) fn cap_lags(rows: &mut [Row]) {
+    let zxid = |row: &Row| row.status.as_ref().ok().map(|status| status.zxid);
+    let newest = rows.iter().filter_map(zxid).max().unwrap_or(0);
+    for row in rows {
+        let gap = zxid(row).map_or(u64::MAX, |zxid| newest - zxid);
+        row.behind = row.behind.map(|behind| behind.min(gap));
     }
 }
 
@@ -181,6 +195,7 @@ pub(super) fn as_json(rows: &[Row], tls: bool) -> String {
                 "version": status.version,
                 "incomplete_restores": status.incomplete_restores,
                 "memory_shortage": row.memory_shortage,
+                "undo_reach_seconds": row.undo_reach_seconds,
             }),
             Err(why) => {
                 let serving = row.is_known.then_some(false);

@@ -7,6 +7,12 @@ use std::cmp::Reverse;
 /// Rows per table if the output is not a terminal.
 const ROWS: usize = 10;
 
+/// The last tables are left out if the others would have fewer rows.
+const ROWS_MIN: usize = 3;
+
+/// A terminal of this height has room for blank lines.
+const SPACIOUS_LINES: usize = 40;
+
 /// Longer user names are cut off, so that the path stays on the screen.
 const USER_LETTERS_MAX: usize = 24;
 
@@ -25,22 +31,28 @@ pub(super) fn render(top: &Top, size: Option<(usize, usize)>) -> String {
             owners(top, "EPHEMERALS", |it| it.ephemerals),
         ),
     ];
-    let tables: Vec<Table> = tables.into_iter().filter(|it| it.1.len() > 1).collect();
+    let mut tables: Vec<Table> = tables.into_iter().filter(|it| it.1.len() > 1).collect();
     let (width, height) = size.unwrap_or((usize::MAX, usize::MAX));
-    // Each table has a blank line, a title and a header. The summary and the cursor take a line each.
-    let lines_with = |rows: usize| {
+    let gap = usize::from(height >= SPACIOUS_LINES);
+    // Each table has a title and a header. The summary and the cursor take a line each.
+    let lines_of = |tables: &[Table], rows: usize| {
         let lines = tables
             .iter()
-            .map(|(_, table)| 2 + table.len().min(rows + 1));
+            .map(|(_, table)| gap + 1 + table.len().min(rows + 1));
         2 + lines.sum::<usize>()
     };
+    while tables.len() > 1 && lines_of(&tables, ROWS_MIN) > height {
+        tables.pop();
+    }
+    let lines_with = |rows| lines_of(&tables, rows);
     let rows = size.map_or(ROWS, |_| {
         let fitting = (1..height).take_while(|rows| lines_with(*rows) <= height);
         fitting.last().unwrap_or(1)
     });
     let mut lines = vec![summary(top)];
     for (title, table) in &tables {
-        lines.extend([String::new(), (*title).to_owned()]);
+        lines.extend(vec![String::new(); gap]);
+        lines.push((*title).to_owned());
         lines.extend(aligned(&table[..table.len().min(rows + 1)]));
     }
     let lines = lines.iter().take(height.saturating_sub(1));

@@ -310,7 +310,7 @@ fn terminal_sink(terminal: &mut Terminal) -> Sink {
     match terminal.create_external_printer() {
         Ok(mut printer) => Box::new(move |text| {
             // A closed terminal shows nothing.
-            let _ = printer.print(format!("{text}\n"));
+            let _ = printer.print(crate::table::printable_lines(&text) + "\n");
         }),
         Err(_) => Box::new(|text| out(&text)),
     }

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::fmt::Write;
 use vivarium_log::Date;
-use zk_types::WallTime;
+use zk_types::{Printable, WallTime};
 use zoo_cfg::AuditFormat;
 
 pub(super) struct Formatter {
@@ -46,7 +46,7 @@ impl Formatter {
     }
 
     fn line<'a>(&self, at: WallTime, fields: impl Iterator<Item = Field<'a>>, out: &mut String) {
-        let date = format!("{}", Date::of(at).log());
+        let date = Date::of(at);
         match self.format {
             AuditFormat::Text => {
                 let fields: Vec<String> = fields
@@ -54,11 +54,13 @@ impl Formatter {
                     .collect();
                 let is_failure = fields.last().is_some_and(|last| last == "result=failure");
                 let level = if is_failure { "ERROR" } else { "INFO" };
-                let (date, fields) = (date.replace('.', ","), fields.join("\t"));
+                // Apache's layout, which has no zone.
+                let date = format!("{}", date.log()).replace('.', ",");
+                let (date, fields) = (date.trim_end_matches('Z'), fields.join("\t"));
                 writeln!(out, "{date} {level} audit.Slf4jAuditLogger: {fields}")
             }
             AuditFormat::Json | _ => {
-                let time = Value::from(date.replace(' ', "T") + "Z");
+                let time = Value::from(format!("{}", date.iso()));
                 let fields = fields.map(|(name, value)| (name.to_owned(), Value::from(value)));
                 let fields: Map<_, _> = [("time".to_owned(), time)]
                     .into_iter()
@@ -73,15 +75,7 @@ impl Formatter {
 
 /// Formats `name=value`, escaping control characters so that a user name cannot break the line.
 fn format_field(name: &str, value: &str) -> String {
-    let mut text = format!("{name}=");
-    for char in value.chars() {
-        if char.is_control() {
-            text.extend(char.escape_default());
-        } else {
-            text.push(char);
-        }
-    }
-    text
+    format!("{name}={}", Printable::new(value))
 }
 
 #[cfg(test)]

@@ -161,7 +161,7 @@ pub struct ServeArguments {
     /// Stop recording at this size in MiB
     #[arg(
         long, value_name = "N", default_value_t = 4096, requires = "record",
-        value_parser = clap::value_parser!(u64).range(1..=1 << 24)
+        value_parser = mebibytes
     )]
     pub record_mib_max: u64,
 }
@@ -210,7 +210,7 @@ pub struct DevArguments {
     /// Length of a tick in milliseconds; session timeouts are 2 to 20 ticks
     #[arg(
         long, value_name = "N", default_value_t = 2000,
-        value_parser = clap::value_parser!(u32).range(10..=60_000)
+        value_parser = tick
     )]
     pub tick_ms: u32,
 }
@@ -245,3 +245,15 @@ fn data_dir_help() -> String {
 // Brackets would be links in the documentation of a field.
 const FILE_HELP: &str =
     "The config file, or PORT DATADIR [TICKTIME] [MAXCNXNS] for a standalone server";
+
+fn tick(text: &str) -> Result<u32, String> {
+    let tick = Some(duration::millis(text)?).filter(|ms| (10..=60_000).contains(ms));
+    tick.ok_or_else(|| "expected 10ms to 60s".to_owned())
+}
+
+/// A size, which is in MiB unless it has a unit.
+fn mebibytes(text: &str) -> Result<u64, &'static str> {
+    let with_unit = |_| vivarium_log::parse::size(text).map(|bytes| bytes.div_ceil(1 << 20));
+    let size = Some(text.parse().or_else(with_unit)?).filter(|it| (1..=1 << 24).contains(it));
+    size.ok_or("expected 1MiB to 16TiB")
+}

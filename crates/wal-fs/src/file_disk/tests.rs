@@ -207,3 +207,27 @@ fn a_stopping_disk_does_not_finish_a_long_allocation() {
         .is_err()
     );
 }
+
+#[test]
+fn the_scrub_reports_a_deleted_file_once_and_later_writes_reach_its_name() {
+    let (_home, mut disk) = disk();
+    let (scrubbed, other) = (log_file("log.1"), log_file("manifest"));
+    for file in [&scrubbed, &other] {
+        write(&mut disk, file, 0, b"ab");
+        fs::remove_file(disk.path(file)).unwrap();
+    }
+    let (file, offset, bytes_max) = (scrubbed.clone(), 0, 1);
+    let read = DiskOp::Read {
+        file,
+        offset,
+        bytes_max,
+    };
+    assert_eq!(
+        [disk.prepare_scrub(&read), disk.prepare_scrub(&read)],
+        [false, true]
+    );
+    for file in [&scrubbed, &other] {
+        write(&mut disk, file, 2, b"c");
+        assert_eq!(fs::read(disk.path(file)).unwrap(), b"abc");
+    }
+}

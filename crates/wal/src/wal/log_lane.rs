@@ -325,9 +325,7 @@ impl Wal {
     /// The operations that write the current manifest. No write is in flight, so everything it lists is durable.
     pub(super) fn manifest_ops(&mut self) -> Vec<DiskOp> {
         self.manifest_sequence += 1;
-        if let Some(oldest) = self.snapshots.ids().first() {
-            self.segments.raise_floor(oldest.zxid);
-        }
+        self.segments.raise_floor(self.oldest_state());
         let kind = manifest::kind(self.storage_id);
         let payload = self.manifest().encode();
         kind.replace(&names::manifest(), self.manifest_sequence, &payload)
@@ -351,7 +349,16 @@ impl Wal {
 
     /// Takes dead segments out of use, on the background lane.
     pub(super) fn retire(&mut self, dead: &[manifest::SegmentId]) {
-        let (ops, new_spares) = self.segments.retire(dead, self.spares_max(dead.len()));
+        // A corrupt segment may be missing, or lie on bad blocks, so no file is reused then.
+        let is_any_corrupt = dead
+            .iter()
+            .any(|id| self.scrub.is_corrupt_segment(id.generation));
+        let spares_max = if is_any_corrupt {
+            0
+        } else {
+            self.spares_max(dead.len())
+        };
+        let (ops, new_spares) = self.segments.retire(dead, spares_max);
         self.segments.spares.extend(new_spares);
         self.issue_removal(Directory::Log, ops);
     }

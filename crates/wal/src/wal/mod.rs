@@ -16,6 +16,7 @@
 mod copies;
 pub(crate) mod history;
 mod log_lane;
+mod retention;
 mod room;
 mod scrub;
 pub(crate) mod segments;
@@ -71,6 +72,7 @@ pub struct Wal {
     /// The free space on the volumes.
     room: DiskSpace,
     scrub: Scrub,
+    undo: retention::Undo,
     copies: Copies,
 }
 
@@ -129,6 +131,7 @@ impl Wal {
             records: Vec::new(),
             room: opened.room,
             scrub: Scrub::default(),
+            undo: retention::Undo::default(),
             copies: opened.copies,
         };
         wal.remove_files(&opened.unfinished);

@@ -145,6 +145,13 @@ impl Wal {
         if self.room.removals > 0 || self.drops_snapshots() {
             return false;
         }
+        if core::mem::take(&mut self.undo.keeps_first_records) && !self.snapshots.ids().is_empty() {
+            // The log before the oldest snapshot is removed after the next manifest.
+            self.after_next_manifest
+                .push(AfterManifest::SnapshotsDropped(Vec::new()));
+            self.issue_next();
+            return false;
+        }
         if !self.segments.spares.is_empty() {
             let ops = self.segments.remove_spares();
             self.issue_removal(Directory::Log, ops);

@@ -61,6 +61,10 @@ impl Scrub {
         )
     }
 
+    pub(super) fn is_corrupt_segment(&self, generation: u64) -> bool {
+        self.corrupt_segments.contains_key(&generation)
+    }
+
     /// A snapshot of an unchanged state has the same name, and replaces the file.
     pub(super) fn on_rewritten(&mut self, id: SnapshotId) {
         self.corrupt_snapshots.retain(|corrupt| *corrupt != id);

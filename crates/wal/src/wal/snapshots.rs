@@ -158,12 +158,8 @@ impl Snapshots {
         self.newest = Some((id, meta));
     }
 
-    /// Adds a snapshot. Drops and returns all but the newest `kept`.
-    fn add(&mut self, id: SnapshotId, kept: usize) -> Vec<SnapshotId> {
-        self.ids.retain(|old| *old != id);
-        self.ids.push(id);
-        let excess = self.ids.len().saturating_sub(kept);
-        self.ids.drain(..excess).collect()
+    pub(super) fn ids_mut(&mut self) -> &mut Vec<SnapshotId> {
+        &mut self.ids
     }
 }
 
@@ -366,6 +362,7 @@ impl Wal {
         );
         self.snapshots.completing = Some(id.bytes);
         self.snapshots.finished = Zxid::ZERO;
+        self.undo.keeps_first_records = false;
         self.tail = RecordId::new(meta.zxid, meta.chain);
         let meta = meta.clone();
         self.queue.push_back(Work::Install {
@@ -414,8 +411,9 @@ impl Wal {
             return;
         }
         self.scrub.on_rewritten(id);
-        let kept = self.config.snapshots_to_keep();
-        let mut dropped = self.snapshots.add(id, kept);
+        self.snapshots.ids.retain(|old| *old != id);
+        self.snapshots.ids.push(id);
+        let mut dropped = self.drop_old_snapshots();
         if mutant!("snapshot-gone-before-the-next", false, true) {
             self.remove_snapshots(&core::mem::take(&mut dropped));
         }
@@ -439,7 +437,7 @@ impl Wal {
     /// Removes snapshots that the manifest no longer lists, and the log before the oldest remaining one. The log is
     /// kept while the on-disk manifest still lists other snapshots that are about to be dropped.
     pub(super) fn remove_obsolete_files(&mut self, dropped: &[SnapshotId]) {
-        if !self.drops_snapshots() {
+        if !self.drops_snapshots() && !self.undo.keeps_first_records {
             let oldest = self.snapshots.ids.first();
             let oldest = oldest.map_or(self.history.floor().zxid, |oldest| oldest.zxid);
             let dead =

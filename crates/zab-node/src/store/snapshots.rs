@@ -77,6 +77,8 @@ pub struct SnapshotPolicy {
     pub log_lead_bytes: Option<u64>,
     /// A larger state is dropped before a leader's snapshot is loaded; see [`Store::reload`]. `None` for no limit.
     pub kept_state_bytes_max: Option<u64>,
+    /// How long the log is kept for undo, as far as the disk has room. `None` keeps only what the snapshots need.
+    pub undo_window: Option<Duration>,
     chunk_bytes: u32,
     /// A learner that has not read a chunk for this long has given up.
     transfer_timeout: Duration,
@@ -93,6 +95,7 @@ impl SnapshotPolicy {
             scrub_interval: None,
             log_lead_bytes: None,
             kept_state_bytes_max: None,
+            undo_window: None,
             chunk_bytes: protocol.chunk_bytes,
             transfer_timeout: protocol.tick * protocol.sync_limit,
         }
@@ -128,6 +131,7 @@ impl Store {
     /// A server that does not serve begins one only if it was asked to, a file is corrupt or its log needs the
     /// space: a leader's snapshot may be about to replace its state.
     pub fn pump_snapshot(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
+        self.track_undo(now);
         let chunk_bytes = self.policy.chunk_bytes;
         let body = source.snapshot_bytes_max();
         let chunks = (body >> chunk_bytes.max(1).ilog2()) + 1;

@@ -79,7 +79,7 @@ pub const TOPICS: &[Topic] = &[
                 "vivarium.failoverTimeout",
                 Reads::Strictly,
                 "1000",
-                "Milliseconds of silence after which the followers [replace their leader](zab.md#101-silent-leaders), if \
+                "The silence, in milliseconds or as in `2s`, after which the followers [replace their leader](zab.md#101-silent-leaders), if \
                  a quorum of them agrees; at least 100. With `0`, or a time longer than `syncLimit`, only `syncLimit` \
                  applies. Raise it if servers or the network often pause. Set the same value on every server.",
             ),
@@ -352,7 +352,8 @@ pub const TOPICS: &[Topic] = &[
             file_only(
                 "autopurge.snapRetainCount",
                 "3",
-                "Snapshots to keep, from 3 to 64, along with the transaction log since the oldest.",
+                "Snapshots to keep, from 3 to 64, along with the transaction log since the oldest. `vivarium.undoWindow` can \
+                 add up to four.",
             ),
             file_only(
                 "autopurge.purgeInterval",
@@ -445,16 +446,24 @@ pub const TOPICS: &[Topic] = &[
             ),
             property(
                 "vivarium.watchHistorySizeInKb",
-                Reads::Integer,
+                Reads::Kibibytes,
                 "4096",
                 "KiB of recent changes that a server keeps in order to replay them to persistent watches after a \
                  reconnect; `0` for none.",
             ),
             property(
                 "vivarium.scrubInterval",
-                Reads::Integer,
+                Reads::Seconds,
                 "86400",
-                "Seconds between [scrubs](backup.md#silent-corruption) of the snapshots and the log; `0` for none.",
+                "The time between [scrubs](backup.md#silent-corruption) of the snapshots and the log, in seconds or as in \
+                 `12h`; `0` for none.",
+            ),
+            property(
+                "vivarium.undoWindow",
+                Reads::Seconds,
+                "3600",
+                "How long the log is kept for [undo](backup.md#undoing-a-mistake), in seconds or as in `2h`. With `0`, it \
+                 reaches only to the oldest of the usual snapshots.",
             ),
             property(
                 "vivarium.ioThreads",

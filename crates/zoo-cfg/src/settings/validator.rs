@@ -4,6 +4,8 @@ use super::{ConfigError, Place, Warning, redacted};
 use crate::keys::{Class, Key, Origin, Reads, find_key, supported_key};
 use crate::spelling::{is_restricting_switch, means_off};
 use crate::text::{hint, syntax_hint};
+use std::time::Duration;
+use vivarium_log::parse;
 
 /// Reads values and gathers the warnings. Keys with the same reason share a line.
 #[derive(Default)]
@@ -91,6 +93,12 @@ impl Validator {
             Reads::True | Reads::Yes => return Some(self.read_switch(entry, key, &value, place)),
             Reads::Integer => decode(&value).filter(|number| i32::try_from(*number).is_ok()),
             Reads::Long => decode(&value),
+            Reads::Seconds => decode(&value).or_else(|| {
+                let duration = parse::duration(&value, Duration::from_secs(1)).ok()?;
+                i64::try_from(duration.as_millis().div_ceil(1_000)).ok()
+            }),
+            Reads::Kibibytes => decode(&value)
+                .or_else(|| i64::try_from(parse::size(&value).ok()?.div_ceil(1_024)).ok()),
         };
         if number.is_none() {
             let fault = decode(&value).map_or("not an integer", |_| "out of range");

@@ -106,6 +106,7 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
         server.observer_snapshots_max = core::num::NonZeroUsize::MIN;
         server.watch_history_bytes = settings.watch_history_bytes();
         server.scrub_interval = settings.scrub_interval.map(Duration::from_micros);
+        server.undo_window = (index > 0).then(|| server.config.tick * 4);
         server.config.fetch_nodes_min = 0;
     }
 }
@@ -154,6 +155,7 @@ mod tests {
                     switches,
                     it.failover_timeout,
                     it.scrub_interval,
+                    it.undo_window,
                     it.watch_history_bytes,
                 )
             };

@@ -31,6 +31,7 @@ pub(super) fn limits(settings: &replica::Settings) -> Limits {
         snapshot_txns: config.snapshot_txns as usize,
         snapshot_nodes_per_txn: config.snapshot_nodes_per_txn as usize,
         snapshots_kept: config.snapshots_kept as usize,
+        undo_window: settings.undo_window.map(micros),
     }
 }
 

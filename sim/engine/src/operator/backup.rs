@@ -15,9 +15,10 @@ use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use sim_script::script::Ask;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 use zk_types::{Epoch, Instant, Zxid};
-use znode_tree::{Restoration, Tree, TreeConfig};
+use znode_tree::{Backup, Loader, Restoration, Tree, TreeConfig};
 
 /// The backups taken so far, and the commands that run.
 #[derive(Clone, Debug, Default)]
@@ -113,7 +114,7 @@ impl Operator {
             None => self.draw_restore(server, cx),
         };
         (plan.server, plan.ledger_start) = (server, cx.ensemble.oracles.ledger.entries().len());
-        let Ok(mut restoration) = Restoration::new(Tree::clone(&plan.backup), &plan.subtree) else {
+        let Ok(mut restoration) = Restoration::of(spooled(&plan.backup), &plan.subtree) else {
             return backup_oracle::check_not_restorable(&plan.backup, &plan.subtree);
         };
         if plan.target != plan.subtree {
@@ -132,6 +133,12 @@ impl Operator {
             let live = replica.expect("it is active").tree();
             plan.check_dry_run(Restore::dry_run(now, restoration.clone(), limits), live)?;
             cx.env.count("operator: dry run");
+        }
+        let replica = cx.ensemble.hosts[server].replica().expect("it is active");
+        let memory = replica.show_memory();
+        if let Some(limit) = memory.data_limit {
+            let sessions = memory.data - replica.tree().memory_bytes();
+            restoration.limit_memory(limit.saturating_sub(sessions));
         }
         let (subtree, target, name) = (&plan.subtree, &plan.target, server_name(server));
         note(format!("restores {subtree} to {target} at {name}"), cx.env);
@@ -301,6 +308,17 @@ impl Operator {
             }
         }
     }
+}
+
+/// A backup as the admin port holds it.
+fn spooled(backup: &Tree) -> Backup {
+    let (mut tree, mut loader) = (backup.clone(), Loader::for_backup(TreeConfig::new([1, 2])));
+    tree.begin_snapshot();
+    while let Some(chunk) = tree.snapshot_chunk(4_096) {
+        loader.push(&chunk).expect("the snapshot is intact");
+    }
+    let spool = Arc::new(loader.take_spooled());
+    loader.finish_backup(spool).expect("the snapshot is whole")
 }
 
 fn next_input<'h>(run: &mut Run, host: &'h mut Host, now: Micros) -> Option<Input<'h>> {

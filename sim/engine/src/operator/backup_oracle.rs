@@ -155,6 +155,14 @@ impl RestorePlan {
         ))
     }
 
+    fn needs_an_ephemeral_parent(&self, live: &Tree) -> bool {
+        self.paths(live).iter().any(|path| {
+            let mut ancestors = std::iter::successors(split(path), |(parent, _)| split(parent));
+            self.wanted(&self.source(path)).is_some()
+                && ancestors.any(|(parent, _)| is_ephemeral(live, parent))
+        })
+    }
+
     /// Runs a dry run to its end on a tree that stands still, and counts the differences independently.
     pub(super) fn check_dry_run(&self, mut machine: Restore, live: &Tree) -> Result<(), Violation> {
         Rule::RestoreScope.checked();
@@ -162,7 +170,15 @@ impl RestorePlan {
             match machine.poll_output() {
                 Some(Output::ReadTree { .. }) => machine.handle(Instant::ZERO, Input::Tree(live)),
                 Some(Output::Finished(Ok((_, counts)))) => break counts,
-                _ => return Err(self.violation(Rule::RestoreScope, "submits a batch in a dry run")),
+                Some(Output::Finished(Err(_))) if self.needs_an_ephemeral_parent(live) => {
+                    return Ok(());
+                }
+                _ => {
+                    return Err(self.violation(
+                        Rule::RestoreScope,
+                        "fails, or submits a batch, in a dry run",
+                    ));
+                }
             }
         };
         let paths = self.paths(live);

@@ -2,19 +2,25 @@
 
 use super::Oracles;
 use crate::durability::DAMAGED;
-use crate::observation::{Notice, Observation, Server};
+use crate::observation::{Limits, Notice, Observation, Server};
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_core::internal::Micros;
 use sim_model::image::is_snapshot;
-use sim_script::names::server_name;
+use sim_script::names::{server_name, zxid_name};
 use zk_types::Zxid;
 
 /// The snapshots that one server has taken in its current role. The count restarts with each role, because a snapshot
 /// from the leader replaces all others.
 #[derive(Clone, Default)]
 pub(super) struct SnapshotsTaken {
-    last: Option<Zxid>,
-    count: usize,
+    /// With the time of each, oldest first.
+    list: Vec<(Micros, Zxid)>,
+}
+
+/// The most snapshots that a server may keep: the manual allows four more for undo.
+fn snapshots_max(limits: &Limits) -> usize {
+    limits.snapshots_kept + limits.undo_window.map_or(0, |_| 4)
 }
 
 impl Oracles {
@@ -23,10 +29,12 @@ impl Oracles {
         self.snapshots_taken[server] = SnapshotsTaken::default();
     }
 
-    /// After each new snapshot, checks that the server has kept all that it took, up to the configured number.
+    /// After each new snapshot, checks that the server has kept all that it took, up to the configured number, and a base
+    /// for the undo window.
     pub(super) fn check_retention(
         &mut self,
         server: usize,
+        now: Micros,
         observed: &Observation<'_>,
         notice: Notice<'_>,
     ) -> Result<(), Violation> {
@@ -36,22 +44,40 @@ impl Oracles {
         let Notice::SnapshotTaken { has_space_limit } = notice else {
             return Ok(());
         };
-        let limit = self.links(server).limits.snapshots_kept;
-        let newest = observed.newest_snapshot.map(|id| id.zxid);
-        let SnapshotsTaken { last, count } = &mut self.snapshots_taken[server];
-        if *last == newest || observed.zab.phase != zab_core::Phase::Broadcast {
+        let limits = self.links(server).limits;
+        let taken = &mut self.snapshots_taken[server].list;
+        let is_new = |zxid: &Zxid| taken.last().is_none_or(|(_, last)| last != zxid);
+        let newest = observed.newest_snapshot.map(|id| id.zxid).filter(is_new);
+        let Some(newest) = newest.filter(|_| observed.zab.phase == zab_core::Phase::Broadcast)
+        else {
             return Ok(());
-        }
-        *last = newest;
-        *count += 1;
+        };
+        taken.push((now, newest));
+        // Half of the window, which no drift of the server's clock reaches.
+        let base = limits.undo_window.map(|window| {
+            let old = taken.partition_point(|(at, _)| now - at >= window / 2);
+            taken[old.saturating_sub(1)].1
+        });
+        let (limit, count) = (limits.snapshots_kept, taken.len());
         let disk = self.durability.disk(server);
         let kept = disk.image.snapshot_count();
-        let kept_min = limit.min(*count);
-        if kept < kept_min && has_space_limit {
+        let kept_min = limit.min(count);
+        let lost_base = base.filter(|base| disk.image.oldest_snapshot() > Some(base.0));
+        if (kept < kept_min || lost_base.is_some()) && has_space_limit {
             Rule::SnapshotRetention.excused("because this server's volume is small, or was filled");
             return Ok(());
         }
-        if !disk.can_verify(Rule::SnapshotRetention) || (kept_min..=limit).contains(&kept) {
+        if !disk.can_verify(Rule::SnapshotRetention) {
+            return Ok(());
+        }
+        if let Some(base) = lost_base {
+            let what = format!(
+                "cannot go back to {}, which is within its undo window",
+                zxid_name(base.0)
+            );
+            return Err(Rule::SnapshotRetention.violated_by(server, &what));
+        }
+        if (kept_min..=snapshots_max(&limits)).contains(&kept) {
             return Ok(());
         }
         let what = format!("keeps {kept} snapshots after taking {count}, and should keep {limit}");
@@ -73,10 +99,10 @@ impl Oracles {
             .durable_files()
             .filter(|(file, _)| is_snapshot(&file.name))
             .count();
-        if files > limits.snapshots_kept {
+        if files > snapshots_max(&limits) {
             let seen = format!(
-                "{name} has {files} snapshot files, and should keep {}",
-                limits.snapshots_kept
+                "{name} has {files} snapshot files, and should keep at most {}",
+                snapshots_max(&limits)
             );
             return Err(Rule::SnapshotRetention.violated(seen).server(server));
         }

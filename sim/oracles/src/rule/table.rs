@@ -233,7 +233,7 @@ rules! {
             "a server starts from any state that a crash leaves"
             "every start";
         SnapshotRetention D17 Resource "snapshot retention"
-            "a server keeps as many snapshots as configured, and fewer only if space is limited"
+            "a server keeps the configured snapshots and those that undo needs, and fewer only if space is limited"
             "every snapshot of an undamaged server; the files of idle servers";
         SnapshotInterval D18 Resource "snapshot interval"
             "a snapshot follows after at most `snapCount` records"

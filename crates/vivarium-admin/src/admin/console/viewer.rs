@@ -9,7 +9,7 @@ use zk_types::{Acl, ErrorCode, Identity, Perms};
 use znode_tree::Tree;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Viewer {
+pub(in crate::admin) enum Viewer {
     Anonymous,
     SuperUser,
 }
@@ -53,6 +53,19 @@ impl Viewer {
             return Err(Failure::new(503, "the server is not serving clients"));
         }
         Ok(())
+    }
+
+    /// Whether the viewer could find `path` by listing its ancestors, if it existed.
+    pub(in crate::admin) fn may_name(
+        self,
+        replica: &Replica,
+        requires_tls: bool,
+        path: &str,
+    ) -> bool {
+        let mut ancestors = path.match_indices('/').map(|(end, _)| &path[..end.max(1)]);
+        self == Viewer::SuperUser
+            || self.check_access(replica, requires_tls).is_ok()
+                && ancestors.all(|it| self.check(replica.tree(), it) != Err(ErrorCode::NoAuth))
     }
 
     /// Checks that a znode exists and that the viewer may read it. Unlike the tree's own check, this ignores `skipACL`.

@@ -30,7 +30,13 @@ pub(super) async fn node(admin: &Admin, request: &Request) -> Outcome {
         let (tree, identities) = (replica.tree(), viewer.identities());
         let (data, stat) = (tree.get_data(path, &identities)).map_err(Failure::unreadable)?;
         let (acl, _) = (tree.get_acl(path, &identities)).map_err(Failure::unreadable)?;
-        let entry = |it: AclEntry<'_>| format!("{}:{}:{}", it.scheme, it.id, it.perms.letters());
+        let entry = |it: AclEntry<'_>| match it.id.split_once(':') {
+            // A password can be guessed from its digest, so even an ACL that makes everybody an administrator hides it.
+            Some((user, _)) if it.scheme == "digest" && viewer == Viewer::Anonymous => {
+                format!("digest:{user}:x:{}", it.perms.letters())
+            }
+            _ => format!("{}:{}:{}", it.scheme, it.id, it.perms.letters()),
+        };
         let acl: Vec<String> = acl.map(entry).collect();
         Ok((data.cloned(), acl, stat))
     };

@@ -31,6 +31,7 @@ impl Wal {
         let (id, footer) = writer.finish();
         self.write_local(offset, footer);
         self.snapshots.recycled_bytes = 0;
+        self.undo.keeps_first_records = false;
         self.snapshots.completing = Some(id.bytes);
         let ops = sync_and_rename(names::snapshot_unfinished(), id);
         self.issue_background(ops, Background::StagedComplete(ticket));

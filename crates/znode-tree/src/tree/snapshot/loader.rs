@@ -7,10 +7,12 @@ use super::record::{FORMAT, PREFIX_BYTES, RECORD_BYTES_MAX, Record};
 use crate::TreeConfig;
 use crate::name::Name;
 use crate::node::{NO_NODE, Node, ROOT, kind_of_owner};
+use crate::restoration::backup::{self, Backup, SPOOLED_BYTES_MIN, Spool, Spooled};
 use crate::tree::Tree;
 use crate::usage::Usage;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use zk_types::{Acl, Bytes, NodeKind, ZnodePath, Zxid};
 
@@ -31,6 +33,41 @@ pub struct Loader {
     acls: BTreeMap<u32, u32>,
     quotas: Vec<(Box<str>, Usage)>,
     failed: Option<LoadError>,
+    /// Set for a backup.
+    spooling: Option<Spooling>,
+}
+
+/// A node's slot, and its entries in the path index and the linker.
+const LOADED_NODE_BYTES: usize = 144;
+
+#[derive(Clone, Debug, Default)]
+struct Spooling {
+    values: Vec<Spooled>,
+    untaken: Vec<u8>,
+    length: u64,
+    /// The nodes, with their names and short values.
+    memory_bytes: usize,
+}
+
+impl Spooling {
+    /// Moves a node's value to the spool, or else returns it.
+    fn add<'r>(&mut self, tree: &Tree, record: &NodeRecord<'r>) -> Option<&'r [u8]> {
+        self.memory_bytes += LOADED_NODE_BYTES + record.name.len();
+        let value = record.data?;
+        self.memory_bytes += value.len().min(SPOOLED_BYTES_MIN);
+        if value.len() < SPOOLED_BYTES_MIN {
+            return Some(value);
+        }
+        self.values.push(Spooled {
+            node: tree.nodes.slots(),
+            length: u32::try_from(value.len()).expect("a record's length is bounded"),
+            offset: self.length,
+            hash: backup::hash(tree, value),
+        });
+        self.length += value.len() as u64;
+        self.untaken.extend_from_slice(value);
+        None
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +99,45 @@ impl Loader {
             acls: BTreeMap::new(),
             quotas: Vec::new(),
             failed: None,
+            spooling: None,
         }
+    }
+
+    /// A loader that keeps no large values. End it with [`Loader::finish_backup`]. It cannot check the tree's digest, so
+    /// verify the checksums of the file.
+    pub fn for_backup(config: TreeConfig) -> Self {
+        Loader {
+            spooling: Some(Spooling::default()),
+            ..Loader::new(config)
+        }
+    }
+
+    /// The bytes to append to the backup's [`Spool`].
+    pub fn take_spooled(&mut self) -> Vec<u8> {
+        let untaken = self.spooling.as_mut().map(|it| &mut it.untaken);
+        untaken.map(core::mem::take).unwrap_or_default()
+    }
+
+    /// The estimated memory of a backup so far, in bytes.
+    pub fn backup_bytes(&self) -> u64 {
+        let nodes = self.spooling.as_ref().map_or(0, |it| it.memory_bytes);
+        (nodes + self.tree.acls.bytes() + self.partial.len()) as u64
+    }
+
+    /// The backup, once all bytes were pushed, and all spooled bytes were appended to `spool`.
+    ///
+    /// # Errors
+    /// As [`Loader::finish`].
+    pub fn finish_backup(mut self, spool: Arc<dyn Spool>) -> Result<Backup, LoadError> {
+        let spooled = self
+            .spooling
+            .as_mut()
+            .map(|it| core::mem::take(&mut it.values));
+        Ok(Backup {
+            tree: self.finish()?,
+            spooled: spooled.unwrap_or_default(),
+            spool,
+        })
     }
 
     /// Parses the next bytes.
@@ -206,9 +281,13 @@ impl Loader {
         }
         let acl = *self.acls.get(&record.acl).ok_or(Damage::AclId)?;
         self.tree.acls.retain(acl);
+        let data = match &mut self.spooling {
+            Some(spooling) => spooling.add(&self.tree, record),
+            None => record.data,
+        };
         let node = Node {
             name: Name::new(record.name),
-            data: record.data.map(Bytes::from),
+            data: data.map(Bytes::from),
             czxid: record.czxid,
             mzxid: record.mzxid,
             pzxid: record.pzxid,
@@ -241,7 +320,10 @@ impl Loader {
         for &interned in self.acls.values() {
             self.tree.acls.release(interned);
         }
-        if self.tree.digest() != self.header.digest {
+        // The digest and the quotas depend on the values.
+        if self.spooling.is_some() {
+            self.quotas.clear();
+        } else if self.tree.digest() != self.header.digest {
             return Err(Damage::Digest);
         }
         for path in ["/zookeeper", "/zookeeper/quota", "/zookeeper/config"] {

@@ -1,4 +1,4 @@
-// This server's connections, ephemeral znodes and watches, which Apache's admin commands show to everybody.
+// This server's connections, ephemeral znodes and watches, from Apache's admin commands.
 
 import { command } from './api.js';
 

@@ -34,8 +34,13 @@ export function duration(ms) {
   return `${Math.floor(seconds / 86400)} days`;
 }
 
-/** Local time, as in 2024-01-31 23:59:59. @param {number} ms */
-export const time = (ms) => new Date(ms).toLocaleString('sv');
+/** Local time with its zone, as in 2024-01-31 23:59:59 +01:00, which `--until` accepts. @param {number} ms */
+export function time(ms) {
+  const date = new Date(ms);
+  const east = -date.getTimezoneOffset();
+  const [hours, minutes] = [Math.abs(east) / 60, Math.abs(east) % 60].map((it) => String(Math.floor(it)).padStart(2, '0'));
+  return `${date.toLocaleString('sv')} ${east < 0 ? '-' : '+'}${hours}:${minutes}`;
+}
 
 /**
  * Spells out characters that are invisible or that reorder the text around them, so that one name cannot pass for another.

@@ -1,0 +1,74 @@
+//! Which snapshots are kept, and so how far back the log reaches.
+//!
+//! The newest few are always kept. For undo, the log also reaches back to a given zxid, which takes a snapshot at or
+//! before it, or else the log from its first record. A few snapshots in between let that base move forward later.
+
+use super::Wal;
+use crate::WalConfig;
+use alloc::vec::Vec;
+use zk_types::{SnapshotId, Zxid};
+
+/// The most snapshots that are kept only for undo.
+const UNDO_SNAPSHOTS_MAX: usize = 4;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Undo {
+    /// The oldest state that should stay within reach.
+    point: Option<Zxid>,
+    /// Whether the log before the oldest snapshot is kept.
+    pub(super) keeps_first_records: bool,
+}
+
+impl Wal {
+    /// Keeps older files than the newest `snapshots_kept` snapshots need; see [`Wal::set_undo_point`]. Call this right after a
+    /// recovery with [`WalConfig::SNAPSHOTS_KEPT_MAX`], so that those files survive a restart.
+    pub fn enable_undo(&mut self, snapshots_kept: u32) {
+        self.config.snapshots_kept = snapshots_kept;
+        let first = self.segments.live.front().map(|segment| segment.previous);
+        self.undo = Undo {
+            point: Some(Zxid::ZERO),
+            keeps_first_records: first
+                .map_or(self.snapshots.ids().is_empty(), |it| it == Zxid::ZERO),
+        };
+    }
+
+    /// Keeps every state since `zxid` within reach, while the files take less space than is free. It takes effect with the
+    /// next snapshot.
+    pub fn set_undo_point(&mut self, zxid: Zxid) {
+        self.undo.point = Some(zxid);
+    }
+
+    /// The oldest state that the snapshots and the log can rebuild.
+    pub fn oldest_state(&self) -> Zxid {
+        let oldest = self.snapshots.ids().first();
+        oldest
+            .filter(|_| !self.undo.keeps_first_records)
+            .map_or(Zxid::ZERO, |it| it.zxid)
+    }
+
+    /// Takes out the snapshots that are no longer needed, after one was added.
+    pub(super) fn drop_old_snapshots(&mut self) -> Vec<SnapshotId> {
+        let used = self.segments.all_bytes() + self.snapshots.all_bytes();
+        let has_room = self.free_bytes().is_none_or(|free| free > used);
+        let (ids, kept) = (self.snapshots.ids_mut(), self.config.snapshots_to_keep());
+        let old = ids.len().saturating_sub(kept);
+        let Some(point) = self.undo.point else {
+            return ids.drain(..old).collect();
+        };
+        let bases = ids.partition_point(|id| id.zxid <= point);
+        // Without room, the reach shrinks by more than this snapshot has added.
+        let obsolete = if has_room {
+            bases.saturating_sub(1)
+        } else {
+            bases.max(2)
+        };
+        self.undo.keeps_first_records &= has_room && bases == 0;
+        let mut dropped: Vec<_> = ids.drain(..obsolete.min(old)).collect();
+        while ids.len() > (kept + UNDO_SNAPSHOTS_MAX).min(WalConfig::SNAPSHOTS_KEPT_MAX as usize) {
+            let gap = |at: &usize| ids[at + 1].zxid.0.saturating_sub(ids[at - 1].zxid.0);
+            let least_needed = (1..ids.len() - kept).min_by_key(gap);
+            dropped.push(ids.remove(least_needed.unwrap_or(0)));
+        }
+        dropped
+    }
+}
