@@ -4,17 +4,17 @@ mod printer;
 
 use super::compressed::decompress;
 use crate::arguments::{InspectArguments, InspectOptions};
-use crate::past::read_past;
+use crate::past::replay_log;
 use apache_files::{LogReader, read_snapshot};
 use printer::Printer;
-use replica::{StoredState, transaction_of};
+use replica::{Moment, StoredState, transaction_of};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use vivarium_log::Log;
 use wal::SegmentReader;
-use zk_types::{Record, RecordBody, ZnodePath};
+use zk_types::{Record, RecordBody, ZnodePath, Zxid};
 use znode_tree::TreeConfig;
 
 /// Why a file cannot be shown.
@@ -54,11 +54,25 @@ pub fn run_inspect(
         json: options.json,
     };
     let printed = if path.is_dir() {
-        let past = read_past(path, options.log_dir.as_deref(), log);
-        let past = past.map_err(InspectError::Directory)?;
-        let id = past.history_id();
-        id.map_or(Ok(()), |id| printer.note(format_args!("history {id}")))
-            .and_then(|()| print_records(past.records().cloned(), printer))
+        let mut count = Ok(0_u64);
+        let print = &mut |record: &Record| {
+            if let Ok(before) = count {
+                count = print_record(record, printer).map(|()| before + 1);
+            }
+        };
+        // The earliest moment, so that no record is applied.
+        let past = replay_log(
+            path,
+            options.log_dir.as_deref(),
+            Moment::Zxid(Zxid::ZERO),
+            print,
+            log,
+        );
+        let id = past.map_err(InspectError::Directory)?.history_id;
+        count.and_then(|count| {
+            id.map_or(Ok(()), |id| printer.note(format_args!("history {id}")))?;
+            printer.note(format_args!("{count} records")).map(Ok)
+        })
     } else {
         print_file(path, printer)
     };

@@ -22,7 +22,9 @@ pub use export::export;
 pub use failure::{MoveError, Unusable};
 pub use import::import;
 pub use inspect::{InspectError, run_inspect};
+#[expect(deprecated, reason = "released names stay")]
 pub use past::read_past;
+pub use past::replay_log;
 
 use std::path::Path;
 

@@ -1,20 +1,49 @@
-//! Loads a stopped server's history (a [`Past`]), from which the tree at an earlier zxid or time can be rebuilt.
+//! Reads a stopped server's history, from which the tree at an earlier zxid or time can be rebuilt.
 
-use replica::{Past, ReadStateError};
+use replica::{Moment, Past, ReadStateError, Replayed};
 use std::path::Path;
 use vivarium_log::Log;
-use wal_fs::{DataDirectories, DirectoryError, FileDisk};
+use wal::Finding;
+use wal_fs::{DataDirectories, DirectoryError, DiskError, FileDisk};
+use zk_types::Record;
 use znode_tree::TreeConfig;
 
-/// Reads the snapshots and the log, and warns of damage. Changes nothing in the directories.
+/// Runs [`Replayed::read`] on these directories, and warns of damage. Changes nothing in them.
 ///
 /// # Errors
 /// Why they cannot be read, and what to do.
+pub fn replay_log(
+    data_dir: &Path,
+    log_dir: Option<&Path>,
+    moment: Moment,
+    each: &mut dyn FnMut(&Record),
+    log: Log,
+) -> Result<Replayed, String> {
+    let replay = |disk: &mut _, config: &_| Replayed::read(disk, config, moment, each);
+    read(data_dir, log_dir, log, replay, |it| &it.damage)
+}
+
+/// Like [`replay_log`], but returns the whole log.
+///
+/// # Errors
+/// As [`replay_log`].
+#[deprecated(note = "use `replay_log`, which does not hold the log in memory")]
+#[expect(deprecated, reason = "released names stay")]
 pub fn read_past(data_dir: &Path, log_dir: Option<&Path>, log: Log) -> Result<Past, String> {
+    read(data_dir, log_dir, log, Past::read, Past::damage)
+}
+
+fn read<T>(
+    data_dir: &Path,
+    log_dir: Option<&Path>,
+    log: Log,
+    read: impl FnOnce(&mut FileDisk, &TreeConfig) -> Result<T, ReadStateError<DiskError>>,
+    damage: fn(&T) -> &[Finding],
+) -> Result<T, String> {
     let log_dir = log_dir.unwrap_or(data_dir);
     let directories = DataDirectories::open_read_only(data_dir, log_dir);
     let mut disk = FileDisk::new(directories.map_err(|error| explain(&error))?);
-    let past = Past::read(&mut disk, &TreeConfig::new(rand::random()));
+    let past = read(&mut disk, &TreeConfig::new(rand::random()));
     let past = past.map_err(|error| match error {
         ReadStateError::Empty => format!(
             "{} has no transaction log; pass the server's dataLogDir with --log-dir",
@@ -22,7 +51,7 @@ pub fn read_past(data_dir: &Path, log_dir: Option<&Path>, log: Log) -> Result<Pa
         ),
         ReadStateError::Unusable(_) | _ => error.with_paths(&|file| disk.display(file)).to_string(),
     })?;
-    for finding in past.damage() {
+    for finding in damage(&past) {
         log.warn(finding.clone().with_path(&|file| disk.display(file)));
     }
     Ok(past)

@@ -146,6 +146,8 @@ pub struct Restore {
     changes: usize,
     /// The steps that delete the incomplete-restore markers, appended to the last batch.
     marker_deletions: Vec<RestoreStep>,
+    /// The zxid that the ensemble must pass before the first change. That takes an election, so it waits for the checks.
+    continues_after: Option<Zxid>,
     is_dry_run: bool,
     progress: Progress,
     is_uncertain: bool,
@@ -166,10 +168,8 @@ impl Restore {
     /// Starts a restore.
     pub fn new(now: Instant, restoration: Restoration, limits: Limits) -> Restore {
         let mut restore = Restore::idle(restoration, limits);
-        let zxid = restore.restoration.backup_zxid();
-        if zxid != Zxid::ZERO {
-            restore.batch.push(RestoreStep::ContinueAfter(zxid));
-        }
+        restore.continues_after =
+            Some(restore.restoration.backup_zxid()).filter(|it| *it != Zxid::ZERO);
         // A lagging or partitioned server would compare a stale tree and miss differences. Once it has applied this first
         // batch, it has every write that was committed before the restore began.
         mutant!(
@@ -198,6 +198,7 @@ impl Restore {
             attempts: 0,
             changes: 0,
             marker_deletions: Vec::new(),
+            continues_after: None,
             is_dry_run: false,
             progress: Progress::default(),
             is_uncertain: false,
@@ -211,6 +212,14 @@ impl Restore {
                 self.restoration.look(tree, self.limits.znodes_per_read);
                 if let Some(obstacle) = self.restoration.obstacle() {
                     return self.fail(obstacle.to_string());
+                }
+                if let Some(zxid) = self
+                    .continues_after
+                    .take_if(|_| self.restoration.is_checked())
+                {
+                    (self.batch, self.attempts) =
+                        (Vec::from([RestoreStep::ContinueAfter(zxid)]), 0);
+                    return self.submit(now);
                 }
                 if self.is_dry_run {
                     self.restoration.discard();
@@ -231,8 +240,7 @@ impl Restore {
             (State::Submitted(_), Input::Rejected(ErrorCode::MarshallingError))
                 if matches!(self.batch[..], [RestoreStep::ContinueAfter(_)]) =>
             {
-                self.batch.clear();
-                self.submit(now);
+                self.advance(now);
             }
             (State::Submitted(_), Input::Rejected(code)) => self.fail(explain(code)),
             (State::Submitted(_), Input::Unknown) => self.retry(now),

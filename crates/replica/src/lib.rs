@@ -62,7 +62,8 @@ pub use rules::{
 };
 pub use settings::Settings;
 pub use state::{
-    BackupReader, Moment, Past, PastState, Reach, ReadStateError, StoredState, transaction_of,
+    BackupReader, Moment, Past, PastState, Reach, ReadStateError, Replayed, StoredState,
+    transaction_of,
 };
 pub use zab_node::links::{Need, PeerKerberosToken, PeerPort, accepted_link};
 pub use zk_types::{ClientAddress, PeerRole, ServerLine, ServerLineError};

@@ -135,9 +135,15 @@ impl<'a> Certificate<'a> {
         ) {
             (Ok(constraints), _) => constraints.map(|it| (it.ca, it.path_len_constraint)),
             // keytool writes 2^31 - 1 for no limit, and the library reads only one byte.
-            (Err(_), Ok([(BOOLEAN, [1..=0xff]), (INTEGER, [0..=0x7f, _, ..])])) => {
-                Some((true, None))
-            }
+            (
+                Err(_),
+                Ok(
+                    [
+                        (BOOLEAN, [1..=0xff]),
+                        (INTEGER, [1..=0x7f, _, ..] | [0, 0x80..=0xff, _, ..]),
+                    ],
+                ),
+            ) => Some((true, None)),
             (Err(_), _) => None,
         }
     }

@@ -6,7 +6,7 @@ use crate::arguments::{BackupArguments, BackupOptions};
 use crate::error::{BackupError, file_error};
 use crate::moment;
 use crate::output::{Progress, print};
-use apache_convert::read_past;
+use apache_convert::replay_log;
 use replica::{Moment, PastState};
 use serde_json::json;
 use std::fs::{self, File, OpenOptions};
@@ -71,8 +71,14 @@ fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastStat
         .or(options.until.map(Moment::Time))
         .unwrap_or(Moment::Latest);
     log.info(format_args!("reading {}", data_dir.display()));
-    let past = read_past(data_dir, options.log_dir.as_deref(), log);
-    let past = past.map_err(BackupError::Directory)?.at(moment);
+    let past = replay_log(
+        data_dir,
+        options.log_dir.as_deref(),
+        moment,
+        &mut |_| {},
+        log,
+    );
+    let past = past.map_err(BackupError::Directory)?.state;
     let past = past.map_err(|ranges| BackupError::OutOfReach {
         moment: moment::describe(moment),
         available: moment::available(&ranges),

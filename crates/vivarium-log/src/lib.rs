@@ -136,7 +136,7 @@ fn json_line(date: &Date, level: Level, text: &str) -> String {
         if let Some(server) = server {
             line["server"] = server.into();
         }
-        let line = format!("{line}\n");
+        let line = format!("{}\n", Printable::json(&line.to_string()));
         if line.len() <= LINE_BYTES_MAX {
             return line;
         }
@@ -193,5 +193,7 @@ mod tests {
         assert_eq!(line, "2026-11-22 04:26:49.007Z INFO  server 3: serves\n");
         let line = text_line(&date, Level::Info, &"/a\nINFO \u{202e}");
         assert!(line.ends_with("/a\\nINFO \\u{202e}\n"), "{line}");
+        let line = json_line(&date, Level::Info, "\u{202e}");
+        assert!(line.contains(r#""\u202e""#), "{line}");
     }
 }

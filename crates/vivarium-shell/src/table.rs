@@ -30,3 +30,8 @@ pub(crate) fn printable_lines(text: &str) -> String {
     };
     text.split('\n').map(line).collect::<Vec<_>>().join("\n")
 }
+
+/// JSON on one line, with the same characters escaped.
+pub(crate) fn printable_json(json: &serde_json::Value) -> String {
+    zk_types::Printable::json(&json.to_string()).to_string()
+}

@@ -17,7 +17,7 @@ pub mod words;
 
 use crate::arguments::ShellArguments;
 use crate::options::SessionOptions;
-use crate::table::printable_lines;
+use crate::table::{printable_json, printable_lines};
 use answer::Answer;
 use commands::{COMMANDS, Call, CallError, Verb, find};
 use failure::Failure;
@@ -160,7 +160,7 @@ struct Printer {
 impl Printer {
     fn answer(self, answer: &Answer) {
         match self.style {
-            Style::Json => out(&answer.json.to_string()),
+            Style::Json => out(&printable_json(&answer.json)),
             Style::Text => {
                 if !answer.remark.is_empty() {
                     err(&answer.remark);
@@ -174,7 +174,7 @@ impl Printer {
 
     fn failure(self, failure: &Failure) {
         match self.style {
-            Style::Json => err(&failure.json().to_string()),
+            Style::Json => err(&printable_json(&failure.json())),
             Style::Text => err(&failure.to_string()),
         }
     }

@@ -151,27 +151,32 @@ fn prepare(configured: &Path, when_missing: WhenMissing) -> Result<PathBuf, Dire
         if when_missing == WhenMissing::Refuse {
             return Err(DirectoryError::Missing(subdirectory));
         }
-        let new: Vec<&Path> = subdirectory
-            .ancestors()
-            .take_while(|path| !path.exists())
-            .collect();
-        let mut builder = DirBuilder::new();
-        builder.recursive(true).mode(DIRECTORY_MODE);
-        builder.create(&subdirectory).map_err(unusable)?;
-        for parent in new.iter().filter_map(|path| path.parent()) {
-            let parent = if parent.as_os_str().is_empty() {
-                Path::new(".")
-            } else {
-                parent
-            };
-            let parent = File::open(parent).map_err(unusable)?;
-            parent.sync_all().map_err(unusable)?;
-        }
+        create_durably(&subdirectory).map_err(unusable)?;
     }
     deny_others(&subdirectory);
     let files = fs::read_dir(&subdirectory).into_iter().flatten().flatten();
     files.for_each(|file| deny_others(&file.path()));
     subdirectory.canonicalize().map_err(unusable)
+}
+
+/// Creates a directory and its parents, unless it exists.
+pub(crate) fn create_durably(directory: &Path) -> io::Result<()> {
+    let new: Vec<&Path> = directory
+        .ancestors()
+        .take_while(|path| !path.exists())
+        .collect();
+    let mut builder = DirBuilder::new();
+    builder.recursive(true).mode(DIRECTORY_MODE);
+    builder.create(directory)?;
+    for parent in new.iter().filter_map(|path| path.parent()) {
+        let parent = if parent.as_os_str().is_empty() {
+            Path::new(".")
+        } else {
+            parent
+        };
+        File::open(parent)?.sync_all()?;
+    }
+    Ok(())
 }
 
 /// The directory with a server's files: the subdirectory of `given`, or `given` itself.

@@ -14,7 +14,7 @@ use std::mem;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 use std::{panic, thread};
 use wal::{Directory, Disk, DiskOp, File, FreeSpace};
@@ -35,6 +35,8 @@ struct Shared {
     operations: RwLock<()>,
     /// The files that were copied back, until the scrub has reported them.
     lost: Mutex<BTreeSet<File>>,
+    /// The lengths of the files that were listed or allocated.
+    lengths: Mutex<BTreeMap<File, u64>>,
     stopping: AtomicBool,
     log_syncs: SyncSizes,
 }
@@ -69,6 +71,7 @@ impl FileDisk {
             open: Mutex::default(),
             operations: RwLock::default(),
             lost: Mutex::default(),
+            lengths: Mutex::default(),
             stopping: AtomicBool::new(false),
             log_syncs: SyncSizes::default(),
         };
@@ -154,12 +157,7 @@ impl FileDisk {
         let handle = Arc::new(handle);
         let mut open = self.open_files();
         if open.len() >= OPEN_FILES_MAX {
-            // The small files and the newest segments stay open, so that the scrub can copy them back.
-            let is_segment = |file: &File| file.name.starts_with("log.");
-            let newest = open.keys().filter(|it| is_segment(it)).nth_back(1).cloned();
-            open.retain(|file, _| {
-                !file.name.contains('.') || is_segment(file) && Some(file) >= newest.as_ref()
-            });
+            scrub::retain_essential(&mut open);
         }
         open.insert(file.clone(), Arc::clone(&handle));
         handle
@@ -169,12 +167,8 @@ impl FileDisk {
         self.open_files().remove(file);
     }
 
-    fn open_files(&self) -> std::sync::MutexGuard<'_, BTreeMap<File, Arc<fs::File>>> {
-        // A panic cannot leave the map inconsistent.
-        self.shared
-            .open
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    fn open_files(&self) -> MutexGuard<'_, BTreeMap<File, Arc<fs::File>>> {
+        locked(&self.shared.open)
     }
 
     /// Creates a file of zeros. One that would not fit is refused before it takes the remaining space.
@@ -195,6 +189,7 @@ impl FileDisk {
             let _ = handle.set_len(0);
         }
         filled?;
+        locked(&self.shared.lengths).insert(file.clone(), bytes);
         self.cache_handle(file, handle);
         self.sync_directory(self.directory(file.directory))
     }
@@ -237,9 +232,23 @@ impl FileDisk {
     }
 
     fn rename(&self, from: &File, to: &File) -> io::Result<()> {
-        self.drop_handle(to);
-        self.drop_handle(from);
-        fs::rename(self.path(from), self.path(to))
+        let length = locked(&self.shared.lengths).get(from).copied();
+        let is_spare = [from, to].iter().any(|it| it.name.starts_with("spare."));
+        match (fs::rename(self.path(from), self.path(to)), length) {
+            // A spare segment has no contents, so one that was deleted is easy to replace.
+            (Err(error), Some(bytes)) if is_spare && error.kind() == io::ErrorKind::NotFound => {
+                self.allocate(to, bytes)?;
+            }
+            (renamed, _) => renamed?,
+        }
+        let mut open = self.open_files();
+        open.remove(to);
+        let handle = open.remove(from).filter(|_| scrub::is_metadata(to));
+        open.extend(handle.map(|handle| (to.clone(), handle)));
+        let mut lengths = locked(&self.shared.lengths);
+        lengths.remove(from);
+        lengths.extend(length.map(|bytes| (to.clone(), bytes)));
+        Ok(())
     }
 
     fn recycle(&self, from: &File, to: &File) -> io::Result<()> {
@@ -274,6 +283,7 @@ impl FileDisk {
 
     fn remove(&self, file: &File) -> io::Result<()> {
         self.drop_handle(file);
+        locked(&self.shared.lengths).remove(file);
         match fs::remove_file(self.path(file)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,
@@ -301,41 +311,7 @@ impl FileDisk {
         Ok(bytes)
     }
 
-    fn list_directory(&self, directory: Directory) -> io::Result<Vec<(File, u64)>> {
-        let mut files = Vec::new();
-        for entry in fs::read_dir(self.directory(directory))? {
-            let entry = entry?;
-            let metadata = entry.metadata()?;
-            let Ok(name) = entry.file_name().into_string() else {
-                continue;
-            };
-            if metadata.is_file() && name != "lock" {
-                files.push((File { directory, name }, metadata.len()));
-            }
-        }
-        Ok(files)
-    }
-}
-
-impl Disk for FileDisk {
-    type Error = DiskError;
-
-    fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
-        let mut files = Vec::new();
-        for directory in [Directory::Log, Directory::Data] {
-            let path = self.directory(directory).to_path_buf();
-            let listed = self.list_directory(directory).map_err(|source| DiskError {
-                action: "list the directory",
-                path,
-                source,
-            })?;
-            files.extend(listed);
-        }
-        files.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name).then(a.cmp(b)));
-        Ok(files)
-    }
-
-    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
+    fn run_once(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
         let shared = Arc::clone(&self.shared);
         let _running = shared.operations.read();
         match op {
@@ -393,6 +369,52 @@ impl Disk for FileDisk {
         Ok(Vec::new())
     }
 
+    fn list_directory(&self, directory: Directory) -> io::Result<Vec<(File, u64)>> {
+        let mut files = Vec::new();
+        for entry in fs::read_dir(self.directory(directory))? {
+            let entry = entry?;
+            let metadata = entry.metadata()?;
+            let Ok(name) = entry.file_name().into_string() else {
+                continue;
+            };
+            if metadata.is_file() && name != "lock" {
+                files.push((File { directory, name }, metadata.len()));
+            }
+        }
+        Ok(files)
+    }
+}
+
+impl Disk for FileDisk {
+    type Error = DiskError;
+
+    fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
+        let mut files = Vec::new();
+        for directory in [Directory::Log, Directory::Data] {
+            let path = self.directory(directory).to_path_buf();
+            let listed = self.list_directory(directory).map_err(|source| DiskError {
+                action: "list the directory",
+                path,
+                source,
+            })?;
+            files.extend(listed);
+        }
+        locked(&self.shared.lengths).extend(files.iter().cloned());
+        files.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name).then(a.cmp(b)));
+        Ok(files)
+    }
+
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
+        match self.run_once(op) {
+            // Stopping would lose the data in memory, which may be the last copy.
+            Err(error) if error.source.kind() == io::ErrorKind::NotFound => {
+                self.copy_back_lost_files();
+                self.run_once(op)
+            }
+            outcome => outcome,
+        }
+    }
+
     fn take_back(&mut self, bytes: Vec<u8>) {
         self.buffer = bytes;
     }
@@ -424,6 +446,11 @@ impl Disk for FileDisk {
             (one, other)
         })
     }
+}
+
+/// A panic cannot leave any of the collections inconsistent.
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -176,6 +176,11 @@ impl Restoration {
         self.tree_bytes_max = tree_bytes_max;
     }
 
+    /// Whether the comparison has come far enough for [`Restoration::obstacle`].
+    pub fn is_checked(&self) -> bool {
+        !matches!(self.phase, Phase::FindExtra(..))
+    }
+
     /// Why the restore cannot complete. This is known before the first step is found.
     pub fn obstacle(&self) -> Option<&Obstacle> {
         self.obstacle.as_ref()

@@ -70,7 +70,7 @@ impl Printer<'_> {
         ];
         if self.json {
             let line = Value::from_iter([("path", path.into())].into_iter().chain(fields));
-            return writeln!(self.out, "{line}");
+            return writeln!(self.out, "{}", zk_types::Printable::json(&line.to_string()));
         }
         write!(self.out, "{}", escape_controls(path))?;
         for (name, value) in fields {
@@ -98,7 +98,7 @@ impl Printer<'_> {
                 "operation": operation,
                 "paths": changed_paths(txn, self.subtree.unwrap_or("/")),
             });
-            return writeln!(self.out, "{line}");
+            return writeln!(self.out, "{}", zk_types::Printable::json(&line.to_string()));
         }
         let (session, cxid, zxid) = (header.session, header.cxid, header.zxid);
         let date = date.log();

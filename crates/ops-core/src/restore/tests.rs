@@ -103,9 +103,12 @@ fn a_leader_that_cannot_skip_epochs_still_restores() {
     backup.advance(Zxid(7));
     let restoration = Restoration::new(backup, "/").unwrap();
     let mut restore = Restore::new(Instant::ZERO, restoration, Limits::default());
-    let first = Output::Submit(Vec::from([RestoreStep::ContinueAfter(Zxid(7))]));
-    assert_eq!(restore.poll_output(), Some(first));
+    assert_eq!(restore.poll_output(), Some(Output::Submit(Vec::new())));
+    let skip = Output::Submit(Vec::from([RestoreStep::ContinueAfter(Zxid(7))]));
+    assert_eq!(feed(&mut restore, Input::Applied), skip);
     let rejected = Input::Rejected(ErrorCode::MarshallingError);
-    assert_eq!(feed(&mut restore, rejected), Output::Submit(Vec::new()));
-    assert!(message(feed(&mut restore, rejected)).ends_with("nothing was changed"));
+    assert!(matches!(
+        feed(&mut restore, rejected),
+        Output::Finished(Ok(_))
+    ));
 }

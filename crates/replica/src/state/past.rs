@@ -27,7 +27,6 @@ pub struct Past {
     /// Each span with the state at its base, oldest first.
     spans: Vec<(StoredState, Span)>,
     damage: Vec<Finding>,
-    history_id: Option<HistoryId>,
 }
 
 /// The state at a [`Moment`].
@@ -52,37 +51,76 @@ pub struct Reach {
     pub times: Option<(WallTime, WallTime)>,
 }
 
-impl Past {
-    /// Reads the oldest snapshot and the whole log into memory. Writes nothing to the disk.
+/// The outcome of replaying a stopped server's log.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Replayed {
+    /// The state at the moment, or the available ranges if it is outside them. That includes moments after the end of the log,
+    /// because the ensemble may have committed more than this server has.
+    pub state: Result<PastState, Vec<Reach>>,
+    /// The damage in the files. It leaves gaps in the history.
+    pub damage: Vec<Finding>,
+    /// Data of earlier releases has none.
+    pub history_id: Option<HistoryId>,
+}
+
+impl Replayed {
+    /// Replays the log up to a moment, and shows all its records to `each`. It keeps none of them, because the log may be far
+    /// larger than the memory. Writes nothing to the disk.
     ///
     /// # Errors
     /// If there is no log, the two directories do not belong together, or the disk fails.
     pub fn read<D: Disk>(
         disk: &mut D,
         config: &TreeConfig,
-    ) -> Result<Past, ReadStateError<D::Error>> {
+        moment: Moment,
+        each: &mut dyn FnMut(&Record),
+    ) -> Result<Replayed, ReadStateError<D::Error>> {
         // The archive reports a damaged identity.
         let history_id = Store::read_history_id(disk).unwrap_or_default();
+        let mut archive = Archive::open(disk)?.ok_or(ReadStateError::Empty)?;
+        let (mut loader, mut state) = (StateLoader::new(config.clone()), Err(Vec::new()));
+        while let Some(base) = archive.begin_span(&mut loader)? {
+            let mut replay = SpanReplay::new(moment, base_state(&mut loader, config), base);
+            let committed = archive.read_span(&mut |record| {
+                each(&record);
+                replay.push(&record);
+            })?;
+            replay.end(committed, &mut state);
+        }
+        Ok(Replayed {
+            state,
+            damage: archive.damage(),
+            history_id,
+        })
+    }
+}
+
+fn base_state(loader: &mut StateLoader, config: &TreeConfig) -> StoredState {
+    let loaded = loader.take_state();
+    let Replicated { tree, sessions, .. } =
+        loaded.unwrap_or_else(|| Replicated::new(config.clone()));
+    StoredState::new(tree, sessions)
+}
+
+impl Past {
+    /// Reads the oldest snapshot and the whole log into memory. Writes nothing to the disk.
+    ///
+    /// # Errors
+    /// If there is no log, the two directories do not belong together, or the disk fails.
+    #[deprecated(note = "use `Replayed::read`, which does not hold the log in memory")]
+    pub fn read<D: Disk>(
+        disk: &mut D,
+        config: &TreeConfig,
+    ) -> Result<Past, ReadStateError<D::Error>> {
         let mut archive = Archive::open(disk)?.ok_or(ReadStateError::Empty)?;
         let mut loader = StateLoader::new(config.clone());
         let mut spans = Vec::new();
         while let Some(span) = archive.next_span(&mut loader)? {
-            let Replicated { tree, sessions, .. } = loader
-                .take_state()
-                .unwrap_or_else(|| Replicated::new(config.clone()));
-            spans.push((StoredState::new(tree, sessions), span));
+            spans.push((base_state(&mut loader, config), span));
         }
         let damage = archive.damage();
-        Ok(Past {
-            spans,
-            damage,
-            history_id,
-        })
-    }
-
-    /// The id of the history. Data of earlier releases has none.
-    pub fn history_id(&self) -> Option<HistoryId> {
-        self.history_id
+        Ok(Past { spans, damage })
     }
 
     /// The damage in the files. It leaves gaps in the history.
@@ -98,62 +136,91 @@ impl Past {
     /// Replays the log up to a moment.
     ///
     /// # Errors
-    /// The available ranges, if the moment is outside them. That includes moments after the end of the log, because the ensemble may have committed
-    /// more than this server has.
-    pub fn at(mut self, moment: Moment) -> Result<PastState, Vec<Reach>> {
-        let mut spans = self.spans.iter().enumerate().rev();
-        let found = spans.find_map(|(index, (_, span))| Some((index, count_upto(span, moment)?)));
-        let Some((index, count)) = found else {
-            let spans = self.spans.iter();
-            return Err(spans.filter_map(|(_, span)| reach(span)).collect());
-        };
-        let (mut state, span) = self.spans.swap_remove(index);
-        let count = mutant!("restore-point-is-one-late", count, count + 1);
-        for record in span.records.iter().take(count) {
-            state.apply(record);
+    /// As [`Replayed::state`].
+    pub fn at(self, moment: Moment) -> Result<PastState, Vec<Reach>> {
+        let mut found = Err(Vec::new());
+        for (state, span) in self.spans {
+            let mut replay = SpanReplay::new(moment, state, span.base);
+            span.records.iter().for_each(|record| replay.push(record));
+            replay.end(span.committed, &mut found);
         }
-        let last = state.tree.last_zxid();
-        let committed = mutant!("restore-point-hides-doubt", span.committed.min(last), last);
-        let is_in_time = |record: &&Record| matches!((moment, time_of(record)), (Moment::Time(time), Some(at)) if at.0 <= time.0);
-        let last_in_time = span.records.iter().skip(count).rfind(is_in_time);
-        Ok(PastState {
+        found
+    }
+}
+
+/// Applies the records of one span until the first that is later than the moment.
+struct SpanReplay {
+    moment: Moment,
+    state: StoredState,
+    /// It excludes the empty initial state, so that a typo cannot yield an empty backup.
+    reach: Option<Reach>,
+    has_stopped: bool,
+    last_in_time: Option<Zxid>,
+}
+
+impl SpanReplay {
+    fn new(moment: Moment, state: StoredState, base: Zxid) -> SpanReplay {
+        SpanReplay {
+            moment,
             state,
-            committed,
-            last_in_time: last_in_time.map(|record| record.zxid),
-        })
+            reach: (base != Zxid::ZERO).then_some(Reach::at(base)),
+            has_stopped: false,
+            last_in_time: None,
+        }
+    }
+
+    fn push(&mut self, record: &Record) {
+        let time = time_of(record);
+        let reach = self.reach.get_or_insert(Reach::at(record.zxid));
+        reach.zxids.1 = record.zxid;
+        if let Some(time) = time {
+            reach.times.get_or_insert((time, time)).1 = time;
+        }
+        let is_later = match self.moment {
+            Moment::Latest => false,
+            Moment::Zxid(zxid) => record.zxid > zxid,
+            Moment::Time(until) => time.is_some_and(|time| time.0 > until.0),
+        };
+        if !self.has_stopped && mutant!("restore-point-is-one-late", !is_later, true) {
+            self.state.apply(record);
+        } else if !is_later && time.is_some() {
+            self.last_in_time = Some(record.zxid);
+        }
+        self.has_stopped |= is_later;
+    }
+
+    /// Updates the outcome of the earlier spans.
+    fn end(self, committed: Zxid, found: &mut Result<PastState, Vec<Reach>>) {
+        if self.reach.is_some_and(|reach| reach.contains(self.moment)) {
+            let last = self.state.tree.last_zxid();
+            *found = Ok(PastState {
+                state: self.state,
+                committed: mutant!("restore-point-hides-doubt", committed.min(last), last),
+                last_in_time: self.last_in_time,
+            });
+        } else if let Err(ranges) = found {
+            ranges.extend(self.reach);
+        }
     }
 }
 
-/// How many of the span's records must be applied to reach the moment; `None` if it is outside the span.
-fn count_upto(span: &Span, moment: Moment) -> Option<usize> {
-    let (Reach { zxids, times }, records) = (reach(span)?, &span.records);
-    match moment {
-        Moment::Latest => Some(records.len()),
-        Moment::Zxid(zxid) => (zxids.0..=zxids.1)
-            .contains(&zxid)
-            .then(|| records.partition_point(|record| record.zxid <= zxid)),
-        Moment::Time(time) => times
-            .filter(|(first, last)| (first.0..=last.0).contains(&time.0))
-            .map(|_| {
-                let is_later = |record| time_of(record).is_some_and(|at| at.0 > time.0);
-                records.iter().position(is_later).unwrap_or(records.len())
-            }),
+impl Reach {
+    fn at(zxid: Zxid) -> Reach {
+        Reach {
+            zxids: (zxid, zxid),
+            times: None,
+        }
     }
-}
 
-/// The range that a span can restore. It excludes the empty initial state, so that a typo cannot yield an empty backup.
-fn reach(span: &Span) -> Option<Reach> {
-    let mut zxids = core::iter::once(span.base)
-        .chain(span.records.iter().map(|record| record.zxid))
-        .filter(|zxid| *zxid != Zxid::ZERO);
-    let mut times = span.records.iter().filter_map(time_of);
-    let first = zxids.next()?;
-    Some(Reach {
-        zxids: (first, zxids.next_back().unwrap_or(first)),
-        times: times
-            .next()
-            .map(|first| (first, times.next_back().unwrap_or(first))),
-    })
+    fn contains(self, moment: Moment) -> bool {
+        match moment {
+            Moment::Latest => true,
+            Moment::Zxid(zxid) => (self.zxids.0..=self.zxids.1).contains(&zxid),
+            Moment::Time(time) => self
+                .times
+                .is_some_and(|(first, last)| (first.0..=last.0).contains(&time.0)),
+        }
+    }
 }
 
 fn time_of(record: &Record) -> Option<WallTime> {

@@ -123,7 +123,12 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         }),
         "leader" => call.leader().await,
         "monitor" => call
-            .query(Replica::metrics)
+            .query_paths(|replica, is_shown| {
+                // A namespace is a child of the root.
+                let (mut metrics, may_list) = (replica.metrics(), is_shown("/namespace"));
+                metrics.retain(|it| may_list || !it.name.ends_with("_per_namespace"));
+                metrics
+            })
             .await
             .map(|metrics| monitor::fields(&[metrics, admin.server.counts().metrics()].concat())),
         "observer_connection_stat_reset" | "ruok" => call.query(|_| Fields::new()).await,

@@ -109,9 +109,14 @@ async fn prepare(
         let spool_max = volume.map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize) / 2);
         let mut upload = Upload(receiver, Bytes::new());
         let backup = spool_backup(&mut upload, spool, (memory.free, spool_max))?;
+        // The tree grows while this server still holds the backup.
+        let beside = memory
+            .tree
+            .saturating_add(memory.free)
+            .saturating_sub(backup.memory_bytes());
         let missing = |_| format!("the backup has no znode {subtree}, or it is ephemeral");
         let mut restoration = Restoration::of(backup, &subtree).map_err(missing)?;
-        restoration.limit_memory(memory.tree_max);
+        restoration.limit_memory(memory.tree_max.min(beside));
         if let Some(to) = to {
             let reserved = |_| {
                 format!("cannot restore to {to}; choose a path other than / and outside /zookeeper")
@@ -187,10 +192,14 @@ fn json_chunk(fields: Fields) -> Vec<u8> {
     format!("{}\n", Json::Object(fields)).into_bytes()
 }
 
+/// Room for the marker of an incomplete restore, and for missing ancestors.
+const MARKER_BYTES: u64 = 8 << 10;
+
 /// The room for a restore, in bytes.
 struct Memory {
     /// The smallest memory limit among the voters.
     smallest_limit: u64,
+    tree: u64,
     tree_max: u64,
     /// What this server can spare for the backup. An eighth of its limit stays free for the log and the clients.
     free: u64,
@@ -204,7 +213,8 @@ impl Memory {
         let taken = memory.data + memory.watches as u64;
         Memory {
             smallest_limit: data_limit.saturating_mul(2),
-            tree_max: data_limit.saturating_sub(sessions),
+            tree: replica.tree().memory_bytes(),
+            tree_max: data_limit.saturating_sub(sessions + MARKER_BYTES),
             free: (memory.limit.unwrap_or(u64::MAX) / 8 * 7).saturating_sub(taken),
         }
     }

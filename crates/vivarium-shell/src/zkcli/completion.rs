@@ -55,7 +55,7 @@ impl Completer for Completion {
         let quote = quote_for(&candidates, &entered[start..]);
         let pair = |text: String| Pair {
             replacement: format!("{quote}{text}{quote}"),
-            display: text,
+            display: crate::table::printable(&text),
         };
         Ok((start, candidates.into_iter().map(pair).collect()))
     }

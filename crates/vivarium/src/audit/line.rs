@@ -66,7 +66,11 @@ impl Formatter {
                     .into_iter()
                     .chain(fields)
                     .collect();
-                writeln!(out, "{}", Value::Object(fields))
+                writeln!(
+                    out,
+                    "{}",
+                    Printable::json(&Value::Object(fields).to_string())
+                )
             }
         }
         .expect("writing to a string cannot fail");

@@ -191,7 +191,7 @@ pub struct CertsArguments {
     #[arg(long = "client", value_name = "NAME")]
     pub clients: Vec<String>,
     /// Validity period in days
-    #[arg(long, value_name = "N", default_value_t = 825, value_parser = clap::value_parser!(u32).range(1..=36_500))]
+    #[arg(long, value_name = "N", default_value_t = 825, value_parser = days)]
     pub days: u32,
 }
 
@@ -256,4 +256,16 @@ fn mebibytes(text: &str) -> Result<u64, &'static str> {
     let with_unit = |_| vivarium_log::parse::size(text).map(|bytes| bytes.div_ceil(1 << 20));
     let size = Some(text.parse().or_else(with_unit)?).filter(|it| (1..=1 << 24).contains(it));
     size.ok_or("expected 1MiB to 16TiB")
+}
+
+/// A duration in whole days, which are also the unit of a bare number.
+fn days(text: &str) -> Result<u32, &'static str> {
+    let day = std::time::Duration::from_secs(86_400);
+    let days = vivarium_log::parse::duration(text, day)?
+        .as_secs()
+        .div_ceil(day.as_secs());
+    let days = u32::try_from(days)
+        .ok()
+        .filter(|it| (1..=36_500).contains(it));
+    days.ok_or("expected 1 to 36500 days")
 }

@@ -1,12 +1,28 @@
 //! Makes the scrub see what a restart would find: the file that has the name now, and its bytes on the device.
 
-use super::{Create, FileDisk};
-use crate::data_directory::FILE_MODE;
+use super::{Create, FileDisk, locked};
+use crate::data_directory::{FILE_MODE, create_durably};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Seek};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
-use std::sync::{Arc, PoisonError};
-use wal::{DiskOp, File};
+use std::sync::Arc;
+use wal::{Directory, DiskOp, File};
+
+/// Whether this is one of the small files, such as the identity or the manifest.
+pub(super) fn is_metadata(file: &File) -> bool {
+    !file.name.contains('.')
+}
+
+/// Closes all files but the metadata, unfinished snapshots, and the current and the next segment.
+pub(super) fn retain_essential(open: &mut BTreeMap<File, Arc<fs::File>>) {
+    let is_segment = |file: &File| file.name.starts_with("log.");
+    let current = open.keys().filter(|it| is_segment(it)).nth_back(1).cloned();
+    open.retain(|file, _| match file.name.rsplit_once('.') {
+        None | Some((_, "tmp")) => true,
+        Some(_) => is_segment(file) && Some(file) >= current.as_ref(),
+    });
+}
 
 impl FileDisk {
     /// Prepares a read of the scrub. Returns false if another program had deleted or replaced its file.
@@ -18,29 +34,26 @@ impl FileDisk {
             self.copy_back_lost_files();
             self.evict(file);
         }
-        let mut lost = self
-            .shared
-            .lost
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        !lost.remove(file)
+        !locked(&self.shared.lost).remove(file)
     }
 
-    /// An open file that has lost its name still accepts writes, but no restart would find them.
-    fn copy_back_lost_files(&self) {
-        if self.nameless_files().is_empty() {
+    /// An open file that has lost its name still accepts writes, but no restart would find them. This holds up the log, so it
+    /// copies only the essential files. The scrub finds the others missing, and a new snapshot replaces them.
+    pub(super) fn copy_back_lost_files(&self) {
+        let directories = [Directory::Log, Directory::Data].map(|it| self.directory(it));
+        let is_whole = directories.iter().all(|it| it.is_dir()) && self.nameless_files().is_empty();
+        if is_whole || !self.shared.directories.is_writable {
             return;
         }
         let _exclusive = self.shared.operations.write();
+        // After a failure, the scrub tries again with its next file.
+        for directory in directories {
+            let _ = create_durably(directory);
+        }
+        retain_essential(&mut self.open_files());
         for (file, handle) in self.nameless_files() {
-            // The file is reported either way, and the scrub tries again with its next file.
             let _ = self.copy_back(&file, &handle);
-            let mut lost = self
-                .shared
-                .lost
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            lost.insert(file);
+            locked(&self.shared.lost).insert(file);
         }
     }
 

@@ -231,3 +231,22 @@ fn the_scrub_reports_a_deleted_file_once_and_later_writes_reach_its_name() {
         assert_eq!(fs::read(disk.path(file)).unwrap(), b"abc");
     }
 }
+
+#[test]
+fn a_deleted_directory_comes_back_with_its_metadata_and_its_spare() {
+    let (_home, mut disk) = disk();
+    let [unfinished, identity, spare, segment] =
+        ["identity.tmp", "identity", "spare.1", "log.2"].map(log_file);
+    let rename = |from: &File, to: &File| DiskOp::Rename {
+        from: from.clone(),
+        to: to.clone(),
+    };
+    write(&mut disk, &unfinished, 0, b"id");
+    disk.run(&rename(&unfinished, &identity)).unwrap();
+    let (file, bytes) = (spare.clone(), 4_096);
+    disk.run(&DiskOp::Allocate { file, bytes }).unwrap();
+    fs::remove_dir_all(disk.path(&identity).parent().unwrap()).unwrap();
+    disk.run(&rename(&spare, &segment)).unwrap();
+    assert_eq!(fs::read(disk.path(&identity)).unwrap(), b"id");
+    assert_eq!(fs::read(disk.path(&segment)).unwrap(), [0; 4_096]);
+}

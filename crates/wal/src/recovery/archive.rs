@@ -20,6 +20,8 @@ pub struct Archive<'d, D: Disk> {
     is_standalone: bool,
     /// Where spans may begin, the newest first. `None` is the empty state.
     bases: Vec<Option<SnapshotId>>,
+    /// The base of the current span.
+    start: RecordId,
 }
 
 /// A state, and the records that follow it without a gap.
@@ -67,6 +69,7 @@ impl<'d, D: Disk> Archive<'d, D> {
             files,
             is_standalone: promised.is_some_and(|(_, payload)| promise::is_standalone(&payload)),
             bases,
+            start: RecordId::ZERO,
         }))
     }
 
@@ -78,11 +81,31 @@ impl<'d, D: Disk> Archive<'d, D> {
         &mut self,
         state: &mut dyn SnapshotSink,
     ) -> Result<Option<Span>, RecoveryError<D::Error>> {
+        let Some(base) = self.begin_span(state)? else {
+            return Ok(None);
+        };
+        let mut records = Vec::new();
+        let committed = self.read_span(&mut |record| records.push(record))?;
+        Ok(Some(Span {
+            base,
+            records,
+            committed,
+        }))
+    }
+
+    /// Like [`Archive::next_span`], but returns only [`Span::base`]. Call [`Archive::read_span`] next.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn begin_span(
+        &mut self,
+        state: &mut dyn SnapshotSink,
+    ) -> Result<Option<Zxid>, RecoveryError<D::Error>> {
         while let Some(snapshot) = self.bases.pop() {
-            let mut start = RecordId::ZERO;
+            self.start = RecordId::ZERO;
             if let Some(id) = snapshot {
                 match base::read(&mut self.access, id, state)? {
-                    Ok(meta) => start = RecordId::new(meta.zxid, meta.chain),
+                    Ok(meta) => self.start = RecordId::new(meta.zxid, meta.chain),
                     Err(why) => {
                         state.discard();
                         let file = names::snapshot(id);
@@ -92,28 +115,39 @@ impl<'d, D: Disk> Archive<'d, D> {
                     }
                 }
             }
-            let log = Log {
-                storage_id: self.storage_id,
-                manifest: &self.manifest,
-                files: &self.files,
-            };
-            let records = LogScanner::new(&mut self.access, log).run(start)?.records;
-            let last = records.last().map_or(start.zxid, |record| record.zxid);
-            self.bases.retain(|id| id.is_some_and(|id| id.zxid > last));
-            // A snapshot holds only committed state, and a standalone server is its own quorum.
-            let snapshots = self.manifest.snapshots.iter().map(|id| id.zxid);
-            let commit_points = records.iter().map(|record| record.committed_upto);
-            let committed = commit_points
-                .chain(snapshots)
-                .fold(start.zxid, Zxid::max)
-                .min(last);
-            return Ok(Some(Span {
-                base: start.zxid,
-                records,
-                committed: if self.is_standalone { last } else { committed },
-            }));
+            return Ok(Some(self.start.zxid));
         }
         Ok(None)
+    }
+
+    /// Passes the records of the current span to `each`, and returns [`Span::committed`].
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn read_span(
+        &mut self,
+        each: &mut dyn FnMut(Record),
+    ) -> Result<Zxid, RecoveryError<D::Error>> {
+        let log = Log {
+            storage_id: self.storage_id,
+            manifest: &self.manifest,
+            files: &self.files,
+        };
+        // A snapshot holds only committed state, and a standalone server is its own quorum.
+        let snapshots = self.manifest.snapshots.iter().map(|id| id.zxid);
+        let (mut last, mut committed) =
+            (self.start.zxid, snapshots.fold(self.start.zxid, Zxid::max));
+        let each = &mut |record: Record| {
+            (last, committed) = (record.zxid, committed.max(record.committed_upto));
+            each(record);
+        };
+        LogScanner::new(&mut self.access, log).scan(self.start, Some(each))?;
+        self.bases.retain(|id| id.is_some_and(|id| id.zxid > last));
+        Ok(if self.is_standalone {
+            last
+        } else {
+            committed.min(last)
+        })
     }
 
     /// The damage that was found so far.

@@ -61,7 +61,16 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
     }
 
     /// Reads the records after `end`, the last record that the base covers.
-    pub(super) fn run(mut self, end: RecordId) -> Result<ScannedLog, RecoveryError<D::Error>> {
+    pub(super) fn run(self, end: RecordId) -> Result<ScannedLog, RecoveryError<D::Error>> {
+        self.scan(end, None)
+    }
+
+    /// Like [`LogScanner::run`]. With `each`, the records go there, and the result neither holds nor indexes them.
+    pub(super) fn scan(
+        mut self,
+        end: RecordId,
+        mut each: Option<&mut dyn FnMut(Record)>,
+    ) -> Result<ScannedLog, RecoveryError<D::Error>> {
         let Some((mut cursor, oldest)) = self.find_base(end)? else {
             let floor = IndexEntry::new(end.zxid, end.chain, 0);
             let damaged = self.classify_end(None, end)?;
@@ -95,6 +104,10 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 position += next.bytes;
                 last = RecordId::new(record.zxid, record.chain);
                 scanned.durable_upto = scanned.durable_upto.max(next.durable_upto);
+                if let Some(each) = &mut each {
+                    each(record);
+                    continue;
+                }
                 let entry = IndexEntry::new(last.zxid, last.chain, position);
                 scanned.history.push(entry);
                 if scanned.records.len() == scanned.records.capacity() {

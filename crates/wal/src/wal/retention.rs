@@ -46,10 +46,23 @@ impl Wal {
             .map_or(Zxid::ZERO, |it| it.zxid)
     }
 
+    /// No state before this zxid is sure to be within reach, given what the scrub has found.
+    pub fn oldest_intact_state(&self) -> Zxid {
+        self.oldest_state().max(self.scrub.corrupt_until())
+    }
+
+    /// How many of these segments the log is likely to need again. Undo can release the log of a past burst at once.
+    pub(super) fn reusable(&self, dead: usize) -> usize {
+        self.undo
+            .point
+            .map_or(dead, |_| dead.min(self.segments.live.len()))
+    }
+
     /// Takes out the snapshots that are no longer needed, after one was added.
     pub(super) fn drop_old_snapshots(&mut self) -> Vec<SnapshotId> {
-        let used = self.segments.all_bytes() + self.snapshots.all_bytes();
-        let has_room = self.free_bytes().is_none_or(|free| free > used);
+        let spare = self.segments.spare_bytes();
+        let used = self.segments.all_bytes() - spare + self.snapshots.all_bytes();
+        let has_room = self.free_bytes().is_none_or(|free| free + spare > used);
         let (ids, kept) = (self.snapshots.ids_mut(), self.config.snapshots_to_keep());
         let old = ids.len().saturating_sub(kept);
         let Some(point) = self.undo.point else {

@@ -289,7 +289,7 @@ impl Wal {
         if self.budget().is_some_and(|budget| budget.is_short()) {
             0
         } else if self.room.is_ample(Directory::Log) {
-            SPARES_MAX.max(dead)
+            SPARES_MAX.max(self.reusable(dead))
         } else if is_preparing {
             0
         } else {

@@ -65,6 +65,13 @@ impl Scrub {
         self.corrupt_segments.contains_key(&generation)
     }
 
+    /// A snapshot at this zxid or later depends on no file that was found corrupt.
+    pub(super) fn corrupt_until(&self) -> Zxid {
+        let snapshots = self.corrupt_snapshots.iter().map(|id| Zxid(id.zxid.0 + 1));
+        let segments = self.corrupt_segments.values().map(|end| end.after);
+        snapshots.chain(segments).fold(Zxid::ZERO, Zxid::max)
+    }
+
     /// A snapshot of an unchanged state has the same name, and replaces the file.
     pub(super) fn on_rewritten(&mut self, id: SnapshotId) {
         self.corrupt_snapshots.retain(|corrupt| *corrupt != id);

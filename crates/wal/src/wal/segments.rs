@@ -283,6 +283,10 @@ impl Segments {
             .flatten()
             .map(|id| id.bytes)
             .sum();
-        live + ahead + as_u64(self.spares.len()) * self.bytes
+        live + ahead + self.spare_bytes()
+    }
+
+    pub(crate) fn spare_bytes(&self) -> u64 {
+        as_u64(self.spares.len()) * self.bytes
     }
 }

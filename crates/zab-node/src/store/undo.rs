@@ -33,7 +33,7 @@ impl Store {
 
     /// The log reaches back to this time, at least.
     pub fn undo_since(&self) -> Option<Instant> {
-        let oldest = self.wal.oldest_state();
+        let oldest = self.wal.oldest_intact_state();
         let base = self.snapshot_times.iter().find(|(_, zxid)| *zxid >= oldest);
         base.map(|(at, _)| *at)
     }

@@ -47,11 +47,13 @@ pub struct Backup {
     /// In the order of the nodes.
     pub(crate) spooled: Vec<Spooled>,
     pub(crate) spool: Arc<dyn Spool>,
+    pub(crate) memory_bytes: u64,
 }
 
 impl From<Tree> for Backup {
     fn from(tree: Tree) -> Backup {
         Backup {
+            memory_bytes: tree.memory_bytes(),
             tree,
             spooled: Vec::new(),
             spool: Arc::new(Vec::new()),
@@ -60,6 +62,11 @@ impl From<Tree> for Backup {
 }
 
 impl Backup {
+    /// The estimated memory that it takes, in bytes.
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
+    }
+
     pub(super) fn spooled(&self, node: NodeIndex) -> Option<Spooled> {
         let at = self.spooled.binary_search_by_key(&node, |it| it.node);
         Some(self.spooled[at.ok()?])

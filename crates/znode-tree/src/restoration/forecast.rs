@@ -80,7 +80,7 @@ impl Forecast {
         } else if self.longest_value > live.config.data_bytes_max {
             Some(Obstacle::LargeValue(self.longest_value))
         } else {
-            let grows = self.backup_nodes > self.present;
+            let grows = self.backup_nodes > self.present || needed > live.memory_bytes();
             (grows && needed > allowed).then_some(Obstacle::Memory { needed, allowed })
         }
     }

@@ -4,7 +4,7 @@
 use super::{Operator, note};
 use crate::handle::Handle;
 use crate::operator::refound::after_power_loss;
-use replica::{Moment, Past, PastState, StoredState};
+use replica::{Moment, PastState, Replayed, StoredState};
 use sim_model::txn;
 use sim_oracles::ledger::Ledger;
 use sim_oracles::rule::Rule;
@@ -34,7 +34,9 @@ impl Operator {
             _ => Moment::Zxid(record.zxid),
         };
         let (config, version) = (TreeConfig::new([1, 2]), copy.durable_version());
-        let Ok(past) = Past::read(&mut copy, &config) else {
+        let mut records = Vec::new();
+        let keep = &mut |record: &Record| records.push(record.clone());
+        let Ok(past) = Replayed::read(&mut copy, &config, moment, keep) else {
             return Ok(());
         };
         let violation = |what: &str| {
@@ -50,9 +52,8 @@ impl Operator {
         if copy.durable_version() != version {
             return Err(violation("changes the disk"));
         }
-        let is_logged = past.records().any(|logged| logged == record);
-        let records: Vec<Record> = past.records().cloned().collect();
-        let past = match past.at(moment) {
+        let is_logged = records.contains(record);
+        let past = match past.state {
             Ok(past) => past,
             // If the clock stepped back, a record's time may lie outside the time range of the log.
             Err(_) if is_logged && !matches!(moment, Moment::Time(_)) => {

@@ -134,6 +134,7 @@ impl Loader {
             .as_mut()
             .map(|it| core::mem::take(&mut it.values));
         Ok(Backup {
+            memory_bytes: self.backup_bytes(),
             tree: self.finish()?,
             spooled: spooled.unwrap_or_default(),
             spool,
