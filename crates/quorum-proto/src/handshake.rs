@@ -231,7 +231,7 @@ impl Handshake {
             let address = take_text(&mut rest).ok_or(DecodeError::Payload("handshake"))?;
             handshake.former_address = (!address.is_empty()).then(|| address.into());
         }
-        handshake.reads_heartbeats = version >= 5;
+        handshake.reads_heartbeats = version >= 5 && handshake.members_version.is_some();
         if version >= 6
             && let Ok((process, history)) = postcard::from_bytes(rest)
         {

@@ -72,7 +72,10 @@ fn a_failed_disk_stops_the_node() {
         let cluster = Cluster::new(1);
         let nodes = cluster.start_all(|it| it).await;
         let home = cluster.home.path();
-        std::fs::rename(home.join("0"), home.join("moved")).unwrap();
+        // A node puts a deleted directory back, unless a file has taken its place.
+        while std::fs::write(home.join("0"), "").is_err() {
+            let _ = std::fs::remove_dir_all(home.join("0"));
+        }
         let error = loop {
             if let Err(error) = nodes[0]
                 .submit(Command::Padded(0, "x".repeat(100_000)))

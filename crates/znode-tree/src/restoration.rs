@@ -1,11 +1,10 @@
 //! Computes the steps that restore a backup, incrementally, while the live tree keeps changing.
 
-pub(crate) mod backup;
 mod forecast;
 mod marker;
 mod step;
 
-pub use backup::{Backup, Spool};
+pub use crate::tree::snapshot::backup::{Backup, Spool};
 pub use forecast::Obstacle;
 pub use step::{RestoreStep, RestoredNode};
 
@@ -15,11 +14,11 @@ use crate::listing::Walk;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT, has_overflowed_before, is_later};
 use crate::path::{is_within, moved, or_root, split};
 use crate::tree::quota::is_stats_node;
+use crate::tree::snapshot::backup::Spooled;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
-use backup::Spooled;
 use forecast::Forecast;
 use marker::MARKERS;
 use step::Blob;

@@ -1,5 +1,6 @@
 //! Loads a tree from a snapshot, which may be arbitrarily corrupt.
 
+use super::backup::{self, Backup, SPOOLED_BYTES_MIN, Spool, Spooled};
 use super::damage::{Damage, LoadError};
 use super::linking::Linker;
 use super::node_record::{self, NodeRecord};
@@ -7,7 +8,6 @@ use super::record::{FORMAT, PREFIX_BYTES, RECORD_BYTES_MAX, Record};
 use crate::TreeConfig;
 use crate::name::Name;
 use crate::node::{NO_NODE, Node, ROOT, kind_of_owner};
-use crate::restoration::backup::{self, Backup, SPOOLED_BYTES_MIN, Spool, Spooled};
 use crate::tree::Tree;
 use crate::usage::Usage;
 use alloc::boxed::Box;

@@ -9,6 +9,7 @@
 //!                             ^ cursor                                         ^ end
 //! ```
 
+pub(crate) mod backup;
 mod damage;
 mod linking;
 mod loader;

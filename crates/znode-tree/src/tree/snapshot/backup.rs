@@ -67,19 +67,19 @@ impl Backup {
         self.memory_bytes
     }
 
-    pub(super) fn spooled(&self, node: NodeIndex) -> Option<Spooled> {
+    pub(crate) fn spooled(&self, node: NodeIndex) -> Option<Spooled> {
         let at = self.spooled.binary_search_by_key(&node, |it| it.node);
         Some(self.spooled[at.ok()?])
     }
 
-    pub(super) fn data_length(&self, node: NodeIndex) -> usize {
+    pub(crate) fn data_length(&self, node: NodeIndex) -> usize {
         match self.spooled(node) {
             Some(spooled) => spooled.length as usize,
             None => self.tree.nodes[node].data.as_deref().map_or(0, <[u8]>::len),
         }
     }
 
-    pub(super) fn has_data(&self, node: NodeIndex, data: Option<&[u8]>) -> bool {
+    pub(crate) fn has_data(&self, node: NodeIndex, data: Option<&[u8]>) -> bool {
         match self.spooled(node) {
             Some(spooled) => data.is_some_and(|data| {
                 data.len() == spooled.length as usize && hash(&self.tree, data) == spooled.hash
@@ -88,7 +88,7 @@ impl Backup {
         }
     }
 
-    pub(super) fn load(&self, spooled: Spooled) -> Result<Bytes, String> {
+    pub(crate) fn load(&self, spooled: Spooled) -> Result<Bytes, String> {
         let mut value = alloc::vec![0; spooled.length as usize];
         self.spool.read(spooled.offset, &mut value)?;
         if hash(&self.tree, &value) != spooled.hash {
