@@ -259,9 +259,9 @@ impl Replica {
     }
 
     fn notify(&mut self, notice: Notice) {
-        if let Notice::Role(Role::Leading { .. } | Role::Following { .. }) = notice {
+        if let Notice::Role(Role::Leading { epoch } | Role::Following { epoch, .. }) = notice {
             self.update_endpoints();
-            self.endpoints.on_serving(self.zab.members());
+            self.endpoints.on_serving(self.zab.members(), epoch);
             self.update_address_book();
         }
         self.outputs.push_back(Output::Notice(notice));

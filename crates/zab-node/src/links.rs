@@ -150,6 +150,17 @@ impl Link {
         from
     }
 
+    /// The server that this one dialled.
+    fn recipient(&self) -> Option<ServerId> {
+        match self.purpose {
+            Purpose::ElectionOut { to }
+            | Purpose::QuorumOut { to, .. }
+            | Purpose::Announcement { to }
+            | Purpose::Callback { to } => Some(to),
+            Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => None,
+        }
+    }
+
     /// Whether an accepted link lacks its handshake.
     fn awaits_handshake(&self) -> bool {
         match self.purpose {
@@ -348,14 +359,8 @@ impl Links {
 
     /// A link this server dialled is up.
     pub fn on_connected(&mut self, now: Instant, id: LinkId) {
-        let to = match self.links.get(&id).map(|link| link.purpose) {
-            Some(
-                Purpose::ElectionOut { to }
-                | Purpose::QuorumOut { to, .. }
-                | Purpose::Announcement { to }
-                | Purpose::Callback { to },
-            ) => to,
-            Some(Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. }) | None => return,
+        let Some(to) = self.links.get(&id).and_then(Link::recipient) else {
+            return;
         };
         let hinted = self.hint().and_then(|hint| hint.get(to)?.addresses.first());
         let hinted = hinted.map(|address| address.host.clone());

@@ -247,6 +247,9 @@ impl<M: StateMachine> Node<M> {
     fn end_batch(&mut self) {
         self.propose_housekeeping();
         self.state.has_earlier_peers = self.uses_format_1();
+        if let Role::Leading { .. } = self.role {
+            self.links.announce_members(self.now);
+        }
         self.store.flush();
         self.links.flush();
         if self

@@ -21,7 +21,7 @@ use listen::Listeners;
 use zab_core::LinkId;
 use zab_node::links::{AddressBook, Links, PeerPort, Routes};
 use zk_types::{
-    Instant, Member, MemberAddress, Membership, PeerRole, ServerId, is_wildcard_host, mutant,
+    Epoch, Instant, Member, MemberAddress, Membership, PeerRole, ServerId, is_wildcard_host, mutant,
 };
 
 /// The member lists that a server knows from its log.
@@ -258,9 +258,9 @@ impl Endpoints {
     }
 
     /// The server serves clients, so its disk is no longer new.
-    pub(crate) fn on_serving(&mut self, in_force: &Membership) {
+    pub(crate) fn on_serving(&mut self, in_force: &Membership, epoch: Epoch) {
         if !self.file.is_empty() {
-            self.routes.on_serving(in_force);
+            self.routes.on_serving(in_force, epoch);
             self.emit_changes();
         }
         if core::mem::take(&mut self.has_initialize_file) {

@@ -89,7 +89,8 @@ impl Server {
     }
 
     fn serving(mut self, log: &Membership) -> Server {
-        self.endpoints.on_serving(log);
+        self.endpoints
+            .on_serving(log, zk_types::Zxid(log.version()).epoch());
         self.commit(log);
         self
     }

@@ -4,7 +4,6 @@
 //! buffer as usual. Once the next leader is confirmed, the writes that are still unanswered can never take effect,
 //! and are submitted again.
 
-use super::confirmation::Unconfirmed;
 use super::pipeline::{Held, OwnWrites, Pipeline, RequestState};
 use super::{Effect, Order};
 use crate::api::ConnId;
@@ -101,14 +100,6 @@ impl Order {
             (Some(refusal), _) => self.answer_refused(tag, &refusal, view),
             (None, Some(conn)) => self.fail_hold(conn, HoldFailure::UnknownOutcome),
             (None, None) => unreachable!("a connection awaits the writes in its queue"),
-        }
-    }
-
-    /// A new epoch's marker does not confirm an earlier leader's replies, because that leader may already have been deposed.
-    pub(super) fn drop_unconfirmed(&mut self) {
-        if mutant!("marker-confirms-a-refusal", self.is_holding(), false) {
-            self.outcomes.deferred.clear();
-            self.unconfirmed = Unconfirmed::default();
         }
     }
 

@@ -3,11 +3,12 @@
 //! request to a new leader, the *rejoin*, establishes both facts.
 
 use super::Order;
+use super::confirmation::Unconfirmed;
 use super::outcomes::Deferred;
 use crate::messages::{ForwardedRequest, REJOIN, RequestTag, ToLeader};
 use crate::notice::HoldFailure;
 use crate::view::View;
-use zk_types::{Epoch, SessionId, Zxid};
+use zk_types::{Epoch, SessionId, Zxid, mutant};
 
 #[derive(Clone)]
 pub(super) struct Leadership {
@@ -53,7 +54,15 @@ impl Order {
         if !core::mem::take(&mut self.leadership.logs_moves) {
             self.leadership.logged_since = epoch;
         }
-        self.drop_unconfirmed();
+        // The marker does not confirm an earlier leader's replies, because that leader may already have been deposed.
+        if mutant!("marker-confirms-a-refusal", self.is_holding(), false) {
+            self.drop_unconfirmed();
+        }
+    }
+
+    fn drop_unconfirmed(&mut self) {
+        self.outcomes.deferred.clear();
+        self.unconfirmed = Unconfirmed::default();
     }
 
     /// A snapshot replaced the state. It shows neither the outcomes of requests, nor events, nor moves.
@@ -61,6 +70,7 @@ impl Order {
         self.leadership = Leadership::UNKNOWN;
         self.lists.clear();
         self.close_held(HoldFailure::Snapshot);
+        self.drop_unconfirmed();
     }
 
     /// Sends a new leader the held sessions, with their timeouts in milliseconds.

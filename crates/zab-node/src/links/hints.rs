@@ -45,17 +45,15 @@ impl Links {
         self.hint.as_ref().map(|hint| &hint.voters)
     }
 
-    /// Offers the members to the observers that are not connected here, at most once in ten seconds. A leader calls this
-    /// regularly: nothing else dials an observer, so one that has no current address of any voter would never learn one.
+    /// Offers the members to those that are not connected here, at most once in ten seconds. A leader calls this
+    /// regularly: a member that has no current address of any voter would never learn one.
     pub fn announce_members(&mut self, now: Instant) {
         if self.members.version() == 0 || now.since(self.announced_at) < HINT_LIFETIME {
             return;
         }
         self.announced_at = now;
         let members = self.members.iter().map(|(id, _)| id);
-        let mut absent: BTreeSet<ServerId> = members
-            .filter(|id| *id != self.me && !self.mesh.contains_key(id))
-            .collect();
+        let mut absent: BTreeSet<ServerId> = members.filter(|id| *id != self.me).collect();
         let mut previous = Vec::new();
         for (&id, link) in &self.links {
             if let Purpose::QuorumIn {
@@ -71,7 +69,11 @@ impl Links {
             self.close(link);
         }
         for to in absent {
-            self.dial(Purpose::Announcement { to }, to, PeerPort::Election);
+            if self.mesh.contains_key(&to) {
+                self.renew_election_link(now, to);
+            } else {
+                self.dial(Purpose::Announcement { to }, to, PeerPort::Election);
+            }
         }
     }
 
@@ -92,7 +94,7 @@ impl Links {
             return;
         };
         if theirs < self.newest.version() {
-            self.send_members(id);
+            self.send_members(id, handshake.hello.sender);
         } else if theirs > self.newest.version() && handshake.hello.port == PortKind::Election {
             let link = self.links.get_mut(&id).expect("it sent the handshake");
             link.exchange = Exchange::Asked;
@@ -104,10 +106,11 @@ impl Links {
     }
 
     pub(super) fn on_members_wanted(&mut self, id: LinkId) -> Result<(), Rejection> {
-        if self.end_exchange(id) != Exchange::Open {
+        let (Exchange::Open, Some(to)) = (self.end_exchange(id), self.links[&id].recipient())
+        else {
             return Err("an unexpected request for the members".into());
-        }
-        self.send_members(id);
+        };
+        self.send_members(id, to);
         Ok(())
     }
 
@@ -183,18 +186,13 @@ impl Links {
         core::mem::replace(&mut link.exchange, Exchange::Closed)
     }
 
-    fn send_members(&mut self, id: LinkId) {
+    fn send_members(&mut self, id: LinkId, to: ServerId) {
         // The log may not have the operator's edits yet.
         let edited = self.addresses.newest.as_ref();
         let edited = edited.filter(|edited| edited.version() == self.newest.version());
         let members = edited.unwrap_or(&self.newest);
-        // An observer that does not know this server only accepts a list that includes both of them.
-        let frame = if let Purpose::Announcement { to } = self.links[&id].purpose {
-            PeerFrame::members_for(members, to)
-        } else {
-            PeerFrame::members(members)
-        };
-        if let Some(frame) = frame {
+        // An observer needs its own line to recognise the list as its ensemble's.
+        if let Some(frame) = PeerFrame::members_for(members, to) {
             frame.encode(&mut self.links.get_mut(&id).expect("it sent a frame").out);
             self.unflushed.insert(id);
         }

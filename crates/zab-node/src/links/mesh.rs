@@ -122,6 +122,12 @@ impl Links {
             return;
         };
         peer.unsent = Some(notification);
+        self.renew_election_link(now, to);
+    }
+
+    /// Dials a voter unless its link has a recent handshake, and sends the notification that waits, if any.
+    pub(super) fn renew_election_link(&mut self, now: Instant, to: ServerId) {
+        let peer = &self.mesh[&to];
         let Some(link) = peer.link else {
             if peer.redial_at.is_none() {
                 self.dial_election(to);

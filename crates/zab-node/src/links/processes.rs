@@ -21,6 +21,9 @@ const CALLBACK_MAX: Duration = Duration::from_secs(4);
 /// A held link carries only notifications, or a learner's first message.
 const HELD_BYTES_MAX: usize = 16 << 10;
 
+/// Any id may connect as a future member. Beyond this many, the non-members without a link are forgotten.
+const ADMITTED_MAX: usize = 256;
+
 /// The processes that run as the other servers.
 #[derive(Clone)]
 pub(super) struct Processes {
@@ -217,11 +220,12 @@ impl Links {
         if self.process(server) == Some(process) {
             return;
         }
-        // Any id may connect as a future member, so the map would otherwise grow without bound.
         let mut admitted = core::mem::take(&mut self.processes.admitted);
-        admitted.retain(|id, _| {
-            self.newest.get(*id).is_some() || self.links_from(*id).next().is_some()
-        });
+        if admitted.len() >= ADMITTED_MAX {
+            admitted.retain(|id, _| {
+                self.newest.get(*id).is_some() || self.links_from(*id).next().is_some()
+            });
+        }
         admitted.insert(
             server,
             Admitted {

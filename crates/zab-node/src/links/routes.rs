@@ -12,7 +12,9 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use quorum_proto::Process;
 use serde::{Deserialize, Serialize};
-use zk_types::{Member, MemberAddress, Membership, ServerId, is_wildcard_host, mutant};
+use zk_types::{
+    Epoch, Member, MemberAddress, Membership, ServerId, Zxid, is_wildcard_host, mutant,
+};
 
 /// With these limits a handshake fits into the 1 KiB that all releases accept.
 const ADDRESS_BYTES_MAX: usize = 200;
@@ -93,6 +95,8 @@ pub struct Routes {
     replaced: BTreeSet<Entry>,
     /// The committed list, once the server has served.
     served: Option<Membership>,
+    /// The epoch in which it last began to serve.
+    served_epoch: Epoch,
 }
 
 impl Routes {
@@ -107,6 +111,7 @@ impl Routes {
             knows_edits: false,
             replaced: BTreeSet::new(),
             served: None,
+            served_epoch: Epoch(0),
         };
         routes.load(saved, logged);
         routes.find_edits(logged);
@@ -150,8 +155,9 @@ impl Routes {
             && self.served_from.is_none_or(|from| list.version() < from)
     }
 
-    /// The server serves under the committed `list`, so later lists are newer than its configuration.
-    pub fn on_serving(&mut self, list: &Membership) {
+    /// The server serves in `epoch` under the committed `list`, so later lists are newer than its configuration.
+    pub fn on_serving(&mut self, list: &Membership, epoch: Epoch) {
+        self.served_epoch = epoch;
         if self.served.is_none() {
             self.find_edits(list);
             self.served = Some(list.clone());
@@ -165,7 +171,10 @@ impl Routes {
             && served.version() <= list.version()
         {
             if !self.is_foreign(list) {
-                self.served_from.get_or_insert(list.version());
+                // A peer may still have a list that an earlier epoch proposed before a move, and never committed.
+                let epoch_start = Zxid::marker(self.served_epoch).0;
+                self.served_from
+                    .get_or_insert(list.version().max(epoch_start));
                 let is_replaced = |entry: &Entry| {
                     entry.of(served) != entry.of(list) && entry.differs(&self.file, list)
                 };

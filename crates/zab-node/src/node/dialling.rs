@@ -60,7 +60,8 @@ impl<M: StateMachine> Node<M> {
     /// Call this when the members, the hint or the role change.
     pub(super) fn update_routes(&mut self) {
         if self.leader().is_some() {
-            self.routes.on_serving(self.zab.members());
+            self.routes
+                .on_serving(self.zab.members(), self.zab.last_zxid().epoch());
         }
         let book = self.routes.address_book(&self.lists(), &self.links);
         self.links.set_addresses(book);

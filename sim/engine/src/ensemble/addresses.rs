@@ -64,7 +64,11 @@ impl Ensemble {
             return;
         };
         let own = &summaries[lost];
-        let members = self.hosts[lost].replica().expect("it runs").members();
+        let lists = self
+            .hosts
+            .iter()
+            .filter_map(|host| Some(host.replica()?.members()));
+        let members = lists.max_by_key(|list| list.version()).expect("they run");
         let mut others = summaries
             .iter()
             .filter(|other| members.voters().any(|(id, _)| id == other.me))
