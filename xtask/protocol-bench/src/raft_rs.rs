@@ -1,0 +1,136 @@
+//! raft-rs with its `MemStorage`. All commands in flight are one proposal, and travel in one message.
+
+use crate::workload::{COMMAND, LOG_COMMANDS, NODES, Workload};
+use bytes::Bytes;
+use raft::prelude::{Config, Entry, Message, MessageType, RawNode};
+use raft::storage::MemStorage;
+use std::array;
+use std::time::Duration;
+
+/// The network and the durable log, which raft-rs leaves to its user.
+pub(crate) trait Io: Default {
+    type Packet;
+
+    fn encode(message: Message) -> Self::Packet;
+    fn decode(packet: Self::Packet) -> Message;
+    fn log(&mut self, entries: &[Entry]);
+}
+
+/// Passes messages as values, and writes no log.
+#[derive(Default)]
+pub(crate) struct Values;
+
+impl Io for Values {
+    type Packet = Message;
+
+    fn encode(message: Message) -> Message {
+        message
+    }
+
+    fn decode(packet: Message) -> Message {
+        packet
+    }
+
+    fn log(&mut self, _: &[Entry]) {}
+}
+
+pub(crate) fn run<I: Io>(workload: Workload) -> Duration {
+    let mut nodes = array::from_fn(Node::<I>::start);
+    let mut inboxes = Inboxes::<I>::default();
+    nodes[0].raw.campaign().expect("a voter may campaign");
+    run_until_idle(&mut nodes, &mut inboxes);
+    workload.measure(|count| {
+        let entry = |_| Entry {
+            data: Bytes::copy_from_slice(COMMAND),
+            ..Entry::default()
+        };
+        let proposal = Message {
+            msg_type: MessageType::MsgPropose,
+            from: nodes[0].raw.raft.id,
+            entries: (0..count).map(entry).collect(),
+            ..Message::default()
+        };
+        nodes[0].raw.step(proposal).expect("the first node leads");
+        run_until_idle(&mut nodes, &mut inboxes);
+        nodes.each_ref().map(|node| node.applied)
+    })
+}
+
+type Inboxes<I> = [Vec<<I as Io>::Packet>; NODES];
+
+fn run_until_idle<I: Io>(nodes: &mut [Node<I>; NODES], inboxes: &mut Inboxes<I>) {
+    loop {
+        for (at, node) in nodes.iter_mut().enumerate() {
+            for packet in inboxes[at].drain(..) {
+                node.raw.step(I::decode(packet)).expect("a voter sent it");
+            }
+            if node.raw.has_ready() {
+                node.handle_ready(inboxes);
+            }
+        }
+        if inboxes.iter().all(Vec::is_empty) {
+            return;
+        }
+    }
+}
+
+struct Node<I> {
+    raw: RawNode<MemStorage>,
+    io: I,
+    applied: usize,
+    /// The value of `applied` at the last compaction.
+    compacted: usize,
+}
+
+impl<I: Io> Node<I> {
+    fn start(index: usize) -> Self {
+        let config = Config {
+            batch_append: true,
+            // Without a limit, it does not compute the size of each entry.
+            max_size_per_msg: raft::NO_LIMIT,
+            ..Config::new(index as u64 + 1)
+        };
+        let storage = MemStorage::new_with_conf_state((1..=NODES as u64, []));
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        Node {
+            raw: RawNode::new(&config, storage, &logger).expect("the configuration is valid"),
+            io: I::default(),
+            applied: 0,
+            compacted: 0,
+        }
+    }
+
+    fn handle_ready(&mut self, inboxes: &mut Inboxes<I>) {
+        let mut send = |messages: Vec<Message>| {
+            for message in messages {
+                inboxes[message.to as usize - 1].push(I::encode(message));
+            }
+        };
+        let mut ready = self.raw.ready();
+        send(ready.take_messages());
+        self.apply(ready.committed_entries());
+        if !ready.entries().is_empty() {
+            self.io.log(ready.entries());
+            let mut storage = self.raw.store().wl();
+            storage.append(ready.entries()).expect("there is no gap");
+        }
+        if let Some(state) = ready.hs() {
+            self.raw.store().wl().set_hardstate(state.clone());
+        }
+        send(ready.take_persisted_messages());
+        let mut rest = self.raw.advance_append(ready);
+        send(rest.take_messages());
+        self.apply(rest.committed_entries());
+        self.raw.advance_apply();
+        if self.applied - self.compacted >= LOG_COMMANDS {
+            self.compacted = self.applied;
+            let index = self.raw.raft.raft_log.applied;
+            self.raw.store().wl().compact(index).expect("it is logged");
+        }
+    }
+
+    fn apply(&mut self, entries: &[Entry]) {
+        let is_command = |entry: &&Entry| entry.data.len() == COMMAND.len();
+        self.applied += entries.iter().filter(is_command).count();
+    }
+}
