@@ -87,10 +87,14 @@ impl PeerFrame {
         out.extend_from_slice(&checksum.to_be_bytes());
     }
 
-    /// The length of a record or of a snapshot's chunk in this frame.
+    /// The length of the records or of a snapshot's chunk in this frame.
     fn payload_bytes(&self) -> usize {
         match self {
             PeerFrame::Message(Message::Proposal { record }) => record.body_length(),
+            PeerFrame::Message(Message::Proposals { records }) => records
+                .iter()
+                .map(|record| record.body_length() + FIELDS_BYTES / 2)
+                .sum(),
             PeerFrame::Message(Message::SnapChunk { bytes, .. } | Message::App { bytes }) => {
                 bytes.len()
             }

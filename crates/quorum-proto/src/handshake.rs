@@ -8,7 +8,7 @@ use zab_core::DiskMark;
 use zk_types::ServerId;
 
 /// The version of everything in this crate. See `docs/formats/peer-wire.md` for when it rises.
-pub const PROTOCOL_VERSION: u16 = 6;
+pub const PROTOCOL_VERSION: u16 = 7;
 
 /// The oldest supported version.
 const PROTOCOL_VERSION_OLDEST: u16 = 1;
@@ -106,6 +106,9 @@ pub struct Handshake {
     /// Identifies the sender's history. Opaque to this crate, and at most [`Handshake::HISTORY_BYTES_MAX`] long. It is only
     /// sent together with [`Handshake::process`].
     pub history: Vec<u8>,
+    /// Whether the sender understands [`zab_core::io::Message::Proposals`]. Version 7 says this, and adds no bytes. It is
+    /// only sent together with [`Handshake::process`].
+    pub reads_batches: bool,
 }
 
 /// The process that sent a handshake, and where it runs.
@@ -152,11 +155,14 @@ impl Handshake {
             reads_heartbeats: false,
             process: None,
             history: Vec::new(),
+            reads_batches: false,
         }
     }
 
     fn version(&self) -> u16 {
-        if self.process.is_some() {
+        if self.process.is_some() && self.reads_batches {
+            7
+        } else if self.process.is_some() {
             6
         } else if self.reads_heartbeats {
             5
@@ -236,6 +242,7 @@ impl Handshake {
             && let Ok((process, history)) = postcard::from_bytes(rest)
         {
             (handshake.process, handshake.history) = (Some(process), history);
+            handshake.reads_batches = version >= 7;
         }
         Ok(handshake)
     }

@@ -116,6 +116,8 @@ pub struct Replica {
     outputs: VecDeque<Output>,
     /// The last value of [`Output::ClientsWaiting`].
     has_waiting_clients: bool,
+    /// Whether this batch has proposed a transaction.
+    has_proposed: bool,
     restoring: Restoring,
     compat: compat::Queues,
 }
@@ -332,6 +334,7 @@ impl Replica {
         }
         self.update_status();
         self.renew_leases();
+        self.send_proposals();
         self.report.on_batch_end(self.now);
         self.state.flush();
         self.links.flush();
@@ -514,6 +517,7 @@ impl Replica {
         match effect {
             leader::Effect::Propose(payload) => {
                 self.note_standalone_write(&payload);
+                self.has_proposed = true;
                 self.zab.step(self.now, ZabInput::Propose { payload });
             }
             leader::Effect::ProposeMembers(members, payload) => {

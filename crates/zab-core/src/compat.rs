@@ -356,6 +356,7 @@ impl Output {
             ;
             NewOutput::Send { link, message } => Output::Send { link, message: message.try_into().ok()? },
             NewOutput::Note(note) => Output::Note(note.try_into().ok()?),
+            NewOutput::AppendBatch { .. } | NewOutput::DeliverBatch(_) => panic!("use `Zab::poll` with `uses_batches`"),
             NewOutput::Members { .. } | NewOutput::KeepReplacedFiles | NewOutput::SetAside { .. } | NewOutput::WriteHistory { .. } => return None,
         })
     }

@@ -141,6 +141,7 @@ impl Configs {
     }
 
     /// Processes an appended record. Returns whether it is a configuration record.
+    #[inline]
     pub(crate) fn on_append(&mut self, record: &Record) -> bool {
         if self.is_standalone {
             return false;

@@ -1,6 +1,7 @@
 //! The inputs and outputs of [`crate::Zab`]. A *link* is a connection on the quorum port, a *ticket* matches a disk request to
 //! its completion, and the *promise* is ZooKeeper's `acceptedEpoch`.
 
+use crate::batch::Batch;
 use crate::history::{History, Outline};
 use crate::interface::{CloseReason, DiskMark, LinkId, Role, SyncTag, Ticket};
 use crate::message::Notification;
@@ -172,6 +173,8 @@ pub enum Input {
         /// The last epoch to skip.
         last: zk_types::Epoch,
     },
+    /// No more inputs are waiting, so the leader logs and sends its new proposals. Needed only with [`crate::Settings::uses_batches`].
+    BatchEnd,
 }
 
 /// An action from [`crate::Zab::poll`]. Carry them out in order.
@@ -304,6 +307,15 @@ pub enum Output {
     /// Precedes an [`Output::Install`] whose snapshot is not proven to continue the log. Keep a copy of the files that it
     /// replaces. Has no answer, and occurs only with [`crate::Settings::history`].
     KeepReplacedFiles,
+    /// Replaces [`Output::Append`] with [`crate::Settings::uses_batches`].
+    AppendBatch {
+        /// The write of all records; see also [`Batch::with_tickets`].
+        ticket: Ticket,
+        /// At least one record.
+        records: Batch,
+    },
+    /// Replaces [`Output::Deliver`] with [`crate::Settings::uses_batches`].
+    DeliverBatch(Batch),
 }
 
 /// An event for logs and metrics.

@@ -6,6 +6,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod batch;
 mod compat;
 mod config_record;
 mod configs;
@@ -34,6 +35,7 @@ mod tests;
 mod timers;
 mod zab;
 
+pub use batch::Batch;
 #[expect(deprecated, reason = "the released paths stay")]
 pub use compat::{Config, Input, Message, Note, Output};
 pub use config_record::ConfigRecord;

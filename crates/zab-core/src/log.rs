@@ -4,6 +4,7 @@
 //! A record is added as soon as its write is issued. Records trimmed from the window stay on disk, but a learner that needs them
 //! is sent a snapshot.
 
+use crate::batch::{BATCH_BYTES, Batch};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use zk_types::{Chain, EpochSegments, Record, RecordBody, SnapshotMeta, Zxid};
@@ -13,8 +14,8 @@ const RECORD_OVERHEAD_BYTES: usize = 96;
 
 /// Trimming frees an extra 1/64 of the limit, so that records are dropped in batches.
 const TRIM_DIVISOR: usize = 64;
-/// The queue is shrunk when its capacity exceeds its length by this factor.
-const CAPACITY_FACTOR_MAX: usize = 4;
+/// How many of the newest batches a lookup tries before a binary search.
+const RECENT_BATCHES: usize = 8;
 
 /// Why a record does not continue a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +33,8 @@ pub(crate) struct Log {
     /// The record before the first one in memory, and the chain there.
     start: Zxid,
     start_chain: Chain,
-    records: VecDeque<Record>,
+    /// Each with its last zxid, so that a search does not touch the records.
+    batches: VecDeque<(Zxid, Batch)>,
     bytes: usize,
     segments: EpochSegments,
 }
@@ -42,7 +44,7 @@ impl Log {
         Log {
             start: base.map_or(Zxid::ZERO, |meta| meta.zxid),
             start_chain: base.map_or(Chain::default(), |meta| meta.chain),
-            records: VecDeque::new(),
+            batches: VecDeque::new(),
             bytes: 0,
             segments: base.map_or_else(EpochSegments::new, |meta| meta.segments.clone()),
         }
@@ -54,13 +56,11 @@ impl Log {
     /// When the records are not contiguous.
     pub(crate) fn recovered(base: Option<&SnapshotMeta>, records: Vec<Record>) -> Self {
         let mut log = Log::new(base);
-        let mut last = log.start;
-        for record in &records {
-            log.account_for(last, record);
-            last = record.zxid;
+        let mut records = records.into_iter();
+        while records.len() > 0 {
+            let count = count_reaching(records.as_slice(), BATCH_BYTES);
+            log.push(records.by_ref().take(count).collect());
         }
-        // Reuse the allocation: a log may have a million records.
-        log.records = records.into();
         log
     }
 
@@ -69,13 +69,13 @@ impl Log {
     }
 
     pub(crate) fn last(&self) -> Zxid {
-        self.records.back().map_or(self.start, |record| record.zxid)
+        self.batches.back().map_or(self.start, |(last, _)| *last)
     }
 
     pub(crate) fn last_chain(&self) -> Chain {
-        self.records
+        self.batches
             .back()
-            .map_or(self.start_chain, |record| record.chain)
+            .map_or(self.start_chain, |(_, batch)| batch.last_record().chain)
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -91,35 +91,37 @@ impl Log {
         self.segments.contains(zxid)
     }
 
-    /// Whether a record may be pushed.
-    pub(crate) fn check(&self, record: &Record) -> Result<(), AppendError> {
-        check_successor(self.last(), record)?;
-        if record.continues(self.last_chain()) {
-            Ok(())
-        } else {
-            Err(AppendError::Chain)
+    /// Whether these records may be pushed.
+    pub(crate) fn check(&self, records: &[Record]) -> Result<(), AppendError> {
+        let (mut last, mut chain) = (self.last(), self.last_chain());
+        for record in records {
+            check_successor(last, record)?;
+            if !record.continues(chain) {
+                return Err(AppendError::Chain);
+            }
+            (last, chain) = (record.zxid, record.chain);
         }
+        Ok(())
     }
 
-    /// Appends a record whose hash chain was computed or checked for this log.
+    /// Appends records whose hash chain was computed or checked for this log.
     ///
     /// # Panics
-    /// When the record cannot follow the last one.
-    pub(crate) fn push(&mut self, record: Record) {
-        self.account_for(self.last(), &record);
-        self.records.push_back(record);
-    }
-
-    /// Validates a record that follows `last`, and adds it to the segments and the byte count.
-    fn account_for(&mut self, last: Zxid, record: &Record) {
-        let zxid = record.zxid;
-        assert_eq!(
-            check_successor(last, record),
-            Ok(()),
-            "{zxid:?} after {last:?}"
-        );
-        self.segments.push(zxid);
-        self.bytes += cost(record);
+    /// When a record cannot follow the previous one.
+    pub(crate) fn push(&mut self, batch: Batch) {
+        let mut last = self.last();
+        for record in batch.iter() {
+            let zxid = record.zxid;
+            assert_eq!(
+                check_successor(last, record),
+                Ok(()),
+                "{zxid:?} after {last:?}"
+            );
+            self.segments.push(zxid);
+            last = zxid;
+        }
+        self.bytes += total_cost(&batch);
+        self.batches.push_back((last, batch));
     }
 
     /// Removes the records after `to`.
@@ -131,12 +133,13 @@ impl Log {
             self.holds(to) && to >= self.start,
             "{to:?} is not in the window"
         );
-        while self.last() > to {
-            let record = self
-                .records
-                .pop_back()
-                .expect("the last record is above the start");
-            self.bytes -= cost(&record);
+        while let Some((_, mut batch)) = self.batches.pop_back_if(|(last, _)| *last > to) {
+            let kept = batch.count_upto(to);
+            self.bytes -= total_cost(&batch[kept..]);
+            if kept > 0 {
+                batch.truncate(kept);
+                self.batches.push_back((batch.last_record().zxid, batch));
+            }
         }
         self.segments.truncate(to);
         assert_eq!(self.last(), to, "the log ends at the truncation point");
@@ -153,66 +156,67 @@ impl Log {
             return;
         }
         let target = bytes_max - bytes_max / TRIM_DIVISOR;
-        let (mut count, mut bytes, mut last) = (0, self.bytes, None);
-        for record in &self.records {
-            if bytes <= target || record.zxid > upto {
-                break;
-            }
-            (count, bytes, last) = (count + 1, bytes - cost(record), Some(record));
+        let mut emptied = 0;
+        for (_, batch) in &mut self.batches {
+            let count = count_reaching(batch, self.bytes.saturating_sub(target));
+            let dropped = &batch[..count.min(batch.count_upto(upto))];
+            let Some(last) = dropped.last() else { break };
+            (self.start, self.start_chain) = (last.zxid, last.chain);
+            self.bytes -= total_cost(dropped);
+            // These records are cold, and dropping them incurs one cache miss after another. Reading them first overlaps the misses.
+            let holders: usize = dropped.iter().map(holders).sum();
+            assert!(
+                holders >= dropped.len(),
+                "the log holds each of its records"
+            );
+            batch.advance(dropped.len());
+            emptied += usize::from(batch.is_empty());
         }
-        let Some(last) = last else {
-            return;
-        };
-        (self.start, self.start_chain) = (last.zxid, last.chain);
-        // These records are cold, and dropping them incurs one cache miss after another. Reading them first overlaps the misses.
-        let holders: usize = self.records.iter().take(count).map(holders).sum();
-        assert!(holders >= count, "the log holds each of its records");
-        self.records.drain(..count);
-        // Recovery leaves a large ring buffer, all of which would eventually become resident.
-        if self.records.capacity() / CAPACITY_FACTOR_MAX > self.records.len() {
-            self.records.shrink_to(2 * self.records.len());
-        }
-        self.bytes = bytes;
-    }
-
-    /// The record after `zxid`, when it is in memory.
-    pub(crate) fn after(&self, zxid: Zxid) -> Option<&Record> {
-        if zxid < self.start {
-            return None;
-        }
-        self.records.get(self.count_upto(zxid))
+        self.batches.drain(..emptied);
     }
 
     /// The records after `zxid` up to `upto`.
     ///
     /// # Panics
     /// When some records are not in memory.
-    pub(crate) fn between(
-        &self,
-        zxid: Zxid,
-        upto: Zxid,
-    ) -> impl ExactSizeIterator<Item = &Record> + use<'_> {
+    pub(crate) fn between(&self, zxid: Zxid, upto: Zxid) -> impl Iterator<Item = Batch> {
         assert!(zxid >= self.start, "the records after {zxid:?} are kept");
-        self.records
-            .range(self.count_upto(zxid)..self.count_upto(upto))
+        self.batches
+            .range(self.batches_upto(zxid)..)
+            .map_while(move |(_, batch)| {
+                let mut batch = batch.clone();
+                batch.truncate(batch.count_upto(upto));
+                batch.advance(batch.count_upto(zxid));
+                (!batch.is_empty()).then_some(batch)
+            })
     }
 
-    /// The number of records in memory up to and including `zxid`, which must not precede the window.
-    fn count_upto(&self, zxid: Zxid) -> usize {
-        // Nearly all lookups are among the last epoch's transactions, whose zxids have no gaps.
-        let later = usize::try_from(self.last().0.wrapping_sub(zxid.0)).unwrap_or(usize::MAX);
-        let count = self.records.len().saturating_sub(later);
-        if count > 0 && self.records[count - 1].zxid == zxid {
-            count
-        } else {
-            self.records.partition_point(|record| record.zxid <= zxid)
+    /// The number of batches that have no record after `zxid`.
+    fn batches_upto(&self, zxid: Zxid) -> usize {
+        let is_upto = |(last, _): &(Zxid, Batch)| *last <= zxid;
+        match self
+            .batches
+            .iter()
+            .rev()
+            .take(RECENT_BATCHES)
+            .position(is_upto)
+        {
+            Some(later) => self.batches.len() - later,
+            None => self.batches.partition_point(is_upto),
         }
     }
 
     /// The last record at or before `zxid`, or the start of the window.
     pub(crate) fn last_upto(&self, zxid: Zxid) -> Zxid {
-        let last = self.count_upto(zxid).checked_sub(1);
-        last.map_or(self.start, |index| self.records[index].zxid)
+        let whole = self.batches_upto(zxid);
+        if let Some((_, batch)) = self.batches.get(whole)
+            && let Some(record) = batch[..batch.count_upto(zxid)].last()
+        {
+            return record.zxid;
+        }
+        whole
+            .checked_sub(1)
+            .map_or(self.start, |index| self.batches[index].0)
     }
 }
 
@@ -229,6 +233,21 @@ fn check_successor(last: Zxid, record: &Record) -> Result<(), AppendError> {
 
 pub(crate) fn cost(record: &Record) -> usize {
     record.body_length() + RECORD_OVERHEAD_BYTES
+}
+
+pub(crate) fn total_cost(records: &[Record]) -> usize {
+    records.iter().map(cost).sum()
+}
+
+/// The fewest leading records that cost at least `bytes`, or all of them.
+pub(crate) fn count_reaching(records: &[Record], bytes: usize) -> usize {
+    let mut sum = 0;
+    let is_needed = |record: &&Record| {
+        let before = sum;
+        sum += cost(record);
+        before < bytes
+    };
+    records.iter().take_while(is_needed).count()
 }
 
 /// The reference count of a record's payload.
@@ -260,20 +279,27 @@ mod tests {
     fn log_of(zxids: &[Zxid]) -> Log {
         let mut log = Log::new(None);
         for zxid in zxids {
-            log.push(next(&log, *zxid));
+            log.push(next(&log, *zxid).into());
         }
-        log
+        // Recovery forms batches, so that the tests cut through them.
+        Log::recovered(None, records(&log, Zxid::ZERO))
+    }
+
+    fn records(log: &Log, after: Zxid) -> Vec<Record> {
+        log.between(after, log.last())
+            .flat_map(|batch| batch.to_vec())
+            .collect()
     }
 
     #[test]
     fn a_record_that_leaves_a_gap_or_belongs_elsewhere_does_not_continue() {
         let log = log_of(&[z(1, 0), z(1, 1)]);
-        assert_eq!(log.check(&next(&log, z(1, 2))), Ok(()));
-        assert_eq!(log.check(&next(&log, z(1, 3))), Err(AppendError::Zxid));
+        assert_eq!(log.check(&[next(&log, z(1, 2))]), Ok(()));
+        assert_eq!(log.check(&[next(&log, z(1, 3))]), Err(AppendError::Zxid));
         let foreign = next(&log_of(&[z(1, 0)]), z(1, 2));
-        assert_eq!(log.check(&foreign), Err(AppendError::Chain));
+        assert_eq!(log.check(&[foreign]), Err(AppendError::Chain));
         let ahead = Record::new(log.last_chain(), z(2, 0), z(2, 0), RecordBody::Marker);
-        assert_eq!(log.check(&ahead), Err(AppendError::Malformed));
+        assert_eq!(log.check(&[ahead]), Err(AppendError::Malformed));
     }
 
     #[test]
@@ -281,7 +307,7 @@ mod tests {
         let whole = log_of(&[z(1, 0), z(1, 1), z(2, 0)]);
         let mut log = log_of(&[z(1, 0), z(1, 1), z(1, 2), z(1, 3)]);
         log.truncate(z(1, 1));
-        log.push(whole.after(z(1, 1)).expect("the marker follows").clone());
+        log.push(records(&whole, z(1, 1)).into_iter().collect());
         assert_eq!(log.last_chain(), whole.last_chain());
         assert_eq!(log.segments(), whole.segments());
         assert_eq!(log.bytes(), whole.bytes());
@@ -304,8 +330,8 @@ mod tests {
         assert_eq!(log.start(), Zxid::ZERO, "all of it may be kept");
         log.trim(z(1, 1), 0);
         assert_eq!(log.start(), z(1, 1));
-        assert!(log.after(z(1, 0)).is_none());
-        let rest: Vec<_> = core::iter::successors(log.after(z(1, 1)), |r| log.after(r.zxid))
+        let rest: Vec<_> = records(&log, z(1, 1))
+            .iter()
             .map(|record| record.zxid)
             .collect();
         assert_eq!(rest, [z(1, 2), z(1, 3)]);

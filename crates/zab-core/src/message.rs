@@ -1,5 +1,6 @@
 //! Messages between servers, with ZooKeeper's names. Each description starts with the sender. Source: `zab.md` §5.
 
+use crate::batch::Batch;
 use crate::history::History;
 use serde::{Deserialize, Serialize};
 use zk_types::{
@@ -183,6 +184,11 @@ pub enum Message {
         /// The id and the nonces.
         history: History,
     },
+    /// Leader: the next records, like one `Proposal` for each. Sent only with [`crate::Settings::uses_batches`].
+    Proposals {
+        /// The records, in order.
+        records: Batch,
+    },
 }
 
 impl Message {
@@ -212,6 +218,7 @@ impl Message {
             Message::Heartbeat { .. } => "HEARTBEAT",
             Message::HeartbeatAck => "HEARTBEATACK",
             Message::History { .. } => "HISTORY",
+            Message::Proposals { .. } => "PROPOSALS",
         }
     }
 }

@@ -61,6 +61,10 @@ pub struct Settings {
     /// clients. The caller must then complete a snapshot only once its last record is durable. Delivery runs at most about
     /// `learner_backlog_bytes_max` ahead.
     pub delivers_ahead_of_disk: bool,
+    /// Whether proposals wait for [`crate::io::Input::BatchEnd`], and are then handled as one [`crate::Batch`]. `AppendBatch`
+    /// and `DeliverBatch` replace `Append` and `Deliver`, and the leader sends [`crate::io::Message::Proposals`], which
+    /// release `9446534` and earlier ones cannot read.
+    pub uses_batches: bool,
     /// How long an elected vote waits for a better one. Skipped when every voter has voted.
     pub finalize_wait: Duration,
     /// First and longest pause between repeated notifications.
@@ -100,6 +104,7 @@ impl Settings {
             sync_limit: 5,
             failover_timeout: Some(Duration::from_secs(1)),
             delivers_ahead_of_disk: false,
+            uses_batches: false,
             finalize_wait: Duration::from_millis(200),
             notification_interval: (Duration::from_millis(200), Duration::from_secs(2)),
             window_bytes_max: 16 << 20,

@@ -4,6 +4,7 @@
 //! The store outlives every role. It is ahead of the disk only by writes that are queued in order. Only a crash can lose those,
 //! and a crash discards the store too. Source: `zab.md` §3.
 
+use crate::batch::Batch;
 use crate::configs::Configs;
 use crate::history::History;
 use crate::interface::{Recovered, Ticket};
@@ -25,15 +26,12 @@ const SNAPSHOTS_MAX: usize = 4;
 const PIN_FACTOR: usize = 16;
 const PINNED_BYTES_MAX: usize = 1 << 30;
 
-/// Spare capacity for the outputs that follow a delivery.
-const OUTPUTS_AFTER: usize = 64;
-
 pub(crate) type Outbox = VecDeque<Output>;
 
 /// A write to the log that is not durable yet.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 enum LogWrite {
-    Append(Zxid),
+    Append(Batch),
     Truncate(Zxid),
 }
 
@@ -49,6 +47,8 @@ pub(crate) struct Staged {
 pub(crate) struct Store {
     pub(crate) log: Log,
     configs: Configs,
+    /// See [`crate::Settings::uses_batches`].
+    pub(crate) uses_batches: bool,
     /// The newest snapshot's zxid. The log cannot be truncated below it.
     base: Zxid,
     committed: Zxid,
@@ -120,6 +120,7 @@ impl Store {
             window_bytes_max,
             pinned_bytes_max: usize::MAX,
             pin: None,
+            uses_batches: false,
             configs,
             log,
         }
@@ -187,17 +188,28 @@ impl Store {
         Record::new(self.log.last_chain(), zxid, self.committed, body)
     }
 
-    pub(crate) fn append(&mut self, outbox: &mut Outbox, record: Record) {
+    pub(crate) fn append(&mut self, outbox: &mut Outbox, records: impl Into<Batch>) {
+        let records = records.into();
         assert!(
-            record.zxid.epoch() <= self.promise.accepted,
+            records.last_record().zxid.epoch() <= self.promise.accepted,
             "a record of a promised epoch"
         );
-        let ticket = self.next_ticket();
+        self.last_ticket += records.len() as u64;
+        let ticket = Ticket(self.last_ticket);
         self.log_writes
-            .push_back((ticket, LogWrite::Append(record.zxid)));
-        self.configs.on_append(&record);
-        self.log.push(record.clone());
-        outbox.push_back(Output::Append { ticket, record });
+            .push_back((ticket, LogWrite::Append(records.clone())));
+        for record in records.iter() {
+            self.configs.on_append(record);
+        }
+        self.log.push(records.clone());
+        if self.uses_batches {
+            outbox.push_back(Output::AppendBatch { ticket, records });
+        } else {
+            for (ticket, record) in records.with_tickets(ticket) {
+                let record = record.clone();
+                outbox.push_back(Output::Append { ticket, record });
+            }
+        }
         self.trim();
     }
 
@@ -262,12 +274,20 @@ impl Store {
             let was_durable = self.durable;
             while let Some((_, write)) = self.log_writes.pop_front_if(|(id, _)| *id <= ticket) {
                 match write {
-                    LogWrite::Append(zxid) => self.durable = zxid,
+                    LogWrite::Append(records) => self.durable = records.last_record().zxid,
                     LogWrite::Truncate(zxid) => {
                         self.durable = zxid;
                         self.pending_truncations -= 1;
                     }
                 }
+            }
+            if let Some((last, LogWrite::Append(records))) = self.log_writes.front() {
+                let written = records
+                    .with_tickets(*last)
+                    .take_while(|(id, _)| *id <= ticket);
+                self.durable = written.fold(self.durable, |durable, (_, record)| {
+                    durable.max(record.zxid)
+                });
             }
             if self.pending_truncations > 0 {
                 self.durable = self.durable_after_truncations();
@@ -324,7 +344,10 @@ impl Store {
         if after >= upto {
             return 0;
         }
-        self.log.between(after, upto).map(log::cost).sum()
+        self.log
+            .between(after, upto)
+            .map(|batch| log::total_cost(&batch))
+            .sum()
     }
 
     /// Delivers committed records in order.
@@ -337,10 +360,13 @@ impl Store {
         }
         let first = outbox.len();
         if self.delivered < upto {
-            let records = self.log.between(self.delivered, upto);
-            // Reserve once, for the following outputs too: at startup the whole log is delivered.
-            outbox.reserve(records.len() + OUTPUTS_AFTER);
-            outbox.extend(records.cloned().map(Output::Deliver));
+            for batch in self.log.between(self.delivered, upto) {
+                if self.uses_batches {
+                    outbox.push_back(Output::DeliverBatch(batch));
+                } else {
+                    outbox.extend(batch.iter().cloned().map(Output::Deliver));
+                }
+            }
             self.delivered = upto;
         }
         if mutant!("commit-out-of-order", false, true) {
@@ -355,6 +381,9 @@ impl Store {
     }
 
     fn trim(&mut self) {
+        if self.log.bytes() <= self.window_bytes_max.min(self.pinned_bytes_max) {
+            return;
+        }
         let done = self.committed.min(self.durable).min(self.delivered);
         let pinned = self.pin.map_or(done, |pin| pin.min(done));
         self.log.trim(pinned, self.window_bytes_max);

@@ -8,7 +8,7 @@ use crate::context::{Context, Next};
 use crate::follower::Follower;
 use crate::history::{History, Outline};
 use crate::interface::LinkId;
-use crate::io::{Input, Note, Output};
+use crate::io::{Input, Message, Note, Output};
 use crate::leader::Leader;
 use crate::learners::learner::Learner;
 use crate::learners::{Learners, Waiting};
@@ -20,8 +20,8 @@ use crate::summary::{LearnerSummary, Phase, Summary};
 use alloc::vec::Vec;
 use zk_types::{Instant, Membership, ServerId, Zxid};
 
-/// Reserved capacity for outputs.
-const OUTBOX_CAPACITY: usize = 1_024;
+/// The most capacity for outputs that is kept between inputs.
+const OUTBOX_CAPACITY_MAX: usize = 1_024;
 
 /// One server's part in the protocol: give the machine an input, then drain its outputs.
 #[derive(Clone, Debug)]
@@ -77,27 +77,49 @@ impl Zab {
             self.cx.outbox.is_empty(),
             "outputs are drained between inputs"
         );
+        // Any other input may read the log, which must then have all proposals.
+        let continues_batch = matches!(
+            input,
+            Input::Propose { .. }
+                | Input::ToLearner { .. }
+                | Input::Message {
+                    message: Message::App { .. },
+                    ..
+                }
+        );
+        if !continues_batch && let RoleState::Leading(leader) = &mut self.role {
+            leader.log_batch(&mut self.cx);
+        }
         let next = self.dispatch(now, input);
-        self.transition(now, next);
-        invariants::check(self);
+        if next != Next::Stay {
+            self.transition(now, next);
+        }
+        if !continues_batch || !self.cx.outbox.is_empty() {
+            invariants::check(self);
+        }
     }
 
     /// Returns the next action for the caller to perform.
+    #[inline]
     pub fn poll(&mut self) -> Option<Output> {
-        let configs = self.cx.store.configs();
-        if self.reported_changes != configs.changes() {
-            self.reported_changes = configs.changes();
-            return Some(Output::Members {
-                members: configs.members().clone(),
-                pending: configs.pending().cloned(),
-            });
+        if self.reported_changes != self.cx.store.configs().changes() {
+            return Some(self.report_members());
         }
-        let output = self.cx.outbox.pop_front();
-        if output.is_none() {
+        if self.cx.outbox.is_empty() && self.cx.outbox.capacity() > OUTBOX_CAPACITY_MAX {
             // Release the capacity used at startup, when the whole log is delivered at once.
-            self.cx.outbox.shrink_to(OUTBOX_CAPACITY);
+            self.cx.outbox.shrink_to(OUTBOX_CAPACITY_MAX);
         }
-        output
+        self.cx.outbox.pop_front()
+    }
+
+    #[cold]
+    fn report_members(&mut self) -> Output {
+        let configs = self.cx.store.configs();
+        self.reported_changes = configs.changes();
+        Output::Members {
+            members: configs.members().clone(),
+            pending: configs.pending().cloned(),
+        }
     }
 
     /// Reports whether the log is short of disk space. While it is, no further record is delivered ahead of the disk:
@@ -125,9 +147,14 @@ impl Zab {
         }
     }
 
-    /// The zxid of the last record in the log, durable or not.
+    /// The zxid of the last record that was logged or proposed, durable or not.
     pub fn last_zxid(&self) -> Zxid {
-        self.cx.store.log.last()
+        match &self.role {
+            RoleState::Leading(leader) => leader.last_zxid(&self.cx),
+            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => {
+                self.cx.store.log.last()
+            }
+        }
     }
 
     /// The id and the nonces of this server's history.

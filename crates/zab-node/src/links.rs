@@ -105,6 +105,8 @@ struct Link {
     history_id: Option<HistoryId>,
     /// Whether a message of the protocol has arrived.
     has_message: bool,
+    /// Whether the learner on this link understands [`Message::Proposals`].
+    reads_batches: bool,
     decoder: Decoder,
     out: Vec<u8>,
 }
@@ -316,7 +318,15 @@ impl Links {
             let bytes = core::mem::take(&mut link.out);
             self.effects.push_back(Effect::Send { link: id, bytes });
         }
-        PeerFrame::Message(message).encode(&mut link.out);
+        if !link.reads_batches
+            && let Message::Proposals { records } = message
+        {
+            for record in records.iter().cloned() {
+                PeerFrame::Message(Message::Proposal { record }).encode(&mut link.out);
+            }
+        } else {
+            PeerFrame::Message(message).encode(&mut link.out);
+        }
         self.unflushed.insert(id);
     }
 
@@ -351,6 +361,7 @@ impl Links {
                 exchange: Exchange::Closed,
                 history_id: None,
                 has_message: false,
+                reads_batches: false,
                 decoder: decoder(port, HANDSHAKE_BYTES_MAX),
                 out: Vec::new(),
             },
@@ -591,6 +602,7 @@ impl Links {
             exchange: Exchange::Open,
             history_id: None,
             has_message: false,
+            reads_batches: false,
             decoder: decoder(port, PEER_FRAME_BYTES_MAX),
             out: Vec::new(),
         };

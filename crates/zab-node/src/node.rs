@@ -151,8 +151,11 @@ impl<M: StateMachine> Node<M> {
     pub fn step(&mut self, now: Instant, input: Input<'_, M::Command>) {
         self.now = now;
         match input {
-            Input::Submit { id, command } => self.submit(id, &command, Retry::Never),
-            Input::SubmitOnce { id, command } => self.submit(id, &command, Retry::UntilApplied),
+            // Commands wait in `work` for the next other input.
+            Input::Submit { id, command } => return self.submit(id, &command, Retry::Never),
+            Input::SubmitOnce { id, command } => {
+                return self.submit(id, &command, Retry::UntilApplied);
+            }
             Input::Read { id } => self.read(id),
             Input::AddMember {
                 id,
@@ -245,9 +248,16 @@ impl<M: StateMachine> Node<M> {
     }
 
     fn end_batch(&mut self) {
+        if !self.work.is_empty() {
+            self.run_until_idle();
+        }
+        if self.is_stopped {
+            return;
+        }
         self.propose_housekeeping();
         self.state.has_earlier_peers = self.uses_format_1();
         if let Role::Leading { .. } = self.role {
+            self.step_zab(ZabInput::BatchEnd);
             self.links.announce_members(self.now);
         }
         self.store.flush();
@@ -330,7 +340,7 @@ impl<M: StateMachine> Node<M> {
                 ZabOutput::Dial { link, peer } => self.links.dial_quorum(link, peer),
                 ZabOutput::Close { link, why: _ } => self.links.close_quorum(link),
                 ZabOutput::Send { link, message } => self.links.send(link, message),
-                ZabOutput::Deliver(record) => self.apply(&record),
+                ZabOutput::DeliverBatch(records) => self.apply_all(&records),
                 ZabOutput::Role(role) => self.on_role(role),
                 ZabOutput::SyncDone { tag } => {
                     let id = self.requests.reads.remove(&tag.0);

@@ -233,6 +233,13 @@ impl Store {
                 .wal
                 .try_append(WalTicket(ticket.0), record)
                 .expect(CONTRACT),
+            ZabOutput::AppendBatch { ticket, records } => {
+                for (ticket, record) in records.with_tickets(ticket) {
+                    self.wal
+                        .try_append(WalTicket(ticket.0), record.clone())
+                        .expect(CONTRACT);
+                }
+            }
             ZabOutput::Truncate { ticket, to } => self
                 .wal
                 .try_truncate(WalTicket(ticket.0), to)

@@ -35,6 +35,7 @@ pub struct Chain(pub u64);
 
 impl Record {
     /// The record that follows a history with the chain `previous`.
+    #[inline]
     pub fn new(previous: Chain, zxid: Zxid, committed_upto: Zxid, body: RecordBody) -> Self {
         let chain = chain_of(previous, zxid, committed_upto, &body);
         Record {
@@ -126,6 +127,7 @@ impl EpochSegments {
     ///
     /// # Panics
     /// When `zxid` may not follow the last one.
+    #[inline]
     pub fn push(&mut self, zxid: Zxid) {
         assert!(
             self.last().is_followed_by(zxid),

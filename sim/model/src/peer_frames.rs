@@ -9,6 +9,9 @@ pub const AUTH_MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
 /// The bytes that a server counts for a record in memory, in addition to its body.
 pub const RECORD_OVERHEAD_BYTES: usize = 96;
 
+/// The start of a payload with several records. Each is reported as a proposal of its own.
+const PROPOSALS: [u8; 2] = [2, 23];
+
 /// From a leader or an observer master: the answer to a rejoin.
 pub const REJOINED: PeerMessage = PeerMessage::App { kind: Some(3) };
 
@@ -131,7 +134,14 @@ impl Reader {
             let Some(payload) = rest.0.get(..length).filter(|_| rest.0.len() >= length + 4) else {
                 break;
             };
-            messages.push(read(payload)?);
+            if let Some(batch) = payload.strip_prefix(&PROPOSALS) {
+                let mut batch = Bytes(batch);
+                for _ in 0..batch.number()? {
+                    messages.push(proposal(&mut batch)?);
+                }
+            } else {
+                messages.push(read(payload)?);
+            }
             unparsed = &unparsed[length + 8..];
         }
         self.bytes = unparsed.to_vec();
@@ -204,20 +214,7 @@ fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
         8 => PeerMessage::SnapDone {
             last: epoch_ends(bytes)?.last().copied().unwrap_or_default(),
         },
-        9 => {
-            let zxid = bytes.number()?;
-            let _committed = bytes.number()?;
-            // 0 is an epoch marker, 1 a transaction and 2 a configuration.
-            let kind = bytes.number()?;
-            let length = if kind == 0 { 0 } else { bytes.number()? };
-            let body = bytes.take(usize::try_from(length).map_err(|_| Malformed)?)?;
-            PeerMessage::Proposal {
-                zxid,
-                chain: bytes.number()?,
-                bytes: body.len() + RECORD_OVERHEAD_BYTES,
-                is_config: kind == 2,
-            }
-        }
+        9 => proposal(bytes)?,
         10 => PeerMessage::Ack {
             zxid: bytes.number()?,
         },
@@ -252,6 +249,21 @@ fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
             timeout_ms: bytes.number()?,
         },
         _ => PeerMessage::Other,
+    })
+}
+
+fn proposal(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
+    let zxid = bytes.number()?;
+    let _committed = bytes.number()?;
+    // 0 is an epoch marker, 1 a transaction and 2 a configuration.
+    let kind = bytes.number()?;
+    let length = if kind == 0 { 0 } else { bytes.number()? };
+    let body = bytes.take(usize::try_from(length).map_err(|_| Malformed)?)?;
+    Ok(PeerMessage::Proposal {
+        zxid,
+        chain: bytes.number()?,
+        bytes: body.len() + RECORD_OVERHEAD_BYTES,
+        is_config: kind == 2,
     })
 }
 

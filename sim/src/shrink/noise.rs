@@ -39,6 +39,9 @@ impl Shrinker<'_> {
     }
 
     fn shrink_domain(&mut self, domain: Domain) {
+        if !(self.has_time)() {
+            return;
+        }
         let (_, tape, _) = run_script_with_tape(&self.best);
         let drawn: SortedSet<Key> = tape
             .into_iter()

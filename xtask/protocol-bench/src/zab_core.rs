@@ -24,6 +24,7 @@ pub(crate) fn run(workload: Workload) -> Duration {
             let payload = COMMAND.into();
             cluster.step(leader, Input::Propose { payload });
         }
+        cluster.step(leader, Input::BatchEnd);
         cluster.run_until_idle();
         cluster.nodes.each_ref().map(|node| node.applied)
     })
@@ -44,6 +45,7 @@ impl Node {
         let voters = QuorumRule::majority((0..NODES).map(server));
         let mut settings = Settings::new(server(index), Ensemble::Voters(voters));
         settings.window_bytes_max = LOG_BYTES;
+        settings.uses_batches = true;
         let disk = Recovered {
             promise: Promise {
                 accepted: Epoch(0),
@@ -114,9 +116,10 @@ impl Cluster {
                     let (to, link) = node.other_end(link);
                     self.send(to, Input::Message { link, message });
                 }
-                Output::Append { ticket, .. } => node.appended = Some(ticket),
-                Output::Deliver(record) => {
-                    node.applied += usize::from(!matches!(record.body, RecordBody::Marker));
+                Output::AppendBatch { ticket, .. } => node.appended = Some(ticket),
+                Output::DeliverBatch(records) => {
+                    let commands = records.iter().filter(|it| it.body != RecordBody::Marker);
+                    node.applied += commands.count();
                 }
                 Output::WritePromise { ticket, .. } => self.send(at, Input::Persisted { ticket }),
                 Output::Notify { to, notification } => {

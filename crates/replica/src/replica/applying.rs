@@ -67,14 +67,16 @@ impl Replica {
         self.commits.partial.is_some()
     }
 
-    pub(super) fn on_committed(&mut self, record: Record) {
+    pub(super) fn on_committed(&mut self, record: &Record) {
         if self.commits.is_empty() && !self.commits.meter.is_spent() {
-            self.deliver(&record);
+            self.deliver(record);
         } else {
             // ZAB already acts on a new membership or epoch, so the rest of the server must not lag.
             let is_urgent = !matches!(record.body, RecordBody::Txn(_));
-            self.commits.backlog_bytes += size_of_record(&record);
-            self.commits.backlog.push_back(Commit::Record(record));
+            self.commits.backlog_bytes += size_of_record(record);
+            self.commits
+                .backlog
+                .push_back(Commit::Record(record.clone()));
             if is_urgent {
                 self.apply_backlog();
             }

@@ -1,8 +1,8 @@
 //! Handles ZAB's outputs: passes on messages and committed records, and reacts to role changes.
 
-use super::Replica;
 use super::digests::reliable_learners;
 use super::relaying::Relay;
+use super::{Replica, Work};
 use crate::digests;
 use crate::envelope;
 use crate::leader::{Context, Submission};
@@ -21,11 +21,13 @@ impl Replica {
         reason = "all other outputs are for the disk"
     )]
     pub(super) fn on_zab_output(&mut self, output: ZabOutput) {
-        if let ZabOutput::Append { ticket, record } = &output {
-            let time = envelope::time_of(record);
-            self.report.pipeline.on_append(*ticket, record.zxid, time);
-            if self.has_observer_masters {
-                self.expedite_observer_commit(record);
+        if let ZabOutput::AppendBatch { ticket, records } = &output {
+            for (ticket, record) in records.with_tickets(*ticket) {
+                let time = envelope::time_of(record);
+                self.report.pipeline.on_append(ticket, record.zxid, time);
+                if self.has_observer_masters {
+                    self.expedite_observer_commit(record);
+                }
             }
         }
         match output {
@@ -42,7 +44,12 @@ impl Replica {
                 self.links.close_quorum(link);
             }
             ZabOutput::Send { link, message } => self.links.send(link, message),
-            ZabOutput::Deliver(record) => self.on_committed(record),
+            ZabOutput::DeliverBatch(records) => {
+                for record in records.iter() {
+                    self.on_committed(record);
+                    self.route_and_resume();
+                }
+            }
             ZabOutput::Role(role) => {
                 self.apply_backlog();
                 self.submissions.clear();
@@ -98,6 +105,14 @@ impl Replica {
             is_local: &|session| clients.knows_local(session),
         };
         self.leader.submit(submission, &context);
+    }
+
+    /// Sends the proposals of this batch to the followers.
+    pub(super) fn send_proposals(&mut self) {
+        while core::mem::take(&mut self.has_proposed) {
+            self.work.push_back(Work::Zab(ZabInput::BatchEnd));
+            self.settle();
+        }
     }
 
     /// Before the first write since a member's data began to run standalone, records that the data must be kept.

@@ -282,6 +282,7 @@ impl Replica {
             resumable: VecDeque::new(),
             outputs: VecDeque::new(),
             has_waiting_clients: false,
+            has_proposed: false,
             restoring: Restoring::NOTHING,
             compat: super::compat::Queues::default(),
         };
@@ -394,6 +395,7 @@ const STANDALONE_WINDOW_BYTES: usize = 128 << 10;
 
 fn zab_settings(config: &Config, ensemble: Ensemble, has_peers: bool) -> zab_core::Settings {
     let mut settings = zab_core::Settings::new(config.me, ensemble);
+    settings.uses_batches = true;
     settings.tick = config.tick;
     settings.init_limit = config.init_limit;
     settings.sync_limit = config.sync_limit;

@@ -96,8 +96,10 @@ impl State {
 
     /// Passes ZAB's storage request to the store.
     pub(crate) fn on_zab_output(&mut self, now: Instant, output: ZabOutput) {
-        if let (ZabOutput::Append { .. }, Role::Following { .. }) = (&output, self.role) {
-            self.counts.proposals_received += 1;
+        if let (ZabOutput::AppendBatch { records, .. }, Role::Following { .. }) =
+            (&output, self.role)
+        {
+            self.counts.proposals_received += records.len() as u64;
         }
         self.store
             .on_zab_output(now, output, &mut self.replicated, &mut self.loader);

@@ -179,6 +179,7 @@ impl Follower {
             | Message::Snap { .. }
             | Message::SnapChunk { .. }
             | Message::Proposal { .. }
+            | Message::Proposals { .. }
             | Message::Commit { .. }
             | Message::NewLeader { .. }
             | Message::UpToDate { .. }

@@ -2,11 +2,12 @@
 //! prefix of its own old history or of the leader's, so stopping anywhere is safe.
 //! Source: `zab.md` §8.3.
 
+use crate::batch::Batch;
 use crate::context::Context;
 use crate::follower::{Follower, Refusal, Stage};
 use crate::interface::Role;
 use crate::message::{Message, PeerState};
-use zk_types::{Epoch, Record, Standing, Zxid, mutant};
+use zk_types::{Epoch, Standing, Zxid, mutant};
 
 impl Follower {
     pub(super) fn on_diff(&mut self) -> Result<(), Refusal> {
@@ -33,7 +34,7 @@ impl Follower {
         Ok(())
     }
 
-    pub(super) fn on_proposal(&mut self, cx: &mut Context, record: Record) -> Result<(), Refusal> {
+    pub(super) fn on_proposals(&mut self, cx: &mut Context, records: Batch) -> Result<(), Refusal> {
         match self.stage {
             Stage::Synchronising { .. } | Stage::Acknowledged | Stage::Broadcasting => {}
             Stage::Dialling
@@ -44,10 +45,13 @@ impl Follower {
             | Stage::Downloading(_)
             | Stage::Installing => return Err(Refusal::Illegal),
         }
-        if record.zxid.epoch() > self.epoch || cx.store.log.check(&record).is_err() {
+        let is_promised = records
+            .last()
+            .is_some_and(|last| last.zxid.epoch() <= self.epoch);
+        if !is_promised || cx.store.log.check(&records).is_err() {
             return Err(Refusal::Illegal);
         }
-        cx.store.append(&mut cx.outbox, record);
+        cx.store.append(&mut cx.outbox, records);
         self.acknowledge(cx);
         Ok(())
     }

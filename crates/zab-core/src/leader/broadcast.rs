@@ -1,14 +1,16 @@
 //! The broadcast phase at the leader: proposes records, counts acknowledgements, and commits. An epoch's first record is its
 //! *marker*. `Err(())` means that a learner violated the protocol. Source: `zab.md` §9.
 
+use crate::batch::{BATCH_BYTES, Batch};
 use crate::context::{Context, Next};
 use crate::interface::LinkId;
 use crate::io::{Note, Output};
 use crate::leader::{Leader, Stage, is_counted};
+use crate::log;
 use crate::message::Message;
 use crate::timers::Timer;
 use alloc::vec::Vec;
-use zk_types::{Bytes, Epoch, Instant, RecordBody, ServerId, Zxid, mutant};
+use zk_types::{Bytes, Epoch, Instant, Record, RecordBody, ServerId, Zxid, mutant};
 
 /// The kinds of learners: voters receive proposals, observers receive committed records.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -17,10 +19,26 @@ enum LearnerKind {
     Observers,
 }
 
+/// The proposals that wait for the end of their batch.
+#[derive(Clone, Debug, Default)]
+pub(super) struct OpenBatch {
+    /// The records that are not in the log yet, and their size.
+    records: Vec<Record>,
+    bytes: usize,
+    /// Whether the log has records that were not offered to the voters yet.
+    has_unsent: bool,
+}
+
 impl Leader {
+    /// The zxid of the last proposal.
+    pub(crate) fn last_zxid(&self, cx: &Context) -> Zxid {
+        let open = self.batch.records.last();
+        open.map_or_else(|| cx.store.log.last(), |record| record.zxid)
+    }
+
     /// The zxid of the next transaction, when one may be proposed.
     pub(crate) fn next_zxid(&self, cx: &Context) -> Option<Zxid> {
-        let last = cx.store.log.last();
+        let last = self.last_zxid(cx);
         match self.stage {
             Stage::Choosing
             | Stage::Promising(_)
@@ -49,7 +67,7 @@ impl Leader {
         self.append(cx, now, zxid, body)
     }
 
-    /// Appends the next record of this epoch, and sends it to the voters.
+    /// Appends the next record of this epoch, and sends it to the voters, now or with its batch.
     pub(super) fn append(
         &mut self,
         cx: &mut Context,
@@ -57,9 +75,36 @@ impl Leader {
         zxid: Zxid,
         body: RecordBody,
     ) -> Next {
-        let record = cx.store.record(zxid, body);
-        self.logged_commit = record.committed_upto;
-        cx.store.append(&mut cx.outbox, record);
+        let may_wait = cx.settings.uses_batches && matches!(body, RecordBody::Txn(_));
+        let open = self.batch.records.last();
+        let chain = open.map_or_else(|| cx.store.log.last_chain(), |record| record.chain);
+        self.logged_commit = cx.store.committed();
+        let record = Record::new(chain, zxid, self.logged_commit, body);
+        self.batch.bytes += log::cost(&record);
+        self.batch.records.push(record);
+        if may_wait && self.batch.bytes < BATCH_BYTES {
+            Next::Stay
+        } else {
+            self.end_batch(cx, now)
+        }
+    }
+
+    /// Moves the waiting proposals into the log.
+    pub(crate) fn log_batch(&mut self, cx: &mut Context) {
+        if !self.batch.records.is_empty() {
+            cx.store.append(
+                &mut cx.outbox,
+                Batch::from_iter(self.batch.records.drain(..)),
+            );
+            (self.batch.bytes, self.batch.has_unsent) = (0, true);
+        }
+    }
+
+    pub(crate) fn end_batch(&mut self, cx: &mut Context, now: Instant) -> Next {
+        self.log_batch(cx);
+        if !core::mem::take(&mut self.batch.has_unsent) {
+            return Next::Stay;
+        }
         self.replicate_to_all(cx, now, LearnerKind::Voters)
     }
 

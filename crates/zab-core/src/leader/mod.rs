@@ -62,6 +62,7 @@ pub(crate) struct Leader {
     isolated_heartbeats: u32,
     /// The highest commit point that this leader has stored in a log record.
     logged_commit: Zxid,
+    batch: broadcast::OpenBatch,
     /// Until this time, a quorum of the old members keeps this leader in office. Promoted observers need that long to move over
     /// from their observer masters.
     grace_until: Option<Instant>,
@@ -109,6 +110,7 @@ impl Leader {
             established_at: now,
             isolated_heartbeats: 0,
             logged_commit: Zxid::ZERO,
+            batch: broadcast::OpenBatch::default(),
             grace_until: None,
         };
         leader.supporters.insert(cx.me);
@@ -128,6 +130,7 @@ impl Leader {
 
     /// Ends the term and closes all learner links.
     pub(crate) fn end(&mut self, cx: &mut Context, now: Instant) {
+        self.log_batch(cx);
         let timeout = cx.dial_timeout();
         let lasted = now.since(self.established_at);
         if !matches!(self.stage, Stage::Broadcasting(_)) {
@@ -240,6 +243,7 @@ impl Leader {
             | Message::Snap { .. }
             | Message::SnapChunk { .. }
             | Message::Proposal { .. }
+            | Message::Proposals { .. }
             | Message::Commit { .. }
             | Message::NewLeader { .. }
             | Message::UpToDate { .. }

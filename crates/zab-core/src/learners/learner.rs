@@ -240,18 +240,15 @@ impl Learner {
                     SendStatus::Idle
                 };
             }
-            let Some(record) = cx.store.log.after(stream.sent).cloned() else {
+            if stream.sent < cx.store.log.start() {
                 return SendStatus::BehindWindow;
+            }
+            let upto = match stream.handshake {
+                Handshake::Unsent => send_limit.min(stream.target),
+                Handshake::Sent | Handshake::Acked | Handshake::Serving => send_limit,
             };
-            let bytes = log::cost(&record);
-            stream.sent = record.zxid;
-            stream.in_flight_bytes += bytes;
-            stream.in_flight.push_back(InFlight {
-                zxid: record.zxid,
-                bytes,
-                sent_at: now,
-            });
-            cx.send(link, Message::Proposal { record });
+            let message = stream.next_proposals(cx, now, upto);
+            cx.send(link, message);
         }
     }
 
@@ -446,6 +443,35 @@ impl Learner {
 }
 
 impl Stream {
+    /// Takes the next batch through `upto`, as far as the backlog has room for it.
+    fn next_proposals(&mut self, cx: &Context, now: Instant, upto: Zxid) -> Message {
+        let mut records = cx
+            .store
+            .log
+            .between(self.sent, upto)
+            .next()
+            .expect("a record is due");
+        let room = cx
+            .settings
+            .learner_backlog_bytes_max
+            .saturating_sub(self.in_flight_bytes);
+        let room = if cx.settings.uses_batches { room } else { 0 };
+        records.truncate(log::count_reaching(&records, room).max(1));
+        self.sent = records.last_record().zxid;
+        self.in_flight_bytes += log::total_cost(&records);
+        self.in_flight.extend(records.iter().map(|record| InFlight {
+            zxid: record.zxid,
+            bytes: log::cost(record),
+            sent_at: now,
+        }));
+        match &*records {
+            [record] => Message::Proposal {
+                record: record.clone(),
+            },
+            _ => Message::Proposals { records },
+        }
+    }
+
     fn send_newleader(&mut self, cx: &mut Context, link: LinkId, epoch: Epoch) {
         if self.handshake == Handshake::Unsent && self.sent >= self.target {
             self.handshake = Handshake::Sent;

@@ -102,6 +102,12 @@ impl Zab {
                     panic!("a transaction is proposed to a leader that serves")
                 }
             },
+            Input::BatchEnd => match &mut self.role {
+                RoleState::Leading(leader) => leader.end_batch(cx, now),
+                RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => {
+                    Next::Stay
+                }
+            },
             Input::ProposeMembers { members, payload } => {
                 assert!(
                     cx.store.configs().pending().is_none(),

@@ -18,7 +18,7 @@ pub(crate) fn check(zab: &Zab) {
     }
     if let Some(learners) = zab.role.learners() {
         assert!(learner_progress_is_consistent(zab, learners));
-        assert!(one_server_has_one_link(learners));
+        debug_assert!(one_server_has_one_link(learners));
     }
 }
 
@@ -83,9 +83,11 @@ pub(crate) fn learner_progress_is_consistent(zab: &Zab, learners: &Learners) -> 
 }
 
 pub(crate) fn one_server_has_one_link(learners: &Learners) -> bool {
-    if learners.by_link.len() < 2 {
-        return true;
+    let mut later = learners.by_link.values();
+    while let Some(learner) = later.next() {
+        if later.clone().any(|other| other.server == learner.server) {
+            return false;
+        }
     }
-    let servers = learners.by_link.values().map(|learner| learner.server);
-    servers.collect::<alloc::collections::BTreeSet<_>>().len() == learners.by_link.len()
+    true
 }

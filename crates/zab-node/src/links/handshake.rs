@@ -84,6 +84,7 @@ impl Links {
         handshake.mark = self.mark;
         handshake.members_version = Some(self.newest.version());
         handshake.reads_heartbeats = true;
+        handshake.reads_batches = true;
         handshake.history = self.history_bytes();
         handshake.former_address = self.addresses.former.get(&recipient).cloned();
         handshake
@@ -144,6 +145,7 @@ impl Links {
             from: Some(server),
             protocol,
         };
+        link.reads_batches = handshake.reads_batches;
         link.decoder.set_frame_bytes_max(LEARNER_FRAME_BYTES_MAX);
         self.by_protocol.insert(protocol, id);
         self.effects

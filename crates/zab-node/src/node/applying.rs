@@ -7,7 +7,15 @@ use zab_core::ConfigRecord;
 use zk_types::{Bytes, Record, RecordBody, Zxid};
 
 impl<M: StateMachine> Node<M> {
-    pub(super) fn apply(&mut self, record: &Record) {
+    pub(super) fn apply_all(&mut self, records: &[Record]) {
+        for record in records {
+            if !self.is_stopped {
+                self.apply(record);
+            }
+        }
+    }
+
+    fn apply(&mut self, record: &Record) {
         let zxid = record.zxid;
         match &record.body {
             RecordBody::Marker => {}

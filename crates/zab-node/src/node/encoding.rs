@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 
 /// `ciborium` needs a buffer for strings that the type does not keep, such as a URL.
 const SCRATCH_BYTES_MAX: usize = 1 << 20;
+/// Most commands fit into this.
+const SMALL_BYTES: usize = 256;
 
 // The log stores this, so new variants go at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,8 +60,12 @@ impl Encoding {
                 value
             }
             Encoding::Cbor => {
-                let mut scratch = vec![0; bytes.len().min(SCRATCH_BYTES_MAX)];
-                ciborium::de::from_reader_with_buffer(&mut bytes, &mut scratch).map_err(explain)?
+                let scratch = if bytes.len() <= SMALL_BYTES {
+                    &mut [0; SMALL_BYTES][..]
+                } else {
+                    &mut vec![0; bytes.len().min(SCRATCH_BYTES_MAX)]
+                };
+                ciborium::de::from_reader_with_buffer(&mut bytes, scratch).map_err(explain)?
             }
         };
         if bytes.is_empty() {
@@ -74,7 +80,7 @@ impl Encoding {
         self,
         value: &T,
     ) -> Option<Vec<u8>> {
-        let bytes = self.encode(value, Vec::new()).ok()?;
+        let bytes = self.encode(value, Vec::with_capacity(SMALL_BYTES)).ok()?;
         let copy: T = self.decode(&bytes).ok()?;
         (Fingerprint::of(&copy).ok()? == Fingerprint::of(value).ok()?).then_some(bytes)
     }

@@ -145,12 +145,8 @@ impl<M: StateMachine> Node<M> {
             .next_zxid()
             .filter(|_| is_open)
             .ok_or(RequestError::NoLeader);
-        let accepted = next.and_then(|zxid| {
-            Ok((
-                zxid,
-                self.validate(&submission.proposal, round.unwrap_or(0))?,
-            ))
-        });
+        let accepted =
+            next.and_then(|zxid| Ok((zxid, self.validate(&submission, round.unwrap_or(0))?)));
         let (answer, input) = match accepted {
             Ok((_, ZabInput::ProposeMembers { members, .. }))
                 if round.is_none() && needs_readiness_check(self.zab.members(), &members) =>
@@ -184,9 +180,9 @@ impl<M: StateMachine> Node<M> {
     /// Validates a proposal, and converts it to a protocol input. Only learners that answered ping `round` count as ready.
     ///
     /// In the log, an undecodable command would stop every node for good.
-    fn validate(&self, proposal: &Proposal, round: u64) -> Result<ZabInput, RequestError> {
+    fn validate(&self, submission: &Submission, round: u64) -> Result<ZabInput, RequestError> {
         let me = self.settings.me;
-        let payload = match *proposal {
+        let payload = match submission.proposal {
             Proposal::Postcard(ref payload) => match Entry::parse(payload) {
                 Ok(entry) if entry.header.is_none() && entry.command::<M::Command>().is_ok() => {
                     payload.clone()
@@ -200,11 +196,13 @@ impl<M: StateMachine> Node<M> {
                     sequence,
                     encoding: Some(encoding),
                 };
-                match (encoding.decode::<M::Command>(body), sequence) {
-                    (Ok(_), _) => Entry::encode(&header, body),
-                    (Err(_), None) => return Err(RequestError::InvalidCommand),
+                // This node has decoded its own commands when they were submitted.
+                let is_valid = submission.from == me || encoding.decode::<M::Command>(body).is_ok();
+                match (is_valid, sequence) {
+                    (true, _) => Entry::encode(&header, body),
+                    (false, None) => return Err(RequestError::InvalidCommand),
                     // An earlier leader may have logged it, so only the log can decide.
-                    (Err(_), Some(_)) => {
+                    (false, Some(_)) => {
                         header.encoding = None;
                         Entry::encode(&header, &[])
                     }

@@ -8,7 +8,7 @@ use super::entry::Sequence;
 use super::io::{Output, RequestError, RequestId};
 use super::proposals::{Answer, Proposal, RETRIED_TAG, Submission, encode};
 use super::{Node, StateMachine, Work};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::mem::take;
 use zab_core::SyncTag;
@@ -19,9 +19,9 @@ use zk_types::{Bytes, Instant, Zxid};
 #[derive(Default)]
 pub(super) struct Requests {
     last_tag: u64,
-    /// Proposals that the leader has not answered.
-    forwarded: BTreeMap<u64, Pending>,
-    proposed: BTreeMap<Zxid, Pending>,
+    /// Proposals that the leader has not answered, in the order of their tags.
+    forwarded: VecDeque<(u64, Pending)>,
+    proposed: VecDeque<(Zxid, Pending)>,
     pub(super) reads: BTreeMap<u64, RequestId>,
     /// The commands that outlast elections, by their number.
     retried: BTreeMap<u64, Retried>,
@@ -66,7 +66,7 @@ impl Requests {
     /// Ends the request that a record answers, if it is this node's.
     pub(super) fn finish(&mut self, zxid: Zxid, sequence: Option<Sequence>) -> Option<RequestId> {
         let (id, bytes) = match sequence {
-            None => self.proposed.remove(&zxid).map(|it| (it.id, it.bytes))?,
+            None => remove(&mut self.proposed, zxid).map(|it| (it.id, it.bytes))?,
             Some(sequence) if sequence.sender != self.sender => return None,
             Some(sequence) => {
                 let retried = self.retried.remove(&sequence.number)?;
@@ -76,6 +76,15 @@ impl Requests {
         self.bytes -= bytes;
         Some(id)
     }
+}
+
+/// Takes a request out of a sorted queue. It is nearly always the first.
+fn remove<K: Ord + Copy>(queue: &mut VecDeque<(K, Pending)>, key: K) -> Option<Pending> {
+    let index = queue
+        .iter()
+        .take_while(|(other, _)| *other <= key)
+        .position(|(other, _)| *other == key)?;
+    queue.remove(index).map(|(_, pending)| pending)
 }
 
 impl<M: StateMachine> Node<M> {
@@ -126,7 +135,9 @@ impl<M: StateMachine> Node<M> {
 
     pub(super) fn forward(&mut self, id: RequestId, proposal: Proposal, bytes: usize) {
         if let Some(tag) = self.admit(id, bytes) {
-            self.requests.forwarded.insert(tag, Pending { id, bytes });
+            self.requests
+                .forwarded
+                .push_back((tag, Pending { id, bytes }));
             self.send_to_leader(tag, proposal);
         }
     }
@@ -204,8 +215,8 @@ impl<M: StateMachine> Node<M> {
     }
 
     pub(super) fn on_answer(&mut self, tag: u64, answer: Answer) {
-        match (self.requests.forwarded.remove(&tag), answer) {
-            (Some(pending), Ok(zxid)) => drop(self.requests.proposed.insert(zxid, pending)),
+        match (remove(&mut self.requests.forwarded, tag), answer) {
+            (Some(pending), Ok(zxid)) => self.requests.proposed.push_back((zxid, pending)),
             (Some(Pending { id, bytes }), Err(error)) => {
                 self.requests.bytes -= bytes;
                 self.fail(id, error);
@@ -221,8 +232,12 @@ impl<M: StateMachine> Node<M> {
 
     /// The term is over, so its leader will answer nothing more.
     pub(super) fn abandon_requests(&mut self) {
-        let proposed = take(&mut self.requests.proposed).into_values();
-        let forwarded = take(&mut self.requests.forwarded).into_values();
+        let proposed = take(&mut self.requests.proposed)
+            .into_iter()
+            .map(|(_, it)| it);
+        let forwarded = take(&mut self.requests.forwarded)
+            .into_iter()
+            .map(|(_, it)| it);
         for Pending { id, bytes } in proposed.chain(forwarded) {
             self.requests.bytes -= bytes;
             self.fail(id, RequestError::OutcomeUnknown);

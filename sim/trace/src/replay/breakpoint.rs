@@ -32,15 +32,18 @@ impl Breakpoint {
         let lane = rest.first().and_then(|name| trace.lane(name));
         let rest = &rest[usize::from(lane.is_some())..];
         let text = rest.join(" ").replace('"', "").to_lowercase();
-        let keywords = tokens(&text);
+        let mut keywords = tokens(&text);
+        // The text of a batch names only its first and its last zxid.
         let zxid = match keywords.as_slice() {
             [only] => zxid(only).ok(),
+            [word, last] if word == "proposal" => zxid(last).ok(),
             _ => None,
         };
+        keywords.pop_if(|_| zxid.is_some());
         Ok(Breakpoint {
             kind,
             lane,
-            keywords: if zxid.is_some() { Vec::new() } else { keywords },
+            keywords,
             zxid,
         })
     }

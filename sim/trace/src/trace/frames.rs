@@ -33,6 +33,20 @@ pub(super) fn between_servers(frame: &[u8]) -> Description {
             Description::of(unparsed_name(frame))
         }
         Ok([parsed]) => describe_peer_message(parsed),
+        Ok(
+            &[
+                PeerMessage::Proposal { zxid: first, .. },
+                ..,
+                PeerMessage::Proposal { zxid: last, .. },
+            ],
+        ) => Description {
+            zxids: Some((first, last)),
+            ..Description::of(format!(
+                "proposal {} to {}",
+                zxid_name(first),
+                zxid_name(last)
+            ))
+        },
         Ok(_) | Err(_) => Description::of(format!("{} malformed bytes", frame.len())),
     }
 }

@@ -131,6 +131,9 @@ impl Fuzzer {
                     };
                     *self.coverage.entry(name).or_default() += 1;
                 }
+                Output::AppendBatch { .. } | Output::DeliverBatch(_) => {
+                    unreachable!("batches are off")
+                }
                 Output::Notify { .. }
                 | Output::Send { .. }
                 | Output::TakeSnapshot

@@ -2,6 +2,7 @@
 
 mod at_follower;
 mod at_leader;
+mod batches;
 mod heartbeats;
 mod history;
 mod masters;

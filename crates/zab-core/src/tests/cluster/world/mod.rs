@@ -383,6 +383,7 @@ impl World {
                 let queue = &mut self.node(id).disk.log_queue;
                 queue.push_back((ticket, LogOp::Truncate(to)));
             }
+            Output::AppendBatch { .. } | Output::DeliverBatch(_) => unreachable!("batches are off"),
             Output::KeepReplacedFiles => unreachable!("these servers have no history id"),
             Output::SetAside { .. } => unreachable!("no state diverges here"),
             Output::WriteHistory { .. } => unreachable!("these histories have no id"),
@@ -501,6 +502,7 @@ impl World {
             | Message::SnapChunk { .. }
             | Message::SnapDone { .. }
             | Message::Proposal { .. }
+            | Message::Proposals { .. }
             | Message::Commit { .. }
             | Message::NewLeader { .. }
             | Message::UpToDate { .. }
