@@ -1,4 +1,4 @@
-//! Runs etcd for comparison in benchmarks, with the gRPC load generator in `xtask/etcd-load`.
+//! Runs etcd for comparison in benchmarks, with a gRPC load generator. Both are built from `xtask/etcd-load`.
 
 use super::cluster::{Processes, START_TIMEOUT};
 use crate::ensemble::free_ports;
@@ -23,25 +23,22 @@ pub(super) struct Etcd {
 }
 
 impl Etcd {
-    /// Finds the server, and builds the load generator.
+    /// Builds the load generator, and the server unless `ETCD` names one.
     pub(super) fn find() -> Result<Etcd> {
-        let server = env::var_os("ETCD").map_or_else(|| Ok("etcd".into()), absolute)?;
-        let version = output(program(&server).arg("--version")).context(
-            "install etcd (`apt-get install etcd-server`, or conda-forge's `etcd`), or set ETCD to its path",
-        )?;
+        ensure!(exists("go"), "building it needs Go; install it");
+        let server = match env::var_os("ETCD") {
+            Some(path) => absolute(path)?,
+            None => build("./server", "etcd-server")?,
+        };
+        let version = output(program(&server).arg("--version"))?;
         let version = version
             .lines()
             .next()
             .and_then(|line| line.rsplit(' ').next());
-        ensure!(exists("go"), "its load generator needs Go; install it");
-        let load = target().join("bench/etcd-load");
-        let mut go = program("go");
-        go.current_dir(root().join("xtask/etcd-load"));
-        output(go.args(["build", "-buildvcs=false", "-o"]).arg(&load))?;
         Ok(Etcd {
             version: version.unwrap_or_default().to_owned(),
             server,
-            load,
+            load: build(".", "etcd-load")?,
         })
     }
 
@@ -97,6 +94,16 @@ impl Etcd {
             thread::sleep(POLL);
         }
     }
+}
+
+fn build(package: &str, name: &str) -> Result<PathBuf> {
+    eprintln!("building {name}");
+    let binary = target().join("bench").join(name);
+    let mut go = program("go");
+    go.current_dir(root().join("xtask/etcd-load"));
+    go.args(["build", "-buildvcs=false", "-o"]);
+    output(go.arg(&binary).arg(package))?;
+    Ok(binary)
 }
 
 fn is_healthy(member: SocketAddr) -> Result<bool> {
