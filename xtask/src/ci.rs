@@ -1,4 +1,4 @@
-//! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation testing.
+//! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation testing, and faults on real servers.
 
 use crate::test::{self, Compiler};
 use crate::{read_options, tidy, workbench};
@@ -11,12 +11,14 @@ Run what CI runs: clippy, all tests, and `tidy --quick`.
 
 Usage: cargo xtask ci [--long]
 
-  --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, and
-           check that the simulator finds twenty deliberate bugs.";
+  --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, check
+           that the simulator finds twenty deliberate bugs, and run twenty seeds
+           on real servers.";
 
-const LONG_COMMANDS: [&[&str]; 2] = [
+const LONG_COMMANDS: [&[&str]; 3] = [
     &["interop", "--only", "differential"],
     &["mutants", "--quick"],
+    &["real", "--seeds", "0..20"],
 ];
 
 /// Runs all checks, also after a failure.
