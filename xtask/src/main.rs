@@ -36,7 +36,7 @@ Simulation:
 
 Real servers:
   interop    Test third-party clients and systems against real servers
-  bench      Benchmark Vivarium against Apache ZooKeeper and etcd
+  bench      Benchmark Vivarium against Apache ZooKeeper, etcd and Raft libraries
 
 Release:
   dist       Build the server with profile-guided optimisation

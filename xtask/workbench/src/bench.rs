@@ -32,7 +32,7 @@ use std::time::Instant;
 const ROUNDS_IF_MISSED: u16 = 9;
 
 /// Compares with Apache ZooKeeper and etcd where they are available, and with the floor: a stateless server that moves
-/// the same bytes.
+/// the same bytes. Compares the replication libraries with raft-rs and openraft.
 #[derive(Args, Default)]
 pub(crate) struct Options {
     /// Run only benchmarks whose name contains this text; may be repeated.
@@ -56,7 +56,7 @@ pub(crate) struct Options {
     /// Duration of each measurement, in milliseconds.
     #[arg(long, default_value_t = 1_000, value_parser = value_parser!(u64).range(1..))]
     ms: u64,
-    /// Skip Apache and etcd.
+    /// Skip Apache, etcd, raft-rs and openraft.
     #[arg(long)]
     alone: bool,
     /// Also measure this Vivarium binary, such as the last release, and fail where this build is over 10% worse.
@@ -93,7 +93,7 @@ impl Options {
         let is_selected = |case: &Case| {
             let is_standard = is_all || self.goals && !case.goals.is_empty();
             match case.group {
-                Group::Standard | Group::Overload => is_standard,
+                Group::Standard | Group::Overload | Group::Library => is_standard,
                 Group::Failure => is_standard || self.failures.is_some(),
                 Group::Size => self.size,
                 Group::Soak => self.soak_minutes() > 0,
@@ -108,7 +108,7 @@ impl Options {
         for case in &mut cases {
             let failures = self.failures.filter(|_| case.group == Group::Failure);
             case.rounds = failures.or(self.rounds).unwrap_or(case.rounds);
-            if case.group == Group::Standard && self.rounds.is_none() {
+            if matches!(case.group, Group::Standard | Group::Library) && self.rounds.is_none() {
                 case.rounds_if_missed = ROUNDS_IF_MISSED;
             }
         }
@@ -153,8 +153,12 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     }
     let is_needed =
         |product| !options.alone && cases.iter().any(|case| case.products.contains(&product));
+    let mut programs = Programs::find(is_needed, options.beside.as_deref())?;
+    if cases.iter().any(|case| case.group.needs_servers()) {
+        programs.build_vivarium()?;
+    }
     let bench = Bench {
-        programs: Programs::find(is_needed, options.beside.as_deref())?,
+        programs,
         ms: options.ms,
     };
     cluster::remove_leftovers()?;
@@ -225,12 +229,7 @@ mod tests {
 
     #[test]
     fn size_and_soak_tests_run_only_on_request() {
-        let is_standard = |case: &Case| {
-            matches!(
-                case.group,
-                Group::Standard | Group::Overload | Group::Failure
-            )
-        };
+        let is_standard = |case: &Case| !matches!(case.group, Group::Size | Group::Soak);
         assert!(cases("").iter().all(is_standard));
         assert!(cases("--goals").iter().all(is_standard));
         assert_eq!(cases("--size").len(), 2);

@@ -33,7 +33,7 @@ struct Arguments {
 enum Command {
     /// Test third-party clients and systems against real servers.
     Interop(interop::Options),
-    /// Benchmark Vivarium against Apache ZooKeeper and etcd.
+    /// Benchmark Vivarium against Apache ZooKeeper, etcd and Raft libraries.
     Bench(bench::Options),
     /// Build the server with profile-guided optimisation. Takes about five minutes, and needs
     /// `rustup component add llvm-tools`.

@@ -26,9 +26,17 @@ pub(super) enum Group {
     Standard,
     /// Like `Standard`, but too slow for extra rounds after a miss.
     Overload,
+    /// Like `Standard`, but needs no server.
+    Library,
     Failure,
     Size,
     Soak,
+}
+
+impl Group {
+    pub(super) fn needs_servers(self) -> bool {
+        self != Group::Library
+    }
 }
 
 pub(super) enum Method {

@@ -1,4 +1,4 @@
-//! Benchmarks that start their own servers.
+//! Benchmarks that start their own processes.
 
 pub(super) mod bystander;
 pub(super) mod connections;
@@ -6,6 +6,7 @@ pub(super) mod drift;
 pub(super) mod failures;
 pub(super) mod io_threads;
 mod probe;
+pub(super) mod protocol;
 pub(super) mod quiet;
 pub(super) mod scale;
 pub(super) mod size;

@@ -9,6 +9,8 @@ use std::time::Duration;
 #[serde(rename_all = "snake_case")]
 pub(super) enum Metric {
     Throughput,
+    /// Commands that three nodes in one process replicate in a second of CPU time.
+    PerCpuSecond,
     /// CPU time per operation, summed over all servers.
     CpuTime,
     ServerThread,
@@ -59,6 +61,7 @@ impl Metric {
     fn title_and_unit(self) -> (&'static str, &'static str) {
         match self {
             Metric::Throughput => ("operations/s", ""),
+            Metric::PerCpuSecond => ("commands/CPU-second", ""),
             Metric::CpuTime => ("CPU time", " µs"),
             Metric::ServerThread => ("server thread's share", "%"),
             Metric::P50 => ("median latency", " µs"),
@@ -88,7 +91,7 @@ impl Metric {
     }
 
     pub(super) fn more_is_better(self) -> bool {
-        self == Metric::Throughput
+        matches!(self, Metric::Throughput | Metric::PerCpuSecond)
     }
 
     /// A value with its unit.

@@ -1,7 +1,8 @@
 //! Describes the hardware, software versions and command line of a benchmark run, for its report.
 
+use super::cases::protocol;
 use super::figures::mebibytes;
-use super::programs::Programs;
+use super::programs::{Product, Programs};
 use crate::process::{output, program, target};
 use std::path::Path;
 use std::{env, fs};
@@ -15,6 +16,7 @@ pub(super) fn about(programs: &Programs) -> Vec<(&'static str, String)> {
         .as_ref()
         .and_then(|_| stdout_of("java", &["--version"]));
     let commit = stdout_of("git", &["describe", "--always", "--dirty", "--exclude=*"]);
+    let library = |name| protocol::version(name).filter(|_| programs.has(Product::RaftRs));
     let all = [
         ("Command", Some(command(env::args().skip(1)))),
         ("CPU", cpu()),
@@ -29,6 +31,8 @@ pub(super) fn about(programs: &Programs) -> Vec<(&'static str, String)> {
         ("Apache", apache),
         ("Java", java),
         ("etcd", programs.etcd.as_ref().map(|it| it.version.clone())),
+        ("raft-rs", library("raft")),
+        ("openraft", library("openraft")),
     ];
     all.into_iter()
         .filter_map(|(name, value)| Some((name, value?.trim().lines().next()?.to_owned())))

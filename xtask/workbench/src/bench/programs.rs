@@ -21,6 +21,9 @@ pub(super) enum Product {
     Baseline,
     Apache,
     Etcd,
+    #[serde(rename = "raft-rs")]
+    RaftRs,
+    Openraft,
     /// A stateless server that only does socket I/O and syncs a log.
     Floor,
 }
@@ -36,7 +39,11 @@ impl Product {
         match self {
             Product::Baseline => "the other build".to_owned(),
             Product::Floor => "the floor".to_owned(),
-            Product::Vivarium | Product::Apache | Product::Etcd => self.to_string(),
+            Product::Vivarium
+            | Product::Apache
+            | Product::Etcd
+            | Product::RaftRs
+            | Product::Openraft => self.to_string(),
         }
     }
 }
@@ -48,26 +55,47 @@ impl fmt::Display for Product {
             Product::Baseline => "Other",
             Product::Apache => "Apache",
             Product::Etcd => "etcd",
+            Product::RaftRs => "raft-rs",
+            Product::Openraft => "openraft",
             Product::Floor => "Floor",
         })
     }
 }
 
+#[derive(Default)]
 pub(super) struct Programs {
-    pub(super) vivarium: PathBuf,
+    vivarium: Option<PathBuf>,
     pub(super) other: Option<PathBuf>,
-    load: PathBuf,
+    load: Option<PathBuf>,
     /// The version and the class path.
     pub(super) apache: Option<(String, OsString)>,
     pub(super) etcd: Option<Etcd>,
+    has_raft_libraries: bool,
 }
 
 impl Programs {
-    /// Builds and fetches what is needed. A competitor that is not available is reported and left out.
+    /// Builds and fetches the competitors that are needed. One that is not available is reported and left out.
     pub(super) fn find(is_needed: impl Fn(Product) -> bool, other: Option<&Path>) -> Result<Self> {
         if let Some(path) = other {
             ensure!(path.is_file(), "--beside: {} is not a file", path.display());
         }
+        let mut programs = Programs {
+            other: other.map(absolute).transpose()?,
+            has_raft_libraries: is_needed(Product::RaftRs),
+            ..Programs::default()
+        };
+        let report = |product: Product| move |why| eprintln!("bench: skipping {product}: {why:#}");
+        if is_needed(Product::Apache) {
+            programs.apache = apache::newest().map_err(report(Product::Apache)).ok();
+        }
+        if is_needed(Product::Etcd) {
+            programs.etcd = Etcd::find().map_err(report(Product::Etcd)).ok();
+        }
+        Ok(programs)
+    }
+
+    /// Builds the server and its load generator, unless `VIVARIUM` and `LOAD` name them.
+    pub(super) fn build_vivarium(&mut self) -> Result<()> {
         let load = match env::var_os("LOAD") {
             Some(path) => absolute(path)?,
             None => build_fastest("load", "load")?,
@@ -79,25 +107,15 @@ impl Programs {
                 build_fastest("vivarium", "vivarium")
             })?,
         };
-        let mut programs = Programs::vivarium_only(vivarium, load);
-        programs.other = other.map(absolute).transpose()?;
-        let report = |product: Product| move |why| eprintln!("bench: skipping {product}: {why:#}");
-        if is_needed(Product::Apache) {
-            programs.apache = apache::newest().map_err(report(Product::Apache)).ok();
-        }
-        if is_needed(Product::Etcd) {
-            programs.etcd = Etcd::find().map_err(report(Product::Etcd)).ok();
-        }
-        Ok(programs)
+        (self.vivarium, self.load) = (Some(vivarium), Some(load));
+        Ok(())
     }
 
     pub(super) fn vivarium_only(vivarium: PathBuf, load: PathBuf) -> Self {
         Programs {
-            vivarium,
-            other: None,
-            load,
-            apache: None,
-            etcd: None,
+            vivarium: Some(vivarium),
+            load: Some(load),
+            ..Programs::default()
         }
     }
 
@@ -107,6 +125,7 @@ impl Programs {
             Product::Baseline => self.other.is_some(),
             Product::Apache => self.apache.is_some(),
             Product::Etcd => self.etcd.is_some(),
+            Product::RaftRs | Product::Openraft => self.has_raft_libraries,
         }
     }
 
@@ -116,9 +135,14 @@ impl Programs {
         name.unwrap_or_default().display().to_string()
     }
 
+    /// The `vivarium` binary, without arguments.
+    pub(super) fn vivarium(&self) -> Command {
+        program(self.vivarium.as_ref().expect("the server was built"))
+    }
+
     /// A subcommand of the load generator.
     pub(super) fn load(&self, subcommand: &str) -> Command {
-        let mut command = program(&self.load);
+        let mut command = program(self.load.as_ref().expect("it is built with the server"));
         command.arg(subcommand);
         command
     }
@@ -127,10 +151,10 @@ impl Programs {
     pub(super) fn server(&self, product: Product) -> Option<Vec<OsString>> {
         let serve = |binary: &Path| vec![binary.into(), "serve".into()];
         match product {
-            Product::Vivarium => Some(serve(&self.vivarium)),
+            Product::Vivarium => self.vivarium.as_deref().map(serve),
             Product::Baseline => self.other.as_deref().map(serve),
             Product::Apache => Some(apache::bench_command(&self.apache.as_ref()?.1)),
-            Product::Etcd | Product::Floor => None,
+            Product::Etcd | Product::RaftRs | Product::Openraft | Product::Floor => None,
         }
     }
 }

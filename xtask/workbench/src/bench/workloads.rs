@@ -5,15 +5,16 @@ use super::Options;
 use super::case::{Case, Group, Load, Method, READS, WRITES};
 use super::cases::failures::{self, Fault, HANGING_DISK, Role, SLOW_DISK};
 use super::cases::{
-    bystander, connections, drift, io_threads, quiet, scale, size, tls, watches, znodes,
+    bystander, connections, drift, io_threads, protocol, quiet, scale, size, tls, watches, znodes,
 };
 use super::figures::Metric::{
     BytesEach, CatchUp, CpuShare, CpuTime, Disturbed, Drift, Elections, LongWaits, Memory, P50,
-    P99, PeakMemory, Ratio, ServerThread, Start, Throughput, WriteWait,
+    P99, PeakMemory, PerCpuSecond, Ratio, ServerThread, Start, Throughput, WriteWait,
 };
 use super::figures::grouped;
 use super::goals::Goal::{self, AtMost, Better, NearFloor, NeverAbove};
-use super::programs::Product::{self, Apache, Baseline, Etcd, Floor, Vivarium};
+use super::programs::Product::{self, Apache, Baseline, Etcd, Floor, Openraft, RaftRs, Vivarium};
+use std::collections::BTreeMap;
 
 const BUILDS: &[Product] = &[Vivarium, Baseline];
 const WITH_APACHE: &[Product] = &[Vivarium, Baseline, Apache];
@@ -28,6 +29,7 @@ pub(super) fn all(options: &Options) -> Vec<Case> {
     all.extend(connections());
     all.extend(bystanders());
     all.extend(failures());
+    all.extend(libraries());
     all.extend(opt_in(options));
     all
 }
@@ -306,6 +308,40 @@ fn failures() -> [Case; 9] {
         bad_disk("hanging disk on the leader", Leader, HANGING_DISK),
         bad_disk("hanging disk on a follower", Follower, HANGING_DISK),
     ]
+}
+
+/// Each of our replication libraries, beside the systems of `protocol-bench` that do the same job.
+fn libraries() -> Vec<Case> {
+    let rows = |systems: &[(Product, &'static str)], goals: &'static [Goal]| {
+        [1, 64, 4_096].map(|in_flight| {
+            let systems = BTreeMap::from_iter(systems.iter().copied());
+            let products: Vec<_> = systems.keys().copied().collect();
+            let name = format!(
+                "{} in memory, {} in flight",
+                systems[&Vivarium],
+                grouped(in_flight)
+            );
+            Case::custom(name, &products, move |bench, product| {
+                protocol::replicate(bench, systems[&product], in_flight)
+            })
+            .group(Group::Library)
+            .rounds(5)
+            .goals(if in_flight > 1 { goals } else { &[] })
+        })
+    };
+    let core = rows(
+        &[
+            (Vivarium, "zab-core"),
+            (RaftRs, "raft-rs"),
+            (Openraft, "openraft"),
+        ],
+        &[Better(RaftRs, PerCpuSecond, 1.5)],
+    );
+    let node = rows(
+        &[(Vivarium, "zab-node"), (RaftRs, "raft-rs-encoded")],
+        &[Better(RaftRs, PerCpuSecond, 1.0)],
+    );
+    core.into_iter().chain(node).collect()
 }
 
 fn opt_in(options: &Options) -> [Case; 3] {

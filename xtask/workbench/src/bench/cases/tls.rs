@@ -14,7 +14,7 @@ use std::thread;
 /// Starts a server that accepts both TLS and plaintext, and returns it with the certificate of its CA.
 fn start(bench: &Bench, product: Product) -> Result<(Cluster<'_>, PathBuf)> {
     let folder = target().join(format!("bench/certificates-{product}"));
-    let mut certs = program(&bench.programs.vivarium);
+    let mut certs = bench.programs.vivarium();
     output(certs.arg("certs").arg(&folder).arg("localhost,127.0.0.1"))?;
     let lines = format!(
         "client.portUnification=true\nssl.clientAuth=none\nssl.keyStore.location={}\n",
