@@ -41,9 +41,12 @@ pub(crate) struct Options {
     /// Skip benchmarks whose name contains this text; may be repeated.
     #[arg(long, value_name = "TEXT")]
     skip: Vec<String>,
-    /// Run the benchmarks that have a goal.
+    /// Run the benchmarks that have a goal, to check for regressions.
     #[arg(long)]
     goals: bool,
+    /// Count the instructions of the hot paths, and save the counts that `--goals` compares with.
+    #[arg(long)]
+    save_instructions: bool,
     /// Run the benchmarks of failing servers and disks, with N failures each.
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..))]
     failures: Option<u16>,
@@ -87,14 +90,20 @@ impl Options {
         self.minutes + 60 * self.hours
     }
 
-    /// The benchmarks to run. `--goals`, `--failures` and `--size` add up; `--only` and `--skip` filter the result.
+    /// Whether an option other than `--goals` selects benchmarks.
+    fn selects_some(&self) -> bool {
+        self.size || self.save_instructions || self.failures.is_some()
+    }
+
+    /// The benchmarks to run. The options that select some add up; `--only` and `--skip` filter the result.
     fn cases(&self) -> Vec<Case> {
-        let is_all = !self.goals && !self.size && self.failures.is_none();
+        let is_all = !self.goals && !self.selects_some();
         let is_selected = |case: &Case| {
             let is_standard = is_all || self.goals && !case.goals.is_empty();
             match case.group {
                 Group::Standard | Group::Overload | Group::Library => is_standard,
                 Group::Failure => is_standard || self.failures.is_some(),
+                Group::Instructions => is_standard || self.save_instructions,
                 Group::Size => self.size,
                 Group::Soak => self.soak_minutes() > 0,
             }
@@ -107,7 +116,8 @@ impl Options {
         cases.retain(|case| !matches(case, &self.skip));
         for case in &mut cases {
             let failures = self.failures.filter(|_| case.group == Group::Failure);
-            case.rounds = failures.or(self.rounds).unwrap_or(case.rounds);
+            let rounds = self.rounds.filter(|_| case.group != Group::Instructions);
+            case.rounds = failures.or(rounds).unwrap_or(case.rounds);
             if matches!(case.group, Group::Standard | Group::Library) && self.rounds.is_none() {
                 case.rounds_if_missed = ROUNDS_IF_MISSED;
             }
@@ -117,7 +127,7 @@ impl Options {
 
     /// Whether this is a full run, whose reports a partial run must not overwrite.
     fn is_full(&self) -> bool {
-        self.only.is_empty() && (self.goals || !self.size && self.failures.is_none())
+        self.only.is_empty() && (self.goals || !self.selects_some())
     }
 }
 
@@ -242,6 +252,16 @@ mod tests {
         assert_eq!(more("--only restart"), ROUNDS_IF_MISSED);
         assert_eq!(more("--only restart --rounds 5"), 0);
         assert_eq!(more("--only frozen"), 0);
+    }
+
+    #[test]
+    fn instructions_are_counted_once_and_without_servers() {
+        let counts = cases("--save-instructions --rounds 5");
+        assert_eq!(counts.len(), cases("--goals --only instructions").len());
+        for case in counts {
+            assert_eq!((case.rounds, case.rounds_if_missed), (1, 0));
+            assert!(!case.group.needs_servers());
+        }
     }
 
     #[test]

@@ -28,6 +28,8 @@ pub(super) enum Group {
     Overload,
     /// Like `Standard`, but needs no server.
     Library,
+    /// Needs no server, and only one round.
+    Instructions,
     Failure,
     Size,
     Soak,
@@ -35,7 +37,7 @@ pub(super) enum Group {
 
 impl Group {
     pub(super) fn needs_servers(self) -> bool {
-        self != Group::Library
+        !matches!(self, Group::Library | Group::Instructions)
     }
 }
 

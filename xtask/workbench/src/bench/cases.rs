@@ -4,6 +4,7 @@ pub(super) mod bystander;
 pub(super) mod connections;
 pub(super) mod drift;
 pub(super) mod failures;
+pub(super) mod instructions;
 pub(super) mod io_threads;
 mod probe;
 pub(super) mod protocol;

@@ -48,6 +48,9 @@ pub(super) enum Metric {
     Ratio,
     /// The 99.9th percentile at the end, divided by that at the start.
     Drift,
+    Instructions,
+    /// The instructions, divided by the count that is saved in the repository.
+    OfSavedCount,
 }
 
 /// The results of one measurement of one product.
@@ -87,6 +90,8 @@ impl Metric {
             Metric::LoadCpuShare => ("load generator's CPU", "%"),
             Metric::Ratio => ("ratio", "x"),
             Metric::Drift => ("p99.9, end vs. start", "x"),
+            Metric::Instructions => ("instructions", ""),
+            Metric::OfSavedCount => ("vs. the saved count", "x"),
         }
     }
 

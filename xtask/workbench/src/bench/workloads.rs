@@ -4,12 +4,14 @@
 use super::Options;
 use super::case::{Case, Group, Load, Method, READS, WRITES};
 use super::cases::failures::{self, Fault, HANGING_DISK, Role, SLOW_DISK};
+use super::cases::instructions::{self, HotPath, Mode};
 use super::cases::{
     bystander, connections, drift, io_threads, protocol, quiet, scale, size, tls, watches, znodes,
 };
 use super::figures::Metric::{
-    BytesEach, CatchUp, CpuShare, CpuTime, Disturbed, Drift, Elections, LongWaits, Memory, P50,
-    P99, PeakMemory, PerCpuSecond, Ratio, ServerThread, Start, Throughput, WriteWait,
+    BytesEach, CatchUp, CpuShare, CpuTime, Disturbed, Drift, Elections, LongWaits, Memory,
+    OfSavedCount, P50, P99, PeakMemory, PerCpuSecond, Ratio, ServerThread, Start, Throughput,
+    WriteWait,
 };
 use super::figures::grouped;
 use super::goals::Goal::{self, AtMost, Better, NearFloor, NeverAbove};
@@ -30,6 +32,7 @@ pub(super) fn all(options: &Options) -> Vec<Case> {
     all.extend(bystanders());
     all.extend(failures());
     all.extend(libraries());
+    all.extend(instruction_counts(options));
     all.extend(opt_in(options));
     all
 }
@@ -342,6 +345,29 @@ fn libraries() -> Vec<Case> {
         &[Better(RaftRs, PerCpuSecond, 1.0)],
     );
     core.into_iter().chain(node).collect()
+}
+
+fn instruction_counts(options: &Options) -> [Case; 5] {
+    let mode = if options.save_instructions {
+        Mode::Save
+    } else {
+        Mode::Compare
+    };
+    [
+        HotPath::ServerWrites,
+        HotPath::Library("zab-core", 1),
+        HotPath::Library("zab-core", 64),
+        HotPath::Library("zab-node", 1),
+        HotPath::Library("zab-node", 64),
+    ]
+    .map(|path| {
+        Case::custom(format!("instructions: {path}"), &[Vivarium], move |_, _| {
+            Ok(Box::new(move || instructions::measure(path, mode)))
+        })
+        .group(Group::Instructions)
+        .rounds(1)
+        .goals(&[AtMost(OfSavedCount, 1.03)])
+    })
 }
 
 fn opt_in(options: &Options) -> [Case; 3] {
