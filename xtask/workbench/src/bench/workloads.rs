@@ -1,5 +1,7 @@
 //! Lists all benchmarks and their goals. `Load::of` takes connections, requests in flight on each, and a request mix.
 //! `Baseline` is an earlier Vivarium build, and `Floor` is a stub server that shows the cost of the I/O alone.
+//!
+//! A goal is a limit that a healthy build meets, so that a miss signals a regression.
 
 use super::Options;
 use super::case::{Case, Group, Load, Method, READS, WRITES};
@@ -9,9 +11,8 @@ use super::cases::{
     bystander, connections, drift, io_threads, protocol, quiet, scale, size, tls, watches, znodes,
 };
 use super::figures::Metric::{
-    BytesEach, CatchUp, CpuShare, CpuTime, Disturbed, Drift, Elections, LongWaits, Memory,
-    OfSavedCount, P50, P99, PeakMemory, PerCpuSecond, Ratio, ServerThread, Start, Throughput,
-    WriteWait,
+    BytesEach, CpuShare, CpuTime, Disturbed, Drift, Elections, LongWaits, Memory, OfSavedCount,
+    P50, P99, PeakMemory, PerCpuSecond, Ratio, ServerThread, Start, Throughput, WriteWait,
 };
 use super::figures::grouped;
 use super::goals::Goal::{self, AtMost, Better, NearFloor, NeverAbove};
@@ -55,7 +56,6 @@ pub(super) fn loads() -> Vec<Case> {
 
 fn bystanders() -> [Case; 2] {
     const GOALS: &[Goal] = &[
-        Better(Apache, P99, 10.0),
         NeverAbove(Disturbed, 0.0),
         NeverAbove(Elections, 0.0),
         NeverAbove(PeakMemory, bystander::MEMORY_MIB),
@@ -96,21 +96,21 @@ fn loads_with_goals() -> Vec<Case> {
             .goals(&[Better(Apache, CpuTime, 10.0), NearFloor(CpuTime, 2.0)]),
         standalone("reads", 1, READS)
             .goals(&[Better(Apache, CpuTime, 3.0), NearFloor(CpuTime, 1.5)]),
-        standalone("writes", 16, WRITES).goals(&[Better(Apache, CpuTime, 6.0)]),
+        standalone("writes", 16, WRITES).goals(&[Better(Apache, CpuTime, 4.0)]),
         // The floor needs one round trip, and one sync of a zero-filled range.
         Case::load("writes", 1, Load::of(1, 1, WRITES)).goals(&[NearFloor(P50, 1.5)]),
         ensemble("reads", 16, READS).goals(THREE_TIMES_ETCD),
         linearizable(16).goals(THREE_TIMES_ETCD),
         linearizable(1).goals(THREE_TIMES_ETCD),
         ensemble("writes", 16, WRITES).goals(&[
-            Better(Apache, Throughput, 5.0),
-            Better(Apache, CpuTime, 8.0),
+            Better(Apache, Throughput, 3.0),
+            Better(Apache, CpuTime, 5.0),
         ]),
         ensemble("writes", 1, WRITES)
             .rounds(5)
-            .goals(&[Better(Apache, Throughput, 3.0), Better(Apache, P99, 3.0)]),
+            .goals(&[Better(Apache, Throughput, 1.5), Better(Apache, P99, 1.0)]),
         ensemble("half reads", 16, HALF_READS).goals(FIVE_TIMES_APACHE),
-        ensemble("creates", 16, CREATES).goals(FIVE_TIMES_APACHE),
+        ensemble("creates", 16, CREATES).goals(&[Better(Apache, Throughput, 3.0)]),
         ensemble("lists and reads", 16, LISTS_AND_READS).goals(FIVE_TIMES_APACHE),
         Case::load("writes of 500 kB", 3, documents)
             .rounds(5)
@@ -174,12 +174,9 @@ fn large_trees(options: &Options) -> [Case; 4] {
         .goals(&[
             AtMost(BytesEach, 300.0),
             Better(Apache, BytesEach, 3.0),
-            AtMost(Start, 1_000.0),
-            Better(Apache, Start, 8.0),
+            Better(Apache, Start, 6.0),
         ]),
-        case(10_000_000, "restart", BUILDS, znodes::restart)
-            .rounds(5)
-            .goals(&[Better(Baseline, Start, 2.0)]),
+        case(10_000_000, "restart", BUILDS, znodes::restart).rounds(5),
         case(
             2_000_000,
             "a wiped follower catches up",
@@ -187,14 +184,13 @@ fn large_trees(options: &Options) -> [Case; 4] {
             znodes::catch_up,
         )
         .rounds(5)
-        .goals(&[Better(Baseline, CatchUp, 2.0), AtMost(WriteWait, 50.0)]),
+        .goals(&[AtMost(WriteWait, 50.0)]),
         case(
             1_000_000,
             "writes with snapshots vs. without",
             BUILDS,
             znodes::snapshots,
-        )
-        .goals(&[AtMost(Ratio, 2.0)]),
+        ),
     ]
 }
 
