@@ -44,6 +44,9 @@ pub(crate) struct Options {
     /// Run the benchmarks that have a goal, to check for regressions.
     #[arg(long)]
     goals: bool,
+    /// Run the benchmarks of the comparison in `docs/benchmarks.md`.
+    #[arg(long)]
+    headline: bool,
     /// Count the instructions of the hot paths, and save the counts that `--goals` compares with.
     #[arg(long)]
     save_instructions: bool,
@@ -92,14 +95,16 @@ impl Options {
 
     /// Whether an option other than `--goals` selects benchmarks.
     fn selects_some(&self) -> bool {
-        self.size || self.save_instructions || self.failures.is_some()
+        self.headline || self.size || self.save_instructions || self.failures.is_some()
     }
 
     /// The benchmarks to run. The options that select some add up; `--only` and `--skip` filter the result.
     fn cases(&self) -> Vec<Case> {
         let is_all = !self.goals && !self.selects_some();
         let is_selected = |case: &Case| {
-            let is_standard = is_all || self.goals && !case.goals.is_empty();
+            let is_standard = is_all
+                || self.goals && !case.goals.is_empty()
+                || self.headline && !case.headline.is_empty();
             match case.group {
                 Group::Standard | Group::Overload | Group::Library => is_standard,
                 Group::Failure => is_standard || self.failures.is_some(),

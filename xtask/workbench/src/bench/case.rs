@@ -1,7 +1,7 @@
 //! Describes one benchmark. It runs for several rounds, each with one trial (measurement) per product.
 
 use super::Bench;
-use super::figures::Metrics;
+use super::figures::{Metric, Metrics};
 use super::goals::Goal;
 use super::programs::Product;
 use anyhow::Result;
@@ -17,6 +17,8 @@ pub(super) struct Case {
     /// How many rounds there are in all if the first ones miss a goal.
     pub(super) rounds_if_missed: u16,
     pub(super) goals: &'static [Goal],
+    /// The metrics that go into the comparison in `docs/benchmarks.md`.
+    pub(super) headline: &'static [Metric],
     pub(super) method: Method,
 }
 
@@ -134,6 +136,7 @@ impl Case {
             rounds: 3,
             rounds_if_missed: 0,
             goals: &[],
+            headline: &[],
             method,
         }
     }
@@ -144,6 +147,10 @@ impl Case {
 
     pub(super) fn rounds(self, rounds: u16) -> Case {
         Case { rounds, ..self }
+    }
+
+    pub(super) fn headline(self, headline: &'static [Metric]) -> Case {
+        Case { headline, ..self }
     }
 
     pub(super) fn goals(self, goals: &'static [Goal]) -> Case {

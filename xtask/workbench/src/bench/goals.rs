@@ -31,6 +31,15 @@ impl Results {
         Spread::of(pairs.map(|(dividend, divisor)| dividend / divisor))
     }
 
+    /// How many times better Vivarium is than a competitor.
+    pub(super) fn advantage(&self, competitor: Product, metric: Metric) -> Option<Spread> {
+        if metric.more_is_better() {
+            self.ratio(Product::Vivarium, competitor, metric)
+        } else {
+            self.ratio(competitor, Product::Vivarium, metric)
+        }
+    }
+
     /// A failing verdict if Vivarium is worse than the baseline.
     pub(super) fn regression(&self, metric: Metric) -> Option<Verdict> {
         use Metric::{Drift, LoadCpuShare, Memory, Ratio, ServerThread};
@@ -126,11 +135,11 @@ impl Goal {
         let (goal, spread) = match self {
             Goal::Better(competitor, _, times) if metric.more_is_better() => (
                 format!("{times}x {}", competitor.in_text()),
-                results.ratio(ours, competitor, metric),
+                results.advantage(competitor, metric),
             ),
             Goal::Better(competitor, _, times) => (
                 format!("{times}x less than {}", competitor.in_text()),
-                results.ratio(competitor, ours, metric),
+                results.advantage(competitor, metric),
             ),
             Goal::NearFloor(_, times) => (
                 format!("at most {times}x the floor"),

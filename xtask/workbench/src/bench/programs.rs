@@ -34,6 +34,11 @@ impl Product {
         self == Product::Apache
     }
 
+    /// Whether someone might choose it instead of Vivarium.
+    pub(super) fn is_peer(self) -> bool {
+        !matches!(self, Product::Vivarium | Product::Baseline | Product::Floor)
+    }
+
     /// The name within a sentence.
     pub(super) fn in_text(self) -> String {
         match self {

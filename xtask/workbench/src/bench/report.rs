@@ -16,7 +16,9 @@ use std::time::Duration;
 pub(super) struct Row {
     pub(super) name: String,
     pub(super) results: Results,
-    /// The metrics that go into the Markdown table, and are compared with the baseline.
+    /// The metrics that go into the comparison with peers.
+    pub(super) headline: &'static [Metric],
+    /// The metrics that go into the table of all results, and are compared with the baseline.
     pub(super) main_metrics: BTreeSet<Metric>,
     /// One for each goal, and one for each regression.
     pub(super) verdicts: Vec<Verdict>,
@@ -39,6 +41,7 @@ impl Row {
         let regressions = main_metrics.iter().filter_map(|it| results.regression(*it));
         Row {
             name: case.name.clone(),
+            headline: case.headline,
             verdicts: goals.chain(regressions).collect(),
             main_metrics,
             results,
@@ -178,6 +181,8 @@ cargo xtask bench
 
 Memory: 24 GiB.
 
+## All results
+
 | Workload | Measure | Vivarium | `old` | Goal | Result |
 | --- | --- | ---: | ---: | --- | --- |
 | writes, three servers, 30 x 1 | operations/s | 13,100 | 13,000 | 3x Apache | not compared |
@@ -185,6 +190,27 @@ Memory: 24 GiB.
 | | p99 latency | 4,000 µs | 4,000 µs | at most 5,000 µs | met: 4,000 µs |
 ";
         assert_eq!(markdown::render(&report()), expected);
+    }
+
+    #[test]
+    fn the_comparison_has_only_peers_with_ratios_and_ranges() {
+        let case = Case::load("writes", 1, Load::of(1, 1, WRITES)).headline(&[Metric::CpuTime]);
+        let rounds = |times: [f64; 3]| times.map(|it| [(Metric::CpuTime, it)].into()).to_vec();
+        let results = Results(BTreeMap::from([
+            (Product::Vivarium, rounds([2.0, 4.0, 6.0])),
+            (Product::Baseline, rounds([4.0; 3])),
+            (Product::Apache, rounds([12.0; 3])),
+            (Product::Etcd, rounds([1.0, 2.0, 3.0])),
+            (Product::Floor, rounds([1.0; 3])),
+        ]));
+        let rows = vec![Row::new(&case, results)];
+        let text = markdown::render(&Report { rows, ..report() });
+        let expected = "\
+| writes, 1 x 1 | CPU time | 4 µs (2 to 6) | Apache | 12 µs | 3x (2 to 6) |
+| | | | etcd | 2 µs (1 to 3) | 0.5x |
+
+";
+        assert!(text.contains(expected), "{text}");
     }
 
     #[test]

@@ -11,8 +11,9 @@ use super::cases::{
     bystander, connections, drift, io_threads, protocol, quiet, scale, size, tls, watches, znodes,
 };
 use super::figures::Metric::{
-    BytesEach, CpuShare, CpuTime, Disturbed, Drift, Elections, LongWaits, Memory, OfSavedCount,
-    P50, P99, PeakMemory, PerCpuSecond, Ratio, ServerThread, Start, Throughput, WriteWait,
+    self, BytesEach, CpuShare, CpuTime, Disturbed, Drift, Elections, JavaHeapEach, LongWaits,
+    Memory, OfSavedCount, P50, P99, PeakMemory, PerCpuSecond, Ratio, ServerThread, Start,
+    Throughput, WriteWait,
 };
 use super::figures::grouped;
 use super::goals::Goal::{self, AtMost, Better, NearFloor, NeverAbove};
@@ -75,6 +76,7 @@ fn bystanders() -> [Case; 2] {
 }
 
 fn loads_with_goals() -> Vec<Case> {
+    const SPEED: &[Metric] = &[Throughput, CpuTime];
     const FIVE_TIMES_APACHE: &[Goal] = &[Better(Apache, Throughput, 5.0)];
     const THREE_TIMES_ETCD: &[Goal] = &[Better(Etcd, Throughput, 3.0)];
     let standalone = |what, depth, mix| Case::load(what, 1, Load::of(32, depth, mix));
@@ -93,26 +95,37 @@ fn loads_with_goals() -> Vec<Case> {
     };
     vec![
         standalone("reads", 16, READS)
+            .headline(&[CpuTime])
             .goals(&[Better(Apache, CpuTime, 10.0), NearFloor(CpuTime, 2.0)]),
         standalone("reads", 1, READS)
             .goals(&[Better(Apache, CpuTime, 3.0), NearFloor(CpuTime, 1.5)]),
-        standalone("writes", 16, WRITES).goals(&[Better(Apache, CpuTime, 4.0)]),
+        standalone("writes", 16, WRITES)
+            .headline(&[CpuTime])
+            .goals(&[Better(Apache, CpuTime, 4.0)]),
         // The floor needs one round trip, and one sync of a zero-filled range.
         Case::load("writes", 1, Load::of(1, 1, WRITES)).goals(&[NearFloor(P50, 1.5)]),
-        ensemble("reads", 16, READS).goals(THREE_TIMES_ETCD),
-        linearizable(16).goals(THREE_TIMES_ETCD),
+        ensemble("reads", 16, READS)
+            .headline(SPEED)
+            .goals(THREE_TIMES_ETCD),
+        linearizable(16)
+            .headline(&[Throughput])
+            .goals(THREE_TIMES_ETCD),
         linearizable(1).goals(THREE_TIMES_ETCD),
-        ensemble("writes", 16, WRITES).goals(&[
+        ensemble("writes", 16, WRITES).headline(SPEED).goals(&[
             Better(Apache, Throughput, 3.0),
             Better(Apache, CpuTime, 5.0),
         ]),
         ensemble("writes", 1, WRITES)
+            .headline(&[Throughput, P99])
             .rounds(5)
             .goals(&[Better(Apache, Throughput, 1.5), Better(Apache, P99, 1.0)]),
         ensemble("half reads", 16, HALF_READS).goals(FIVE_TIMES_APACHE),
-        ensemble("creates", 16, CREATES).goals(&[Better(Apache, Throughput, 3.0)]),
+        ensemble("creates", 16, CREATES)
+            .headline(&[Throughput])
+            .goals(&[Better(Apache, Throughput, 3.0)]),
         ensemble("lists and reads", 16, LISTS_AND_READS).goals(FIVE_TIMES_APACHE),
         Case::load("writes of 500 kB", 3, documents)
+            .headline(SPEED)
             .rounds(5)
             .goals(&[
                 Better(Apache, Throughput, 2.0),
@@ -171,6 +184,7 @@ fn large_trees(options: &Options) -> [Case; 4] {
             WITH_APACHE,
             znodes::restart,
         )
+        .headline(&[Start, BytesEach, JavaHeapEach])
         .goals(&[
             AtMost(BytesEach, 300.0),
             Better(Apache, BytesEach, 3.0),
@@ -268,6 +282,7 @@ fn connections() -> [Case; 9] {
         io_thread(32),
         io_thread(1_000),
         Case::custom("idle, three servers", WITH_APACHE, quiet::idle)
+            .headline(&[Memory, CpuShare])
             .rounds(1)
             .goals(&[AtMost(CpuShare, 0.2), AtMost(Memory, 20.0)]),
         Case::custom("start of an empty server", WITH_APACHE, quiet::start)
@@ -297,10 +312,11 @@ fn failures() -> [Case; 9] {
     };
     [
         case("leader killed", WITH_APACHE, Leader, Fault::Killed)
+            .headline(&[WriteWait])
             .goals(&[NeverAbove(WriteWait, 200.0), NeverAbove(Disturbed, 0.0)]),
         case("leader stopped", WITH_APACHE, Leader, Fault::Terminated),
         case("follower killed", WITH_APACHE, Follower, Fault::Killed),
-        silent_leader("leader frozen", Fault::Frozen),
+        silent_leader("leader frozen", Fault::Frozen).headline(&[WriteWait]),
         silent_leader("leader's packets dropped", Fault::Isolated),
         bad_disk("slow disk on the leader", Leader, SLOW_DISK),
         bad_disk("slow disk on a follower", Follower, SLOW_DISK),
@@ -324,6 +340,7 @@ fn libraries() -> Vec<Case> {
                 protocol::replicate(bench, systems[&product], in_flight)
             })
             .group(Group::Library)
+            .headline(&[PerCpuSecond])
             .rounds(5)
             .goals(if in_flight > 1 { goals } else { &[] })
         })
