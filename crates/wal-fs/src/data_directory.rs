@@ -3,9 +3,9 @@
 use crate::retry::pause;
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// The mode of new data files. Znodes hold secrets, and reading the files bypasses their ACLs.
@@ -21,7 +21,8 @@ pub struct DataDirectories {
     log: PathBuf,
     data: PathBuf,
     pub(crate) is_writable: bool,
-    _locks: Arc<Vec<File>>,
+    /// Of `data`, and then of `log` if that is another directory.
+    locks: Arc<Mutex<Vec<File>>>,
 }
 
 /// Why a server's directories cannot be used.
@@ -104,7 +105,7 @@ impl DataDirectories {
             log,
             data,
             is_writable: true,
-            _locks: Arc::new(locks),
+            locks: Arc::new(Mutex::new(locks)),
         })
     }
 
@@ -123,8 +124,21 @@ impl DataDirectories {
             log,
             data,
             is_writable: false,
-            _locks: Arc::new(locks.into_iter().flatten().collect()),
+            locks: Arc::new(Mutex::new(locks.into_iter().flatten().collect())),
         })
+    }
+
+    /// Puts back the directories and locks that another program has deleted. Fails if another server has started there.
+    pub(crate) fn lock_again(&self) -> Result<(), DirectoryError> {
+        let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+        for (held, directory) in locks.iter_mut().zip([&self.data, &self.log]) {
+            if has_lost_name(held, &directory.join("lock")) {
+                // Locking reports a failure.
+                let _ = create_durably(directory);
+                *held = lock(directory, &mut |_| Duration::ZERO)?;
+            }
+        }
+        Ok(())
     }
 
     /// The directory of the log and its metadata.
@@ -135,6 +149,17 @@ impl DataDirectories {
     /// The snapshot directory.
     pub fn data(&self) -> &Path {
         &self.data
+    }
+}
+
+/// Whether an open file was deleted from `path`, or replaced there.
+pub(crate) fn has_lost_name(handle: &File, path: &Path) -> bool {
+    let identity = |it: fs::Metadata| (it.dev(), it.ino());
+    match fs::metadata(path) {
+        Ok(named) => handle
+            .metadata()
+            .is_ok_and(|it| identity(it) != identity(named)),
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
     }
 }
 
@@ -275,6 +300,20 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_deleted_lock_is_taken_again_unless_another_server_was_faster() {
+        let root = tempfile::tempdir().unwrap();
+        let open = || DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
+        let first = open().unwrap();
+        fs::remove_dir_all(first.log()).unwrap();
+        first.lock_again().unwrap();
+        assert!(matches!(open(), Err(DirectoryError::InUse(_))));
+
+        fs::remove_dir_all(first.log()).unwrap();
+        let _second = open().unwrap();
+        assert!(matches!(first.lock_again(), Err(DirectoryError::InUse(_))));
+    }
 
     #[test]
     fn a_second_server_on_the_same_directory_is_refused_until_the_first_is_gone() {

@@ -2,7 +2,7 @@
 
 mod scrub;
 
-use crate::allocation::SyncSizes;
+use crate::allocation::{LARGE_SYNC_BYTES, SyncSizes};
 use crate::data_directory::{DataDirectories, FILE_MODE};
 use crate::retry::pause;
 use rustix::fs::statvfs;
@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::mem;
+use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,6 +26,8 @@ pub struct FileDisk {
     shared: Arc<Shared>,
     /// The buffer for the next read.
     buffer: Vec<u8>,
+    /// The end of a large write to the log, until its sync.
+    large_write_end: Option<NonZeroU64>,
 }
 
 #[derive(Debug)]
@@ -78,6 +81,7 @@ impl FileDisk {
         FileDisk {
             shared: Arc::new(shared),
             buffer: Vec::new(),
+            large_write_end: None,
         }
     }
 
@@ -198,24 +202,32 @@ impl FileDisk {
         self.open(|| fs::File::open(path))?.sync_all()
     }
 
-    fn write(&self, file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
+    fn write(&mut self, file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let handle = self
             .handle(file, Create::Yes)?
             .expect("the file was created");
         if file.directory == Directory::Log {
             self.shared.log_syncs.on_write(bytes.len());
+            let length = bytes.len() as u64;
+            self.large_write_end =
+                NonZeroU64::new(offset + length).filter(|_| length >= LARGE_SYNC_BYTES);
         }
         handle.write_all_at(bytes, offset)
     }
 
-    fn sync(&self, file: &File) -> io::Result<()> {
+    fn sync(&mut self, file: &File) -> io::Result<()> {
         let handle = self
             .handle(file, Create::No)?
             .ok_or(io::ErrorKind::NotFound)?;
         if file.directory == Directory::Log {
             self.shared.log_syncs.on_sync();
         }
-        handle.sync_data()
+        handle.sync_data()?;
+        // Large values would fill the page cache with a log that only a restart reads, and each write would pay for cold pages.
+        if let Some(end) = self.large_write_end.take() {
+            evict(&handle, Some(end));
+        }
+        Ok(())
     }
 
     fn truncate(&self, file: &File, bytes: u64) -> io::Result<()> {
@@ -383,6 +395,14 @@ impl FileDisk {
         }
         Ok(files)
     }
+}
+
+/// Advises the system to drop a file from the page cache, up to `end` or as a whole.
+fn evict(file: &fs::File, end: Option<NonZeroU64>) {
+    #[cfg(target_os = "linux")]
+    let _ = rustix::fs::fadvise(file, 0, end, rustix::fs::Advice::DontNeed);
+    #[cfg(not(target_os = "linux"))]
+    let _ = (file, end);
 }
 
 impl Disk for FileDisk {

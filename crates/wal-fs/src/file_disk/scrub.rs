@@ -1,13 +1,13 @@
 //! Makes the scrub see what a restart would find: the file that has the name now, and its bytes on the device.
 
-use super::{Create, FileDisk, locked};
-use crate::data_directory::{FILE_MODE, create_durably};
+use super::{Create, FileDisk, evict, locked};
+use crate::data_directory::{FILE_MODE, has_lost_name};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Seek};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::sync::Arc;
-use wal::{Directory, DiskOp, File};
+use wal::{DiskOp, File};
 
 /// Whether this is one of the small files, such as the identity or the manifest.
 pub(super) fn is_metadata(file: &File) -> bool {
@@ -32,7 +32,10 @@ impl FileDisk {
         };
         if *offset == 0 {
             self.copy_back_lost_files();
-            self.evict(file);
+            // All of it: Linux keeps a large cached piece that a shorter range covers only in part.
+            if let Ok(Some(handle)) = self.handle(file, Create::No) {
+                evict(&handle, None);
+            }
         }
         !locked(&self.shared.lost).remove(file)
     }
@@ -40,16 +43,15 @@ impl FileDisk {
     /// An open file that has lost its name still accepts writes, but no restart would find them. This holds up the log, so it
     /// copies only the essential files. The scrub finds the others missing, and a new snapshot replaces them.
     pub(super) fn copy_back_lost_files(&self) {
-        let directories = [Directory::Log, Directory::Data].map(|it| self.directory(it));
-        let is_whole = directories.iter().all(|it| it.is_dir()) && self.nameless_files().is_empty();
-        if is_whole || !self.shared.directories.is_writable {
+        let directories = &self.shared.directories;
+        // After a failure, the scrub tries again with its next file.
+        if !directories.is_writable
+            || directories.lock_again().is_err()
+            || self.nameless_files().is_empty()
+        {
             return;
         }
         let _exclusive = self.shared.operations.write();
-        // After a failure, the scrub tries again with its next file.
-        for directory in directories {
-            let _ = create_durably(directory);
-        }
         retain_essential(&mut self.open_files());
         for (file, handle) in self.nameless_files() {
             let _ = self.copy_back(&file, &handle);
@@ -58,15 +60,9 @@ impl FileDisk {
     }
 
     fn nameless_files(&self) -> Vec<(File, Arc<fs::File>)> {
-        let identity = |it: fs::Metadata| (it.dev(), it.ino());
         let open = self.open_files().clone().into_iter();
-        open.filter(|(file, handle)| match fs::metadata(self.path(file)) {
-            Ok(named) => handle
-                .metadata()
-                .is_ok_and(|it| identity(it) != identity(named)),
-            Err(error) => error.kind() == io::ErrorKind::NotFound,
-        })
-        .collect()
+        open.filter(|(file, handle)| has_lost_name(handle, &self.path(file)))
+            .collect()
     }
 
     fn copy_back(&self, file: &File, mut handle: &fs::File) -> io::Result<()> {
@@ -86,16 +82,5 @@ impl FileDisk {
         fs::rename(&temporary, self.path(file))?;
         self.cache_handle(file, copy);
         self.sync_directory(directory)
-    }
-
-    /// Drops the whole file from the page cache. Linux keeps a large cached piece that a shorter range covers only in part.
-    fn evict(&self, file: &File) {
-        let handle = self.handle(file, Create::No);
-        // If the system ignores the advice, the scrub verifies the cached copy.
-        #[cfg(target_os = "linux")]
-        if let Ok(Some(handle)) = &handle {
-            let _ = rustix::fs::fadvise(&**handle, 0, None, rustix::fs::Advice::DontNeed);
-        }
-        drop(handle);
     }
 }
