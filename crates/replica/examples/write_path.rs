@@ -1,6 +1,6 @@
 //! Benchmarks the write path without I/O. `cargo run --release -p replica --example write_path` prints the nanoseconds per write on a standalone
 //! server. Run it under `valgrind --tool=callgrind --cache-sim=yes` for instruction and cache-miss counts, which do not depend on the machine's
-//! load.
+//! load. With the argument `reads`, it measures `getData` instead.
 #![expect(clippy::print_stdout, reason = "the example prints its result")]
 #![allow(
     clippy::disallowed_methods,
@@ -14,7 +14,7 @@ use replica::io::{Input, Output};
 use replica::{ConnId, Replica};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
-use support::{Client, MemoryDisk, Standalone, config, create, set, wall};
+use support::{Client, MemoryDisk, Standalone, config, create, get, set, wall};
 use wal::{DiskOp, DiskTask};
 
 const CLIENTS: usize = 32;
@@ -24,10 +24,14 @@ const NODES: usize = 1_000;
 const VALUE: [u8; 100] = [b'x'; 100];
 /// The number of prepared packets per client; batches use them in turn.
 const PACKETS: usize = 2;
-const BATCHES: usize = 200;
+const BATCHES: usize = 40;
 const ROUNDS: u32 = 10;
+/// The length prefix, the header and a `Stat`.
+const REPLY_BYTES: usize = 88;
 
 fn main() {
+    let reads = std::env::args().any(|argument| argument == "reads");
+    let reply_bytes = REPLY_BYTES + if reads { 4 + VALUE.len() } else { 0 };
     let mut server = server();
     let mut clients: Vec<Client> = (0..CLIENTS).map(|_| server.connect()).collect();
     for node in 0..NODES {
@@ -38,20 +42,25 @@ fn main() {
         .map(|packet| {
             clients
                 .iter_mut()
-                .map(|client| set_data_packet(client, packet))
+                .map(|client| requests(client, packet, reads))
                 .collect()
         })
         .collect();
-    let writes = u32::try_from(BATCHES * CLIENTS * DEPTH).expect("the count fits");
+    let count = u32::try_from(BATCHES * CLIENTS * DEPTH).expect("the count fits");
     let mut now = server.now;
     // Report the fastest round, because other load can only slow one down.
     let best = (0..ROUNDS).map(|_| {
         let started = Instant::now();
         for batch in 0..BATCHES {
             now += Duration::from_millis(1);
-            write(&mut server.replica, now, &packets[batch % PACKETS]);
+            let sent = serve(&mut server.replica, now, &packets[batch % PACKETS]);
+            assert_eq!(
+                sent,
+                CLIENTS * DEPTH * reply_bytes,
+                "every request succeeds"
+            );
         }
-        started.elapsed() / writes
+        started.elapsed() / count
     });
     println!("{}", best.min().expect("ROUNDS is not 0").as_nanos());
 }
@@ -70,34 +79,41 @@ fn path(node: usize) -> String {
     format!("/n{node:09}")
 }
 
-/// One packet of pipelined `setData` requests.
-fn set_data_packet(client: &mut Client, packet: usize) -> (ConnId, Vec<u8>) {
+/// One packet of pipelined requests.
+fn requests(client: &mut Client, packet: usize, reads: bool) -> (ConnId, Vec<u8>) {
     let first = usize::try_from(client.conn.0).expect("a few") * PACKETS + packet;
     let nodes = (0..DEPTH).map(|at| (first * DEPTH + at) * 7_919 % NODES);
-    let requests = nodes.flat_map(|node| client.encode(&set(&path(node), &VALUE, -1)));
+    let requests = nodes.map(path).flat_map(|path| {
+        client.encode(&if reads {
+            get(&path, false)
+        } else {
+            set(&path, &VALUE, -1)
+        })
+    });
     let bytes = requests.collect();
     (client.conn, bytes)
 }
 
-/// Gives a server the bytes of all clients, and carries out its outputs.
-fn write(replica: &mut Replica, now: zk_types::Instant, packets: &[(ConnId, Vec<u8>)]) {
-    let mut completions = VecDeque::new();
-    for (conn, bytes) in packets {
-        let conn = *conn;
-        step(
-            replica,
-            now,
-            Input::ClientBytes { conn, bytes },
-            &mut completions,
-        );
-    }
-    step(replica, now, Input::BatchEnd, &mut completions);
-    while !completions.is_empty() {
-        while let Some(input) = completions.pop_front() {
-            step(replica, now, input, &mut completions);
+/// Gives a server the bytes of all clients, and carries out its outputs. Returns the size of the replies.
+fn serve(replica: &mut Replica, now: zk_types::Instant, packets: &[(ConnId, Vec<u8>)]) -> usize {
+    let mut inputs: VecDeque<_> = packets
+        .iter()
+        .map(|(conn, bytes)| Input::ClientBytes { conn: *conn, bytes })
+        .collect();
+    let mut sent = 0;
+    while !inputs.is_empty() {
+        while let Some(input) = inputs.pop_front() {
+            if let Input::ClientSent { bytes, .. } = input {
+                sent += bytes;
+            }
+            step(replica, now, input, &mut inputs);
         }
-        step(replica, now, Input::BatchEnd, &mut completions);
+        step(replica, now, Input::BatchEnd, &mut inputs);
+        if replica.next_deadline().is_some_and(|at| at <= now) {
+            inputs.push_back(Input::Timeout);
+        }
     }
+    sent
 }
 
 /// Passes an input to the server, and queues the completions of its outputs in `completions`.
@@ -105,7 +121,7 @@ fn step(
     replica: &mut Replica,
     now: zk_types::Instant,
     input: Input<'_>,
-    completions: &mut VecDeque<Input<'static>>,
+    completions: &mut VecDeque<Input<'_>>,
 ) {
     replica.step(now, wall(now), input);
     while let Some(output) = replica.poll() {
