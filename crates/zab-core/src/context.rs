@@ -315,8 +315,9 @@ impl Context {
         let (epoch, zxid) = if self.passed_over.is_some() || self.is_remote {
             // Rank last. An imported log still shows as zxid 1, because servers that missed a migration's cutover join only when
             // a vote shows that some server has data.
+            let mut epoch_ends = self.store.log.segments().lasts().iter();
             let has_imported =
-                self.standing() == Standing::Fresh && !self.store.log.last().is_marker();
+                self.standing() == Standing::Fresh && epoch_ends.any(|last| !last.is_marker());
             let shows_data =
                 zk_types::mutant!("cutover-hidden-from-late-servers", has_imported, false);
             (Epoch(0), Zxid(shows_data.into()))

@@ -470,6 +470,7 @@ impl Host {
     pub(crate) fn resume(&mut self, cx: &mut Context<'_>) {
         if self.paused {
             self.paused = false;
+            cx.oracles.service.on_resumed(self.index, cx.queue.now());
             let start = self.process_key();
             let wakeup_order = |waiting: &Waiting| match waiting {
                 Waiting::Socket(event) => {

@@ -150,7 +150,7 @@ impl Reader {
 }
 
 /// Skips the authentication packets at the start of a link.
-fn skip_authentication(mut bytes: &[u8]) -> &[u8] {
+pub fn skip_authentication(mut bytes: &[u8]) -> &[u8] {
     while let Some(packet) = bytes.strip_prefix(&AUTH_MAGIC) {
         let Some((head, rest)) = packet.split_first_chunk::<8>() else {
             break;

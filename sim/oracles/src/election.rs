@@ -174,7 +174,7 @@ impl Inbox {
             .values()
             .flatten()
             .flatten()
-            .any(|(theirs, _)| *theirs == vote);
+            .any(|((.., their_leader), _)| *their_leader == vote.2);
         if leader == server && !is_followed {
             links.check_finalize_wait(agreeing, quorums)?;
         }

@@ -171,6 +171,7 @@ impl Links {
         order: u64,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
+        self.processes.on_send(link.conn, message);
         let Some(peer) = link.peer.filter(|_| link.port == Port::Quorum) else {
             return Ok(());
         };

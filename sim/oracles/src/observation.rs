@@ -50,6 +50,8 @@ pub struct Observation<'s> {
     pub has_deadline: bool,
     /// Whether `tree` and `state` have only a part of the record `applied`.
     pub is_applying: bool,
+    /// Whether `tree` was dropped to make room for a snapshot. `state` still describes it.
+    pub is_loading: bool,
     pub is_migrating: bool,
 }
 

@@ -208,6 +208,17 @@ impl Service {
         self.all_idle_at = None;
     }
 
+    /// A paused process runs again. Reports are half a tick apart, so a leader that was paused for another half may have gone
+    /// for a tick without one, and does not count that time as silence.
+    pub fn on_resumed(&mut self, server: usize, now: Micros) {
+        let port = &self.ports[server];
+        if matches!(port.role, Some(Role::Leading { .. }))
+            && now > port.idle_at + self.settings.tick * 2 / 5
+        {
+            self.all_idle_at = None;
+        }
+    }
+
     pub fn role_changed(&mut self, server: usize, now: Micros, change: RoleChange) {
         let port = &mut self.ports[server];
         self.outstanding_max[server] = self.outstanding_max[server].max(change.outstanding_max);

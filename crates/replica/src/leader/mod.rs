@@ -14,7 +14,7 @@ mod submit;
 
 pub(crate) use submit::{Context, Submission};
 
-use crate::activity::ActivityTable;
+use crate::activity::{ActivityTable, LeaderTime, leader_time};
 use crate::api::Config;
 use crate::envelope::{self, Origin};
 use crate::messages::{FromLeader, RENEW, ToLeader, decode};
@@ -165,12 +165,25 @@ impl Leader {
             scratch: Vec::new(),
         });
         self.term().restart_timeouts(sessions, now);
+        // A standalone server is its own quorum.
+        if !self.has_peers {
+            let earlier = core::mem::take(&mut self.last_activity);
+            self.term().activity.inherit(&earlier, leader_time(now));
+            self.term().reschedule_all();
+        }
     }
 
-    pub(crate) fn end_term(&mut self) {
-        if let Some(term) = self.term.take()
-            && term.activity.version.is_some()
-        {
+    pub(crate) fn end_term(&mut self, now: Instant) {
+        let Some(term) = self.term.take() else { return };
+        if !self.has_peers {
+            self.last_activity = term.activity;
+            // Just after a pause, pings may still be unread, so no silence counts.
+            self.last_activity.as_of = if term.expire_from <= now {
+                leader_time(now)
+            } else {
+                LeaderTime::MIN
+            };
+        } else if term.activity.version.is_some() {
             self.last_activity = term.activity;
         }
     }

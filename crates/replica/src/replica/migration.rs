@@ -298,7 +298,7 @@ impl Replica {
     pub(super) fn on_first_role(&mut self, role: Role) {
         self.role = role;
         self.record_role(role);
-        self.leader.end_term();
+        self.leader.end_term(self.now);
         self.readiness.clear();
         if let Role::Leading { .. } = role {
             self.begin_term();

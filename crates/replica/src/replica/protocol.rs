@@ -138,7 +138,7 @@ impl Replica {
         self.role = role;
         self.record_role(role);
         self.suspend_service();
-        self.leader.end_term();
+        self.leader.end_term(self.now);
         self.readiness.clear();
         self.abandon_restore();
         self.abandon_evictions();

@@ -18,6 +18,7 @@ pub(crate) fn check(zab: &Zab) {
     }
     if let Some(learners) = zab.role.learners() {
         assert!(learner_progress_is_consistent(zab, learners));
+        // Quadratic, and a leader can have hundreds of observers.
         debug_assert!(one_server_has_one_link(learners));
     }
 }

@@ -175,8 +175,13 @@ impl Routes {
                 let epoch_start = Zxid::marker(self.served_epoch).0;
                 self.served_from
                     .get_or_insert(list.version().max(epoch_start));
+                // A list with the address that this server has just left was written without knowledge of the move.
+                let own = Entry::peer(self.me);
+                let ignores_move = self.edits.contains(&own) && own.of(list) == self.former;
                 let is_replaced = |entry: &Entry| {
-                    entry.of(served) != entry.of(list) && entry.differs(&self.file, list)
+                    !(ignores_move && *entry == own)
+                        && entry.of(served) != entry.of(list)
+                        && entry.differs(&self.file, list)
                 };
                 self.replaced
                     .extend(Entry::all(&self.file).filter(is_replaced));

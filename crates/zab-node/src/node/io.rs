@@ -90,7 +90,7 @@ pub enum Input<'a, C> {
     },
     /// [`crate::Node::next_deadline`] has passed. Harmless if it has not.
     Timeout,
-    /// No more inputs are waiting, so the node flushes its log and its messages. Pass this before you sleep.
+    /// No more inputs are waiting, so the node proposes its new commands, and flushes its log and its messages. Pass this before you sleep.
     BatchEnd,
     /// Like [`Input::Submit`], but the node waits for a leader, and sends the command again after each election. The command is
     /// applied exactly once, unless this node stops first. While the cluster has nodes of release `9446534`, this is the same

@@ -15,7 +15,7 @@ use sim_script::members::id;
 use sim_script::names::server_name;
 use sim_script::settings::deployment::Layout;
 use zab_core::Role;
-use zk_types::{MemberAddress, Standing};
+use zk_types::{MemberAddress, Membership, Standing};
 
 impl Ensemble {
     pub(crate) fn move_all(&mut self, env: &mut Environment) {
@@ -77,7 +77,11 @@ impl Ensemble {
         let is_needed = is_fresh
             || own.standing == Standing::Member
                 && !is_quorum_of(others.clone().map(|other| other.me), members);
-        let reason = if is_fresh && env.settings.deployment.layout == Layout::Nat {
+        // Votes can also go to where the server's own come from, but one that does not know of its promotion sends none.
+        let votes_in = |list: &Membership| list.voters().any(|(id, _)| id == own.me);
+        let is_unaware =
+            votes_in(members) && !votes_in(self.hosts[lost].replica().expect("it runs").members());
+        let reason = if is_fresh && (is_unaware || env.settings.deployment.layout == Layout::Nat) {
             "because a server with an empty disk receives no votes"
         } else if is_needed && own.last.0 > 0 && others.all(|other| other.last < own.last) {
             "because every quorum needs an unreachable server that has the most recent log"

@@ -58,6 +58,7 @@ impl Server for Host {
             newest_snapshot: replica.newest_snapshot(),
             delivery_waits_for_space: replica.delivery_waits_for_space(),
             is_applying: replica.is_applying(),
+            is_loading: replica.is_loading(),
             has_deadline: replica.next_deadline().is_some(),
             is_migrating: replica.migration().is_some(),
         })

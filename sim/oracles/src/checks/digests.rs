@@ -67,7 +67,7 @@ impl Divergence {
         observed: &Observation<'_>,
         durability: &Durability,
     ) {
-        if self.misapplied == 0 {
+        if self.misapplied == 0 || observed.is_loading {
             return;
         }
         self.wrong &= !bit(server);

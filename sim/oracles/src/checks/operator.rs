@@ -37,7 +37,12 @@ impl Oracles {
             return Ok(false);
         };
         let votes = matches!(self.durability.possible_rules()[..], [rule] if rule.votes(server));
-        let has_everything = observed.applied.0 >= self.durability.last_committed();
+        // A server can apply ahead of its disk.
+        let has_everything = observed
+            .applied
+            .0
+            .min(self.durability.disk(server).image.last())
+            >= self.durability.last_committed();
         Ok(votes && has_everything && self.is_intact(server, &hosts[server])?)
     }
 

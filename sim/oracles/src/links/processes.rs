@@ -3,7 +3,7 @@
 
 use crate::observation::PeerLink;
 use sim_core::internal::{ConnNumber, Micros, SECOND, Side};
-use sim_model::collections::SortedMap;
+use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::peer_frames::{PeerMessage, Reader};
 
 const CALLBACK_MAX: Micros = 4 * SECOND;
@@ -11,6 +11,8 @@ const CALLBACK_MAX: Micros = 4 * SECOND;
 #[derive(Clone, Default)]
 pub(super) struct Processes {
     conns: SortedMap<ConnNumber, Conn>,
+    /// The links on which this server calls back. A reply on any other is a rejection, and admits nobody.
+    callbacks: SortedSet<ConnNumber>,
     /// By peer: the process of its latest handshake.
     latest: SortedMap<usize, Process>,
 }
@@ -48,6 +50,9 @@ impl Processes {
             incarnation: Some(incarnation),
         };
         let has_answered = link.side == Side::Dialler;
+        if has_answered && !self.callbacks.contains(&link.conn) {
+            return;
+        }
         let known = self
             .latest
             .get(&peer)
@@ -66,7 +71,17 @@ impl Processes {
         }
     }
 
+    pub(super) fn on_send(&mut self, conn: ConnNumber, message: &PeerMessage) {
+        if let PeerMessage::Handshake {
+            is_callback: true, ..
+        } = message
+        {
+            self.callbacks.insert(conn);
+        }
+    }
+
     pub(super) fn on_close(&mut self, conn: ConnNumber) {
+        self.callbacks.remove(&conn);
         self.conns.remove(&conn);
     }
 

@@ -157,7 +157,8 @@ impl Service {
                 continue;
             };
             let timeout = session.shortest_timeout.min(expiry.timeout);
-            if expiry.is_inherited && term.grace == 0 {
+            // A standalone server loses its deadlines only when it restarts.
+            if expiry.is_inherited && term.grace == 0 && term.rejoined_epoch.is_none() {
                 check(Rule::NoEarlyExpiry, timeout, term.since, "its start")?;
             }
             if let Some((epoch, arrived)) =

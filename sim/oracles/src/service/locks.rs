@@ -83,7 +83,9 @@ impl Service {
             .sends
             .iter()
             .filter(|sent| connection.closed != Some(**sent));
-        let first = sends.next();
+        // A session that expires before its creation is answered has never held a lock.
+        let is_resumed = connection.handshake.is_some_and(|it| it.session != 0);
+        let first = sends.next().filter(|sent| is_resumed || **sent < expired);
         let Some(sent) = sends.rfind(|sent| **sent < expired).or(first) else {
             return Ok(());
         };

@@ -5,6 +5,7 @@ use super::EventId;
 use crate::trace::frames::{Description, between_servers, with_client};
 use sim_core::internal::{ConnNumber, Node, Port, Side};
 use sim_model::collections::SortedMap;
+use sim_model::peer_frames::skip_authentication;
 use sim_model::wire::Tap;
 use std::collections::VecDeque;
 
@@ -58,7 +59,13 @@ impl Streams {
     ) -> Vec<(u64, Description)> {
         let connection = self.conns.entry(conn).or_default();
         let direction = &mut connection.directions[side.index()];
-        direction.partial_frame.extend_from_slice(bytes);
+        // A server sends each authentication packet whole, and before any frame.
+        let frames = match port {
+            Port::Client => bytes,
+            Port::Election | Port::Quorum => skip_authentication(bytes),
+        };
+        direction.sent += u64::try_from(bytes.len() - frames.len()).expect("a length");
+        direction.partial_frame.extend_from_slice(frames);
         let trailer = if port == Port::Client {
             0
         } else {
@@ -164,6 +171,13 @@ mod tests {
         streams.add_in_flight(7, Side::Dialler, parsed[0].0, 40);
         assert!(streams.on_read(7, Side::Dialler, 14).is_empty());
         assert_eq!(streams.on_read(7, Side::Dialler, 1), [40]);
+    }
+
+    #[test]
+    fn messages_after_authentication_are_parsed() {
+        let bytes = [&sim_model::peer_frames::AUTH_MAGIC[..], &[0; 8], &COMMIT].concat();
+        let parsed = Streams::default().on_sent(7, Side::Dialler, Port::Quorum, &bytes);
+        assert_eq!((parsed[0].0, &*parsed[0].1.words), (31, "commit 1.2"));
     }
 
     #[test]
