@@ -438,14 +438,27 @@ impl Wal {
     /// kept while the on-disk manifest still lists other snapshots that are about to be dropped.
     pub(super) fn remove_obsolete_files(&mut self, dropped: &[SnapshotId]) {
         if !self.drops_snapshots() && !self.undo.keeps_first_records {
-            let oldest = self.snapshots.ids.first();
-            let oldest = oldest.map_or(self.history.floor().zxid, |oldest| oldest.zxid);
+            let oldest = self.oldest_listed_snapshot();
             let dead =
                 self.segments
                     .purge(mutant!("suffix-purged", oldest, self.history.tail().zxid));
             self.retire(&dead);
         }
         self.remove_snapshots(dropped);
+    }
+
+    /// The oldest snapshot in the on-disk manifest. In memory, a new snapshot may already have displaced it.
+    fn oldest_listed_snapshot(&self) -> Zxid {
+        let displaced = self.after_next_manifest.iter().filter_map(|after| {
+            let AfterManifest::SnapshotListed { dropped, .. } = after else {
+                return None;
+            };
+            Some(dropped)
+        });
+        let listed = displaced.flatten().chain(&self.snapshots.ids);
+        listed
+            .map(|id| id.zxid)
+            .fold(self.history.floor().zxid, Zxid::min)
     }
 
     /// Removes snapshots that the manifest no longer lists. If space is ample, one file is kept for reuse.
