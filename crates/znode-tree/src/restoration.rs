@@ -2,6 +2,7 @@
 
 mod forecast;
 mod marker;
+mod path_stack;
 mod step;
 
 pub use crate::tree::snapshot::backup::{Backup, Spool};
@@ -21,6 +22,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use forecast::Forecast;
 use marker::MARKERS;
+use path_stack::PathStack;
 use step::Blob;
 use zk_types::{ErrorCode, Identity, NodeKind, ZnodePath, Zxid};
 
@@ -72,9 +74,9 @@ pub struct Restoration {
 #[derive(Clone, Debug)]
 enum Phase {
     /// Walks the live tree, and collects the paths that the backup lacks, parents first.
-    FindExtra(Option<Walk>, Vec<Box<str>>),
+    FindExtra(Option<Walk>, PathStack),
     /// Deletes these nodes, the last one first.
-    DeleteExtra(Vec<Box<str>>),
+    DeleteExtra(PathStack),
     /// Like `Compare`, but only for values that become shorter.
     Shrink(NodeIndex),
     /// Compares the next node of the backup.
@@ -129,7 +131,7 @@ impl Restoration {
             nodes_done: 0,
             nodes_total: nodes,
             omitted_children,
-            phase: Phase::FindExtra(None, Vec::new()),
+            phase: Phase::FindExtra(None, PathStack::default()),
             forecast: Forecast::default(),
             tree_bytes_max: u64::MAX,
             obstacle: None,
@@ -290,7 +292,7 @@ impl Restoration {
         live: &Tree,
         nodes_max: usize,
         walk: Option<Walk>,
-        mut extra: Vec<Box<str>>,
+        mut extra: PathStack,
     ) -> Phase {
         let superuser = [Identity {
             scheme: String::from("super"),
@@ -300,7 +302,7 @@ impl Restoration {
         if let Ok(mut cursor) = walk.map_or_else(|| live.begin_walk(&target, &superuser), Ok) {
             live.go_on_walking(&mut cursor, &superuser, nodes_max, &mut |path| {
                 if self.visit(live, path) {
-                    extra.push(Box::from(path));
+                    extra.push(path);
                     self.nodes_total += 1;
                 }
                 true
@@ -371,7 +373,7 @@ impl Restoration {
         }
     }
 
-    fn delete_extra(&mut self, live: &Tree, nodes_max: usize, mut extra: Vec<Box<str>>) -> Phase {
+    fn delete_extra(&mut self, live: &Tree, nodes_max: usize, mut extra: PathStack) -> Phase {
         let bytes_max = self.bytes.saturating_add(BATCH_BYTES);
         for _ in 0..nodes_max {
             let Some(path) = extra.pop() else { break };
