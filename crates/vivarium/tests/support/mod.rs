@@ -13,6 +13,7 @@ use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_vivarium");
 
@@ -239,10 +240,13 @@ pub(crate) fn expect_exit(expected: i32, arguments: &[&str]) -> String {
     stderr
 }
 
-/// Ports that are free now.
+/// Free ports that no other test gets. They are below the range for port 0, from which a server could get a peer's port.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
-    let held: Vec<TcpListener> = (0..N)
-        .map(|_| TcpListener::bind("127.0.0.1:0").unwrap())
-        .collect();
-    std::array::from_fn(|index| held[index].local_addr().unwrap().port())
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+    let first = std::process::id() % 50 * 200;
+    let mut free =
+        std::iter::repeat_with(|| 20_000 + (first + TRIED.fetch_add(1, Relaxed)) % 10_000)
+            .map(|port| u16::try_from(port).unwrap())
+            .filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
+    std::array::from_fn(|_| free.next().unwrap())
 }
