@@ -154,7 +154,7 @@ fn explain(error: &Error, missing: &str) -> String {
     match error.code() {
         Some(ErrorCode::NoNode) => missing.to_owned(),
         Some(ErrorCode::NoAuth) => {
-            "only the super user may; pass its credentials, such as --auth digest:super:PASSWORD"
+            "only the super user may, and its credentials are missing or wrong; pass them as --auth digest:super:PASSWORD"
                 .to_owned()
         }
         _ => error.to_string(),

@@ -56,7 +56,16 @@ pub(super) fn render(top: &Top, size: Option<(usize, usize)>) -> String {
         lines.extend(aligned(&table[..table.len().min(rows + 1)]));
     }
     let lines = lines.iter().take(height.saturating_sub(1));
-    let lines: Vec<String> = lines.map(|it| it.chars().take(width).collect()).collect();
+    // A path that is cut off could be mistaken for another.
+    let fit = |line: &String| match line.chars().nth(width) {
+        Some(_) => line
+            .chars()
+            .take(width.saturating_sub(1))
+            .chain(['…'])
+            .collect(),
+        None => line.clone(),
+    };
+    let lines: Vec<String> = lines.map(fit).collect();
     lines.join("\n")
 }
 
@@ -220,7 +229,10 @@ mod tests {
     #[test]
     fn the_view_fits_the_terminal() {
         let text = render(&top("", "/a", 100), Some((40, 24)));
-        assert!(text.lines().all(|line| line.len() <= 40), "{text}");
+        assert!(
+            text.lines().all(|line| line.chars().count() <= 40),
+            "{text}"
+        );
         assert_eq!(text.lines().count(), 23, "{text}");
         assert!(text.contains("Most watches"), "{text}");
     }

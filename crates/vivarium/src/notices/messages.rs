@@ -22,8 +22,8 @@ pub(super) fn need_message(need: &Need, unreachable: &[ServerId]) -> String {
         ),
         Need::Majority { missing } => format!(
             "a quorum needs {missing} more, but cannot reach {absent}; start them and check that their `server.N` \
-             lines include this server. Only if their disks are lost, run `vivarium refound` on the remaining \
-             servers"
+             lines include this server. If they run, their logs say why they reject this server. Only if their \
+             disks are lost, run `vivarium refound` on the remaining servers"
         ),
         Need::Refounding { intact } if intact.is_empty() => {
             "no server still has this ensemble's data; start a new ensemble and restore a backup, or put back a copy \
@@ -203,7 +203,7 @@ pub(super) fn note_message(note: &Note) -> (Level, String) {
         Note::Standing(standing) => voter_state_message(*standing),
         Note::LockedOut { learner } => (
             Level::Info,
-            format!("is starting a new epoch: server {learner} has already accepted a later one"),
+            format!("will start a new epoch: server {learner} has already accepted a later one"),
         ),
         Note::EpochsSkipped { last } => (
             Level::Info,
