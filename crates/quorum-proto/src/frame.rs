@@ -54,13 +54,16 @@ impl PeerFrame {
         read_members(text.as_bytes()).map(PeerFrame::Members)
     }
 
-    /// Like [`PeerFrame::members`], but keeps the line of `recipient` even if it is an observer.
+    /// Like [`PeerFrame::members`], but with the observers, or only with `recipient` if they are too many.
     pub fn members_for(members: &Membership, recipient: ServerId) -> Option<PeerFrame> {
         let mut listed = members.clone().without_observers();
         if let Some(member) = members.get(recipient) {
             listed = listed.with_member(recipient, member.clone());
         }
-        read_members(listed.to_string().as_bytes()).map(PeerFrame::Members)
+        [members, &listed]
+            .into_iter()
+            .find_map(|list| read_members(list.to_string().as_bytes()))
+            .map(PeerFrame::Members)
     }
 
     /// Appends the frame to `out`.

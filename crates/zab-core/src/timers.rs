@@ -62,15 +62,17 @@ impl Timers {
         self.due[timer as usize].is_some()
     }
 
+    pub(crate) fn is_due_by(&self, timer: Timer, time: Instant) -> bool {
+        self.due[timer as usize].is_some_and(|at| at <= time)
+    }
+
     pub(crate) fn next(&self) -> Option<Instant> {
         self.due.iter().flatten().min().copied()
     }
 
     /// Takes one timer that is due at `now` off the table.
     pub(crate) fn take_due(&mut self, now: Instant) -> Option<Timer> {
-        let timer = ALL
-            .into_iter()
-            .find(|timer| self.due[*timer as usize].is_some_and(|at| at <= now))?;
+        let timer = ALL.into_iter().find(|timer| self.is_due_by(*timer, now))?;
         self.clear(timer);
         Some(timer)
     }

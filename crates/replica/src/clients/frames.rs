@@ -229,7 +229,7 @@ impl Clients {
     ) -> Option<Frame<'r>> {
         self.counts.received += 1;
         if frame.len() >= self.budget.large_request() {
-            self.intake.on_arrived(conn);
+            self.intake.release(conn);
         }
         let connection = self.connections.get_mut(conn)?;
         connection.received += 1;

@@ -43,7 +43,7 @@ impl Clients {
             self.counts.unserved += 1;
             return self.close(conn);
         }
-        if self.lacks_spare_session(conn, request.session) {
+        if self.lacks_spare_session(now, conn, request.session) {
             return self.reject_spare(conn);
         }
         if !self.take_tokens(now, request.session) {

@@ -60,7 +60,7 @@ impl Intake {
         })
     }
 
-    pub(super) fn on_arrived(&mut self, conn: ConnId) {
+    pub(super) fn release(&mut self, conn: ConnId) {
         self.reserved.retain(|(reserved, ..)| *reserved != conn);
     }
 

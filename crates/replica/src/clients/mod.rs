@@ -198,6 +198,7 @@ impl Clients {
         if let Some(connection) = self.connections.remove(conn) {
             self.count_buffered(connection.buffered, 0);
             self.identity_memory -= connection.identity_memory();
+            self.intake.release(conn);
             if connection.awaits_intake {
                 self.intake.forget(conn);
             }

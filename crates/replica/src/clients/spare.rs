@@ -13,6 +13,8 @@ use core::time::Duration;
 use zk_types::{Instant, SessionId};
 
 const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(1);
+/// Replaces that timeout when another client needs the place. Otherwise a leak would occupy all of them nearly always.
+const CONTENDED_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The other spare connections remain for four-letter words.
 const SESSIONS_MAX: usize = 32;
@@ -61,12 +63,34 @@ impl Clients {
     }
 
     /// Whether a handshake must be rejected. No session is resumed, or reconnecting clients would take every spare.
-    pub(super) fn lacks_spare_session(&self, conn: ConnId, session: SessionId) -> bool {
+    pub(super) fn lacks_spare_session(
+        &mut self,
+        now: Instant,
+        conn: ConnId,
+        session: SessionId,
+    ) -> bool {
         let excess = self.excess_connections();
         excess > 0
             && self.spares_without_session().any(|spare| spare == conn)
             && (session != SessionId::NONE
-                || excess >= SESSIONS_MAX + self.spares_without_session().count())
+                || excess >= SESSIONS_MAX + self.spares_without_session().count()
+                    && !self.displace_spare_session(now))
+    }
+
+    fn displace_spare_session(&mut self, now: Instant) -> bool {
+        let is_overdue = |&(until, conn): &(Instant, ConnId)| {
+            until + CONTENDED_TIMEOUT <= now + AUTHENTICATION_TIMEOUT
+                && self.session_of(conn).is_some()
+                && !self.is_super(conn)
+        };
+        let oldest = self.spare.deadlines.iter().copied().find(is_overdue);
+        oldest.map(|(_, conn)| self.reject_spare(conn)).is_some()
+    }
+
+    fn is_super(&self, conn: ConnId) -> bool {
+        self.identities(conn)
+            .iter()
+            .any(|one| one.scheme == "super")
     }
 
     pub(super) fn expire_spares(&mut self, now: Instant) {
@@ -74,11 +98,7 @@ impl Clients {
             && until <= now
         {
             self.spare.deadlines.pop_front();
-            let is_super = self
-                .identities(conn)
-                .iter()
-                .any(|one| one.scheme == "super");
-            if !is_super && self.excess_connections() > 0 {
+            if !self.is_super(conn) && self.excess_connections() > 0 {
                 self.reject_spare(conn);
             }
         }

@@ -138,6 +138,7 @@ impl Replica {
                 self.order.on_request(&request, &mut view);
             }
             self.route_effects();
+            self.enforce_pool(None);
         }
         has_released
     }

@@ -104,7 +104,10 @@ fn only_probes_and_the_super_user_keep_spare_connections() {
         49
     );
     assert!(server.four_letters("srvr").contains("Mode: standalone"));
-    server.advance(Duration::from_millis(1_100));
+    server.advance(Duration::from_millis(250));
+    let latecomer = server.connect().conn;
+    assert!(server.is_closed(others[0]) && !server.is_closed(latecomer));
+    server.advance(Duration::from_millis(850));
     assert!(others.iter().all(|conn| server.is_closed(*conn)));
     assert!(!server.is_closed(regular) && !server.is_closed(operator));
 }

@@ -189,6 +189,13 @@ impl Follower {
     pub(crate) fn end(&mut self, cx: &mut Context, now: Instant) {
         if !matches!(self.stage, Stage::Broadcasting) {
             cx.count_failure(self.vote.leader);
+            // With a short `init_limit`, an unreachable leader can give up just before this server's dial times out.
+            if cx
+                .timers
+                .is_due_by(Timer::Connect, now + cx.dial_timeout() / 2)
+            {
+                self.avoid_leader(cx, now);
+            }
             let own_position = (cx.store.current_epoch(), cx.store.log.last());
             if matches!(self.stage, Stage::AwaitingSync)
                 && own_position > (self.vote.epoch, self.vote.zxid)
@@ -355,11 +362,7 @@ impl Follower {
                 Next::Stay
             }
             Timer::Connect | Timer::Silence => {
-                // Only voters are elected, and a `ServerSet` holds only a few large ids.
-                if self.phase() == Phase::Discovery && cx.votes(self.vote.leader) {
-                    cx.out_of_reach.0.insert(self.vote.leader);
-                    cx.out_of_reach.1 = now + cx.dial_timeout() * 2;
-                }
+                self.avoid_leader(cx, now);
                 self.close_silent_link(cx)
             }
             Timer::Heartbeat => self.on_heartbeat_missed(cx, now),
@@ -374,6 +377,15 @@ impl Follower {
             Timer::Resend | Timer::Finalize | Timer::Prepare | Timer::Renew => {
                 unreachable!("the previous role's timers were cleared")
             }
+        }
+    }
+
+    /// Ignores the votes for a leader that has never answered.
+    fn avoid_leader(&self, cx: &mut Context, now: Instant) {
+        // Only voters are elected, and a `ServerSet` holds only a few large ids.
+        if self.phase() == Phase::Discovery && cx.votes(self.vote.leader) {
+            cx.out_of_reach.0.insert(self.vote.leader);
+            cx.out_of_reach.1 = now + cx.dial_timeout() * 2;
         }
     }
 

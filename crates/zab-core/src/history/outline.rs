@@ -99,6 +99,11 @@ impl Outline {
         self.label?.committed_id()
     }
 
+    /// Whether the server's voter state allows it to vote.
+    pub fn may_vote(&self) -> bool {
+        may_propose(self.standing)
+    }
+
     /// The last record of the log.
     pub fn last(&self) -> Zxid {
         self.epochs.last().map_or(Zxid::ZERO, |end| end.last)

@@ -191,7 +191,7 @@ impl Links {
         let edited = self.addresses.newest.as_ref();
         let edited = edited.filter(|edited| edited.version() == self.newest.version());
         let members = edited.unwrap_or(&self.newest);
-        // An observer needs its own line to recognise the list as its ensemble's.
+        // If all voters have new ports, only the observers' lines show that the list is not foreign.
         if let Some(frame) = PeerFrame::members_for(members, to) {
             frame.encode(&mut self.links.get_mut(&id).expect("it sent a frame").out);
             self.unflushed.insert(id);

@@ -4,7 +4,7 @@ use super::{LinkState, Links, PeerPort, Purpose};
 use alloc::vec::Vec;
 use core::time::Duration;
 use quorum_proto::PeerFrame;
-use zab_core::{LinkId, Notification, PeerState};
+use zab_core::{LinkId, Notification, Outline, PeerState};
 use zk_types::{Instant, ServerId, Standing};
 
 /// First and longest pause before an election link is dialled again.
@@ -187,7 +187,13 @@ impl Links {
 
     fn send_unsent(&mut self, to: ServerId, id: LinkId) {
         let peer = self.mesh.get_mut(&to).expect("only members are notified");
-        if let Some(notification) = peer.unsent.take() {
+        // A vote may have waited for its link while this server lost the right to it.
+        let may_vote = self.outline.as_ref().is_none_or(Outline::may_vote);
+        if let Some(notification) = peer
+            .unsent
+            .take()
+            .filter(|it| may_vote || it.vote.is_none())
+        {
             let link = self.links.get_mut(&id).expect("the mesh holds live links");
             PeerFrame::Notification(notification).encode(&mut link.out);
             self.unflushed.insert(id);

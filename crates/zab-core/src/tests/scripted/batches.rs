@@ -62,7 +62,9 @@ fn a_sync_waits_for_the_open_batch() {
     machine.step(Input::Sync {
         tag: crate::SyncTag(1),
     });
-    machine.recv(link(2), Message::Pong { round });
+    for round in 1..=round {
+        machine.recv(link(2), Message::Pong { round });
+    }
     let summary = machine.zab.summary();
     assert_eq!((summary.last, summary.syncs), (z(2, 3), 1));
 }
