@@ -195,13 +195,16 @@ fn json_chunk(fields: Fields) -> Vec<u8> {
 /// Room for the marker of an incomplete restore, and for missing ancestors.
 const MARKER_BYTES: u64 = 8 << 10;
 
+/// Memory that stays free for the process itself, the log and the clients.
+const RESERVED_BYTES: u64 = 40 << 20;
+
 /// The room for a restore, in bytes.
 struct Memory {
     /// The smallest memory limit among the voters.
     smallest_limit: u64,
     tree: u64,
     tree_max: u64,
-    /// What this server can spare for the backup. An eighth of its limit stays free for the log and the clients.
+    /// What this server can spare for the backup.
     free: u64,
 }
 
@@ -211,11 +214,13 @@ impl Memory {
         let sessions = memory.data - replica.tree().memory_bytes();
         let data_limit = memory.data_limit.unwrap_or(u64::MAX);
         let taken = memory.data + memory.watches as u64;
+        let limit = memory.limit.unwrap_or(u64::MAX);
+        let reserved = RESERVED_BYTES.clamp(limit / 8, limit / 3);
         Memory {
             smallest_limit: data_limit.saturating_mul(2),
             tree: replica.tree().memory_bytes(),
             tree_max: data_limit.saturating_sub(sessions + MARKER_BYTES),
-            free: (memory.limit.unwrap_or(u64::MAX) / 8 * 7).saturating_sub(taken),
+            free: (limit - reserved).saturating_sub(taken),
         }
     }
 }
