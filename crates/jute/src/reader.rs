@@ -67,11 +67,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a signed 32-bit integer.
+    #[inline]
     pub fn int(&mut self, field: &'static str) -> Result<i32, DecodeError> {
         Ok(i32::from_be_bytes(self.array(field)?))
     }
 
     /// Reads a signed 64-bit integer.
+    #[inline]
     pub fn long(&mut self, field: &'static str) -> Result<i64, DecodeError> {
         Ok(i64::from_be_bytes(self.array(field)?))
     }
@@ -82,11 +84,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a boolean: any byte but zero is true.
+    #[inline]
     pub fn boolean(&mut self, field: &'static str) -> Result<bool, DecodeError> {
         Ok(self.byte(field)? != 0)
     }
 
     /// Reads a buffer; length −1 is `None`, which is not the same as an empty one.
+    #[inline]
     pub fn buffer(&mut self, field: &'static str) -> Result<Option<&'a [u8]>, DecodeError> {
         let length = self.int(field)?;
         if length == -1 {
@@ -104,6 +108,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a string; malformed UTF-8 becomes U+FFFD, as in Java.
+    #[inline]
     pub fn ustring(&mut self, field: &'static str) -> Result<Option<Cow<'a, str>>, DecodeError> {
         let bytes = self.buffer(field)?;
         Ok(bytes.map(|bytes| match core::str::from_utf8(bytes) {
@@ -141,6 +146,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Takes `count` bytes as they are.
+    #[inline]
     pub fn take(&mut self, field: &'static str, count: usize) -> Result<&'a [u8], DecodeError> {
         if count > self.bytes.len() {
             return Err(DecodeError::Short {

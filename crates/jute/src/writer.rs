@@ -16,26 +16,31 @@ pub struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     /// A writer that appends to `out`.
+    #[inline]
     pub fn new(out: &'a mut Vec<u8>) -> Self {
         Writer { out }
     }
 
     /// Appends a signed 32-bit integer.
+    #[inline]
     pub fn int(&mut self, value: i32) {
         self.out.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Appends a signed 64-bit integer.
+    #[inline]
     pub fn long(&mut self, value: i64) {
         self.out.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Appends one byte.
+    #[inline]
     pub fn byte(&mut self, value: u8) {
         self.out.push(value);
     }
 
     /// Appends a boolean as 00 or 01.
+    #[inline]
     pub fn boolean(&mut self, value: bool) {
         self.byte(u8::from(value));
     }
@@ -44,6 +49,7 @@ impl<'a> Writer<'a> {
     ///
     /// # Panics
     /// When the buffer is longer than 2³¹−1 bytes.
+    #[inline]
     pub fn buffer(&mut self, value: Option<&[u8]>) {
         match value {
             None => self.int(-1),
@@ -58,6 +64,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Appends a string; `None` has the length −1.
+    #[inline]
     pub fn ustring(&mut self, value: Option<&str>) {
         self.buffer(value.map(str::as_bytes));
     }
@@ -66,11 +73,13 @@ impl<'a> Writer<'a> {
     ///
     /// # Panics
     /// When the count is above 2³¹−1.
+    #[inline]
     pub fn count(&mut self, count: usize) {
         self.int(i32::try_from(count).expect("the count fits an i32"));
     }
 
     /// Appends bytes as they are.
+    #[inline]
     pub fn raw(&mut self, bytes: &[u8]) {
         self.out.extend_from_slice(bytes);
     }

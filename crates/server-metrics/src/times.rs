@@ -27,7 +27,11 @@ impl Times {
     #[inline]
     pub fn record(&mut self, micros: u64) {
         self.sum_micros = self.sum_micros.saturating_add(micros);
-        let bucket = BOUNDS_MICROS.partition_point(|bound| *bound < micros);
+        // Most reads fall into the first bucket.
+        let bucket = BOUNDS_MICROS
+            .iter()
+            .take_while(|bound| **bound < micros)
+            .count();
         *self.buckets.get_mut(bucket).unwrap_or(&mut self.longer) += 1;
     }
 

@@ -13,6 +13,8 @@ use zk_types::SessionId;
 #[derive(Clone, Debug, Default)]
 pub struct Touches {
     touched: IdSet,
+    /// The session that was added last. Pipelined requests touch it many times in a row.
+    last: Option<SessionId>,
 }
 
 impl Touches {
@@ -22,12 +24,16 @@ impl Touches {
     }
 
     /// Adds a session, in constant time.
+    #[inline]
     pub fn touch(&mut self, id: SessionId) {
-        self.touched.insert(id);
+        if self.last.replace(id) != Some(id) {
+            self.touched.insert(id);
+        }
     }
 
     /// The sessions since the last call, without repetitions, ascending by id.
     pub fn take(&mut self) -> Vec<SessionId> {
+        self.last = None;
         let mut taken: Vec<SessionId> = self.touched.drain().collect();
         taken.sort_unstable();
         taken
@@ -35,11 +41,13 @@ impl Touches {
 
     /// Drops a session that was closed.
     pub fn forget(&mut self, id: SessionId) {
+        self.last = None;
         self.touched.remove(&id);
     }
 
     /// Clears the report, when the learner follows a new leader.
     pub fn clear(&mut self) {
+        self.last = None;
         self.touched.clear();
     }
 }
