@@ -1,5 +1,6 @@
 //! Applies a transaction one node at a time, so that a large one need not block its thread.
 
+use crate::tree::fetch::BATCH;
 use crate::{Applied, Change, Tree};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -65,7 +66,16 @@ impl Tree {
         let Some(part) = parts.get(progress.results.len()) else {
             return true;
         };
-        let result = match deleted_paths(part).map(|paths| paths.get(progress.deleted)) {
+        let deleted = deleted_paths(part);
+        if let Some(paths) = deleted.filter(|_| progress.deleted.is_multiple_of(BATCH)) {
+            self.fetch(
+                paths[progress.deleted..]
+                    .iter()
+                    .take(BATCH)
+                    .map(|path| path.as_bytes()),
+            );
+        }
+        let result = match deleted.map(|paths| paths.get(progress.deleted)) {
             Some(Some(path)) => {
                 self.delete(header, path, changed);
                 progress.deleted += 1;

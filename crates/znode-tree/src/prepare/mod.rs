@@ -13,6 +13,7 @@ mod restore;
 mod session;
 
 use crate::access;
+use crate::node::NodeIndex;
 use crate::node::kind_of_owner;
 use crate::path::or_root;
 use crate::pending::NodeState;
@@ -154,6 +155,17 @@ impl Tree {
     }
 
     fn lookup(&self, pending: &Pending, path: &str) -> Option<NodeState> {
+        self.lookup_at(pending, path, None)
+    }
+
+    /// `applied` is the path's node in this tree, if the caller knows it. That saves a cache miss in the index.
+    #[inline]
+    fn lookup_at(
+        &self,
+        pending: &Pending,
+        path: &str,
+        applied: Option<NodeIndex>,
+    ) -> Option<NodeState> {
         let path = or_root(path);
         let hash = self.hash(path);
         let is_closed = |owner| {
@@ -166,7 +178,7 @@ impl Tree {
         if let Some(state) = pending.node(path, hash) {
             return state.filter(|state| !is_closed(state.owner)).cloned();
         }
-        let node = &self.nodes[self.find_hashed(path, hash)?];
+        let node = &self.nodes[applied.or_else(|| self.find_hashed(path, hash))?];
         if is_closed(node.owner) {
             return None;
         }

@@ -4,7 +4,7 @@
 use super::Preparation;
 use crate::footprint::{acl_bytes, node_bytes};
 use crate::path::split;
-use crate::pending::Ephemerals;
+use crate::pending::{Ephemerals, NodeState};
 use crate::usage::{Usage, length};
 use crate::{Pending, Tree};
 use alloc::boxed::Box;
@@ -34,7 +34,8 @@ impl Tree {
             .into_iter()
             .flat_map(|owned| owned.nodes.range(first..));
         for _ in 0..nodes_max {
-            let path = if let Some(&index) = applied.next() {
+            let index = applied.next().copied();
+            let path = if let Some(index) = index {
                 found.next = index + 1;
                 self.path_of(index)
             } else if let Some(path) = mutant!(
@@ -47,15 +48,14 @@ impl Tree {
                 return true;
             };
             pending.count_prepared(1);
-            self.add_ephemeral(pending, found, &path);
+            if let Some(node) = self.lookup_at(pending, &path, index) {
+                self.add_ephemeral(found, &path, node);
+            }
         }
         false
     }
 
-    fn add_ephemeral(&self, pending: &Pending, found: &mut Ephemerals, path: &str) {
-        let Some(node) = self.lookup(pending, path) else {
-            return;
-        };
+    fn add_ephemeral(&self, found: &mut Ephemerals, path: &str, node: NodeState) {
         if node.kind() != NodeKind::Ephemeral(found.session) || !found.paths.insert(Box::from(path))
         {
             return;

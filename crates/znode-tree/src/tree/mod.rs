@@ -1,6 +1,6 @@
 //! The tree itself: its nodes, path index and counters.
 
-mod fetch;
+pub(crate) mod fetch;
 pub(crate) mod quota;
 pub(crate) mod reap;
 pub(crate) mod snapshot;
