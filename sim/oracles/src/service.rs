@@ -91,6 +91,8 @@ pub struct Service {
     ports: Vec<ClientPort>,
     /// By server: the highest `globalOutstandingLimit` that it has run with.
     outstanding_max: Vec<u32>,
+    /// By server: when it first had applied each zxid that ended a step.
+    applied_at: Vec<SortedMap<u64, Micros>>,
     /// The connections that are no longer open.
     past: Vec<Connection>,
     /// The closes that only the complete history can explain.
@@ -185,6 +187,7 @@ impl Service {
             settings: settings.clone(),
             ports: vec![ClientPort::default(); settings.servers],
             outstanding_max: vec![0; settings.servers],
+            applied_at: vec![SortedMap::new(); settings.servers],
             past: Vec::new(),
             unexplained: Vec::new(),
             sessions: SortedMap::new(),
@@ -392,6 +395,9 @@ impl Service {
             port.history_start = None;
         }
         port.wall_min_ms = port.wall_min_ms.min(status.wall_ms);
+        if status.applied != port.status.applied {
+            self.applied_at[server].entry(status.applied).or_insert(now);
+        }
         port.status = status;
         self.check_closes_of_step(server, now)?;
         let port = &mut self.ports[server];

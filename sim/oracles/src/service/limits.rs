@@ -332,10 +332,13 @@ impl Service {
                 {
                     let body = exchange.request.bytes - HEADER_BYTES;
                     let large_bytes = if body > LARGE_REQUEST_BYTES { body } else { 0 };
+                    // A write is complete once it is applied, even if the lease withholds its reply.
+                    let applied = self.applied_at[connection.server].range(zxid..).next();
                     by_server[connection.server].push(Write {
                         conn: connection.number,
                         proposed,
-                        answered: exchange.answered,
+                        answered: applied
+                            .map_or(exchange.answered, |(_, time)| exchange.answered.min(*time)),
                         large_bytes,
                     });
                 }
