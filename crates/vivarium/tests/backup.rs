@@ -1,7 +1,7 @@
 //! `backup` and `restore` against running servers.
 
 use crate::support::http::{get, get_status};
-use crate::support::{Process, TestDir, run, shell, shell_ok};
+use crate::support::{Process, TestDir, run, shell_ok};
 use futures::future::join_all;
 use serde_json::Value;
 use std::fs;
@@ -287,7 +287,7 @@ fn a_terminal_is_asked_before_deletions_and_sees_progress() {
         ("", "y\n", true, "[zookeeper]\n"),
         ("--yes", "", false, "[zookeeper]\n"),
     ] {
-        shell(&zk.server.address(), &["create", "/new", ""]);
+        crate::support::shell(&zk.server.address(), &["create", "/new", ""]);
         let mut terminal = Command::new("script")
             .args(["-qc", &format!("{restore} {flag}"), "/dev/null"])
             .stdin(Stdio::piped())
