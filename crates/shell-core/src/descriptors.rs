@@ -36,12 +36,12 @@ fn limit() -> Option<u64> {
 const DESCRIPTORS: &str = "/proc/self/fd";
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
     use std::sync::mpsc;
 
     #[test]
-    #[cfg(target_os = "linux")]
     fn newly_opened_descriptors_are_counted() {
         let count = || {
             let (counted, on_counted) = mpsc::channel();

@@ -141,7 +141,7 @@ impl Worker {
 mod tests {
     use super::*;
     use crate::data_directory::{DataDirectories, WhenMissing};
-    use wal::{DiskOp, File, FreeSpace, TaskId};
+    use wal::{DiskOp, File, TaskId};
 
     fn log_file(name: &str) -> File {
         let (directory, name) = (Directory::Log, name.to_owned());
@@ -263,9 +263,9 @@ mod tests {
             for _ in 0..2 {
                 let free = reported.recv().unwrap();
                 let reports_no_space = |id, bytes: &[u8]| {
-                    let free = FreeSpace::read(bytes).unwrap();
+                    let free = wal::FreeSpace::read(bytes).unwrap();
                     let is_none = free.bytes == 0;
-                    id == FreeSpace::TASK && is_none && free.log_waits == (lane == Lane::Log)
+                    id == wal::FreeSpace::TASK && is_none && free.log_waits == (lane == Lane::Log)
                 };
                 assert!(
                     matches!(&free, DiskReport::Done { id, bytes } if reports_no_space(*id, bytes))

@@ -10,9 +10,12 @@ const SIMULATION: [&str; 4] = ["sim", "sim-core", "vivarium-sim", "xtask"];
 
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
     let portable = PURE.iter().chain(&SIMULATION);
-    let portable = portable.flat_map(|name| ["--package", name]).collect();
+    let portable = portable
+        .flat_map(|name| ["--package", name])
+        .chain(["--lib", "--bins", "--tests"])
+        .collect();
     for (target, packages) in [
-        ("aarch64-apple-darwin", vec!["--workspace"]),
+        ("aarch64-apple-darwin", vec!["--workspace", "--all-targets"]),
         ("x86_64-pc-windows-gnu", portable),
     ] {
         let libraries =
@@ -24,14 +27,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
             continue;
         }
         let mut command = cargo();
-        command.args([
-            "check",
-            "--quiet",
-            "--all-targets",
-            "--keep-going",
-            "--target",
-            target,
-        ]);
+        command.args(["check", "--quiet", "--keep-going", "--target", target]);
         // Nothing is linked, so the dependencies' C code needs no cross-compiler.
         command.envs(["TARGET_CC", "TARGET_AR"].map(|tool| (tool, "true")));
         if run(command.args(packages)).is_err() {

@@ -40,8 +40,20 @@ pub(super) fn check_packages(findings: &mut Findings) -> Result<()> {
     let mut command = cargo();
     command.args(["package", "--quiet", "--workspace", "--no-verify"]);
     command.args(["--allow-dirty", "--offline"]);
-    // These depend on `xtask`, which is not published.
-    command.args(["--exclude", "workbench", "--exclude", "load"]);
+    // These depend on crates that are not published.
+    for package in [
+        "workbench",
+        "load",
+        "sim",
+        "sim-engine",
+        "sim-model",
+        "sim-neighbours",
+        "sim-oracles",
+        "sim-script",
+        "sim-trace",
+    ] {
+        command.args(["--exclude", package]);
+    }
     if run(&mut command).is_err() {
         findings.error("cargo package fails");
     }
