@@ -161,7 +161,7 @@ first=$dir
 chain leaf=ED25519
 export_as own.p12 -name right
 import "$dir/own.p12" "$first/own.p12" PKCS12
-row 'a store whose first key is not for servers' "../$first/own.p12" root.pem
+row 'a store whose first key is not for servers' "../$first/own.p12" root.pem rejects accepts
 
 for hash in sha256 sha384 sha512; do
     for root in P-256 P-384 P-521 RSA-2048; do
