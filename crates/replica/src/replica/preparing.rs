@@ -3,7 +3,7 @@
 use super::Replica;
 use crate::leader::Submission;
 use crate::work::{self, Meter};
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 /// The submissions that wait for a later turn.
@@ -14,8 +14,6 @@ pub(super) struct Submissions {
     /// has expired before the close is proposed. So do removals of containers, which a waiting write could recreate.
     closes: VecDeque<Submission>,
     others: VecDeque<Submission>,
-    /// Whether the budget is ignored until nothing waits.
-    is_draining: bool,
 }
 
 impl Submissions {
@@ -24,7 +22,6 @@ impl Submissions {
             meter: Meter::new(budget),
             closes: VecDeque::new(),
             others: VecDeque::new(),
-            is_draining: false,
         }
     }
 
@@ -35,7 +32,6 @@ impl Submissions {
     pub(super) fn clear(&mut self) {
         self.closes.clear();
         self.others.clear();
-        self.is_draining = false;
     }
 
     /// Puts back submissions that arrived before those that wait.
@@ -60,40 +56,33 @@ impl Replica {
     /// Continues with the next waiting submission, and returns whether it could.
     #[inline]
     pub(super) fn prepare_next(&mut self) -> bool {
-        if self.submissions.is_empty() {
-            return false;
-        }
-        if self.submissions.is_draining {
-            self.apply_backlog();
-        } else if !self.may_prepare() {
+        if self.submissions.is_empty() || !self.may_prepare() {
             return false;
         }
         let Submissions { closes, others, .. } = &mut self.submissions;
         if let Some(submission) = closes.pop_front().or_else(|| others.pop_front()) {
             self.prepare(submission);
         }
-        self.submissions.is_draining &= !self.submissions.is_empty();
         true
     }
 
-    /// Requests must not outlive their link: a server that restarts may reuse their tags.
-    pub(super) fn check_waiting_senders(&mut self) {
+    /// Requests must not outlive their link: a server that restarts may reuse their tags. To the sender, this is the
+    /// same as if they had been lost in transit.
+    pub(super) fn drop_disconnected_submissions(&mut self) {
         if self.submissions.is_empty() {
             return;
         }
         let (me, learners) = (self.config.me, self.zab.synced_learners(0));
-        let waiting = self
-            .submissions
-            .closes
-            .iter()
-            .take(1)
-            .chain(&self.submissions.others);
-        let senders: BTreeSet<_> = waiting
-            .filter_map(|submission| submission.sender(me))
-            .collect();
-        let mut hops = senders.into_iter().map(|from| self.routes.next_hop(from));
-        self.submissions.is_draining =
-            hops.any(|hop| hop != me && learners.iter().all(|learner| learner.server != hop));
+        let is_connected = |submission: &Submission| {
+            let hop = self.routes.next_hop(submission.sender(me).unwrap_or(me));
+            hop == me || learners.iter().any(|learner| learner.server == hop)
+        };
+        let Submissions { closes, others, .. } = &mut self.submissions;
+        others.retain(is_connected);
+        // Only the first can come from a client.
+        if closes.front().is_some_and(|close| !is_connected(close)) {
+            closes.pop_front();
+        }
     }
 
     fn may_prepare(&self) -> bool {

@@ -34,7 +34,7 @@ impl Replica {
         self.commits.meter.begin_turn();
         self.words.meter.begin_turn();
         self.continue_words();
-        self.check_waiting_senders();
+        self.drop_disconnected_submissions();
         // Before applying too, because connections that resume after a write could use up every budget.
         self.serve_waiting_connections();
         self.apply_within_budget();
