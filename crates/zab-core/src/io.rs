@@ -103,8 +103,6 @@ pub enum Input {
     /// The leader accepts requests that this follower relays, so it may feed observers until its role ends. See
     /// [`crate::Settings::observer_masters`].
     FeedObservers,
-    /// Begins the ping round [`crate::Zab::next_ping_round`] now, on a leader or an observer master.
-    PingLearners,
     /// A client of this observer waits for a record in the log: send the observer each record as soon as it is
     /// committed, not in the next round. Ignored unless this server feeds the observer.
     HurryObserver {
@@ -175,6 +173,8 @@ pub enum Input {
     },
     /// No more inputs are waiting, so the leader logs and sends its new proposals. Needed only with [`crate::Settings::uses_batches`].
     BatchEnd,
+    /// Begins the ping round [`crate::Zab::next_ping_round`] now, on a leader or an observer master.
+    PingLearners,
 }
 
 /// An action from [`crate::Zab::poll`]. Carry them out in order.
