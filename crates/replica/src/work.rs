@@ -12,6 +12,9 @@ pub(crate) const PREPARED_NODE: usize = 16;
 /// Applying one change. A creation or deletion makes two.
 pub(crate) const CHANGE: usize = 12;
 
+/// Preparing and applying one creation or deletion.
+pub(crate) const WRITE: usize = PREPARED_NODE + 2 * CHANGE;
+
 /// Sending an event to one watcher.
 pub(crate) const EVENT: usize = 2;
 

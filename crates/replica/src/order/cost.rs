@@ -37,11 +37,19 @@ pub(super) struct TurnCost {
 
 /// The work of one connection.
 #[derive(Clone, Copy, Default)]
-pub(super) struct ReadCost {
+pub(super) struct ConnectionCost {
     turn: u64,
     spent: usize,
     /// The estimate for the reads that were queued since its pipeline was empty.
     queued: usize,
+    /// The operations of the longest multi in the same period.
+    longest_multi: usize,
+}
+
+impl ConnectionCost {
+    pub(super) fn on_multi_queued(&mut self, operations: usize) {
+        self.longest_multi = self.longest_multi.max(operations);
+    }
 }
 
 impl TurnCost {
@@ -65,7 +73,7 @@ impl TurnCost {
         (self.budget() / 256).max(4 * work::REQUEST)
     }
 
-    fn spent_by(&self, cost: ReadCost) -> usize {
+    fn spent_by(&self, cost: ConnectionCost) -> usize {
         if cost.turn == self.turn {
             cost.spent
         } else {
@@ -74,21 +82,30 @@ impl TurnCost {
     }
 
     #[inline]
-    pub(super) fn charge(&mut self, cost: &mut ReadCost, units: usize) {
+    pub(super) fn charge(&mut self, cost: &mut ConnectionCost, units: usize) {
         cost.spent = self.spent_by(*cost) + units;
         cost.turn = self.turn;
         self.meter.charge(units);
     }
 
-    pub(super) fn exceeds_limit(&self, cost: ReadCost) -> bool {
+    pub(super) fn exceeds_limit(&self, cost: ConnectionCost) -> bool {
         self.spent_by(cost) > NODES_BEFORE_WRITES_MAX
     }
 
-    /// Whether a connection's next request may be taken now. `is_idle` means that its pipeline is empty.
+    /// Whether a connection's next request may be taken now, behind `pending` others.
     #[inline]
-    pub(super) fn admit(&mut self, conn: ConnId, cost: &mut ReadCost, is_idle: bool) -> bool {
-        if is_idle {
-            cost.queued = 0;
+    pub(super) fn admit(
+        &mut self,
+        conn: ConnId,
+        cost: &mut ConnectionCost,
+        pending: usize,
+    ) -> bool {
+        if pending == 0 {
+            (cost.queued, cost.longest_multi) = (0, 1);
+        }
+        // Writes are applied in the order of the log, so every other writer waits for all that are admitted.
+        if pending * cost.longest_multi > self.budget() / work::WRITE {
+            return false;
         }
         // A write behind expensive reads would force them to run before it is applied, whatever the budget.
         if cost.queued > self.budget() / 16 || self.is_postponed(conn) {

@@ -175,7 +175,7 @@ impl Order {
             || !pipeline.has_room(backlog, is_overloaded, pause_threshold)
             || !self
                 .cost
-                .admit(conn, &mut pipeline.cost, pipeline.queue.is_empty());
+                .admit(conn, &mut pipeline.cost, pipeline.queue.len());
         !pipeline.is_paused
     }
 
@@ -187,7 +187,7 @@ impl Order {
             && pipeline.has_room_for_throttled()
             && self
                 .cost
-                .admit(conn, &mut pipeline.cost, pipeline.queue.is_empty())
+                .admit(conn, &mut pipeline.cost, pipeline.queue.len())
     }
 
     /// Whether the outstanding requests leave room for a write of this size. Large ones leave half of it to small ones.

@@ -1,6 +1,6 @@
 //! One connection's queue of requests, and its pending *output*: the replies and events that its socket has not accepted yet.
 
-use super::cost::ReadCost;
+use super::cost::ConnectionCost;
 use super::reads::keeper::Extensions;
 use crate::api::ConnId;
 use crate::messages::{ForwardedRequest, RequestTag};
@@ -47,7 +47,7 @@ pub(super) struct Pipeline {
     pub(super) opening: Option<RequestTag>,
     pub(super) extensions: Extensions,
     pub(super) own_writes: OwnWrites,
-    pub(super) cost: ReadCost,
+    pub(super) cost: ConnectionCost,
     pub(super) answers: Answers,
     /// The time of the last answer that `crst` has removed from `answers`.
     pub(super) answered_before_reset: Instant,
@@ -137,7 +137,7 @@ impl Pipeline {
             opening: None,
             extensions: Extensions::default(),
             own_writes: OwnWrites::Applied,
-            cost: ReadCost::default(),
+            cost: ConnectionCost::default(),
             answers: Answers::default(),
             answered_before_reset: Instant::ZERO,
             has_connect_reply: false,

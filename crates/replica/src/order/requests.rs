@@ -65,6 +65,10 @@ impl Order {
                 self.refuse(request, ErrorCode::MarshallingError, view);
             }
             Ok(Request::Write(op)) => {
+                if let Op::Multi(parts) = &op {
+                    let cost = &mut self.pipelines.expect_mut(conn).cost;
+                    cost.on_multi_queued(parts.len());
+                }
                 let scope = if rights == SessionRights::UntilEphemeral && wants_ephemeral(&op) {
                     self.effects.push_back(Effect::UpgradeSession(conn));
                     Scope::Global
