@@ -24,7 +24,15 @@ pub fn target() -> PathBuf {
 
 /// A command for the cargo binary that launched this program.
 pub fn cargo() -> Command {
-    program(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+    let mut command = program(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    // These describe `xtask` itself. Build scripts that watch them would rerun after every plain `cargo` command.
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(name);
+        }
+    }
+    command
 }
 
 /// A program that runs in the root of the workspace, with nothing on its standard input.
