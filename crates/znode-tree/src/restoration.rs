@@ -499,6 +499,7 @@ impl Restoration {
                     && live.acls.get(present.acl) == acl
                     && present.kind() == node.kind();
                 let is_behind = is_later(created, present.cversion)
+                    && !has_overflowed_before(present.cversion, created)
                     || has_overflowed_before(created, present.cversion);
                 if is_same && !is_behind {
                     return;

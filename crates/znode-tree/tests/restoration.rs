@@ -301,6 +301,17 @@ fn an_existing_node_gets_an_overflowed_counter_of_the_backup() {
 }
 
 #[test]
+fn an_older_backup_does_not_reset_an_overflowed_counter() {
+    let mut server = Server::new();
+    for age in [i32::MIN + 9, 0, 3] {
+        let mut backup = Server::new();
+        backup.tree.age_root(age);
+        copy(&mut server, &backup.tree, "/", "/copy");
+        assert_eq!(nodes(&server.tree)["/copy"].cversion, i32::MIN + 9);
+    }
+}
+
+#[test]
 fn a_copy_changes_nothing_outside_its_path() {
     let backup = populated().tree;
     let mut server = populated();

@@ -92,6 +92,12 @@ impl Preparation<'_> {
             self.emit_set_data(path, data, wanted.version, txns);
         }
         self.emit_set_acl(wanted, txns);
+        if existing
+            .as_ref()
+            .is_some_and(|node| has_overflowed_before(node.cversion, wanted.created))
+        {
+            return Ok(());
+        }
         let must_overflow = existing.map_or(wanted.created < 0, |node| {
             has_overflowed_before(wanted.created, node.cversion)
         });

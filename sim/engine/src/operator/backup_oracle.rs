@@ -98,7 +98,9 @@ impl RestorePlan {
         let reuses_names = |source: &str, path: &str| {
             let (wanted, found) = (before[source], after[path]);
             // No run creates enough children to take a counter from its overflow back to 0.
-            found.wrapping_sub(wanted) < 0 || wanted < i32::MIN / 2 && found >= 0
+            let overflowed_first = |one: i32, other: i32| one < i32::MIN / 2 && other >= 0;
+            overflowed_first(wanted, found)
+                || found.wrapping_sub(wanted) < 0 && !overflowed_first(found, wanted)
         };
         for path in paths
             .iter()
@@ -114,7 +116,11 @@ impl RestorePlan {
                     return violation(path, "has other data, another ACL or another version");
                 }
                 (Some(_), Some(_)) if !is_disturbed(path) && reuses_names(&source, path) => {
-                    return violation(path, "will hand out sequential names again");
+                    let (wanted, found) = (before[&source], after[path]);
+                    let what = format!(
+                        "will hand out sequential names again: its counter is {found}, and the backup's {wanted}"
+                    );
+                    return violation(path, &what);
                 }
                 (Some(_), Some(_)) => {}
             }
