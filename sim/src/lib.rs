@@ -13,6 +13,7 @@ pub use self::mutant::{activate, kills, shrink_with_mutant};
 pub use self::recordings::replay_recording;
 pub use self::run::{
     record, run, run_scenario, run_script, run_script_with_tape, run_twice, run_with_hash_salt,
+    trace_scenario,
 };
 pub use self::shrink::{Shrunk, Size, shrink};
 pub use sim_core::internal::{

@@ -74,10 +74,15 @@ pub fn run_script_with_tape(script: &Script) -> (Report, Tape, Script) {
 
 /// Runs a scenario, and compares the result with the expected one.
 pub fn run_scenario(scenario: &Scenario) -> Outcome {
+    trace_scenario(scenario, Tracing::Off)
+}
+
+/// Like [`run_scenario`], with a trace in the report.
+pub fn trace_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
     if !scenario.script.knobs.neighbours {
-        return scenario::run_scenario(scenario);
+        return scenario::run_scenario(scenario, trace);
     }
-    let played = play(&scenario.script, Tracing::Off, 0);
+    let played = play(&scenario.script, trace, 0);
     Outcome {
         surprise: scenario::surprise(&scenario.expect, &played.report),
         transcript: played.notes.lines(),

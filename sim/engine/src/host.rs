@@ -155,7 +155,7 @@ pub(crate) struct Host {
     peak_nodes: usize,
     timer_due: Option<Micros>,
     clock: Clock,
-    paused: bool,
+    paused_at: Option<Micros>,
     cpu_slowdown: u64,
     conn_kinds: SortedMap<ConnNumber, ConnKind>,
     conns: SortedMap<ConnId, ConnNumber>,
@@ -220,7 +220,7 @@ impl Host {
                 wall_offset_ms,
                 frozen: None,
             },
-            paused: false,
+            paused_at: None,
             cpu_slowdown: 1,
             conn_kinds: SortedMap::new(),
             conns: SortedMap::new(),
@@ -268,7 +268,7 @@ impl Host {
 
     /// Whether a process runs and is not paused.
     pub(crate) fn is_active(&self) -> bool {
-        self.replica.is_some() && !self.paused
+        self.replica.is_some() && self.paused_at.is_none()
     }
 
     /// Starts a process, which recovers from the disk. A failed start is a violation unless a fault explains it.
@@ -420,7 +420,7 @@ impl Host {
         self.must_stop = false;
         self.is_batch_scheduled = false;
         self.timer_due = None;
-        self.paused = false;
+        self.paused_at = None;
         self.conn_kinds.clear();
         self.conns.clear();
         self.links.clear();
@@ -461,16 +461,19 @@ impl Host {
         self.clock.wall_offset_ms += by_ms;
     }
 
-    pub(crate) fn pause(&mut self) {
-        self.paused = self.replica.is_some();
+    pub(crate) fn pause(&mut self, now: Micros) {
+        if self.replica.is_some() {
+            self.paused_at.get_or_insert(now);
+        }
     }
 
     /// Lets a paused process run. The process sees the inputs of the pause in order within a connection, but not across
     /// connections.
     pub(crate) fn resume(&mut self, cx: &mut Context<'_>) {
-        if self.paused {
-            self.paused = false;
-            cx.oracles.service.on_resumed(self.index, cx.queue.now());
+        if let Some(paused_at) = self.paused_at.take() {
+            cx.oracles
+                .service
+                .on_resumed(self.index, cx.queue.now() - paused_at);
             let start = self.process_key();
             let wakeup_order = |waiting: &Waiting| match waiting {
                 Waiting::Socket(event) => {

@@ -22,15 +22,15 @@ pub struct Outcome {
     pub surprise: Option<String>,
 }
 
-pub fn run_scenario(scenario: &Scenario) -> Outcome {
+pub fn run_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
     let script = &scenario.script;
     let options = Options {
         seed: script.seed,
         profile: script.profile,
-        trace: Tracing::Off,
+        trace,
     };
     let noise = Noise::new(script.seed, &script.noise);
-    let mut world = World::play(Arc::new(script.clone()), noise, Tracing::Off);
+    let mut world = World::play(Arc::new(script.clone()), noise, trace);
     let mut waiting = scenario.anchored.iter();
     let report = run::finish_with(&options, &mut world, |world| play(world, &mut waiting));
     let transcript = world.env.notes.lines();

@@ -162,8 +162,16 @@ impl Draw {
 
     fn standalone(&mut self, server: usize, ensemble: &Range<usize>, duration: Micros) {
         if self.rng.percent(25) {
+            if self.rng.percent(50) {
+                // This member misses the last writes.
+                let crash = Crash::process().back_after(4 * self.tick);
+                self.inject(Fault::Crash { server, crash });
+                self.work(3 * self.tick);
+            }
             self.inject(Fault::StandaloneEnsemble { server, duration });
             self.disturb(ensemble, 2 * duration);
+        } else if self.rng.percent(15) {
+            self.inject(Fault::UpgradeAndShrinkTo { server, duration });
         } else if self.rng.percent(50) {
             self.inject(Fault::ShrinkTo { server, duration });
         } else {

@@ -50,6 +50,8 @@ enum Stage {
     },
     /// A member runs standalone, and the others are stopped.
     Shrunk {
+        /// Whether the member had no history id, and so draws one that the others do not share.
+        draws_id: bool,
         server: usize,
         parent: HistoryId,
     },
@@ -203,7 +205,7 @@ impl Mistake {
                 self.correct(site);
                 return Ok(None);
             }
-            Stage::Standalone { server, parent } | Stage::Shrunk { server, parent } => {
+            Stage::Standalone { server, parent } | Stage::Shrunk { server, parent, .. } => {
                 self.rejoin(server, parent, site)
             }
             Stage::Separate => self.join_spares(site),
@@ -303,6 +305,11 @@ impl Mistake {
             });
         }
         let group = site.machines.group_of(server);
+        if !has_written && matches!(self.stage, Stage::Shrunk { draws_id: true, .. }) {
+            group.for_each(|member| site.restart(member, 0));
+            let stage = Stage::Returned { server, parent };
+            return Some(Mistake::new(stage, vec![server], self.duration, site));
+        }
         let next = has_written.then(|| {
             Mistake::new(
                 Stage::Regrown { server, parent },

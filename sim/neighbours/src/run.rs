@@ -354,7 +354,7 @@ impl Run {
                     .is_none_or(|it| it.tolerates_faults(&mut self.site))
         } else {
             self.mistake.is_none()
-                && self.disturbed_until <= self.now()
+                && (self.disturbed_until <= self.now() || Mistake::may_lag(fault).is_some())
                 && Mistake::is_possible(fault, self.is_calm(), &mut self.site)
         }
     }
@@ -514,7 +514,7 @@ fn counter(fault: &Fault, machines: &Machines) -> &'static str {
         Fault::CloneServer { .. } => "cloned server",
         Fault::CloneEnsemble { .. } => "cloned ensemble",
         Fault::Standalone { .. } | Fault::StandaloneEnsemble { .. } => "standalone member",
-        Fault::ShrinkTo { .. } => "shrunk to one server",
+        Fault::ShrinkTo { .. } | Fault::UpgradeAndShrinkTo { .. } => "shrunk to one server",
         Fault::Grow { .. } => "growth from standalone",
         _ => "members restated",
     }

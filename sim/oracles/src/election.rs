@@ -169,12 +169,10 @@ impl Inbox {
             );
             return Err(Rule::ElectionQuorum.violated_by(server, &what));
         }
-        let is_followed = self
-            .decisions
-            .values()
-            .flatten()
-            .flatten()
-            .any(|((.., their_leader), _)| *their_leader == vote.2);
+        let is_followed = self.decisions.iter().any(|(from, decided)| {
+            let mut votes = decided.iter().flatten().map(|(vote, _)| vote);
+            agreeing & bit(*from) != 0 && votes.any(|theirs| theirs.2 == vote.2)
+        });
         if leader == server && !is_followed {
             links.check_finalize_wait(agreeing, quorums)?;
         }

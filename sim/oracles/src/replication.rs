@@ -146,6 +146,14 @@ impl Peers {
             }
             PeerMessage::Trunc { to: last } => {
                 link.sent = last;
+                let promised = |server| disks.disk(server).image.promise.map(|it| it.accepted);
+                if !disks.disk(sending.from).is_corrupt
+                    && promised(sending.to) > promised(sending.from)
+                {
+                    Rule::SafeTruncation
+                        .excused("because the learner has left this leader for a later one");
+                    return Ok(());
+                }
                 check_truncation(last, sending, disks)?;
                 disks.allow_truncation(sending.to, last);
                 Ok(())

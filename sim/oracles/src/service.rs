@@ -213,10 +213,10 @@ impl Service {
 
     /// A paused process runs again. Reports are half a tick apart, so a leader that was paused for another half may have gone
     /// for a tick without one, and does not count that time as silence.
-    pub fn on_resumed(&mut self, server: usize, now: Micros) {
-        let port = &self.ports[server];
-        if matches!(port.role, Some(Role::Leading { .. }))
-            && now > port.idle_at + self.settings.tick * 2 / 5
+    pub fn on_resumed(&mut self, server: usize, paused_for: Micros) {
+        if let Some(Role::Leading { epoch }) = self.ports[server].role
+            && self.terms.get(&epoch.0).is_some_and(|term| term.grace > 0)
+            && paused_for > self.settings.tick * 2 / 5
         {
             self.all_idle_at = None;
         }

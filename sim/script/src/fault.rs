@@ -191,6 +191,8 @@ faults! {
         StandaloneEnsemble = "standalone ensemble of" { server: Server, "for" duration: Time }
         /// Runs a member standalone while the others are stopped. They return with their old volumes.
         ShrinkTo = "shrink to" { server: Server, "for" duration: Time }
+        /// The same, on volumes without a history id, as an earlier release leaves them.
+        UpgradeAndShrinkTo = "upgrade and shrink to" { server: Server, "for" duration: Time }
         /// Runs new standalone servers on the first N spare machines, and then joins all spare machines into an ensemble.
         Grow = "grow from" { count: Number<usize>, "standalone after" duration: Time }
     }

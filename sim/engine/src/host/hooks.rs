@@ -13,7 +13,7 @@ impl Host {
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
         let local = self.clock.local(cx.queue.now());
-        let Some(replica) = self.replica.as_mut().filter(|_| !self.paused) else {
+        let Some(replica) = self.replica.as_mut().filter(|_| self.paused_at.is_none()) else {
             return Ok(Step::Alive);
         };
         self.records.end();
@@ -32,7 +32,7 @@ impl Host {
     ) -> Result<Step, Violation> {
         let now = cx.queue.now();
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
-        let Some(replica) = self.replica.as_mut().filter(|_| !self.paused) else {
+        let Some(replica) = self.replica.as_mut().filter(|_| self.paused_at.is_none()) else {
             return Ok(Step::Alive);
         };
         self.records.end();

@@ -232,7 +232,7 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> HealAfter {
             operations, crash, ..
         } => host.crash_in_recovery(operations, crash),
         Fault::Pause { duration, .. } => {
-            host.pause();
+            host.pause(cx.env.queue.now());
             cx.env.queue.after(
                 duration,
                 Event::Host(server, host.process, HostEvent::Resume),

@@ -7,6 +7,14 @@ use sim_oracles::rule::Rule;
 use sim_script::fault::Fault;
 
 impl Mistake {
+    /// The server that need not be serving when the mistake is made.
+    pub(crate) fn may_lag(fault: &Fault) -> Option<usize> {
+        let Fault::StandaloneEnsemble { server, .. } = *fault else {
+            return None;
+        };
+        Some(server)
+    }
+
     /// Whether the fault leaves each ensemble a majority, and can be detected. `is_calm` means that no fault was recent.
     pub(crate) fn is_possible(fault: &Fault, is_calm: bool, site: &mut Site) -> bool {
         let machines = &site.machines;
@@ -15,7 +23,8 @@ impl Mistake {
             .servers()
             .first()
             .is_none_or(|server| machines.members().contains(server));
-        if voters < 3 || !is_member || site.first_not_serving(&[]).is_some() {
+        let lagging = Mistake::may_lag(fault);
+        if voters < 3 || !is_member || site.first_not_serving(lagging.as_slice()).is_some() {
             return false;
         }
         #[expect(
@@ -47,7 +56,9 @@ impl Mistake {
             Fault::Misaddress { server, line, .. } => {
                 line != server && machines.group_of(server).contains(&line)
             }
-            Fault::ShrinkTo { server, .. } => machines.position(server) < voters,
+            Fault::ShrinkTo { server, .. } | Fault::UpgradeAndShrinkTo { server, .. } => {
+                machines.position(server) < voters
+            }
             Fault::Grow { count, .. } => count <= voters,
             _ => true,
         }
@@ -161,19 +172,8 @@ impl Mistake {
                     site,
                 )
             }
-            Fault::ShrinkTo { server, duration } => {
-                let parent = site.servers[server].history;
-                site.machines
-                    .group_of(server)
-                    .for_each(|member| site.stop(member));
-                start_standalone(server, site);
-                Mistake::new(
-                    Stage::Shrunk { server, parent },
-                    vec![server],
-                    duration,
-                    site,
-                )
-            }
+            Fault::ShrinkTo { server, duration } => shrink(server, false, duration, site),
+            Fault::UpgradeAndShrinkTo { server, duration } => shrink(server, true, duration, site),
             Fault::Grow { count, duration } => {
                 for spare in site.machines.spares() {
                     let history = site.histories.add();
@@ -239,6 +239,26 @@ fn clone_ensemble(server: usize, unedited: bool, site: &mut Site) -> Vec<usize> 
         site.servers[clone].correct_lines(&site.machines);
     }
     Vec::new()
+}
+
+fn shrink(server: usize, draws_id: bool, duration: Micros, site: &mut Site) -> Mistake {
+    let parent = site.servers[server].history;
+    for member in site.machines.group_of(server) {
+        site.stop(member);
+        if draws_id {
+            site.machines
+                .env
+                .disk(member)
+                .lose(&metadata_file("history"));
+        }
+    }
+    start_standalone(server, site);
+    let stage = Stage::Shrunk {
+        draws_id,
+        server,
+        parent,
+    };
+    Mistake::new(stage, vec![server], duration, site)
 }
 
 fn start_standalone(server: usize, site: &mut Site) {

@@ -79,11 +79,6 @@ pub(super) fn check_truncation(
         Rule::SafeTruncation.excused(DAMAGED);
         return Ok(());
     }
-    let promised = |disk: &DiskState<'_>| disk.image.promise.map(|promise| promise.accepted);
-    if promised(&learner) > promised(&leader) {
-        Rule::SafeTruncation.excused("because the learner has left this leader for a later one");
-        return Ok(());
-    }
     Rule::SafeTruncation.checked();
     let next = learner
         .image

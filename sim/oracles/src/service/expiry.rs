@@ -158,8 +158,10 @@ impl Service {
             };
             let timeout = session.shortest_timeout.min(expiry.timeout);
             // A standalone server loses its deadlines only when it restarts.
-            if expiry.is_inherited && term.grace == 0 && term.rejoined_epoch.is_none() {
-                check(Rule::NoEarlyExpiry, timeout, term.since, "its start")?;
+            let terms = std::iter::successors(Some(term), |it| self.terms.get(&it.rejoined_epoch?));
+            let first = terms.last().unwrap_or(term);
+            if expiry.is_inherited && term.grace == 0 && first.grace == 0 {
+                check(Rule::NoEarlyExpiry, timeout, first.since, "its start")?;
             }
             if let Some((epoch, arrived)) =
                 session.renewal.filter(|(epoch, _)| *epoch <= expiry.epoch)

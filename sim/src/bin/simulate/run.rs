@@ -57,7 +57,7 @@ pub(crate) fn run(options: &Options, mode: Mode) -> ExitCode {
     }
     if let Some(file) = &options.scenario {
         sim::activate(options.mutant.as_deref().unwrap_or_default());
-        return scenarios::play(file, options.mutant.as_deref());
+        return scenarios::play(file, options.mutant.as_deref(), &options.views);
     }
     if let Some(mutant) = &options.mutant {
         return crate::mutant::run(mutant, options);

@@ -1,9 +1,10 @@
 //! Scenarios at the command line: playing a scenario, and shrinking a failing seed to a scenario.
 
+use crate::diagrams::{self, Views};
 use crate::seeds::{now, profile, seed, untraced};
 use crate::{exit, failure, internal_error};
 use clap::Args;
-use sim::{Profile, Scenario, Verdict};
+use sim::{Profile, Scenario, Tracing, Verdict};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -28,8 +29,8 @@ pub(crate) struct ShrinkOptions {
     out: Option<PathBuf>,
 }
 
-pub(crate) fn play(file: &Path, mutant: Option<&str>) -> ExitCode {
-    run_file(file, mutant).map_or_else(internal_error, exit)
+pub(crate) fn play(file: &Path, mutant: Option<&str>, views: &Views) -> ExitCode {
+    run_file(file, mutant, views).map_or_else(internal_error, exit)
 }
 
 pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
@@ -37,7 +38,7 @@ pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
 }
 
 /// Runs a scenario, and prints its result and transcript.
-fn run_file(file: &Path, mutant: Option<&str>) -> Result<Verdict, String> {
+fn run_file(file: &Path, mutant: Option<&str>, views: &Views) -> Result<Verdict, String> {
     let name = file.display();
     let text = fs::read_to_string(file).map_err(|error| format!("{name}: {error}"))?;
     let scenario = Scenario::read(&text).map_err(|error| format!("{name}: {error}"))?;
@@ -49,6 +50,17 @@ fn run_file(file: &Path, mutant: Option<&str>) -> Result<Verdict, String> {
     for line in &outcome.transcript {
         println!("{line}");
     }
+    let mutant = mutant.map(|name| format!(" --mutant {name}"));
+    let command = format!(
+        "cargo xtask simulate --scenario {name}{}",
+        mutant.unwrap_or_default()
+    );
+    if !views.is_empty() {
+        let traced = sim::trace_scenario(&scenario, Tracing::Full);
+        let mut trace = traced.report.trace.ok_or("the run cannot be recorded")?;
+        trace.header.command.clone_from(&command);
+        diagrams::show(&trace, views).map_err(|error| error.to_string())?;
+    }
     if outcome.surprise.is_none() {
         return Ok(Verdict::Pass);
     }
@@ -56,11 +68,7 @@ fn run_file(file: &Path, mutant: Option<&str>) -> Result<Verdict, String> {
     let mut story = outcome.report.story;
     story.retain(|line| line.starts_with(char::is_alphabetic));
     print!("{}", failure::details(&story));
-    let mutant = mutant.map(|name| format!(" --mutant {name}"));
-    println!(
-        "cargo xtask simulate --scenario {name}{}",
-        mutant.unwrap_or_default()
-    );
+    println!("{command}");
     let verdict = outcome.report.verdict;
     let has_passed = verdict == Verdict::Pass;
     Ok(if has_passed {
