@@ -128,6 +128,12 @@ impl DataDirectories {
         })
     }
 
+    pub(crate) fn has_lost_a_lock(&self) -> bool {
+        let locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = locks.iter().zip([&self.data, &self.log]);
+        locks.any(|(held, directory)| has_lost_name(held, &directory.join("lock")))
+    }
+
     /// Puts back the directories and locks that another program has deleted. Fails if another server has started there.
     pub(crate) fn lock_again(&self) -> Result<(), DirectoryError> {
         let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);

@@ -15,7 +15,7 @@ use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 use std::{panic, thread};
 use wal::{Directory, Disk, DiskOp, File, FreeSpace};
@@ -41,6 +41,8 @@ struct Shared {
     /// The lengths of the files that were listed or allocated.
     lengths: Mutex<BTreeMap<File, u64>>,
     stopping: AtomicBool,
+    /// A directory that was deleted, and in which another server has started since.
+    taken_over: OnceLock<PathBuf>,
     log_syncs: SyncSizes,
 }
 
@@ -76,6 +78,7 @@ impl FileDisk {
             lost: Mutex::default(),
             lengths: Mutex::default(),
             stopping: AtomicBool::new(false),
+            taken_over: OnceLock::new(),
             log_syncs: SyncSizes::default(),
         };
         FileDisk {
@@ -326,6 +329,13 @@ impl FileDisk {
     fn run_once(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
         let shared = Arc::clone(&self.shared);
         let _running = shared.operations.read();
+        if let Some(path) = shared.taken_over.get() {
+            return Err(DiskError {
+                action: "lock",
+                path: path.clone(),
+                source: io::ErrorKind::ResourceBusy.into(),
+            });
+        }
         match op {
             DiskOp::Allocate { file, bytes } => {
                 self.allocate(file, *bytes)
@@ -425,6 +435,14 @@ impl Disk for FileDisk {
     }
 
     fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
+        // These go by name, and could destroy the files of another server.
+        if !matches!(
+            op,
+            DiskOp::Read { .. } | DiskOp::Sync { .. } | DiskOp::Write { offset: 1.., .. }
+        ) && self.shared.directories.has_lost_a_lock()
+        {
+            self.copy_back_lost_files();
+        }
         match self.run_once(op) {
             // Stopping would lose the data in memory, which may be the last copy.
             Err(error) if error.source.kind() == io::ErrorKind::NotFound => {
@@ -497,7 +515,11 @@ fn advice(error: &io::Error) -> &'static str {
     known.map_or(ADVICE_OTHERWISE, |(_, advice)| advice)
 }
 
-const ADVICE: [(io::ErrorKind, &str); 6] = [
+const ADVICE: [(io::ErrorKind, &str); 7] = [
+    (
+        io::ErrorKind::ResourceBusy,
+        "another process is using it: give each server its own directory, and stop a server before you move or delete its files",
+    ),
     (
         io::ErrorKind::StorageFull,
         "the disk is full: free some space, then start the server again",

@@ -1,7 +1,7 @@
 //! Makes the scrub see what a restart would find: the file that has the name now, and its bytes on the device.
 
 use super::{Create, FileDisk, evict, locked};
-use crate::data_directory::{FILE_MODE, has_lost_name};
+use crate::data_directory::{DirectoryError, FILE_MODE, has_lost_name};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Seek};
@@ -44,11 +44,15 @@ impl FileDisk {
     /// copies only the essential files. The scrub finds the others missing, and a new snapshot replaces them.
     pub(super) fn copy_back_lost_files(&self) {
         let directories = &self.shared.directories;
-        // After a failure, the scrub tries again with its next file.
-        if !directories.is_writable
-            || directories.lock_again().is_err()
-            || self.nameless_files().is_empty()
-        {
+        if !directories.is_writable {
+            return;
+        }
+        let relocked = directories.lock_again();
+        if let Err(DirectoryError::InUse(path)) = &relocked {
+            self.shared.taken_over.get_or_init(|| path.clone());
+        }
+        // After any other failure, the scrub tries again with its next file.
+        if relocked.is_err() || self.nameless_files().is_empty() {
             return;
         }
         let _exclusive = self.shared.operations.write();

@@ -250,3 +250,21 @@ fn a_deleted_directory_comes_back_with_its_metadata_and_its_spare() {
     assert_eq!(fs::read(disk.path(&identity)).unwrap(), b"id");
     assert_eq!(fs::read(disk.path(&segment)).unwrap(), [0; 4_096]);
 }
+
+#[test]
+fn a_disk_fails_once_another_server_has_taken_its_directory() {
+    let (home, mut first) = disk();
+    let (file, log) = (log_file("log.1"), home.path().join("log"));
+    write(&mut first, &file, 0, b"first");
+    fs::remove_dir_all(&log).unwrap();
+    let mut second = FileDisk::new(DataDirectories::open(&log, &log, WhenMissing::Create).unwrap());
+    write(&mut second, &file, 0, b"second");
+    for op in [
+        DiskOp::Remove { file: file.clone() },
+        DiskOp::Sync { file: file.clone() },
+    ] {
+        let error = first.run(&op).unwrap_err().to_string();
+        assert!(error.contains("another process is using it"), "{error}");
+    }
+    assert_eq!(fs::read(second.path(&file)).unwrap(), b"second");
+}
