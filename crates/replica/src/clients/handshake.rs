@@ -280,6 +280,7 @@ impl Clients {
         let mut frame = Vec::new();
         response.encode(&mut frame);
         self.touch(session, now);
+        self.spare.on_session_opened(now, conn);
         if opening.is_new {
             self.effects.push_back(Effect::SessionBegan(session));
         }

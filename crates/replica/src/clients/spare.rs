@@ -38,6 +38,15 @@ impl SpareConnections {
         self.deadlines.front().map(|(until, _)| *until)
     }
 
+    /// The time that the server took to open the session does not count against the client.
+    pub(super) fn on_session_opened(&mut self, now: Instant, conn: ConnId) {
+        if self.deadlines.iter().any(|(_, other)| *other == conn) {
+            self.forget(conn);
+            self.deadlines
+                .push_back((now + AUTHENTICATION_TIMEOUT, conn));
+        }
+    }
+
     pub(super) fn forget(&mut self, conn: ConnId) {
         self.deadlines.retain(|(_, other)| *other != conn);
     }
