@@ -298,7 +298,11 @@ fn a_dead_holders_lock_is_freed_under(seed: u64, term: Duration, depose: fn(usiz
     while counted < timeout + TICK * 2 {
         let leader = simulation.leader().unwrap();
         simulation.inflict(depose(leader));
-        simulation.run_for(TICK);
+        let is_replaced = (0..10).any(|_| {
+            simulation.run_for(TICK);
+            simulation.leader().is_some_and(|new| new != leader)
+        });
+        assert!(is_replaced, "there was no election");
         simulation.settle();
         simulation.run_for(term);
         counted += term.saturating_sub(TICK / 2);

@@ -92,7 +92,8 @@ impl Failover {
         }
     }
 
-    pub(crate) fn on_read(&mut self, server: usize, conn: ConnNumber, now: Micros) {
+    /// The notifications of the `held` peers wait for a callback, and so may take effect after this read.
+    pub(crate) fn on_read(&mut self, server: usize, conn: ConnNumber, held: Servers, now: Micros) {
         if let Some(link) = self
             .leader_links
             .get_mut(&server)
@@ -100,6 +101,7 @@ impl Failover {
         {
             link.silence = Silence {
                 since: now,
+                ever_agreed: link.silence.ever_agreed & held,
                 ..Silence::default()
             };
         }

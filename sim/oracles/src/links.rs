@@ -209,6 +209,10 @@ impl Links {
         self.processes.may_hold(peer, self.now)
     }
 
+    pub(crate) fn held_peers(&self) -> Servers {
+        self.processes.held_peers(self.now)
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "no rule needs the others")]
     pub(crate) fn on_notice(
         &mut self,

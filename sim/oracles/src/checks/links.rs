@@ -64,7 +64,8 @@ impl Oracles {
 
     pub fn on_peer_read(&mut self, server: usize, now: Micros, link: PeerLink, bytes: &[u8]) {
         let messages = self.links_at(server, now).on_read(link, bytes);
-        self.peers.failover.on_read(server, link.conn, now);
+        let held = self.links(server).held_peers();
+        self.peers.failover.on_read(server, link.conn, held, now);
         if link.side == Side::Dialler {
             if messages.contains(&REJOINED) {
                 self.service.on_rejoined(server);

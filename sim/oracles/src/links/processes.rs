@@ -2,6 +2,7 @@
 //! then closes those of the previous one. Source: ADR 0017.
 
 use crate::observation::PeerLink;
+use crate::quorum_model::{Servers, bit};
 use sim_core::internal::{ConnNumber, Micros, SECOND, Side};
 use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::peer_frames::{PeerMessage, Reader};
@@ -89,6 +90,11 @@ impl Processes {
         self.latest
             .get(&peer)
             .is_some_and(|process| !process.has_answered && now <= process.held_until)
+    }
+
+    pub(super) fn held_peers(&self, now: Micros) -> Servers {
+        let held = self.latest.keys().filter(|peer| self.may_hold(**peer, now));
+        held.fold(0, |set, peer| set | bit(*peer))
     }
 
     /// Whether another process of `peer` has appeared since this connection's handshake.

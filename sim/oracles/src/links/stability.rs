@@ -61,9 +61,10 @@ impl Links {
         let in_force = quorums.rule(quorums.known(self.server).current);
         let is_isolated = self.limits.failover_timeout.is_some_and(|timeout| {
             let active = self.with_learners(|link| {
-                // A handshake alone does not make its sender a learner.
+                // A peer becomes a learner with FOLLOWERINFO, once any callback has ended.
                 is_linked(link)
                     && link.has_sent_follower_info()
+                    && (link.has_epoch || !link.may_be_held)
                     && self.now - link.message_at < timeout * 3 / 2
             });
             // One heartbeat is not enough: a quorum must have been silent at the previous one too.
