@@ -76,7 +76,8 @@ fn crowd_runs_check_all_load_rules() {
 
 #[test]
 fn recipes_pass() {
-    for seed in 0..15 {
+    // Scenarios cannot run recipes. In this seed, a client still has a half-open connection when its recipe ends.
+    for seed in (0..15).chain([3_004_572]) {
         let report = sim::run(&options(seed, Profile::Recipes));
         assert!(report.passed(), "{:#?}", report.story);
     }

@@ -266,6 +266,10 @@ impl Host {
         (self.inbox.len(), operations.sum())
     }
 
+    pub(crate) fn has_client(&self, conn: ConnNumber) -> bool {
+        self.conns.values().any(|open| *open == conn)
+    }
+
     /// Whether a process runs and is not paused.
     pub(crate) fn is_active(&self) -> bool {
         self.replica.is_some() && self.paused_at.is_none()

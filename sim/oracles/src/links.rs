@@ -209,6 +209,10 @@ impl Links {
         self.processes.may_hold(peer, self.now)
     }
 
+    pub(crate) fn on_peer_rejected(&mut self) {
+        self.processes.on_rejection(self.now);
+    }
+
     pub(crate) fn held_peers(&self) -> Servers {
         self.processes.held_peers(self.now)
     }

@@ -68,6 +68,7 @@ pub(crate) struct Endpoints {
     hosts: Vec<String>,
     has_initialize_file: bool,
     has_written_members: bool,
+    has_served: bool,
     routes: Routes,
     /// The contents of the address history file.
     saved: Vec<u8>,
@@ -96,6 +97,7 @@ impl Endpoints {
             hosts: Vec::new(),
             has_initialize_file: settings.is_new,
             has_written_members: false,
+            has_served: false,
             routes: Routes::new(me, file, &settings.address_history, newest),
             saved: settings.address_history.clone(),
             dials: Dials::new(settings.observer_port),
@@ -221,6 +223,10 @@ impl Endpoints {
 
     fn members_to_write(&mut self) -> Option<FileUpdate> {
         let settled = self.settled.as_ref()?;
+        // Recovery may not know that the file's list is committed. An older one would drop the lines of its new members.
+        if settled.version() < self.file.version() && !self.has_served {
+            return None;
+        }
         let members = self.routes.apply(settled).for_file_of(self.me, &self.file);
         let is_member = settled.get(self.me).is_some();
         // Earlier releases left the line of a removed server in its dynamic file.
@@ -259,6 +265,7 @@ impl Endpoints {
 
     /// The server serves clients, so its disk is no longer new.
     pub(crate) fn on_serving(&mut self, in_force: &Membership, epoch: Epoch) {
+        self.has_served = true;
         if !self.file.is_empty() {
             self.routes.on_serving(in_force, epoch);
             self.emit_changes();

@@ -271,6 +271,11 @@ impl SimClient {
         self.recipe.is_some() || self.healthy_rounds >= HEALTH_CHECK_ROUNDS
     }
 
+    /// The connection that the client believes to be open.
+    pub(crate) fn open_connection(&self) -> Option<ConnNumber> {
+        self.conn.filter(|_| self.open_tap().is_some())
+    }
+
     pub(crate) fn pause(&mut self) {
         self.paused = true;
     }

@@ -206,12 +206,13 @@ impl World {
             return Err(Rule::EveryServerServes.violated(seen).server(server));
         }
         oracles.check_votes_regained()?;
-        if let Some(client) = self
-            .workload
-            .clients
-            .iter()
-            .find(|client| !client.has_passed_health_check() || !client.is_idle())
-        {
+        // A recipe may finish without a request, and so without noticing that its server has lost power.
+        let is_half_open = |conn| !hosts.iter().any(|host| host.has_client(conn));
+        if let Some(client) = self.workload.clients.iter().find(|client| {
+            !client.has_passed_health_check()
+                || !client.is_idle()
+                || client.open_connection().is_some_and(is_half_open)
+        }) {
             let seen = format!(
                 "{} still waits, after {} rounds of requests",
                 client_name(client.index),

@@ -116,6 +116,11 @@ impl Oracles {
             Notice::PeerRejected => {
                 failover.on_peer_rejected(server);
                 self.votes.on_peer_rejected(server);
+                self.links[server]
+                    .as_mut()
+                    .expect(STARTED)
+                    .at(now)
+                    .on_peer_rejected();
             }
             Notice::Protocol(Note::LeaderSilent { .. }) => failover.on_suspicion(server),
             Notice::Protocol(Note::LeaderAbandoned { .. }) if follows => {

@@ -29,6 +29,7 @@ struct Process {
     incarnation: u64,
     held_until: Micros,
     has_answered: bool,
+    may_be_rejected: bool,
 }
 
 impl Processes {
@@ -58,8 +59,10 @@ impl Processes {
             .latest
             .get(&peer)
             .filter(|known| known.incarnation == incarnation);
-        // A moved process is called back again after each rejection.
-        if has_answered || known.is_none_or(|known| has_moved && !known.has_answered) {
+        // A process is called back again after each rejection.
+        if has_answered
+            || known.is_none_or(|known| (has_moved || known.may_be_rejected) && !known.has_answered)
+        {
             let held_until = now + CALLBACK_MAX;
             self.latest.insert(
                 peer,
@@ -67,6 +70,7 @@ impl Processes {
                     incarnation,
                     held_until,
                     has_answered,
+                    may_be_rejected: false,
                 },
             );
         }
@@ -78,6 +82,13 @@ impl Processes {
         } = message
         {
             self.callbacks.insert(conn);
+        }
+    }
+
+    /// The notice does not say which peer was rejected.
+    pub(super) fn on_rejection(&mut self, now: Micros) {
+        for process in self.latest.values_mut() {
+            process.may_be_rejected |= now <= process.held_until;
         }
     }
 

@@ -88,6 +88,9 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
         Some(mutant) => sim::shrink_with_mutant(mutant, &options, has_time_left),
         None => sim::shrink(sim::record(&options).1, has_time_left, &mut |_| true),
     };
+    if shrunk.is_none() && !sim::run(&options).passed() {
+        return Err("the seed fails, but its requests and faults pass as a scenario; examine it with `simulate replay`".to_owned());
+    }
     let shrunk = shrunk.ok_or_else(|| {
         format!(
             "seed {} passes, so there is nothing to reduce",
