@@ -105,6 +105,9 @@ impl Endpoints {
             files: Files::new(settings.config.tick),
             outputs: VecDeque::new(),
         };
+        if !lists.is_bootstrapping {
+            endpoints.routes.compare_with(lists.in_force);
+        }
         if !file.is_empty() {
             endpoints.report_differences(lists, &settings.listen);
         }

@@ -123,6 +123,13 @@ impl Routes {
         &self.file
     }
 
+    /// Compares the configured members with an older list in the log, from which their file may have been written.
+    pub fn compare_with(&mut self, older: &Membership) {
+        if older.version() == self.file.version() {
+            self.find_edits(older);
+        }
+    }
+
     fn find_edits(&mut self, list: &Membership) {
         // A damaged log can return to a list from before a move that is long complete.
         let is_moving = self.is_foreign(list) && self.served_from.is_none();
