@@ -50,6 +50,13 @@ const _: fn(&BackupArguments, Log) -> Result<(), BackupError> = backup;
 const _: fn(&RestoreArguments, Log) -> Result<(), BackupError> = restore;
 const _: fn(&Warning) -> Level = Warning::level;
 
+mod moved_from_replica {
+    use replica::{
+        ClientAddress, Need, PeerKerberosToken, PeerPort, PeerRole, ServerLine, ServerLineError,
+        accepted_link,
+    };
+}
+
 // These moved from `replica` to `server-metrics`.
 const _: fn(&replica::Metric) -> &replica::MetricValue = |metric| &metric.value;
 const _: fn(replica::Distribution, replica::Durations, replica::Facts) = |_, _, _| {};

@@ -61,17 +61,10 @@ impl Follower {
         }
     }
 
-    pub(super) fn arm_pulse(cx: &mut Context, now: Instant) {
-        if cx.settings.observer_masters && cx.votes(cx.me) {
-            cx.set_timer(Timer::Pulse, now + cx.settings.tick / 2);
-        }
-    }
-
     /// Starts accepting observers, now that the leader accepts forwarded requests.
     pub(crate) fn feed_observers(&mut self, cx: &mut Context, now: Instant) {
         if matches!(self.stage, Stage::Broadcasting) {
             self.master.admits = Admission::OwnShare;
-            // Start the periodic timer, which is not running yet if this server was promoted to voter while following.
             cx.set_timer(Timer::Pulse, now + cx.settings.tick / SHARE_WAIT_DIVISOR);
             self.admit_observers(cx);
         }
@@ -278,10 +271,7 @@ impl Follower {
 
     /// Runs twice per tick: drops silent or slow observers and pings the rest.
     pub(super) fn on_pulse(&mut self, cx: &mut Context, now: Instant) {
-        Follower::arm_pulse(cx, now);
-        if self.master.admits == Admission::None {
-            return;
-        }
+        cx.set_timer(Timer::Pulse, now + cx.settings.tick / 2);
         self.master.admits = Admission::All;
         self.admit_observers(cx);
         let learners = self.master.learners.by_link.values();

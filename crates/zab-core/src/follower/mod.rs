@@ -130,7 +130,6 @@ impl Follower {
         cx.report_role(Role::FollowingPrepare {
             leader: vote.leader,
         });
-        Follower::arm_pulse(cx, now);
         let mut follower = Follower::new(cx, vote);
         match open_link {
             Some(link) => {
@@ -171,7 +170,6 @@ impl Follower {
     ) -> (Self, Next) {
         cx.begin_role();
         cx.report_role(Role::FollowingPrepare { leader });
-        Follower::arm_pulse(cx, now);
         let zxid = cx.store.log.last();
         let vote = Vote {
             epoch,
