@@ -1,5 +1,6 @@
 //! Whether this server's disk keeps up with the ensemble. Source: `zab.md` §10.2.
 
+use crate::interface::Ticket;
 use crate::store::Store;
 use core::time::Duration;
 use zk_types::{Instant, Zxid};
@@ -12,6 +13,8 @@ const LAG_MIN: Duration = Duration::from_secs(1);
 pub(crate) struct DiskWatch {
     /// The record being timed. Once it is durable, the next sample moves on to the log's last record.
     pub(crate) awaited: Zxid,
+    /// The write of the promise that is timed with it.
+    promise: Option<Ticket>,
     since: Instant,
     /// The commit point being timed, and when it was sampled.
     commit_point: Zxid,
@@ -21,7 +24,9 @@ pub(crate) struct DiskWatch {
 impl DiskWatch {
     /// Takes a sample. Returns how long the awaited record has been waiting for the disk.
     pub(crate) fn sample(&mut self, store: &Store, now: Instant) -> Duration {
-        if store.promise_is_settled() && store.durable() >= self.awaited {
+        let awaits_promise = self.promise.is_some() && self.promise == store.pending_promise();
+        if !awaits_promise && store.durable() >= self.awaited {
+            self.promise = store.pending_promise();
             (self.awaited, self.since) = (store.log.last(), now);
         }
         now.since(self.since)

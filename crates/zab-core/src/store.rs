@@ -161,6 +161,11 @@ impl Store {
         mutant!("promise-not-durable", self.promise_writes.is_empty(), true)
     }
 
+    /// The oldest write of the promise that is not durable yet.
+    pub(crate) fn pending_promise(&self) -> Option<Ticket> {
+        self.promise_writes.front().map(|(ticket, _)| *ticket)
+    }
+
     pub(crate) fn log_is_settled(&self) -> bool {
         self.log_writes.is_empty()
     }

@@ -222,6 +222,11 @@ impl Service {
         }
     }
 
+    /// Apache's leader sends a snapshot to a migrating server.
+    pub fn on_old_snapshot(&mut self, server: usize) {
+        self.ports[server].history_start = None;
+    }
+
     pub fn role_changed(&mut self, server: usize, now: Micros, change: RoleChange) {
         let port = &mut self.ports[server];
         self.outstanding_max[server] = self.outstanding_max[server].max(change.outstanding_max);

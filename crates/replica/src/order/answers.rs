@@ -163,6 +163,10 @@ impl Order {
 
     fn deliver_outcome(&mut self, outcome: Deferred, view: &mut View<'_>) {
         match outcome {
+            // An earlier write of the connection will be resubmitted, so this one must be decided again after it.
+            Deferred::Refusal(tag, refusal)
+                if refusal != Refusal::Error(ErrorCode::SessionMoved)
+                    && self.skipped_before(tag).is_some() => {}
             Deferred::Refusal(tag, refusal) => self.answer_refused(tag, &refusal, view),
             Deferred::Expired(conn) => self.effects.push_back(Effect::Expired(conn)),
             Deferred::Rejoined(tag) => self.on_confirmed(tag, view),

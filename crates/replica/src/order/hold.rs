@@ -80,7 +80,7 @@ impl Order {
         }
     }
 
-    /// The first unanswered write of a held connection, if the later write `tag` is about to be applied. The leader
+    /// The first unanswered write of a held connection, if the later write `tag` has an outcome. The leader
     /// refused it, and the refusal was lost.
     pub(crate) fn skipped_before(&self, tag: RequestTag) -> Option<&ForwardedRequest> {
         let pipeline = self.pipelines.get(self.outcomes.conn_of(tag)?)?;

@@ -64,6 +64,12 @@ impl Running {
 }
 
 impl Host {
+    /// Whether an operation has found the disk full, and has not completed since.
+    pub(crate) fn is_retrying_for_space(&self) -> bool {
+        let mut running = self.lanes.iter().filter_map(|lane| lane.running.as_ref());
+        running.any(|operation| operation.is_reported)
+    }
+
     pub(crate) fn on_disk_done(
         &mut self,
         lane: usize,

@@ -205,6 +205,9 @@ impl World {
             let seen = format!("{} does not serve", server_name(server));
             return Err(Rule::EveryServerServes.violated(seen).server(server));
         }
+        if let Some(server) = hosts.iter().position(Host::is_retrying_for_space) {
+            return Err(Rule::EveryServerServes.violated_by(server, "still waits for disk space"));
+        }
         oracles.check_votes_regained()?;
         // A recipe may finish without a request, and so without noticing that its server has lost power.
         let is_half_open = |conn| !hosts.iter().any(|host| host.has_client(conn));

@@ -139,6 +139,9 @@ impl Apache {
             shared
         } else {
             let stated = log.len() - self.rng.index(log.len().min(FUZZ_MAX + 1));
+            if let Some((server, ..)) = cx.net.ends(conn) {
+                cx.oracles.service.on_old_snapshot(server);
+            }
             send(conn, Kind::Snap, zxid_after(stated), None, cx);
             cx.net.send(conn, Side::Accepter, state.snapshot());
             stated
