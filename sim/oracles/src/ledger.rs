@@ -51,6 +51,8 @@ pub struct Ledger {
     in_flight: SortedMap<u64, u64>,
     /// The last transaction that was imported from an Apache ensemble; 0 without a migration.
     pub cutover: u64,
+    /// That cutover, and the aborted ones before it.
+    pub(crate) attempted_cutovers: Vec<u64>,
 }
 
 impl Ledger {

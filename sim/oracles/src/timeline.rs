@@ -38,6 +38,8 @@ pub struct Timeline {
     epochs: Vec<(u64, usize)>,
     /// The model after the last replayed record.
     pub last: Model,
+    /// The old ensemble's state, if the last record is a cutover that was aborted later.
+    before_abort: Option<Model>,
     /// The initial value of the root's counters.
     pub root_age: i32,
     pub locality: Locality,
@@ -68,6 +70,7 @@ impl<'l> Replay<'l> {
                 moments: Vec::with_capacity(ledger.entries().len()),
                 epochs: Vec::new(),
                 last: Model::new(ledger.root_age),
+                before_abort: None,
                 root_age: ledger.root_age,
                 locality,
                 data_limits: ledger.data_limits,
@@ -104,6 +107,9 @@ impl Timeline {
         writes: &Writes<'_>,
     ) -> Result<(), Violation> {
         let zxid = record.zxid.0;
+        if let Some(model) = self.before_abort.take() {
+            self.last = model;
+        }
         let moment = match &record.body {
             RecordBody::Txn(payload) => {
                 let entry = txn::read(payload).map_err(|_| {
@@ -136,8 +142,9 @@ impl Timeline {
             let until = ledger.last_prepared_before(ledger.last_prepared_before(zxid));
             self.quota_changes.push(zxid..=until);
         }
-        if zxid == ledger.cutover {
-            // A migration from Apache ends here. The new ensemble drops the cutover znode without firing a watch.
+        if ledger.attempted_cutovers.contains(&zxid) {
+            self.before_abort = (zxid != ledger.cutover).then(|| self.last.clone());
+            // A migrating server drops the cutover znode without firing a watch.
             let path = "/zookeeper/vivarium-migration".into();
             let deleted = self.last.apply(0, zxid, 0, &Change::Delete { path });
             deleted.expect("the cutover wrote the znode");

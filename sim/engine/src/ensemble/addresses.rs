@@ -15,7 +15,7 @@ use sim_script::members::id;
 use sim_script::names::server_name;
 use sim_script::settings::deployment::Layout;
 use zab_core::Role;
-use zk_types::{MemberAddress, Membership, Standing};
+use zk_types::{Member, MemberAddress, Membership, Standing, is_wildcard_host};
 
 impl Ensemble {
     pub(crate) fn move_all(&mut self, env: &mut Environment) {
@@ -48,6 +48,27 @@ impl Ensemble {
         }
     }
 
+    /// If the log lists the leader as `0.0.0.0`, the operator names it in the files of the members that cannot find it.
+    pub(crate) fn name_wildcard_leader(&mut self, env: &mut Environment) {
+        let Some(leader) = self.leader() else { return };
+        let members = self.hosts[leader].replica().expect("it leads").members();
+        let is_wildcard = |it: &Member| it.addresses.iter().all(|at| is_wildcard_host(&at.host));
+        if !members.get(id(leader)).is_some_and(is_wildcard) {
+            return;
+        }
+        let members = members.clone();
+        for server in 0..self.hosts.len() {
+            let host = &mut self.hosts[server];
+            if host.replica().is_some_and(|it| it.role() == Role::Looking)
+                && let Some(line) = host.with_known_hosts(&members).get(id(leader))
+                && host.add_missing_line(id(leader), line.clone())
+            {
+                Rule::Recovery.excused("because no list of a server has an address of the leader");
+                self.restart(server, env);
+            }
+        }
+    }
+
     pub(crate) fn lose_name(&mut self, server: usize, env: &mut Environment) {
         self.restart(server, env);
         self.deployment.lost_name = Some(server);
@@ -71,7 +92,11 @@ impl Ensemble {
         let members = lists.max_by_key(|list| list.version()).expect("they run");
         let mut others = summaries
             .iter()
-            .filter(|other| members.voters().any(|(id, _)| id == other.me))
+            .filter(|other| {
+                members
+                    .voters()
+                    .any(|(id, it)| id == other.me && it.weight > 0)
+            })
             .filter(|other| other.me != own.me && other.standing == own.standing);
         let is_fresh = own.standing == Standing::Fresh;
         let is_needed = is_fresh

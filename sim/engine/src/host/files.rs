@@ -109,13 +109,15 @@ impl Host {
         self.members.get(self.config.me).cloned()
     }
 
-    /// Adds a line to a dynamic file that lacks a moved server. It only supplies an address, so it gives no vote.
-    pub(crate) fn add_missing_line(&mut self, server: ServerId, line: Member) {
-        if self.members.version() != 0 && self.members.get(server).is_none() {
+    /// Adds a line to a dynamic file that lacks a server, and returns whether it did. The line gives no vote.
+    pub(crate) fn add_missing_line(&mut self, server: ServerId, line: Member) -> bool {
+        let is_missing = self.members.version() != 0 && self.members.get(server).is_none();
+        if is_missing {
             let mut observer = Member::default();
             (observer.addresses, observer.role) = (line.addresses, PeerRole::Observer);
             self.members = std::mem::take(&mut self.members).with_member(server, observer);
         }
+        is_missing
     }
 
     /// Whether `vivarium refound` accepts the server's config file.

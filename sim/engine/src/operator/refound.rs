@@ -63,7 +63,10 @@ impl Operator {
         note(text, cx.env);
         for server in (0..cx.ensemble.hosts.len()).filter(|server| *server != survivor) {
             self.stop_for_a_while(server, cx);
+            // Wiping also replaces the config file, which must not be judged together with the old disk.
+            cx.ensemble.oracles.check_disks(&cx.ensemble.hosts)?;
             cx.ensemble.wipe(server);
+            cx.ensemble.oracles.check_disks(&cx.ensemble.hosts)?;
             let mut empty = cx.ensemble.hosts[server].disk.clone();
             empty.stop_faults();
             let result = Wal::refound(&mut empty, id_of(server));

@@ -63,6 +63,9 @@ impl World {
     fn await_recovery(&mut self, deadline: Micros) -> Result<(), Violation> {
         let now = self.env.queue.now();
         let elapsed = now - self.ending.healed_at;
+        if elapsed > self.init_and_sync_timeout() {
+            self.ensemble.name_wildcard_leader(&mut self.env);
+        }
         let health = self.check_health();
         self.record_stages(elapsed, health.is_ok());
         match health {

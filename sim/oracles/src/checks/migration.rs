@@ -66,6 +66,7 @@ impl Oracles {
         }
         if let Some(cutover) = self.old_history.last_mut().filter(|_| zxid.is_some()) {
             cutover.state = None;
+            self.ledger.attempted_cutovers.push(cutover.record.zxid.0);
         }
         self.durability.expect_cutover(zxid.map(|zxid| zxid.0));
         Ok(())
