@@ -84,7 +84,9 @@ impl Routes {
         }
         for entry in Entry::all(&self.file) {
             let has_changed = entry.of(&saved.file) != entry.of(&self.file);
-            if has_changed && entry.part == Part::Peer {
+            let is_from_log =
+                !is_same_file && logged.version() != 0 && entry.of(logged) == entry.of(&self.file);
+            if has_changed && entry.part == Part::Peer && !is_from_log {
                 self.served_from = None;
             }
             let is_edit = if mutant!("stale-address-taken-for-an-edit", has_changed, true) {
