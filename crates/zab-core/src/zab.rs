@@ -187,6 +187,11 @@ impl Zab {
         self.cx.store.configs().members()
     }
 
+    /// Whether the members come from the log, and not from the settings.
+    pub fn has_logged_members(&self) -> bool {
+        self.cx.store.configs().is_logged()
+    }
+
     /// Whether this server is bootstrapping an ensemble, or has not joined one yet: the members in force are those of the
     /// configuration file, whatever the log says.
     pub fn is_founding(&self) -> bool {

@@ -31,6 +31,7 @@ pub(crate) struct Lists<'l> {
     pub(crate) applied: Option<&'l Membership>,
     /// The committed list, or that of the config file if the log has none.
     pub(crate) in_force: &'l Membership,
+    pub(crate) is_logged: bool,
     pub(crate) pending: Option<&'l Membership>,
     /// The server has not joined an ensemble yet, so the lists in its log are incomplete or those of an earlier one.
     pub(crate) is_bootstrapping: bool,
@@ -82,11 +83,11 @@ impl Endpoints {
     /// `file` is the config file's list, and `lists` is what recovery found.
     pub(crate) fn new(settings: &Settings, file: &Membership, lists: Lists<'_>) -> Endpoints {
         let me = settings.config.me;
-        let newest = if lists.is_bootstrapping {
-            file
-        } else {
-            lists.pending.unwrap_or(lists.in_force)
-        };
+        let in_force = Some(lists.in_force).filter(|_| lists.is_logged);
+        let newest = lists
+            .pending
+            .or(in_force)
+            .filter(|_| !lists.is_bootstrapping);
         let mut endpoints = Endpoints {
             me,
             file: file.clone(),

@@ -22,6 +22,7 @@ fn settled(list: &Membership) -> Lists<'_> {
     Lists {
         applied: Some(list).filter(|list| list.version() != 0),
         in_force: list,
+        is_logged: list.version() != 0,
         pending: None,
         is_bootstrapping: false,
     }

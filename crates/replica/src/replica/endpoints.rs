@@ -15,6 +15,7 @@ pub(super) fn lists<'l>(zab: &'l Zab, state: &'l State) -> Lists<'l> {
     Lists {
         applied: state.members(),
         in_force: zab.members(),
+        is_logged: zab.has_logged_members(),
         pending: zab.pending_members(),
         is_bootstrapping: zab.is_founding(),
     }

@@ -15,6 +15,10 @@ impl Replica {
         if !self.is_zab_paused && !self.intercepts_requests() {
             self.order.require_lease(self.now);
             self.report_sessions(Some(self.leader.last_activity().clone()));
+            // Behind a master it would get no updates, and would be outdated when this server is promoted.
+            if !self.zab.quorum().voters().contains(self.config.me) {
+                *self.leader.last_activity_mut() = ActivityTable::default();
+            }
         }
     }
 

@@ -100,8 +100,13 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// `saved` is the last result of [`Routes::save`], or empty. `logged` is the newest list in the log.
-    pub fn new(me: ServerId, configured: &Membership, saved: &[u8], logged: &Membership) -> Routes {
+    /// `saved` is the last result of [`Routes::save`], or empty. `logged` is the newest list in the log, if it has one.
+    pub fn new(
+        me: ServerId,
+        configured: &Membership,
+        saved: &[u8],
+        logged: Option<&Membership>,
+    ) -> Routes {
         let mut routes = Routes {
             me,
             former: None,
@@ -114,7 +119,7 @@ impl Routes {
             served_epoch: Epoch(0),
         };
         routes.load(saved, logged);
-        routes.find_edits(logged);
+        routes.find_edits(logged.unwrap_or(configured));
         routes
     }
 
@@ -287,9 +292,12 @@ impl Routes {
         }
         let own = Entry::peer(self.me);
         book.own.has_moved = self.edits.contains(&own) || self.is_foreign(newest);
+        let may_have_moved =
+            !self.knows_edits && self.served.is_none() && self.has_other_host(newest, self.me);
+        let logged = own.of(&self.apply(newest)).filter(|_| !may_have_moved);
         let address = own
             .of(&self.file)
-            .map(|configured| own.of(&self.apply(newest)).unwrap_or(configured));
+            .map(|configured| logged.unwrap_or(configured));
         book.own.address = address
             .filter(|address| address.len() <= ADDRESS_BYTES_MAX)
             .unwrap_or_default();

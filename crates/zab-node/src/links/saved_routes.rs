@@ -54,7 +54,7 @@ impl Routes {
     }
 
     /// Unreadable bytes count as none.
-    pub(super) fn load(&mut self, bytes: &[u8], logged: &Membership) {
+    pub(super) fn load(&mut self, bytes: &[u8], logged: Option<&Membership>) {
         let Some(Ok((saved, rest))) = bytes
             .strip_prefix(HEADER)
             .map(postcard::take_from_bytes::<Saved>)
@@ -73,7 +73,7 @@ impl Routes {
             .filter(|_| own.of(&saved.file) != own.of(&self.file));
         self.former = edited.or_else(|| saved.moves.last()?.get(&self.me).cloned());
         // The log has no address of a removed server, so only its last file can show a move.
-        if logged.get(self.me).is_none()
+        if logged.unwrap_or(&self.file).get(self.me).is_none()
             && mutant!(
                 "removed-server-moves-unnoticed",
                 self.has_other_host(&saved.file, self.me),
@@ -84,8 +84,8 @@ impl Routes {
         }
         for entry in Entry::all(&self.file) {
             let has_changed = entry.of(&saved.file) != entry.of(&self.file);
-            let is_from_log =
-                !is_same_file && logged.version() != 0 && entry.of(logged) == entry.of(&self.file);
+            let is_from_log = !is_same_file
+                && logged.is_some_and(|logged| entry.of(logged) == entry.of(&self.file));
             if has_changed && entry.part == Part::Peer && !is_from_log {
                 self.served_from = None;
             }
@@ -110,7 +110,7 @@ mod tests {
         let bytes = b"VIVA\x01\x1dserver.1=a:1:2\nserver.2=y:1:2\x00\x01\x02\x00\x05b:1:2\x05\x01\x01\x01\x05q:1:2\x03";
         let file = Membership::parse("server.1=a:1:2\nserver.2=y:1:2").unwrap();
         let log = Membership::parse("server.1=a:1:2\nserver.2=b:1:2\nversion=5").unwrap();
-        let applied = |saved: &[u8]| Routes::new(ServerId(1), &file, saved, &log).apply(&log);
+        let applied = |saved: &[u8]| Routes::new(ServerId(1), &file, saved, Some(&log)).apply(&log);
         assert_eq!(applied(bytes).get(ServerId(2)), file.get(ServerId(2)));
         assert_eq!(applied(&[]), log);
     }

@@ -9,6 +9,8 @@ use crate::rule::Rule;
 use crate::sessions::Lifetimes;
 use crate::violation::Violation;
 use sim_core::internal::{Micros, SECOND};
+use sim_script::members::id;
+use zab_core::Role;
 
 /// A time in which a server had no contact with a leader.
 #[derive(Clone, Copy)]
@@ -163,7 +165,14 @@ impl Service {
             .keys()
             .any(|epoch| previous.epoch < *epoch && *epoch < moment.epoch);
         for (server, port) in self.ports.iter_mut().enumerate() {
-            if moment.servers & bit(server) != 0 {
+            if moment.servers & bit(server) == 0 {
+                continue;
+            }
+            // An observer master does not pass them on.
+            if matches!(port.role, Some(Role::Following { leader, .. }) if leader != id(moment.leader))
+            {
+                port.first_idle_epoch = None;
+            } else {
                 has_inherited &= *port.first_idle_epoch.get_or_insert(moment.epoch) < moment.epoch;
             }
         }
