@@ -114,6 +114,11 @@ impl FrameDecoder {
         }
     }
 
+    /// The first of the bytes that are held.
+    pub fn first_held(&self) -> Option<u8> {
+        self.buffer[..self.held()].first().copied()
+    }
+
     /// The four-letter word whose argument has not arrived yet, if any.
     pub fn word_without_argument(&self) -> Option<FourLetterWord> {
         let word = self.buffer.first_chunk().copied();

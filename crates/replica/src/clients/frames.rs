@@ -32,9 +32,9 @@ impl<'b> Stream<'b> {
         self.decoder.look_ahead(self.rest).filter_map(path_in)
     }
 
-    /// Whether the next bytes are a frame length rather than a four-letter word.
+    /// Whether the undecoded input begins with a frame length rather than a four-letter word.
     pub(super) fn begins_with_length(&self) -> bool {
-        self.rest.first() == Some(&0)
+        self.decoder.first_held().or(self.rest.first().copied()) == Some(0)
     }
 
     /// The length of the frame that begins with the next bytes, if one does.

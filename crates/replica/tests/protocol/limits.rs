@@ -127,7 +127,10 @@ fn expensive_reads_do_not_see_later_writes() {
 
 #[test]
 fn reads_that_become_too_expensive_before_a_write_close_the_connection() {
-    let mut server = Standalone::start();
+    let mut settings = replica::Settings::from(config());
+    // With the default, the reads would not be admitted behind so long a multi.
+    settings.turn_budget = 1 << 30;
+    let mut server = Standalone::start_on(MemoryDisk::default(), settings);
     let mut client = server.connect();
     let Request::Write(ephemeral) = create("/", b"", 3) else {
         panic!("a write")
