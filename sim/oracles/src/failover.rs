@@ -17,6 +17,8 @@ pub(crate) struct Failover {
     timeouts: SortedMap<ConnNumber, Micros>,
     /// By learner.
     leader_links: SortedMap<usize, LeaderLink>,
+    /// By server: the members whose last notification to it said that they are looking.
+    looking: SortedMap<usize, Servers>,
     /// By leader: the timeout in its last heartbeat, and how long it has been isolated.
     leaders: SortedMap<usize, (Micros, Intervals)>,
 }
@@ -99,9 +101,10 @@ impl Failover {
             .get_mut(&server)
             .filter(|it| it.conn == conn)
         {
+            let looking = self.looking.get(&server).copied().unwrap_or(0);
             link.silence = Silence {
                 since: now,
-                ever_agreed: link.silence.ever_agreed & held,
+                ever_agreed: (link.silence.ever_agreed | looking) & held,
                 ..Silence::default()
             };
         }
@@ -113,11 +116,16 @@ impl Failover {
         from: usize,
         notification: &Notification,
     ) {
+        let is_looking = notification.state == PeerState::Looking;
+        let looking = self.looking.entry(server).or_default();
+        *looking &= !bit(from);
+        if is_looking && notification.standing == VoterState::Member {
+            *looking |= bit(from);
+        }
         let Some(link) = self.leader_links.get_mut(&server) else {
             return;
         };
         let silence = &mut link.silence;
-        let is_looking = notification.state == PeerState::Looking;
         let leader = u64::try_from(link.leader + 1).expect("few servers");
         match notification.vote {
             // A quorum has established a later epoch.
