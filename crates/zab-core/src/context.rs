@@ -47,6 +47,8 @@ pub(crate) struct Context {
     disk_is_stalled: bool,
     /// The leader of the last term that failed before it was established, and its number of consecutive failures.
     pub(crate) failures: (Option<ServerId>, u32),
+    /// When this server last dialled an elected leader.
+    pub(crate) dialled_at: Instant,
     terms_failed: u32,
     /// Elected leaders that could not be reached, and until when votes for them are ignored. This lets the next election find a
     /// leader that all servers can reach.
@@ -129,6 +131,7 @@ impl Context {
             disk_watch: DiskWatch::default(),
             disk_is_stalled: false,
             failures: (None, 0),
+            dialled_at: Instant::ZERO,
             terms_failed: 0,
             out_of_reach: (ServerSet::EMPTY, Instant::ZERO),
             passed_over: None,

@@ -34,8 +34,10 @@ impl Follower {
         } else {
             0
         };
-        match dial_backoff(cx, count) {
-            Some(pause) => cx.set_timer(Timer::Dial, now + pause),
+        // Counted from now, the delay could make a server that learns of each term late miss them all.
+        let due = dial_backoff(cx, count).map(|pause| cx.dialled_at + pause);
+        match due.filter(|due| *due > now) {
+            Some(due) => cx.set_timer(Timer::Dial, due),
             None => self.dial(cx, now),
         }
     }
@@ -44,6 +46,7 @@ impl Follower {
         if !cx.timers.is_set(Timer::Connect) {
             cx.set_timer(Timer::Connect, now + cx.dial_timeout());
         }
+        cx.dialled_at = now;
         self.link = cx.next_link();
         cx.outbox.push_back(Output::Dial {
             link: self.link,

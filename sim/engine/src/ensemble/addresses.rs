@@ -90,25 +90,25 @@ impl Ensemble {
             .iter()
             .filter_map(|host| Some(host.replica()?.members()));
         let members = lists.max_by_key(|list| list.version()).expect("they run");
-        let mut others = summaries
-            .iter()
-            .filter(|other| {
-                members
-                    .voters()
-                    .any(|(id, it)| id == other.me && it.weight > 0)
-            })
-            .filter(|other| other.me != own.me && other.standing == own.standing);
         let is_fresh = own.standing == Standing::Fresh;
-        let is_needed = is_fresh
-            || own.standing == Standing::Member
-                && !is_quorum_of(others.clone().map(|other| other.me), members);
+        let must_lead = |list: &Membership| {
+            let has_weight = |server| list.voters().any(|(id, it)| id == server && it.weight > 0);
+            let mut others = summaries.iter().filter(|other| {
+                other.me != own.me && other.standing == own.standing && has_weight(other.me)
+            });
+            let is_needed = is_fresh
+                || own.standing == Standing::Member
+                    && !is_quorum_of(others.clone().map(|other| other.me), list);
+            is_needed && own.last.0 > 0 && others.all(|other| other.last < own.last)
+        };
+        let (_, pending) = self.hosts[lost].replica().expect("it runs").known_members();
         // Votes can also go to where the server's own come from, but one that does not know of its promotion sends none.
         let votes_in = |list: &Membership| list.voters().any(|(id, _)| id == own.me);
         let is_unaware =
             votes_in(members) && !votes_in(self.hosts[lost].replica().expect("it runs").members());
         let reason = if is_fresh && (is_unaware || env.settings.deployment.layout == Layout::Nat) {
             "because a server with an empty disk receives no votes"
-        } else if is_needed && own.last.0 > 0 && others.all(|other| other.last < own.last) {
+        } else if must_lead(members) || pending.is_some_and(must_lead) {
             "because every quorum needs an unreachable server that has the most recent log"
         } else {
             return;
