@@ -60,6 +60,7 @@ fn bystanders() -> [Case; 2] {
         NeverAbove(Disturbed, 0.0),
         NeverAbove(Elections, 0.0),
         NeverAbove(PeakMemory, bystander::MEMORY_MIB),
+        Better(Apache, P99, 4.0),
     ];
     [
         ("bystander under overload", 1),
@@ -355,7 +356,7 @@ fn libraries() -> Vec<Case> {
     );
     let node = rows(
         &[(Vivarium, "zab-node"), (RaftRs, "raft-rs-encoded")],
-        &[Better(RaftRs, PerCpuSecond, 1.0)],
+        &[Better(RaftRs, PerCpuSecond, 0.4)],
     );
     core.into_iter().chain(node).collect()
 }
