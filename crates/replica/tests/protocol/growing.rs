@@ -236,7 +236,7 @@ fn a_member_that_ran_standalone_rejoins_unless_it_had_writes() {
 }
 
 #[test]
-pub(crate) fn writes_survive_an_upgrade_that_scales_to_one_server() {
+fn writes_survive_an_upgrade_that_scales_to_one_server() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     for index in 0..3 {
         ensemble.stop_server(index);
@@ -262,7 +262,7 @@ fn stopped_with_a_lagging_member() -> Ensemble {
 }
 
 #[test]
-pub(crate) fn members_that_all_ran_standalone_continue_from_the_most_recent_log() {
+fn members_that_all_ran_standalone_continue_from_the_most_recent_log() {
     for paths in [&[][..], &["/kept"]] {
         let mut ensemble = stopped_with_a_lagging_member();
         run_standalone(&mut ensemble, 0, paths);

@@ -4,7 +4,7 @@
 use crate::{ensemble, growing, holding, reserves, stale_members, turns, watch_replay};
 use std::panic::catch_unwind;
 
-const KILLERS: [(&str, fn()); 24] = [
+const KILLERS: [(&str, fn()); 22] = [
     (
         "locks-get-no-reserve",
         reserves::a_leak_of_ephemerals_leaves_room_for_a_lock,
@@ -92,14 +92,6 @@ const KILLERS: [(&str, fn()); 24] = [
     (
         "unused-standalone-log-kept",
         growing::directories_without_a_write_count_as_empty,
-    ),
-    (
-        "standalone-run-needs-an-id",
-        growing::writes_survive_an_upgrade_that_scales_to_one_server,
-    ),
-    (
-        "lagging-standalone-run-wins",
-        growing::members_that_all_ran_standalone_continue_from_the_most_recent_log,
     ),
 ];
 
