@@ -51,7 +51,7 @@ pub(super) struct Running {
     failure: Option<DiskError>,
     /// Whether the server was notified that the operation waits for space.
     is_reported: bool,
-    /// Consecutive retries during which the server was idle.
+    /// Consecutive retries during which the server was idle, and removed no file.
     idle_tries: u32,
 }
 
@@ -195,7 +195,7 @@ impl Host {
         self.inbox.push_back(Waiting::DiskFull(free));
         running.is_reported = true;
         self.wake(cx);
-        self.run_removals(lane, &running.task.op, cx)?;
+        self.run_removals(lane, &mut running, cx)?;
         running.failure = self.disk.begin(&running.task.op).err();
         running.last_write = self.disk.last_write();
         self.lanes[lane].running = Some(running);
@@ -208,14 +208,15 @@ impl Host {
     fn run_removals(
         &mut self,
         lane: usize,
-        blocked: &DiskOp,
+        blocked: &mut Running,
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         while let Some(task) =
-            DiskTask::take_one_that_may_pass(blocked, &mut self.lanes[lane].waiting)
+            DiskTask::take_one_that_may_pass(&blocked.task.op, &mut self.lanes[lane].waiting)
         {
             if let DiskOp::Rename { from: file, .. } | DiskOp::Remove { file } = &task.op {
                 cx.oracles.check_removal(self.index, &self.disk, file)?;
+                blocked.idle_tries = 0;
             }
             if self.disk.begin(&task.op).is_err() {
                 self.lanes[lane].waiting.push_front(task);
