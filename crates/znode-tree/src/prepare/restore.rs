@@ -5,7 +5,7 @@ use crate::node::{has_overflowed_before, is_later};
 use crate::path::split;
 use crate::pending::NodeState;
 use crate::restoration::{RestoreStep, RestoredNode};
-use crate::tree::quota::is_stats_node;
+use crate::tree::quota::{is_stats_node, stats_beside};
 use crate::usage::Usage;
 use crate::{Pending, Requester, Tree};
 use alloc::boxed::Box;
@@ -87,6 +87,7 @@ impl Preparation<'_> {
             // A nonzero version needs a setData, so only that carries the data.
             let first = data.clone().filter(|_| wanted.version == 0);
             self.emit_create(path, first, &wanted.acl, wanted.kind(), None, txns)?;
+            self.recount_usage(path, txns)?;
         }
         if !is_new || wanted.version != 0 {
             self.emit_set_data(path, data, wanted.version, txns);
@@ -110,6 +111,20 @@ impl Preparation<'_> {
             self.raise_counter(path, -2, txns)?;
         }
         self.raise_counter(path, wanted.created, txns)
+    }
+
+    /// A quota's usage is not updated while it has no limits, and is recounted only when its node is created.
+    fn recount_usage(&mut self, created: &str, txns: &mut Vec<Txn>) -> Result<(), ErrorCode> {
+        if let Some(path) = stats_beside(created)
+            && let Some(stats) = self.lookup(&path)
+            && stats.czxid != self.zxid
+            && stats.children == 0
+            && stats.kind() == NodeKind::Persistent
+        {
+            self.emit_delete(&path, txns);
+            self.emit_create(&path, None, &stats.acl, NodeKind::Persistent, None, txns)?;
+        }
+        Ok(())
     }
 
     fn emit_delete(&mut self, path: &str, txns: &mut Vec<Txn>) {

@@ -248,6 +248,12 @@ pub(crate) fn is_stats_node(path: &str) -> bool {
     matches!(quota_node(path), Some((_, QuotaNode::Stats)))
 }
 
+/// The path of a quota's stats node, if `path` is its limits node.
+pub(crate) fn stats_beside(path: &str) -> Option<alloc::string::String> {
+    let (quota, node) = quota_node(path)?;
+    matches!(node, QuotaNode::Limits).then(|| format!("{QUOTA_ROOT}{quota}/{STATS}"))
+}
+
 #[derive(Clone)]
 enum QuotaNode {
     Limits,
