@@ -4,6 +4,7 @@ use super::{Conversation, Evidence, Sender};
 use crate::real::logs::committed;
 use sim_core::internal::Micros;
 use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::login::Logins;
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::history::Writes;
 use sim_oracles::history::search::cross_check;
@@ -14,8 +15,10 @@ use sim_oracles::violation::Violation;
 use sim_oracles::watches::AtEnd;
 use sim_oracles::{history, sessions, watches};
 use sim_script::names::{client_name, server_name};
+use sim_script::policy::{Origin, Policy};
 use sim_script::scenario::Verdict;
 use sim_script::settings::Locality;
+use std::net::Ipv4Addr;
 
 /// The rate of a clock without drift, in parts per million.
 const EXACT_CLOCK_RATE: u64 = 1_000_000;
@@ -91,6 +94,11 @@ fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violati
 /// Parses the bytes of a connection into a [`Tap`]: its decoded frames.
 fn tap(conversation: &Conversation) -> Result<Tap, Violation> {
     let mut tap = Tap::new(conversation.client, conversation.server);
+    let proxy = Origin {
+        ip: Ipv4Addr::LOCALHOST.into(),
+        subject: None,
+    };
+    tap.logins = Logins::new(Policy::default(), proxy);
     for piece in &conversation.pieces {
         let when = (piece.order, piece.time);
         let (read, who, rule) = match piece.from {

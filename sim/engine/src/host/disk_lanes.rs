@@ -184,7 +184,11 @@ impl Host {
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         self.disk.count_if(true, "waited for space");
-        self.check_space_reclaimed(lane, &mut running, cx)?;
+        running.idle_tries = if self.is_idle_beside(lane) {
+            running.idle_tries + 1
+        } else {
+            0
+        };
         let directory = running.task.op.directory();
         let free = self.disk.free_space_while_full(directory);
         let free = if lane == LOG_LANE {
@@ -198,6 +202,12 @@ impl Host {
         self.run_removals(lane, &mut running, cx)?;
         running.failure = self.disk.begin(&running.task.op).err();
         running.last_write = self.disk.last_write();
+        // A server plans its space only if the volume has reported a limit from the start.
+        let has_limit = cx.settings.disk.volume.bytes.is_some();
+        let is_stuck = running.failure.is_some() && running.idle_tries >= IDLE_TRIES_MAX;
+        if is_stuck && has_limit && lane != LOG_LANE {
+            cx.oracles.check_full_disk(self.index, &self.disk)?;
+        }
         self.lanes[lane].running = Some(running);
         let event = Event::Host(self.index, self.process, HostEvent::Disk(lane));
         cx.queue.after(SPACE_RETRY, event);
@@ -232,25 +242,11 @@ impl Host {
         Ok(())
     }
 
-    /// An idle server must not wait for space while its disk holds obsolete files.
-    fn check_space_reclaimed(
-        &mut self,
-        lane: usize,
-        running: &mut Running,
-        cx: &mut Context<'_>,
-    ) -> Result<(), Violation> {
-        let others = self.lanes.iter().enumerate().filter(|(at, _)| *at != lane);
-        let mut others = others.map(|(_, lane)| lane);
-        let is_idle = self.is_active()
+    fn is_idle_beside(&self, lane: usize) -> bool {
+        let mut others = self.lanes.iter().enumerate().filter(|(at, _)| *at != lane);
+        self.is_active()
             && self.inbox.is_empty()
-            && others.all(|lane| lane.running.is_none() && lane.waiting.is_empty());
-        running.idle_tries = if is_idle { running.idle_tries + 1 } else { 0 };
-        // A server plans its space only if the volume has reported a limit from the start.
-        let has_limit = cx.settings.disk.volume.bytes.is_some();
-        if running.idle_tries < IDLE_TRIES_MAX || !has_limit || lane == LOG_LANE {
-            return Ok(());
-        }
-        cx.oracles.check_full_disk(self.index, &self.disk)
+            && others.all(|(_, lane)| lane.running.is_none() && lane.waiting.is_empty())
     }
 
     /// Counts a sync that overtook an earlier sync of another lane.
