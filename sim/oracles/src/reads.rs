@@ -10,6 +10,7 @@ use sim_model::evidence::{FEATURES, KEEPER_FLAGS};
 use sim_model::model::{CONFIG, Node, code, is_valid_path};
 use sim_model::query::Query;
 use sim_model::wire::{Request, opcode, stat};
+use std::borrow::Cow;
 
 /// A client that reads the tree as it was at the zxid `stamp`.
 #[derive(Clone, Copy)]
@@ -83,8 +84,10 @@ impl<'t> Reader<'t> {
         self.timeline.node_at(path, self.stamp)
     }
 
-    fn existing(&self, path: &str) -> &'t Node {
-        self.node(path).expect("a read of a missing node fails")
+    fn existing(&self, path: &str) -> Cow<'t, Node> {
+        let stored = self.node(path).expect("a read of a missing node fails");
+        let usage = self.timeline.last.usage_node(path, self.stamp);
+        usage.map_or(Cow::Borrowed(stored), Cow::Owned)
     }
 
     fn check_permission(&self, perms: i32, path: &str) -> Result<(), i32> {
@@ -99,8 +102,7 @@ impl<'t> Reader<'t> {
             Request::Exists { path, .. } => stat(bytes)? == self.existing(path).stat(),
             Request::GetData { path, .. } if path == CONFIG => self.members_are_right(bytes)?,
             Request::GetData { path, .. } => {
-                let usage = self.timeline.last.usage_node(path, self.stamp);
-                let node = usage.as_ref().unwrap_or_else(|| self.existing(path));
+                let node = self.existing(path);
                 bytes.buffer()? == node.data.as_deref() && stat(bytes)? == node.stat()
             }
             Request::GetChildren {

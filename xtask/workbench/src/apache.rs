@@ -154,7 +154,7 @@ pub(crate) fn start(name: &str, size: usize, settings: Settings<'_>) -> Result<E
     let main_class = command.len() - 1;
     command.splice(main_class..main_class, flags);
     let name = format!("apache-{name}");
-    let lines = format!("clientPortAddress=127.0.0.1\n{}", settings.lines);
+    let lines = settings.lines.clone();
     let mut ensemble = Ensemble::prepare_with(command, &scratch(), &name, size, &lines)?;
     ensemble.remove_on_drop();
     for index in 0..size {

@@ -414,6 +414,7 @@ fn configuration(server: &Server, peers: &[[u16; 2]], extra: &str) -> String {
     }
     writeln!(text, "dataDir={}", server.folder.join("data").display()).expect("infallible");
     writeln!(text, "clientPort={}", server.client.port()).expect("infallible");
+    text.push_str("clientPortAddress=127.0.0.1\n");
     text.push_str("admin.enableServer=false\n");
     if !extra.contains("4lw.commands.whitelist=") {
         text.push_str("4lw.commands.whitelist=*\n");

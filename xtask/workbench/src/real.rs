@@ -241,15 +241,10 @@ impl Controller {
 
     fn prepare(&mut self, servers: usize, clients: usize, lines: &str) -> Result<Value> {
         ensure!(self.servers.is_none(), "servers are prepared once");
-        let extra = if self.is_apache {
-            format!("{lines}clientPortAddress=127.0.0.1\n")
-        } else {
-            lines.to_owned()
-        };
         let parent = target().join("ensembles");
         let command = self.command.clone();
-        let ensemble = Ensemble::prepare_with(command, &parent, "real", servers, &extra)?;
-        let network = Network::start_proxies(&ensemble, clients, &extra)?;
+        let ensemble = Ensemble::prepare_with(command, &parent, "real", servers, lines)?;
+        let network = Network::start_proxies(&ensemble, clients, lines)?;
         if self.is_apache {
             network.rewrite_election_addresses(&ensemble);
         }

@@ -20,7 +20,7 @@ use std::time::Duration;
 /// Long enough for Java on a busy machine.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(90);
 /// Lines of every `zoo.cfg`.
-pub(super) const LINES: &str = "clientPortAddress=127.0.0.1\nmaxClientCnxns=0\n";
+pub(super) const LINES: &str = "maxClientCnxns=0\n";
 
 /// Where servers keep their data and logs.
 fn folder() -> PathBuf {

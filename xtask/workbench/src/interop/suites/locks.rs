@@ -24,7 +24,7 @@ const ENSEMBLES: usize = 3;
 const VOTERS: usize = 5;
 /// The index of the only observer.
 const OBSERVER: usize = VOTERS;
-const SETTINGS: &str = "clientPortAddress=127.0.0.1\nmaxClientCnxns=0\npreAllocSize=4096\n";
+const SETTINGS: &str = "maxClientCnxns=0\npreAllocSize=4096\n";
 const SERVE_TIMEOUT: Duration = Duration::from_secs(180);
 /// Each fault starts this much later than the last, to vary its distance from pings and ticks.
 const DELAY_STEP: Duration = Duration::from_millis(130);

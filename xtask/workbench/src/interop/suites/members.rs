@@ -23,8 +23,8 @@ const SERVERS: usize = 10;
 const PEAK_MEMBERS: usize = 5;
 const FINAL_MEMBERS: usize = 3;
 
-const CONFIG_LINES: &str = "standaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\nmaxClientCnxns=0\n\
-                     clientPortAddress=127.0.0.1\n";
+const CONFIG_LINES: &str =
+    "standaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\nmaxClientCnxns=0\n";
 
 /// A removed server must log this exactly once after its last [`SERVES`] message.
 const REMOVED: &str = "is not a member of the ensemble";

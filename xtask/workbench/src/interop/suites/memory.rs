@@ -13,8 +13,7 @@ use std::time::Duration;
 
 const LIMIT: usize = 192 << 20;
 const ATTEMPTED_BYTES: usize = 3 * LIMIT;
-const CONFIG_LINES: &str =
-    "vivarium.memoryLimit=192MiB\nmaxClientCnxns=0\nclientPortAddress=127.0.0.1\n";
+const CONFIG_LINES: &str = "vivarium.memoryLimit=192MiB\nmaxClientCnxns=0\n";
 
 const SERVERS: usize = 3;
 const WRITERS: usize = 30;

@@ -129,7 +129,7 @@ fn migrate(run: &Run<'_>, writers: &[(&str, String)], report: &mut Report) -> Re
         let quorum = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         to_old.push(Proxy::start(0, quorum)?);
     }
-    let mut lines = format!("clientPortAddress=127.0.0.1\n{lines}migrate.from=");
+    let mut lines = format!("{lines}migrate.from=");
     for (index, proxy) in to_old.iter().enumerate() {
         let comma = if index > 0 { "," } else { "" };
         write!(lines, "{comma}{}", proxy.address())?;

@@ -27,7 +27,7 @@ const ELECTIONS_MAX: usize = 20;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(10);
 
-const CONFIG_LINES: &str = "maxClientCnxns=0\nclientPortAddress=127.0.0.1\n";
+const CONFIG_LINES: &str = "maxClientCnxns=0\n";
 
 pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
     if against == Against::Apache {
