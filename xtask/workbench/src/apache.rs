@@ -154,8 +154,7 @@ pub(crate) fn start(name: &str, size: usize, settings: Settings<'_>) -> Result<E
     let main_class = command.len() - 1;
     command.splice(main_class..main_class, flags);
     let name = format!("apache-{name}");
-    let lines = settings.lines.clone();
-    let mut ensemble = Ensemble::prepare_with(command, &scratch(), &name, size, &lines)?;
+    let mut ensemble = Ensemble::prepare_with(command, &scratch(), &name, size, settings.lines)?;
     ensemble.remove_on_drop();
     for index in 0..size {
         ensemble.spawn(index)?;

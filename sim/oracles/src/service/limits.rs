@@ -5,7 +5,6 @@ use super::{ClientPort, Clock, Service};
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
-use core::net::IpAddr;
 use sim_core::internal::{ConnNumber, Micros};
 use sim_model::collections::{self, SortedSet};
 use sim_model::model::code;
@@ -36,6 +35,15 @@ struct Write {
 /// Whether `count` has reached a limit, where 0 means no limit.
 fn is_reached(limit: u32, count: usize) -> bool {
     limit > 0 && count >= limit as usize
+}
+
+/// The lower of `maxCnxns` and what fits into an eighth of the memory; 0 if there is neither limit.
+fn connections_max(settings: &Settings, server: usize) -> u32 {
+    let fitting = settings
+        .client_memory_limit(server)
+        .and_then(|limit| u32::try_from(limit / 8 / (limit >> 12).clamp(1, 2 << 10)).ok());
+    let configured = Some(settings.throttles.connections_max).filter(|max| *max > 0);
+    fitting.into_iter().chain(configured).min().unwrap_or(0)
 }
 
 /// A server may stop answering a client that leaves this much unread. Frames of an eighth of it take turns.
@@ -97,17 +105,19 @@ impl Connection {
 }
 
 impl ClientPort {
-    fn is_full_for(&self, settings: &Settings, ip: IpAddr) -> bool {
+    fn is_full_for(&self, settings: &Settings, connection: &Connection) -> bool {
         let admitted = self.open.values().filter(|it| it.admitted.is_some());
-        is_reached(settings.throttles.connections_max, admitted.clone().count())
-            || is_reached(
-                settings.throttles.per_ip_max,
-                admitted.filter(|it| it.ip == ip).count(),
-            )
+        is_reached(
+            connections_max(settings, connection.server),
+            admitted.clone().count(),
+        ) || is_reached(
+            settings.throttles.per_ip_max,
+            admitted.filter(|it| it.ip == connection.ip).count(),
+        )
     }
 
     pub(super) fn accept(&mut self, settings: &Settings, mut connection: Connection) {
-        if self.is_full_for(settings, connection.ip) {
+        if self.is_full_for(settings, &connection) {
             Rule::ConnectionLimit.checked();
             let waiting = self
                 .open
@@ -115,7 +125,7 @@ impl ClientPort {
                 .filter(|it| it.admitted.is_none() && it.ip == connection.ip);
             connection.may_be_rejected = is_reached(settings.throttles.per_ip_max, waiting.count())
                 || is_reached(
-                    settings.throttles.connections_max,
+                    connections_max(settings, connection.server),
                     self.open.len().saturating_sub(WAITING_MAX),
                 );
         } else {
@@ -134,7 +144,7 @@ impl ClientPort {
         let Some(connection) = self.open.get(&conn).filter(|it| it.admitted.is_none()) else {
             return Ok(());
         };
-        if self.is_full_for(settings, connection.ip) {
+        if self.is_full_for(settings, connection) {
             return Err(
                 connection.violation(Rule::ConnectionLimit, "serves one connection too many")
             );
