@@ -70,15 +70,17 @@ fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violati
     let timeline = history::check(&ledger, &taps, &writes, Locality::Global)?;
     cross_check(&timeline, &taps)?;
     let terms = terms(evidence);
-    let lifetimes = Lifetimes::new(&timeline, &writes, &SortedSet::new(), |zxid| {
-        let index = timeline.find(zxid)?;
-        let entry = timeline.moments[index].entry.as_ref()?;
-        // The log has the time in whole milliseconds.
-        let since = entry.time + 1 - evidence.began_ms;
-        Some(Micros::try_from(since).unwrap_or(0) * 1_000)
-    })?;
-    lifetimes.check_replies(&taps)?;
-    sessions::check_expiry(&lifetimes, &taps, &terms, &(0..=i32::MAX))?;
+    // The log and `began_ms` have whole milliseconds, so a proposal's time is known only to within one.
+    let lifetimes = |offset_ms: i64| {
+        Lifetimes::new(&timeline, &writes, &SortedSet::new(), |zxid| {
+            let index = timeline.find(zxid)?;
+            let entry = timeline.moments[index].entry.as_ref()?;
+            let since = entry.time + offset_ms - evidence.began_ms;
+            Some(Micros::try_from(since).unwrap_or(0) * 1_000)
+        })
+    };
+    lifetimes(-1)?.check_replies(&taps)?;
+    sessions::check_expiry(&lifetimes(1)?, &taps, &terms, &(0..=i32::MAX))?;
     sessions::check_silence(&timeline, &taps, &terms, evidence.ended, evidence.tick)?;
     for (conversation, tap) in evidence.conversations.iter().zip(&taps) {
         let at_end = if conversation.is_open {
