@@ -122,7 +122,10 @@ impl Preparation<'_> {
             && stats.kind() == NodeKind::Persistent
         {
             self.emit_delete(&path, txns);
-            self.emit_create(&path, None, &stats.acl, NodeKind::Persistent, None, txns)?;
+            // The parent keeps its counter, except for -1, which a transaction cannot state.
+            let parent = split(&path).and_then(|(parent, _)| self.lookup(parent));
+            let counter = parent.map(|it| it.cversion).filter(|it| *it != -1);
+            self.emit_create(&path, None, &stats.acl, NodeKind::Persistent, counter, txns)?;
         }
         Ok(())
     }

@@ -99,7 +99,10 @@ impl Ensemble {
             let is_needed = is_fresh
                 || own.standing == Standing::Member
                     && !is_quorum_of(others.clone().map(|other| other.me), list);
-            is_needed && own.last.0 > 0 && others.all(|other| other.last < own.last)
+            let has_rival = summaries
+                .iter()
+                .any(|it| it.me != own.me && has_weight(it.me));
+            is_needed && (own.last.0 > 0 || !has_rival) && others.all(|other| other.last < own.last)
         };
         let (_, pending) = self.hosts[lost].replica().expect("it runs").known_members();
         // Votes can also go to where the server's own come from, but one that does not know of its promotion sends none.
