@@ -80,6 +80,8 @@ impl Clients {
     pub(crate) fn stop_serving(&mut self) {
         self.service = Service::Closed;
         self.delay_handshakes_until = None;
+        // Only a later leader would be told, and would take this activity for new.
+        self.touches.take();
     }
 
     /// Whether a connect request should wait, because there may soon be a leader. Four-letter words do not wait.
