@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 /// A field of this size also reserves `FOLLOWING_BYTES`, so that the next fields cause no reallocation.
-const LARGE_BYTES: usize = 16 << 10;
-const FOLLOWING_BYTES: usize = 512;
+const LARGE_BYTES: usize = 8 << 10;
+const FOLLOWING_BYTES: usize = 256;
 
 /// Appends jute primitives to a byte vector.
 ///

@@ -2,8 +2,13 @@
 
 use crate::frame::{CHECKSUM_BYTES, LENGTH_BYTES, PeerFrame};
 use crate::handshake::{MembersSum, PortKind};
+use crate::shared;
 use alloc::vec::Vec;
 use zab_core::DiskMark;
+use zk_types::Bytes;
+
+/// The most that is allocated for bytes that have not arrived yet.
+const RESERVED_BYTES_MAX: usize = 4 << 20;
 
 /// Recognises other protocols by their first bytes. Tools for the client port start with text, such as `srvr` or
 /// `GET `, and Apache's servers start with a negative number on the election port.
@@ -77,6 +82,10 @@ pub enum DecodeError {
 pub struct Decoder {
     port: PortKind,
     frame_bytes_max: usize,
+    /// A large frame that arrives in pieces, and that precedes `buffer`. Its message will keep this allocation.
+    large: Vec<u8>,
+    /// The number of bytes that `large` lacks.
+    missing: usize,
     buffer: Vec<u8>,
     /// Where the unread part of the buffer starts.
     start: usize,
@@ -94,6 +103,8 @@ impl Decoder {
         Decoder {
             port,
             frame_bytes_max,
+            large: Vec::new(),
+            missing: 0,
             buffer: Vec::new(),
             start: 0,
             failed: None,
@@ -116,7 +127,12 @@ impl Decoder {
             self.buffer.drain(..read);
             self.start = 0;
         }
-        self.buffer.extend_from_slice(bytes);
+        let (head, rest) = bytes.split_at(self.missing.min(bytes.len()));
+        if !head.is_empty() {
+            self.large.extend_from_slice(head);
+            self.missing -= head.len();
+        }
+        self.buffer.extend_from_slice(rest);
     }
 
     /// The next frame, or `None` until more bytes come.
@@ -137,8 +153,19 @@ impl Decoder {
     }
 
     fn read_frame(&mut self) -> Result<Option<PeerFrame>, DecodeError> {
-        let Some((length, rest)) = self.buffer[self.start..].split_first_chunk::<LENGTH_BYTES>()
-        else {
+        if self.missing > 0 {
+            return Ok(None);
+        }
+        if !self.large.is_empty() {
+            let frame = Bytes::from(core::mem::take(&mut self.large));
+            let payload = checked_payload(&frame)?;
+            return match shared::decode(&frame, payload).filter(|_| self.port == PortKind::Quorum) {
+                Some(message) => Ok(Some(PeerFrame::Message(message))),
+                None => PeerFrame::read(self.port, payload).map(Some),
+            };
+        }
+        let unread = &self.buffer[self.start..];
+        let Some(length) = unread.first_chunk::<LENGTH_BYTES>() else {
             return Ok(None);
         };
         let claimed = u32::from_be_bytes(*length);
@@ -149,17 +176,26 @@ impl Decoder {
                 max: self.frame_bytes_max,
             });
         }
-        let Some(stated) = rest.get(length..length.saturating_add(CHECKSUM_BYTES)) else {
+        let total = length.saturating_add(LENGTH_BYTES + CHECKSUM_BYTES);
+        let Some(frame) = unread.get(..total) else {
+            if length >= Bytes::LARGE && shared::can_decode(&unread[LENGTH_BYTES..]) {
+                self.large.reserve_exact(total.min(RESERVED_BYTES_MAX));
+                self.large.extend_from_slice(unread);
+                self.missing = total - unread.len();
+                self.start = self.buffer.len();
+            }
             return Ok(None);
         };
-        let stated = u32::from_be_bytes([stated[0], stated[1], stated[2], stated[3]]);
-        let covered = &self.buffer[self.start..self.start + LENGTH_BYTES + length];
-        let computed = crc32fast::hash(covered);
-        if stated != computed {
-            return Err(DecodeError::Checksum { stated, computed });
-        }
-        let frame = PeerFrame::read(self.port, &rest[..length])?;
-        self.start += LENGTH_BYTES + length + CHECKSUM_BYTES;
-        Ok(Some(frame))
+        self.start += total;
+        PeerFrame::read(self.port, checked_payload(frame)?).map(Some)
     }
+}
+
+fn checked_payload(frame: &[u8]) -> Result<&[u8], DecodeError> {
+    let (covered, stated) = frame.split_last_chunk().expect("the frame is complete");
+    let (stated, computed) = (u32::from_be_bytes(*stated), crc32fast::hash(covered));
+    if stated != computed {
+        return Err(DecodeError::Checksum { stated, computed });
+    }
+    Ok(&covered[LENGTH_BYTES..])
 }

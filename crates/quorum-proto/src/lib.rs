@@ -10,6 +10,7 @@ mod compat;
 mod decoder;
 mod frame;
 mod handshake;
+mod shared;
 
 #[expect(deprecated, reason = "the released paths stay")]
 pub use compat::{Frame, encode_greeting, encode_hello, encode_message, encode_notification};

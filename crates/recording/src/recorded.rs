@@ -55,6 +55,14 @@ impl Recorded {
         output
     }
 
+    /// See [`Replica::poll_vectored`]. A recording needs contiguous bytes, so large records are copied while one runs.
+    pub fn poll_vectored(&mut self) -> Option<Output> {
+        match self.recorder {
+            Some(_) => self.poll(),
+            None => self.replica.poll_vectored(),
+        }
+    }
+
     pub(crate) fn record_input(&mut self, now: Instant, wall: WallTime, input: &Input<'_>) {
         if let Some(recorder) = &mut self.recorder {
             recorder.record_input(now, wall, input);

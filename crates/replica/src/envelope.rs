@@ -6,8 +6,8 @@ use crate::messages::RequestTag;
 use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
 use zab_core::ConfigRecord;
-use zk_proto::{decode_txn, encode_txn};
-use zk_types::{Bytes, Record, RecordBody, ServerId, Txn, TxnHeader, WallTime};
+use zk_proto::{decode_shared_txn, encode_txn};
+use zk_types::{Bytes, CreateTxn, Record, RecordBody, ServerId, Txn, TxnHeader, WallTime};
 
 /// The server and request that await a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub(crate) fn decode_reconfig(payload: &[u8]) -> Option<(Origin, WallTime)> {
     Some((origin, time))
 }
 
-/// The largest scratch buffer that is kept for reuse. Larger payloads are rare.
+/// The largest scratch buffer that is kept for reuse.
 const SCRATCH_BYTES: usize = 64 << 10;
 
 /// Encodes a transaction's payload, overwriting `scratch`.
@@ -53,12 +53,24 @@ pub(crate) fn encode(
     writer.long(origin.server.0.cast_signed());
     writer.long(origin.tag.0.cast_signed());
     encode_txn(header, txn, scratch);
-    let payload = Bytes::from(scratch.as_slice());
-    if scratch.capacity() > SCRATCH_BYTES {
-        // Shrinking would copy it, and so would growing again.
-        *scratch = Vec::new();
+    let has_one_value = matches!(txn, Txn::SetData { .. } | Txn::Create(_));
+    if scratch.capacity() > SCRATCH_BYTES || has_one_value && scratch.len() >= Bytes::LARGE {
+        return core::mem::take(scratch).into();
     }
-    payload
+    Bytes::from(scratch.as_slice())
+}
+
+/// Makes a large value refer to the `payload` that was encoded from it, so that the tree and the log share one copy.
+#[inline]
+pub(crate) fn share_data(txn: &mut Txn, payload: &Bytes) {
+    if payload.len() >= Bytes::LARGE
+        && let Txn::SetData { data, .. } | Txn::Create(CreateTxn { data, .. }) = txn
+        && let Ok((_, _, decoded)) = decode(payload)
+        && let Txn::SetData { data: shared, .. } | Txn::Create(CreateTxn { data: shared, .. }) =
+            decoded
+    {
+        *data = shared;
+    }
 }
 
 /// The server that a transaction's request came to.
@@ -91,9 +103,9 @@ fn read_origin(reader: &mut Reader<'_>) -> Result<Origin, DecodeError> {
     Ok(Origin { server, tag })
 }
 
-pub(crate) fn decode(payload: &[u8]) -> Result<(Origin, TxnHeader, Txn), DecodeError> {
+pub(crate) fn decode(payload: &Bytes) -> Result<(Origin, TxnHeader, Txn), DecodeError> {
     let mut reader = Reader::new(payload, payload.len());
     let origin = read_origin(&mut reader)?;
-    let (header, txn) = decode_txn(reader.rest())?;
+    let (header, txn) = decode_shared_txn(reader.rest(), payload)?;
     Ok((origin, header, txn))
 }

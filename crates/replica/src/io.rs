@@ -10,10 +10,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use auth::PeerKerberosAnswer;
 use core::net::IpAddr;
-use wal::{Directory, DiskTask, FreeSpace, TaskId};
+use wal::{Directory, DiskTask, FreeSpace, TaskId, VectoredTask};
 use zab_core::LinkId;
 use zab_node::links::{PeerKerberosToken, PeerPort};
-use zk_types::{ErrorCode, ServerId, SessionId, Zxid};
+use zk_types::{ErrorCode, ServerId, SessionId, VectoredBytes, Zxid};
 use znode_tree::RestoreStep;
 
 /// Everything that can happen to a server.
@@ -239,6 +239,15 @@ pub enum Output {
     /// A message for the log. This is the only output that a shell may drop. If it drops a [`Notice::Audit`], it must record
     /// that entries were lost.
     Notice(Notice),
+    /// As [`Output::PeerSend`]. Only [`crate::Replica::poll_vectored`] returns it.
+    PeerSendVectored {
+        /// The link.
+        link: LinkId,
+        /// The bytes.
+        bytes: VectoredBytes,
+    },
+    /// As [`Output::Disk`]. Only [`crate::Replica::poll_vectored`] returns it.
+    DiskVectored(VectoredTask),
 }
 
 /// Why a session was not evicted.

@@ -130,6 +130,29 @@ pub(crate) enum ToLeader {
     },
 }
 
+impl ToLeader {
+    /// Also returns the bytes after the message. The body of a large request refers to `bytes`.
+    pub(crate) fn decode(bytes: &Bytes) -> Result<(ToLeader, &[u8]), postcard::Error> {
+        const REQUEST_VARIANT: u8 = 0;
+        let [REQUEST_VARIANT, fields @ ..] = &**bytes else {
+            return postcard::take_from_bytes(bytes);
+        };
+        let ((tag, session, scope, cxid, opcode, identities, body), rest) =
+            postcard::take_from_bytes(fields)?;
+        let body = bytes.slice_or_copy(body);
+        let request = ForwardedRequest {
+            tag,
+            session,
+            scope,
+            cxid,
+            opcode,
+            identities,
+            body,
+        };
+        Ok((ToLeader::Request(request), rest))
+    }
+}
+
 /// From the leader to the server a request came from.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum FromLeader {
@@ -223,7 +246,8 @@ impl TryFrom<WireRefusal> for Refusal {
 }
 
 pub(crate) fn encode<T: Serialize>(message: &T) -> Bytes {
-    postcard::to_allocvec(message)
+    // This spares most messages a reallocation.
+    postcard::to_extend(message, Vec::with_capacity(256))
         .expect("these messages are always encodable")
         .into()
 }

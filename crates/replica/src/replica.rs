@@ -156,6 +156,18 @@ impl Replica {
 
     /// Returns the next output.
     pub fn poll(&mut self) -> Option<Output> {
+        match self.poll_vectored() {
+            Some(Output::DiskVectored(task)) => Some(Output::Disk(task.into_task())),
+            Some(Output::PeerSendVectored { link, bytes }) => {
+                let bytes = bytes.into_vec();
+                Some(Output::PeerSend { link, bytes })
+            }
+            other => other,
+        }
+    }
+
+    /// As [`Replica::poll`], for a shell with vectored writes: large records are not copied.
+    pub fn poll_vectored(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
@@ -362,7 +374,7 @@ impl Replica {
                 }
             }
             self.poll_migrator();
-            while let Some(effect) = self.links.poll_effect() {
+            while let Some(effect) = self.links.poll_vectored() {
                 self.on_links(effect);
             }
             self.state.settle(self.now);
@@ -387,7 +399,10 @@ impl Replica {
         self.state.pump_snapshot(self.now);
         self.report.set_undo_since(self.state.undo_since());
         while let Some(task) = self.state.poll_task(self.now) {
-            self.outputs.push_back(Output::Disk(task));
+            self.outputs.push_back(match task.is_contiguous() {
+                true => Output::Disk(task.into_task()),
+                false => Output::DiskVectored(task),
+            });
         }
         self.update_endpoints();
         while let Some(notice) = self.audit.poll_notice() {

@@ -4,8 +4,11 @@ use crate::io::{Connection, Readiness, Received};
 use crate::unsent::Unsent;
 use replica::Reading;
 use std::io::{self, Read, Write};
+use zk_types::VectoredBytes;
 
 /// A non-blocking socket. After `WouldBlock`, the event loop must report when the socket is ready again.
+///
+/// Without [`Write::write_vectored`], each large record costs two system calls.
 pub trait Socket: Read + Write {
     /// Shuts the sending half down.
     ///
@@ -62,7 +65,10 @@ impl<S: Socket> BufferedSocket<S> {
     }
 
     fn send(&mut self) -> io::Result<usize> {
-        let sent = self.send_buffer.write(|bytes| self.socket.write(bytes))?;
+        let sent = self.send_buffer.write_vectored(|slices| match slices {
+            [bytes] => self.socket.write(bytes),
+            _ => self.socket.write_vectored(slices),
+        })?;
         match self.socket.flush() {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 self.send_buffer.mark_blocked();
@@ -80,6 +86,10 @@ impl<S: Socket> BufferedSocket<S> {
 impl<S: Socket> Connection for BufferedSocket<S> {
     fn push(&mut self, bytes: Vec<u8>) -> usize {
         self.send_buffer.push(bytes)
+    }
+
+    fn push_vectored(&mut self, bytes: VectoredBytes) -> usize {
+        self.send_buffer.push_vectored(&bytes)
     }
 
     /// A client that resets its connection may have closed its session just before. So the connection fails only once it

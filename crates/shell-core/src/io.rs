@@ -7,9 +7,9 @@ use std::fmt;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
-use wal::DiskTask;
+use wal::{DiskTask, VectoredTask};
 use zab_core::LinkId;
-use zk_types::{Instant, WallTime};
+use zk_types::{Instant, VectoredBytes, WallTime};
 
 /// The clocks, sockets and disk of one server. No method may block.
 pub trait Io {
@@ -68,6 +68,11 @@ pub trait Io {
 
     /// Appends a disk task to its queue.
     fn push(&mut self, task: DiskTask);
+
+    /// As [`Io::push`]. Without this method, large records are copied.
+    fn push_vectored(&mut self, task: VectoredTask) {
+        self.push(task.into_task());
+    }
 }
 
 /// Answers another server's Kerberos token. It may block, and may be called from several threads at once.
@@ -80,6 +85,11 @@ pub type PeerKerberosHandler = Arc<dyn Fn(&PeerKerberosToken) -> PeerKerberosAns
 pub trait Connection {
     /// Buffers bytes for the next [`Connection::flush`], and returns how many are buffered now.
     fn push(&mut self, bytes: Vec<u8>) -> usize;
+
+    /// As [`Connection::push`]. Without this method, large records are copied.
+    fn push_vectored(&mut self, bytes: VectoredBytes) -> usize {
+        self.push(bytes.into_vec())
+    }
 
     /// Writes as much as the socket accepts now, and returns how much that was.
     ///

@@ -404,7 +404,7 @@ impl<I: Io> ServerLoop<I> {
     }
 
     fn drain_outputs(&mut self) {
-        while let Some(output) = self.replica.poll() {
+        while let Some(output) = self.replica.poll_vectored() {
             self.execute(output);
         }
     }
@@ -412,7 +412,7 @@ impl<I: Io> ServerLoop<I> {
     fn execute(&mut self, output: Output) {
         match output {
             Output::ClientSend { conn, bytes } => {
-                self.send(SocketId::Client(conn), bytes);
+                self.send(SocketId::Client(conn), |it| it.push(bytes));
             }
             Output::ClientClose { conn } => {
                 let id = SocketId::Client(conn);
@@ -445,11 +445,9 @@ impl<I: Io> ServerLoop<I> {
                     None => self.io.dial(link, host, port),
                 }
             }
-            Output::PeerSend { link, bytes } => {
-                if self.send(SocketId::Peer(link), bytes) > PEER_BACKLOG_BYTES_MAX {
-                    self.report(ServerEvent::PeerTooSlow(link));
-                    self.closed.push(SocketId::Peer(link));
-                }
+            Output::PeerSend { link, bytes } => self.send_to_peer(link, |it| it.push(bytes)),
+            Output::PeerSendVectored { link, bytes } => {
+                self.send_to_peer(link, |it| it.push_vectored(bytes));
             }
             Output::PeerClose { link } => {
                 self.dialling.remove(&link);
@@ -473,6 +471,7 @@ impl<I: Io> ServerLoop<I> {
                 }),
             },
             Output::Disk(task) => self.io.push(task),
+            Output::DiskVectored(task) => self.io.push_vectored(task),
             Output::SnapshotUnreadable(file) => self.unreadable_snapshot = Some(file.name),
             Output::OutOfSpace(_) => self.is_out_of_space = true,
             Output::ClientsWaiting(is_waiting) => self.has_waiting_clients = is_waiting,
@@ -504,12 +503,19 @@ impl<I: Io> ServerLoop<I> {
         }
     }
 
+    fn send_to_peer(&mut self, link: LinkId, push: impl FnOnce(&mut I::Connection) -> usize) {
+        if self.send(SocketId::Peer(link), push) > PEER_BACKLOG_BYTES_MAX {
+            self.report(ServerEvent::PeerTooSlow(link));
+            self.closed.push(SocketId::Peer(link));
+        }
+    }
+
     /// Buffers bytes for a socket, and returns the size of its backlog.
-    fn send(&mut self, id: SocketId, bytes: Vec<u8>) -> usize {
+    fn send(&mut self, id: SocketId, push: impl FnOnce(&mut I::Connection) -> usize) -> usize {
         let Some(connection) = self.sockets.get_mut(&id) else {
             return 0;
         };
-        let waiting = connection.push(bytes);
+        let waiting = push(connection);
         self.to_flush.push(id);
         waiting
     }

@@ -1,36 +1,77 @@
 //! A socket's send buffer, as a queue of chunks.
 
 use std::collections::VecDeque;
-use std::io;
+use std::io::{self, IoSlice};
 use std::mem;
+use std::ops::Deref;
+use zk_types::{Bytes, VectoredBytes};
 
 /// The unsent bytes of one socket.
 #[derive(Debug, Default)]
 pub struct Unsent {
     /// The chunk that is being written. It is empty only if the whole buffer is.
-    current: Vec<u8>,
+    current: Chunk,
     /// How much of `current` the socket has accepted.
     written: usize,
     /// The chunks that follow. Small ones are joined to save system calls; large ones are not, to save copies.
-    queued: VecDeque<Vec<u8>>,
+    queued: VecDeque<Chunk>,
     /// The number of unsent bytes in all chunks.
     length: usize,
     is_blocked: bool,
 }
 
+#[derive(Debug)]
+enum Chunk {
+    Owned(Vec<u8>),
+    Shared(Bytes),
+}
+
+impl Default for Chunk {
+    fn default() -> Self {
+        Chunk::Owned(Vec::new())
+    }
+}
+
+impl Deref for Chunk {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        match self {
+            Chunk::Owned(bytes) => bytes,
+            Chunk::Shared(bytes) => bytes,
+        }
+    }
+}
+
 impl Unsent {
     /// Adds bytes; returns how many wait now.
-    pub fn push(&mut self, mut bytes: Vec<u8>) -> usize {
-        self.length += bytes.len();
-        let last = self.queued.back_mut().unwrap_or(&mut self.current);
-        if last.is_empty() {
-            *last = bytes;
-        } else if last.len() + bytes.len() <= SMALL_BYTES {
-            last.append(&mut bytes);
-        } else if !bytes.is_empty() {
-            self.queued.push_back(bytes);
+    pub fn push(&mut self, bytes: Vec<u8>) -> usize {
+        self.push_chunk(Chunk::Owned(bytes));
+        self.length
+    }
+
+    pub(crate) fn push_vectored(&mut self, bytes: &VectoredBytes) -> usize {
+        for (own, shared) in bytes.parts() {
+            self.push(own.to_vec());
+            if let Some(shared) = shared {
+                self.push_chunk(Chunk::Shared(shared.clone()));
+            }
         }
         self.length
+    }
+
+    fn push_chunk(&mut self, chunk: Chunk) {
+        self.length += chunk.len();
+        let last = self.queued.back_mut().unwrap_or(&mut self.current);
+        if last.is_empty() {
+            *last = chunk;
+        } else if let (Chunk::Owned(last), Chunk::Owned(bytes)) = (last, &chunk)
+            && last.len() + bytes.len() <= SMALL_BYTES
+        {
+            last.extend_from_slice(bytes);
+        } else if !chunk.is_empty() {
+            self.queued.push_back(chunk);
+        }
     }
 
     /// Whether nothing waits.
@@ -67,9 +108,25 @@ impl Unsent {
         &mut self,
         mut write: impl FnMut(&[u8]) -> io::Result<usize>,
     ) -> io::Result<usize> {
+        self.write_vectored(|slices| write(&slices[0]))
+    }
+
+    pub(crate) fn write_vectored(
+        &mut self,
+        mut write: impl FnMut(&[IoSlice<'_>]) -> io::Result<usize>,
+    ) -> io::Result<usize> {
         let before = self.length;
         while !self.is_blocked && !self.is_empty() {
-            match write(&self.current[self.written..]) {
+            let first = [IoSlice::new(&self.current[self.written..])];
+            let written = if self.queued.is_empty() {
+                write(&first)
+            } else {
+                let queued = self.queued.iter().map(|chunk| IoSlice::new(chunk));
+                write(&Vec::from_iter(
+                    first.into_iter().chain(queued).take(SLICES_MAX),
+                ))
+            };
+            match written {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(bytes) => self.advance(bytes),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_blocked = true,
@@ -77,9 +134,11 @@ impl Unsent {
                 Err(error) => return Err(error),
             }
         }
-        if self.written > SMALL_BYTES.max(self.current.len() / 2) {
+        if let Chunk::Owned(current) = &mut self.current
+            && self.written > SMALL_BYTES.max(current.len() / 2)
+        {
             // Free the sent part of the chunk, because the server's memory limit counts only unsent bytes.
-            self.current = self.current.split_off(mem::take(&mut self.written));
+            *current = current.split_off(mem::take(&mut self.written));
         }
         Ok(before - self.length)
     }
@@ -87,19 +146,40 @@ impl Unsent {
     fn advance(&mut self, bytes: usize) {
         self.written += bytes;
         self.length -= bytes;
-        if self.written == self.current.len() {
+        while self.written >= self.current.len() && !self.current.is_empty() {
+            self.written -= self.current.len();
             self.current = self.queued.pop_front().unwrap_or_default();
-            self.written = 0;
         }
     }
 }
 
 const SMALL_BYTES: usize = 64 * 1024;
+const SLICES_MAX: usize = 64;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::cell::{Cell, RefCell};
+
+    #[test]
+    fn a_vectored_write_may_end_anywhere() {
+        let mut bytes = VectoredBytes::default();
+        for number in 0..200 {
+            bytes.buffer_mut().extend(0..number % 3);
+            bytes.push_shared(Bytes::from([number; 7]));
+        }
+        for room in [1, 7, 8, 100, 10_000] {
+            let (mut unsent, mut sent) = (Unsent::default(), Vec::<u8>::new());
+            unsent.push_vectored(&bytes);
+            let written = unsent.write_vectored(|slices| {
+                let before = sent.len();
+                sent.extend(slices.iter().flat_map(|slice| slice.iter()).take(room));
+                Ok(sent.len() - before)
+            });
+            assert_eq!(written.unwrap(), bytes.len());
+            assert_eq!(sent, bytes.clone().into_vec());
+        }
+    }
 
     #[test]
     fn all_bytes_leave_once_and_in_order_through_a_socket_that_is_often_full() {

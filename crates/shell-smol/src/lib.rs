@@ -198,6 +198,12 @@ impl Write for SmolSocket {
         })
     }
 
+    fn write_vectored(&mut self, slices: &[io::IoSlice<'_>]) -> io::Result<usize> {
+        poll_once(&self.on_writable, |cx| {
+            Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
+        })
+    }
+
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }

@@ -16,7 +16,7 @@ use std::ops::ControlFlow;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
-use wal::{Disk, DiskOp, DiskTask};
+use wal::{Disk, DiskOp, VectoredTask};
 use wal_fs::DiskError;
 use wal_fs::{Attempt, SPACE_RETRY_INTERVAL, TaskRunner};
 
@@ -35,7 +35,7 @@ pub(crate) struct LoopThreads<D> {
 /// The state that the two threads share.
 struct Shared {
     /// Tasks queued for the standby thread.
-    tasks: Vec<DiskTask>,
+    tasks: Vec<VectoredTask>,
     standby: Standby,
     /// The number of batches that the loop thread has started to write inline.
     inline_batches: u64,
@@ -146,7 +146,7 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
     }
 
     /// Hands the tasks of a batch to the other thread, or returns them if this thread should run them.
-    fn hand_over(&self, tasks: Vec<DiskTask>) -> Option<Vec<DiskTask>> {
+    fn hand_over(&self, tasks: Vec<VectoredTask>) -> Option<Vec<VectoredTask>> {
         let mut shared = self.shared();
         let is_log_idle = shared.standby == Standby::Watching && shared.tasks.is_empty();
         if self.may_sync_inline
@@ -205,7 +205,7 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
     }
 
     /// Runs log tasks in order, and reports their results to the loop.
-    fn write_log(&self, tasks: Vec<DiskTask>) {
+    fn write_log(&self, tasks: Vec<VectoredTask>) {
         let mut runner = TaskRunner::new(self.disk.clone(), self.mailbox.disk_reporter());
         let started = self.clock.now();
         let mut tasks = VecDeque::from(tasks);
@@ -214,10 +214,10 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
                 Shared { failed: true, .. } => return,
                 shared => !shared.is_stopped,
             };
-            match runner.run(task, may_retry) {
+            match runner.run_vectored(task, may_retry) {
                 Attempt::Done => {}
                 Attempt::Retry(task) => {
-                    tasks.push_front(task);
+                    tasks.push_front(task.into());
                     let (wake, shared) = (&self.wake, self.shared());
                     drop(
                         wake.wait_timeout_while(shared, SPACE_RETRY_INTERVAL, |shared| {
@@ -257,9 +257,9 @@ impl<D: Disk<Error = DiskError> + Clone> Drop for StopOnPanic<'_, D> {
 }
 
 /// Whether the write is too small to be worth overlapping with the next batch.
-fn is_small(tasks: &[DiskTask]) -> bool {
-    let bytes = tasks.iter().map(|task| match &task.op {
-        DiskOp::Write { bytes, .. } => Some(bytes.len()),
+fn is_small(tasks: &[VectoredTask]) -> bool {
+    let bytes = tasks.iter().map(|task| match &task.header().op {
+        DiskOp::Write { .. } => Some(task.write_length()),
         DiskOp::Sync { .. } => Some(0),
         DiskOp::Allocate { .. }
         | DiskOp::Truncate { .. }

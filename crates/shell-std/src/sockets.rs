@@ -14,10 +14,10 @@ use shell_tls::{Handshaker, Stream};
 use std::net::{self, IpAddr};
 use std::sync::Arc;
 use std::{io, mem};
-use wal::{DiskTask, Lane};
+use wal::{DiskTask, Lane, VectoredTask};
 use wal_fs::{DiskThreads, FileDisk};
 use zab_core::LinkId;
-use zk_types::{Instant, WallTime};
+use zk_types::{Instant, VectoredBytes, WallTime};
 
 pub(crate) struct Sockets {
     pub(crate) clock: Clock,
@@ -30,7 +30,7 @@ pub(crate) struct Sockets {
     pub(crate) workers: Workers,
     disk_threads: DiskThreads,
     /// The log's tasks from the current batch.
-    pub(crate) log_tasks: Vec<DiskTask>,
+    pub(crate) log_tasks: Vec<VectoredTask>,
     pub(crate) peer_filter: Option<PeerFilter>,
 }
 
@@ -151,9 +151,13 @@ impl Io for Sockets {
     }
 
     fn push(&mut self, task: DiskTask) {
-        match task.lane {
+        self.push_vectored(task.into());
+    }
+
+    fn push_vectored(&mut self, task: VectoredTask) {
+        match task.header().lane {
             Lane::Log => self.log_tasks.push(task),
-            Lane::Background(_) => self.disk_threads.push(task),
+            Lane::Background(_) => self.disk_threads.push(task.into_task()),
         }
     }
 }
@@ -171,6 +175,13 @@ impl Connection for Socket {
         match self {
             Socket::Local(socket) => socket.push(bytes),
             Socket::Remote(socket) => socket.push(bytes),
+        }
+    }
+
+    fn push_vectored(&mut self, bytes: VectoredBytes) -> usize {
+        match self {
+            Socket::Local(socket) => socket.push_vectored(bytes),
+            Socket::Remote(socket) => socket.push(bytes.into_vec()),
         }
     }
 

@@ -46,12 +46,29 @@ impl<S: Read + Write> Read for Stream<S> {
     }
 }
 
+/// Shorter slices are joined, because each would cost a TLS record and a system call.
+const JOINED_BYTES: usize = 64 << 10;
+
 impl<S: Write> Write for Stream<S> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match &mut self.session {
             None => self.socket.write(bytes),
             Some(session) => session.write(&mut self.socket, bytes),
         }
+    }
+
+    fn write_vectored(&mut self, slices: &[io::IoSlice<'_>]) -> io::Result<usize> {
+        let Some(session) = &mut self.session else {
+            return self.socket.write_vectored(slices);
+        };
+        if let Some(first) = slices.first().filter(|first| first.len() >= JOINED_BYTES) {
+            return session.write(&mut self.socket, first);
+        }
+        let mut joined = Vec::with_capacity(JOINED_BYTES);
+        for slice in slices {
+            joined.extend_from_slice(&slice[..slice.len().min(JOINED_BYTES - joined.len())]);
+        }
+        session.write(&mut self.socket, &joined)
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -46,6 +46,11 @@ impl Write for TokioSocket {
         or_would_block(Pin::new(&mut self.stream).poll_write(context, bytes))
     }
 
+    fn write_vectored(&mut self, slices: &[io::IoSlice<'_>]) -> io::Result<usize> {
+        let context = &mut Context::from_waker(&self.on_writable);
+        or_would_block(Pin::new(&mut self.stream).poll_write_vectored(context, slices))
+    }
+
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }

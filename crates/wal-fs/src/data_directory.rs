@@ -134,6 +134,16 @@ impl DataDirectories {
         locks.any(|(held, directory)| has_lost_name(held, &directory.join("lock")))
     }
 
+    /// Whether a lock file was deleted and another has its name.
+    pub(crate) fn has_foreign_lock(&self) -> bool {
+        let locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = locks.iter().zip([&self.data, &self.log]);
+        locks.any(|(held, directory)| {
+            let path = directory.join("lock");
+            has_lost_name(held, &path) && path.exists()
+        })
+    }
+
     /// Puts back the directories and locks that another program has deleted. Fails if another server has started there.
     pub(crate) fn lock_again(&self) -> Result<(), DirectoryError> {
         let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);

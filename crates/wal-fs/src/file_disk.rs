@@ -1,15 +1,19 @@
 //! Implements the log's [`Disk`] trait with real files in the log and snapshot directories.
 
+mod error;
 mod scrub;
+
+pub use error::DiskError;
 
 use crate::allocation::{LARGE_SYNC_BYTES, SyncSizes};
 use crate::data_directory::{DataDirectories, FILE_MODE};
 use crate::retry::pause;
+use error::lacks_descriptors;
 use rustix::fs::statvfs;
-use rustix::io::Errno;
+use rustix::io::{pwritev, retry_on_intr};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io;
+use std::io::{self, IoSlice};
 use std::mem;
 use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
@@ -18,7 +22,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 use std::{panic, thread};
-use wal::{Directory, Disk, DiskOp, File, FreeSpace};
+use wal::{Directory, Disk, DiskOp, File, FreeSpace, VectoredBytes};
 
 /// Runs [`DiskOp`]s on the files of one server. Clones share the open files: each disk thread has a clone.
 #[derive(Clone, Debug)]
@@ -44,28 +48,6 @@ struct Shared {
     /// A directory that was deleted, and in which another server has started since.
     taken_over: OnceLock<PathBuf>,
     log_syncs: SyncSizes,
-}
-
-/// A failed file operation: the action, the file, and the system's error.
-#[derive(Debug, thiserror::Error)]
-#[error("could not {action} {}: {source}; {}", path.display(), advice(source))]
-pub struct DiskError {
-    /// What was tried, as the verb of a sentence.
-    pub action: &'static str,
-    /// The file or directory.
-    pub path: PathBuf,
-    /// The system's error.
-    pub source: io::Error,
-}
-
-impl DiskError {
-    /// Whether the operation would succeed with more free space.
-    pub fn is_lack_of_space(&self) -> bool {
-        matches!(
-            self.source.kind(),
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-        )
-    }
 }
 
 impl FileDisk {
@@ -205,17 +187,33 @@ impl FileDisk {
         self.open(|| fs::File::open(path))?.sync_all()
     }
 
-    fn write(&mut self, file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
+    fn write(
+        &mut self,
+        file: &File,
+        mut offset: u64,
+        mut slices: &mut [IoSlice<'_>],
+    ) -> io::Result<()> {
         let handle = self
             .handle(file, Create::Yes)?
             .expect("the file was created");
         if file.directory == Directory::Log {
-            self.shared.log_syncs.on_write(bytes.len());
-            let length = bytes.len() as u64;
+            let length = slices.iter().map(|slice| slice.len()).sum();
+            self.shared.log_syncs.on_write(length);
+            let length = length as u64;
             self.large_write_end =
                 NonZeroU64::new(offset + length).filter(|_| length >= LARGE_SYNC_BYTES);
         }
-        handle.write_all_at(bytes, offset)
+        while slices.len() > 1 {
+            let written = retry_on_intr(|| pwritev(&handle, slices, offset))?;
+            if written == 0 {
+                return Err(io::ErrorKind::WriteZero.into());
+            }
+            offset += written as u64;
+            IoSlice::advance_slices(&mut slices, written);
+        }
+        slices
+            .first()
+            .map_or(Ok(()), |last| handle.write_all_at(last, offset))
     }
 
     fn sync(&mut self, file: &File) -> io::Result<()> {
@@ -326,16 +324,33 @@ impl FileDisk {
         Ok(bytes)
     }
 
-    fn run_once(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
+    /// Runs `operation`, and again if its file was deleted. Stopping would lose the data in memory, which may be the last copy.
+    fn attempt<T>(
+        &mut self,
+        mut operation: impl FnMut(&mut Self) -> Result<T, DiskError>,
+    ) -> Result<T, DiskError> {
         let shared = Arc::clone(&self.shared);
-        let _running = shared.operations.read();
-        if let Some(path) = shared.taken_over.get() {
-            return Err(DiskError {
-                action: "lock",
-                path: path.clone(),
-                source: io::ErrorKind::ResourceBusy.into(),
-            });
+        let mut once = |disk: &mut Self| {
+            let _running = shared.operations.read();
+            match shared.taken_over.get() {
+                None => operation(disk),
+                Some(path) => Err(DiskError {
+                    action: "lock",
+                    path: path.clone(),
+                    source: io::ErrorKind::ResourceBusy.into(),
+                }),
+            }
+        };
+        match once(self) {
+            Err(error) if error.source.kind() == io::ErrorKind::NotFound => {
+                self.copy_back_lost_files();
+                once(self)
+            }
+            outcome => outcome,
         }
+    }
+
+    fn run_once(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
         match op {
             DiskOp::Allocate { file, bytes } => {
                 self.allocate(file, *bytes)
@@ -347,7 +362,7 @@ impl FileDisk {
                 offset,
                 bytes,
             } => {
-                self.write(file, *offset, bytes)
+                self.write(file, *offset, &mut [IoSlice::new(bytes)])
                     .map_err(self.error_context("write to", file))?;
             }
             DiskOp::Sync { file } => self.sync(file).map_err(self.error_context("sync", file))?,
@@ -435,22 +450,35 @@ impl Disk for FileDisk {
     }
 
     fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
-        // These go by name, and could destroy the files of another server.
-        if !matches!(
-            op,
-            DiskOp::Read { .. } | DiskOp::Sync { .. } | DiskOp::Write { offset: 1.., .. }
-        ) && self.shared.directories.has_lost_a_lock()
-        {
+        let directories = &self.shared.directories;
+        let must_lock = if let DiskOp::Sync { .. } = op {
+            // A sync leads to an acknowledgement, but these files can never be put back if another server has the directory.
+            directories.has_foreign_lock()
+        } else {
+            // The others go by name, and could destroy that server's files.
+            !matches!(op, DiskOp::Read { .. } | DiskOp::Write { offset: 1.., .. })
+                && directories.has_lost_a_lock()
+        };
+        if must_lock {
             self.copy_back_lost_files();
         }
-        match self.run_once(op) {
-            // Stopping would lose the data in memory, which may be the last copy.
-            Err(error) if error.source.kind() == io::ErrorKind::NotFound => {
-                self.copy_back_lost_files();
-                self.run_once(op)
-            }
-            outcome => outcome,
+        self.attempt(|disk| disk.run_once(op))
+    }
+
+    fn write_vectored(
+        &mut self,
+        file: &File,
+        offset: u64,
+        bytes: &VectoredBytes,
+    ) -> Result<(), DiskError> {
+        if offset == 0 && self.shared.directories.has_lost_a_lock() {
+            self.copy_back_lost_files();
         }
+        self.attempt(|disk| {
+            let mut slices: Vec<_> = bytes.slices().map(IoSlice::new).collect();
+            disk.write(file, offset, &mut slices)
+                .map_err(disk.error_context("write to", file))
+        })
     }
 
     fn take_back(&mut self, bytes: Vec<u8>) {
@@ -496,59 +524,6 @@ enum Create {
     Yes,
     No,
 }
-
-/// Whether the process, or the system, has no descriptor left.
-fn lacks_descriptors(error: &io::Error) -> bool {
-    let lacks = [Errno::MFILE, Errno::NFILE].map(Errno::raw_os_error);
-    error
-        .raw_os_error()
-        .is_some_and(|code| lacks.contains(&code))
-}
-
-/// What an operator can do about a failure.
-fn advice(error: &io::Error) -> &'static str {
-    if lacks_descriptors(error) {
-        return "too many files and sockets are open: raise the limit (LimitNOFILE, ulimit -Hn), then \
-                start the server again";
-    }
-    let known = ADVICE.iter().find(|(kind, _)| *kind == error.kind());
-    known.map_or(ADVICE_OTHERWISE, |(_, advice)| advice)
-}
-
-const ADVICE: [(io::ErrorKind, &str); 7] = [
-    (
-        io::ErrorKind::ResourceBusy,
-        "another process is using it: give each server its own directory, and stop a server before you move or delete its files",
-    ),
-    (
-        io::ErrorKind::StorageFull,
-        "the disk is full: free some space, then start the server again",
-    ),
-    (
-        io::ErrorKind::QuotaExceeded,
-        "this user's disk quota is exhausted: raise it, then start the server again",
-    ),
-    (
-        io::ErrorKind::FileTooLarge,
-        "the file size limit (ulimit -f) is too low: raise it, then start the server again",
-    ),
-    (
-        io::ErrorKind::ReadOnlyFilesystem,
-        "the file system is read-only: check the disk for errors and remount it",
-    ),
-    (
-        io::ErrorKind::PermissionDenied,
-        "give this user read and write permission, then start the server again",
-    ),
-    (
-        io::ErrorKind::NotFound,
-        "it was deleted while the server was using it: restore it, or rejoin the ensemble with \
-         an empty data directory",
-    ),
-];
-
-const ADVICE_OTHERWISE: &str =
-    "check the disk and the system log, then start the server again; acknowledged writes are safe";
 
 /// The attempts to open a file while there is no descriptor, and the time between them. Listeners retry less often, so
 /// that the file gets the next free descriptor.

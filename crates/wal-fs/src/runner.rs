@@ -3,7 +3,7 @@
 use crate::file_disk::DiskError;
 use std::mem;
 use std::time::Duration;
-use wal::{Directory, Disk, DiskOp, DiskTask, FreeSpace, Lane, TaskId};
+use wal::{Directory, Disk, DiskOp, DiskTask, FreeSpace, Lane, TaskId, VectoredTask};
 
 /// The result of a disk task.
 #[derive(Debug)]
@@ -59,7 +59,26 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
 
     /// Runs a task once. Without `may_retry`, a full disk is a failure.
     pub fn run(&mut self, task: DiskTask, may_retry: bool) -> Attempt {
-        match (self.disk.run(&task.op), space_needed(&task.op)) {
+        let result = self.disk.run(&task.op);
+        self.on_result(task, result, may_retry)
+    }
+
+    /// As [`TaskRunner::run`]. Large records are copied only if the write fails.
+    pub fn run_vectored(&mut self, task: VectoredTask, may_retry: bool) -> Attempt {
+        let result = task.run(&mut self.disk);
+        if result.is_ok() && !task.is_contiguous() {
+            return self.complete(task.header().clone(), result);
+        }
+        self.on_result(task.into_task(), result, may_retry)
+    }
+
+    fn on_result(
+        &mut self,
+        task: DiskTask,
+        result: Result<Vec<u8>, DiskError>,
+        may_retry: bool,
+    ) -> Attempt {
+        match (result, space_needed(&task.op)) {
             // A failed background verification read must not stop the server. An empty result marks the file as
             // corrupt.
             (Err(_), _) if task.is_scrub() => self.complete(task, Ok(Vec::new())),

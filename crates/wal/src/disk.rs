@@ -4,6 +4,7 @@ use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
+use zk_types::VectoredBytes;
 
 /// Which of the two directories a file lives in. They may be the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -239,6 +240,25 @@ pub trait Disk {
     /// # Errors
     /// When the operation fails; what it changed by then is unknown.
     fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Self::Error>;
+
+    /// As [`DiskOp::Write`]. Without this method, the bytes are copied into one buffer.
+    ///
+    /// # Errors
+    /// Those of [`Disk::run`].
+    fn write_vectored(
+        &mut self,
+        file: &File,
+        offset: u64,
+        bytes: &VectoredBytes,
+    ) -> Result<(), Self::Error> {
+        let (file, bytes) = (file.clone(), bytes.clone().into_vec());
+        self.run(&DiskOp::Write {
+            file,
+            offset,
+            bytes,
+        })
+        .map(drop)
+    }
 
     /// Takes back the buffer of an earlier read, so that the next read may use its memory.
     fn take_back(&mut self, _bytes: Vec<u8>) {}

@@ -15,6 +15,7 @@ mod recovery;
 mod segment_reader;
 mod settled;
 mod snapshot;
+mod vectored;
 mod wal;
 
 pub use disk::{Directory, Disk, DiskOp, DiskTask, File, Lane, TaskId};
@@ -28,8 +29,9 @@ pub use snapshot::{
     Refused, SnapshotError, SnapshotReader, SnapshotSink, Unread, kept_snapshot_file,
     snapshot_file, write_snapshot,
 };
+pub use vectored::VectoredTask;
 pub use wal::{Scrubbed, Wal};
 pub use zk_types::{
     Bytes, Chain, Epoch, EpochSegments, Promise, Record, RecordBody, ServerId, SnapshotId,
-    SnapshotMeta, Standing, Zxid,
+    SnapshotMeta, Standing, VectoredBytes, Zxid,
 };

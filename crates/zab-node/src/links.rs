@@ -11,6 +11,7 @@ mod hints;
 mod history;
 mod mesh;
 mod processes;
+mod receiving;
 mod routes;
 mod saved_routes;
 mod waiting;
@@ -22,10 +23,9 @@ pub use routes::Routes;
 pub use waiting::{Need, Waiting};
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use alloc::string::ToString;
 use alloc::vec::Vec;
-use auth::{PeerAuthRules, PeerKerberosAnswer};
-use authentication::{Authentication, Received};
+use auth::PeerAuthRules;
+use authentication::Authentication;
 use core::time::Duration;
 use hints::{Exchange, Hint};
 use mesh::MeshPeer;
@@ -36,10 +36,10 @@ use rand_chacha::rand_core::Rng;
 use waiting::Wait;
 use zab_core::io::{Input as ZabInput, Message};
 use zab_core::{DiskMark, HistoryId, LinkId, Outline, Settings};
-use zk_types::{Instant, Membership, PeerRole, ServerId};
+use zk_types::{Bytes, Instant, Membership, PeerRole, Record, ServerId, VectoredBytes};
 
-/// The largest frame between servers, sized for closing a session with very many ephemeral nodes. The decoder allocates only for
-/// bytes that have arrived.
+/// The largest frame between servers, sized for closing a session with very many ephemeral nodes. The decoder allocates at most
+/// 4 MiB in advance.
 const PEER_FRAME_BYTES_MAX: usize = 1 << 30;
 
 /// The largest frame from a learner before `UPTODATE`, since any host that can connect may claim to be a learner. It fits the
@@ -108,7 +108,7 @@ struct Link {
     /// Whether the learner on this link understands [`Message::Proposals`].
     reads_batches: bool,
     decoder: Decoder,
-    out: Vec<u8>,
+    out: VectoredBytes,
 }
 
 #[derive(Clone, Copy)]
@@ -265,6 +265,16 @@ impl Links {
 
     /// Returns the next action for the caller.
     pub fn poll_effect(&mut self) -> Option<Effect> {
+        let effect = self.poll_vectored()?;
+        if let Effect::SendVectored { link, bytes } = effect {
+            let bytes = bytes.into_vec();
+            return Some(Effect::Send { link, bytes });
+        }
+        Some(effect)
+    }
+
+    /// As [`Links::poll_effect`], without copying large records.
+    pub fn poll_vectored(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
 
@@ -316,16 +326,26 @@ impl Links {
         }
         if link.out.len() >= BUFFERED_BYTES_MAX && link.state != LinkState::Dialling {
             let bytes = core::mem::take(&mut link.out);
-            self.effects.push_back(Effect::Send { link: id, bytes });
+            self.effects.push_back(Effect::send(id, bytes));
         }
-        if !link.reads_batches
-            && let Message::Proposals { records } = message
+        // The receiver can keep a large record in its frame only if that has no other records.
+        let can_batch = |record: &Record| link.reads_batches && record.body_length() < Bytes::LARGE;
+        if let Message::Proposals { records } = &message
+            && !records.iter().all(can_batch)
         {
-            for record in records.iter().cloned() {
-                PeerFrame::Message(Message::Proposal { record }).encode(&mut link.out);
+            for run in records.chunk_by(|one, next| can_batch(one) && can_batch(next)) {
+                let message = match run {
+                    [record] => Message::Proposal {
+                        record: record.clone(),
+                    },
+                    _ => Message::Proposals {
+                        records: run.iter().cloned().collect(),
+                    },
+                };
+                PeerFrame::Message(message).encode_vectored(&mut link.out);
             }
         } else {
-            PeerFrame::Message(message).encode(&mut link.out);
+            PeerFrame::Message(message).encode_vectored(&mut link.out);
         }
         self.unflushed.insert(id);
     }
@@ -363,7 +383,7 @@ impl Links {
                 has_message: false,
                 reads_batches: false,
                 decoder: decoder(port, HANDSHAKE_BYTES_MAX),
-                out: Vec::new(),
+                out: VectoredBytes::default(),
             },
         );
     }
@@ -408,96 +428,6 @@ impl Links {
         }
     }
 
-    /// Bytes came over a link.
-    pub fn on_bytes(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
-        let received = self.auth.on_bytes(id, bytes);
-        self.on_received(now, id, received);
-    }
-
-    /// The next token for the Kerberos library.
-    pub fn poll_kerberos(&mut self) -> Option<PeerKerberosToken> {
-        self.auth.poll_token()
-    }
-
-    /// Keeps an answer of the Kerberos library until [`Links::resume_authentication`].
-    pub fn on_kerberos(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
-        self.auth.on_answer(link, answer);
-    }
-
-    /// Continues the exchanges that the Kerberos library has answered.
-    pub fn resume_authentication(&mut self, now: Instant) {
-        while let Some((id, received)) = self.auth.next_answered() {
-            self.on_received(now, id, received);
-        }
-    }
-
-    fn on_received(&mut self, now: Instant, id: LinkId, received: Received<'_>) {
-        match received {
-            Received::Frames(bytes) => self.on_frame_bytes(now, id, &bytes),
-            Received::Exchange(send) => self.send_at_once(id, send),
-            Received::Authenticated { send, rest } => {
-                self.send_at_once(id, send);
-                self.send_handshake(now, id);
-                self.on_frame_bytes(now, id, &rest);
-            }
-            Received::Rejected { send, why } => {
-                self.send_at_once(id, send);
-                self.reject(id, Rejection::Other(why));
-            }
-        }
-    }
-
-    fn on_frame_bytes(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
-        self.note_bytes(id, bytes.len());
-        let awaits_handshake = self.links.get(&id).is_some_and(Link::awaits_handshake);
-        let (head, rest) = bytes.split_at(if awaits_handshake {
-            bytes.len().min(HANDSHAKE_BYTES_MAX)
-        } else {
-            0
-        });
-        self.decode(now, id, head);
-        if rest.is_empty() {
-            return;
-        }
-        if self.links.get(&id).is_some_and(Link::awaits_handshake)
-            && !self.processes.held.contains_key(&id)
-        {
-            return self.reject(id, "its handshake is too long".into());
-        }
-        self.decode(now, id, rest);
-    }
-
-    fn decode(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
-        if let Some(link) = self.links.get_mut(&id) {
-            link.decoder.push(bytes);
-        }
-        let mut is_partial = !bytes.is_empty();
-        while !self.processes.held.contains_key(&id) {
-            let Some(link) = self.links.get_mut(&id) else {
-                return;
-            };
-            match link.decoder.next_frame() {
-                Ok(Some(frame)) => {
-                    is_partial = false;
-                    if let Err(why) = self.on_frame(now, id, frame) {
-                        return self.reject(id, why);
-                    }
-                }
-                Ok(None) => {
-                    if is_partial
-                        && let Purpose::QuorumOut { protocol, .. }
-                        | Purpose::QuorumIn { protocol, .. } = link.purpose
-                    {
-                        let input = ZabInput::Receiving { link: protocol };
-                        self.effects.push_back(Effect::Zab(input));
-                    }
-                    return;
-                }
-                Err(error) => return self.reject(id, Rejection::Other(error.to_string())),
-            }
-        }
-    }
-
     /// Sends authentication bytes, ahead of all frames.
     fn send_at_once(&mut self, link: LinkId, bytes: Vec<u8>) {
         if !bytes.is_empty() {
@@ -513,61 +443,8 @@ impl Links {
                 continue;
             }
             let bytes = core::mem::take(&mut link.out);
-            self.effects.push_back(Effect::Send { link: id, bytes });
+            self.effects.push_back(Effect::send(id, bytes));
         }
-    }
-
-    fn on_frame(&mut self, now: Instant, id: LinkId, frame: PeerFrame) -> Result<(), Rejection> {
-        let link = self
-            .links
-            .get_mut(&id)
-            .expect("a link that sent a frame exists");
-        match (link.purpose, frame) {
-            (
-                Purpose::ElectionIn { from: None } | Purpose::QuorumIn { from: None, .. },
-                PeerFrame::Handshake(handshake),
-            ) => self.on_handshake(now, id, &handshake)?,
-            (Purpose::Callback { to }, PeerFrame::Handshake(reply)) => {
-                self.close(id);
-                self.on_callback_reply(now, to, &reply);
-            }
-            (Purpose::ElectionIn { from: Some(from) }, PeerFrame::Notification(notification)) => {
-                if self.mesh.contains_key(&from) {
-                    self.wait.on_notification(now, from, &notification);
-                }
-                self.effects
-                    .push_back(Effect::Zab(ZabInput::Notification { from, notification }));
-            }
-            (
-                Purpose::QuorumIn {
-                    from: Some(_),
-                    protocol,
-                }
-                | Purpose::QuorumOut { protocol, .. },
-                PeerFrame::Message(message),
-            ) => {
-                link.has_message = true;
-                self.effects.push_back(Effect::Zab(ZabInput::Message {
-                    link: protocol,
-                    message,
-                }));
-            }
-            (
-                Purpose::ElectionOut { .. }
-                | Purpose::QuorumOut { .. }
-                | Purpose::Announcement { .. },
-                PeerFrame::Handshake(reply),
-            ) => self.on_reply(now, id, &reply),
-            (_, PeerFrame::Members(voters)) => self.on_members(now, id, voters)?,
-            (_, PeerFrame::MembersWanted) => self.on_members_wanted(id)?,
-            (_, PeerFrame::Handshake(_)) => return Err("an unexpected handshake".into()),
-            (_, PeerFrame::Notification(_)) => {
-                return Err("an unexpected notification".into());
-            }
-            (_, PeerFrame::Message(_)) => return Err("an unexpected message".into()),
-            (_, _) => return Err("an unexpected frame".into()),
-        }
-        Ok(())
     }
 
     fn reject(&mut self, id: LinkId, why: Rejection) {
@@ -604,7 +481,7 @@ impl Links {
             has_message: false,
             reads_batches: false,
             decoder: decoder(port, PEER_FRAME_BYTES_MAX),
-            out: Vec::new(),
+            out: VectoredBytes::default(),
         };
         self.links.insert(id, link);
         self.effects.push_back(Effect::Dial { link: id, to, port });
@@ -621,10 +498,7 @@ impl Links {
     fn close(&mut self, id: LinkId) {
         if let Some(link) = self.forget(id) {
             if link.state != LinkState::Dialling && !link.out.is_empty() {
-                self.effects.push_back(Effect::Send {
-                    link: id,
-                    bytes: link.out,
-                });
+                self.effects.push_back(Effect::send(id, link.out));
             }
             self.effects.push_back(Effect::Close { link: id });
             if let Purpose::ElectionOut { to } = link.purpose {

@@ -285,7 +285,7 @@ impl<M: StateMachine> Node<M> {
     /// Lets the parts react to each other until no effect is left.
     fn run_until_idle(&mut self) {
         while !self.is_stopped {
-            while let Some(effect) = self.links.poll_effect() {
+            while let Some(effect) = self.links.poll_vectored() {
                 self.on_link_effect(effect);
             }
             self.store.settle(self.now, &self.loader);
@@ -418,6 +418,10 @@ impl<M: StateMachine> Node<M> {
         match effect {
             links::Effect::Dial { link, to, port } => self.dial(link, to, port),
             links::Effect::Send { link, bytes } => {
+                self.outputs.push_back(Output::Send { link, bytes });
+            }
+            links::Effect::SendVectored { link, bytes } => {
+                let bytes = bytes.into_vec();
                 self.outputs.push_back(Output::Send { link, bytes });
             }
             links::Effect::Close { link } => self.outputs.push_back(Output::Close { link }),

@@ -29,7 +29,7 @@ use set_aside::SetAside;
 use snapshots::{BASE_TICKET, PROMISE_TICKET, SnapshotState};
 use wal::{
     Disk, DiskOp, DiskTask, File, FreeSpace, Recovered, RecoveryError, Settled, TaskId,
-    Ticket as WalTicket, Wal, WalConfig,
+    Ticket as WalTicket, VectoredTask, Wal, WalConfig,
 };
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
 use zab_core::{Role, Ticket};
@@ -401,8 +401,13 @@ impl Store {
 
     /// The next task for the disk.
     pub fn poll_task(&mut self, now: Instant) -> Option<DiskTask> {
-        let task = self.wal.poll_task()?;
-        if let (DiskOp::Sync { .. }, Some(id)) = (&task.op, task.id) {
+        self.poll_vectored(now).map(VectoredTask::into_task)
+    }
+
+    /// As [`Store::poll_task`], without copying large records.
+    pub fn poll_vectored(&mut self, now: Instant) -> Option<VectoredTask> {
+        let task = self.wal.poll_vectored()?;
+        if let (DiskOp::Sync { .. }, Some(id)) = (&task.header().op, task.header().id) {
             self.syncs.insert(id, now);
         }
         Some(task)

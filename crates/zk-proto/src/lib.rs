@@ -34,7 +34,7 @@ pub use request::{
     AuthPacket, Reconfig, Request, RequestError, SetWatches, decode_op, encode_op, opcode_of,
 };
 pub use response::{ClientInfo, Response};
-pub use txn::{decode_txn, encode_txn};
+pub use txn::{decode_shared_txn, decode_txn, encode_txn};
 
 /// Why bytes could not be read as the record that was expected; `jute`'s own type.
 pub use jute::DecodeError;

@@ -46,6 +46,18 @@ pub fn encode_txn(header: &TxnHeader, txn: &Txn, out: &mut Vec<u8>) {
 /// # Errors
 /// When the bytes are malformed, the type is unknown, or bytes are left over.
 pub fn decode_txn(bytes: &[u8]) -> Result<(TxnHeader, Txn), DecodeError> {
+    read_txn(bytes, None)
+}
+
+/// As [`decode_txn`], for `bytes` that lie in `source`. A large value refers to `source`, and is not copied.
+///
+/// # Errors
+/// Those of [`decode_txn`].
+pub fn decode_shared_txn(bytes: &[u8], source: &Bytes) -> Result<(TxnHeader, Txn), DecodeError> {
+    read_txn(bytes, Some(source))
+}
+
+fn read_txn(bytes: &[u8], source: Option<&Bytes>) -> Result<(TxnHeader, Txn), DecodeError> {
     let reader = &mut Reader::new(bytes, bytes.len());
     let session = SessionId(reader.long("clientId")?);
     let cxid = reader.int("cxid")?;
@@ -53,14 +65,14 @@ pub fn decode_txn(bytes: &[u8]) -> Result<(TxnHeader, Txn), DecodeError> {
     let time = WallTime(reader.long("time")?);
     let code = reader.int("type")?;
     let txn = match code {
-        MULTI => Txn::Multi(read_multi(session, reader)?),
+        MULTI => Txn::Multi(read_multi(session, reader, source)?),
         CREATE_SESSION => Txn::CreateSession {
             timeout_ms: reader.int("timeOut")?,
         },
         CLOSE_SESSION => Txn::CloseSession {
             paths: read_closed_paths(reader)?,
         },
-        _ => read_simple(session, code, reader)?,
+        _ => read_simple(session, code, reader, source)?,
     };
     match reader.remaining() {
         0 | DIGEST_BYTES => Ok((
@@ -175,22 +187,36 @@ fn write_multi(session: SessionId, txns: &[Txn], out: &mut Vec<u8>) {
     }
 }
 
-fn read_multi(session: SessionId, reader: &mut Reader<'_>) -> Result<Vec<Txn>, DecodeError> {
+fn read_multi(
+    session: SessionId,
+    reader: &mut Reader<'_>,
+    source: Option<&Bytes>,
+) -> Result<Vec<Txn>, DecodeError> {
     let txns = reader.vector("txns", |reader| {
         let code = reader.int("type")?;
         let record = reader
             .buffer("data")?
             .ok_or(DecodeError::Null { field: "data" })?;
-        read_simple(session, code, &mut Reader::new(record, record.len()))
+        read_simple(
+            session,
+            code,
+            &mut Reader::new(record, record.len()),
+            source,
+        )
     })?;
     txns.ok_or(DecodeError::Null { field: "txns" })
 }
 
 /// Decodes a transaction of a type that may also be part of a multi.
-fn read_simple(session: SessionId, code: i32, reader: &mut Reader<'_>) -> Result<Txn, DecodeError> {
+fn read_simple(
+    session: SessionId,
+    code: i32,
+    reader: &mut Reader<'_>,
+    source: Option<&Bytes>,
+) -> Result<Txn, DecodeError> {
     Ok(match code {
         CREATE | CREATE2 | CREATE_CONTAINER | CREATE_TTL => {
-            Txn::Create(read_create(session, code, reader)?)
+            Txn::Create(read_create(session, code, reader, source)?)
         }
         DELETE => Txn::Delete {
             path: boxed(read_string(reader, "path")?),
@@ -200,7 +226,7 @@ fn read_simple(session: SessionId, code: i32, reader: &mut Reader<'_>) -> Result
         },
         SET_DATA | RECONFIG => Txn::SetData {
             path: boxed(read_string(reader, "path")?),
-            data: reader.buffer("data")?.map(Bytes::from),
+            data: read_data(reader, source)?,
             version: reader.int("version")?,
         },
         SET_ACL => Txn::SetAcl {
@@ -227,9 +253,10 @@ pub(crate) fn read_create(
     session: SessionId,
     code: i32,
     reader: &mut Reader<'_>,
+    source: Option<&Bytes>,
 ) -> Result<CreateTxn, DecodeError> {
     let path = boxed(read_string(reader, "path")?);
-    let data = reader.buffer("data")?.map(Bytes::from);
+    let data = read_data(reader, source)?;
     let acl = read_acl(reader)?;
     let (kind, parent_cversion) = match code {
         CREATE_CONTAINER => (NodeKind::Container, reader.int("parentCVersion")?),
@@ -263,6 +290,17 @@ pub(crate) fn read_create(
         parent_cversion,
         with_stat: code != CREATE,
     })
+}
+
+#[inline]
+fn read_data(
+    reader: &mut Reader<'_>,
+    source: Option<&Bytes>,
+) -> Result<Option<Bytes>, DecodeError> {
+    Ok(reader.buffer("data")?.map(|data| match source {
+        Some(source) => source.slice_or_copy(data),
+        None => Bytes::from(data),
+    }))
 }
 
 fn read_closed_paths(reader: &mut Reader<'_>) -> Result<Vec<Box<str>>, DecodeError> {

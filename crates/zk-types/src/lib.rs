@@ -24,9 +24,10 @@ mod stat;
 mod stored_stat;
 mod time;
 mod txn;
+mod vectored;
 
 pub use acl::{Acl, Identity, Perms};
-pub use bytes::Bytes;
+pub use bytes::{Bytes, NullableBytes};
 pub use error_code::ErrorCode;
 pub use ids::{Epoch, ServerId, SessionId, Zxid};
 pub use keeper::{KeeperOp, KeeperTxn};
@@ -47,3 +48,4 @@ pub use stat::Stat;
 pub use stored_stat::StoredStat;
 pub use time::{Instant, WallTime};
 pub use txn::{CreateTxn, NodeKind, TTL_MS_MAX, Txn, TxnHeader};
+pub use vectored::VectoredBytes;

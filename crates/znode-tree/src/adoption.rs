@@ -117,7 +117,7 @@ impl Adoption {
         let acl = self.tree.acls.intern(acl.unwrap_or_default());
         let node = Node {
             name: Name::new(name),
-            data: data.map(Bytes::from),
+            data: data.map(Bytes::from).into(),
             czxid: stat.czxid,
             mzxid: stat.mzxid,
             pzxid: stat.pzxid,

@@ -86,7 +86,7 @@ impl Tree {
             &txn.path,
             Node {
                 name: Name::new(name),
-                data: txn.data.clone(),
+                data: txn.data.clone().into(),
                 czxid: header.zxid,
                 mzxid: header.zxid,
                 pzxid: header.zxid,
@@ -155,7 +155,7 @@ impl Tree {
         let index = self.find(path).expect(PREPARED);
         let before = self.nodes[index].data_length();
         self.alter(path, index, |node| {
-            node.data = data.cloned();
+            node.data = data.cloned().into();
             node.version = version;
             node.mzxid = zk_types::mutant!("change-keeps-the-mzxid", header.zxid, node.mzxid);
             node.mtime = header.time;

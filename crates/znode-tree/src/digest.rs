@@ -151,7 +151,7 @@ mod tests {
     fn node(data: &[u8], version: i32) -> Node {
         Node {
             name: Name::new("n"),
-            data: Some(Bytes::from(data)),
+            data: Some(Bytes::from(data)).into(),
             czxid: Zxid(1),
             mzxid: Zxid(0x0102_0304_0506_0708),
             pzxid: Zxid(3),

@@ -1,7 +1,7 @@
 //! A znode in memory: 128 bytes, excluding its data.
 
 use crate::name::Name;
-use zk_types::{Bytes, NodeKind, SessionId, Stat, TTL_MS_MAX, WallTime, Zxid};
+use zk_types::{NodeKind, NullableBytes, SessionId, Stat, TTL_MS_MAX, WallTime, Zxid};
 
 /// Index of a node in the slab.
 pub(crate) type NodeIndex = u32;
@@ -19,7 +19,7 @@ pub(crate) const ROOT: NodeIndex = 0;
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) name: Name,
-    pub(crate) data: Option<Bytes>,
+    pub(crate) data: NullableBytes,
     pub(crate) czxid: Zxid,
     pub(crate) mzxid: Zxid,
     pub(crate) pzxid: Zxid,

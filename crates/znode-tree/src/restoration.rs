@@ -510,7 +510,7 @@ impl Restoration {
         }
         let step = RestoreStep::Put(RestoredNode {
             path: Box::from(path),
-            data: node.data.clone().map(Blob),
+            data: node.data.as_ref().cloned().map(Blob),
             acl: acl.to_vec(),
             owner: node.owner,
             version: node.version,

@@ -446,11 +446,12 @@ impl Leader {
         &mut self,
         origin: Origin,
         header: TxnHeader,
-        txn: Txn,
+        mut txn: Txn,
         at: Instant,
     ) {
         let term = self.term.as_mut().expect("only a leader proposes");
         let payload = envelope::encode(origin, &header, &txn, &mut term.scratch);
+        envelope::share_data(&mut txn, &payload);
         term.proposed_bytes += cost(&payload);
         self.counts.proposals.record(payload.len());
         self.counts.proposed += 1;

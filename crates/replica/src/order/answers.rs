@@ -282,6 +282,7 @@ impl Order {
         let pipeline = self.pipelines.expect_mut(conn);
         let entry = pipeline.queue.pop_front().expect("the front is due");
         pipeline.queued_bytes -= entry.bytes;
+        pipeline.queued_parts -= entry.parts;
         let applied = view.applied;
         let (after, zxid) = match entry.state {
             RequestState::Answered { reply, zxid, after } => {
@@ -320,7 +321,11 @@ impl Order {
                     };
                     let pipeline = self.pipelines.expect_mut(conn);
                     pipeline.queued_bytes += entry.bytes;
-                    pipeline.queue.push_front(Entry { state, ..entry });
+                    pipeline.queue.push_front(Entry {
+                        state,
+                        parts: 0,
+                        ..entry
+                    });
                     return false;
                 };
                 self.pipelines.on_read_dequeued(conn, entry.bytes);

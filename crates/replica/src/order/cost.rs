@@ -42,14 +42,6 @@ pub(super) struct ConnectionCost {
     spent: usize,
     /// The estimate for the reads that were queued since its pipeline was empty.
     queued: usize,
-    /// The operations of the longest multi in the same period.
-    longest_multi: usize,
-}
-
-impl ConnectionCost {
-    pub(super) fn on_multi_queued(&mut self, operations: usize) {
-        self.longest_multi = self.longest_multi.max(operations);
-    }
 }
 
 impl TurnCost {
@@ -92,7 +84,7 @@ impl TurnCost {
         self.spent_by(cost) > NODES_BEFORE_WRITES_MAX
     }
 
-    /// Whether a connection's next request may be taken now, behind `pending` others.
+    /// Whether a connection's next request may be taken now, behind `pending` operations.
     #[inline]
     pub(super) fn admit(
         &mut self,
@@ -101,10 +93,10 @@ impl TurnCost {
         pending: usize,
     ) -> bool {
         if pending == 0 {
-            (cost.queued, cost.longest_multi) = (0, 1);
+            cost.queued = 0;
         }
         // Writes are applied in the order of the log, so every other writer waits for all that are admitted.
-        if pending * cost.longest_multi > self.budget() / work::WRITE {
+        if pending > self.budget() / work::WRITE {
             return false;
         }
         // A write behind expensive reads would force them to run before it is applied, whatever the budget.

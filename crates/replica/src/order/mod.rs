@@ -171,11 +171,10 @@ impl Order {
             return false;
         };
         let is_opening = pipeline.opening.is_some();
+        let pending = pipeline.operations();
         pipeline.is_paused = is_opening
             || !pipeline.has_room(backlog, is_overloaded, pause_threshold)
-            || !self
-                .cost
-                .admit(conn, &mut pipeline.cost, pipeline.queue.len());
+            || !self.cost.admit(conn, &mut pipeline.cost, pending);
         !pipeline.is_paused
     }
 
@@ -183,11 +182,10 @@ impl Order {
     pub(crate) fn has_room_for_throttled(&mut self, conn: ConnId, is_read: bool) -> bool {
         let pipeline = self.pipelines.get_mut(conn);
         let pipeline = pipeline.expect("a throttled request has an open connection");
+        let pending = pipeline.operations();
         (is_read || !pipeline.has_postponed_read())
             && pipeline.has_room_for_throttled()
-            && self
-                .cost
-                .admit(conn, &mut pipeline.cost, pipeline.queue.len())
+            && self.cost.admit(conn, &mut pipeline.cost, pending)
     }
 
     /// Whether the outstanding requests leave room for a write of this size. Large ones leave half of it to small ones.

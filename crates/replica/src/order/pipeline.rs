@@ -33,6 +33,7 @@ pub(super) struct Pipeline {
     pub(super) conn: ConnId,
     pub(super) queue: VecDeque<Entry>,
     pub(super) queued_bytes: usize,
+    pub(super) queued_parts: usize,
     /// Output that has not been flushed to the I/O layer yet.
     pub(super) out: Vec<u8>,
     pub(super) flush: Flush,
@@ -81,6 +82,8 @@ pub(super) struct Entry {
     pub(super) op: OpCode,
     pub(super) received: Instant,
     pub(super) bytes: usize,
+    /// The number of operations, if this is a multi.
+    pub(super) parts: usize,
     pub(super) state: RequestState,
 }
 
@@ -128,6 +131,7 @@ impl Pipeline {
             conn,
             queue: VecDeque::new(),
             queued_bytes: 0,
+            queued_parts: 0,
             out: Vec::new(),
             flush: Flush::Done,
             last_flush_bytes: 0,
@@ -272,8 +276,22 @@ impl Pipeline {
             op,
             received,
             bytes,
+            parts: 0,
             state,
         });
+    }
+
+    /// Records that the last request is a multi of this length.
+    pub(super) fn count_parts(&mut self, parts: usize) {
+        if let Some(last) = self.queue.back_mut() {
+            last.parts += parts;
+            self.queued_parts += parts;
+        }
+    }
+
+    /// The queued requests, plus the operations in their multis.
+    pub(super) fn operations(&self) -> usize {
+        self.queue.len() + self.queued_parts
     }
 
     /// Pops the write with this tag, if it is at the front and the client is within its limit of unread bytes.
@@ -284,6 +302,7 @@ impl Pipeline {
             );
         let entry = is_next.then(|| self.queue.pop_front())??;
         self.queued_bytes -= entry.bytes;
+        self.queued_parts -= entry.parts;
         Some(entry)
     }
 

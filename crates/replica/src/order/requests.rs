@@ -65,10 +65,6 @@ impl Order {
                 self.refuse(request, ErrorCode::MarshallingError, view);
             }
             Ok(Request::Write(op)) => {
-                if let Op::Multi(parts) = &op {
-                    let cost = &mut self.pipelines.expect_mut(conn).cost;
-                    cost.on_multi_queued(parts.len());
-                }
                 let scope = if rights == SessionRights::UntilEphemeral && wants_ephemeral(&op) {
                     self.effects.push_back(Effect::UpgradeSession(conn));
                     Scope::Global
@@ -76,6 +72,11 @@ impl Order {
                     rights.scope()
                 };
                 self.forward_write(request, scope, opcode(creates_ttl_nodes(&op)), view);
+                if let Op::Multi(parts) = &op
+                    && let Some(pipeline) = self.pipelines.get_mut(conn)
+                {
+                    pipeline.count_parts(parts.len());
+                }
             }
             Ok(Request::Reconfig(_)) => {
                 self.forward_write(request, rights.scope(), header.opcode, view);

@@ -44,6 +44,10 @@ impl Replica {
             Effect::Send { link, bytes } => {
                 self.outputs.push_back(Output::PeerSend { link, bytes });
             }
+            Effect::SendVectored { link, bytes } => {
+                self.outputs
+                    .push_back(Output::PeerSendVectored { link, bytes });
+            }
             Effect::Close { link } => {
                 self.endpoints.dials().on_abandoned(self.now, link);
                 self.outputs.push_back(Output::PeerClose { link });

@@ -38,8 +38,8 @@ enum LearnerMessage {
 }
 
 impl LearnerMessage {
-    fn decode(bytes: &[u8]) -> Option<(Self, Option<RouteId>)> {
-        if let Ok((request, rest)) = postcard::take_from_bytes(bytes) {
+    fn decode(bytes: &Bytes) -> Option<(Self, Option<RouteId>)> {
+        if let Ok((request, rest)) = ToLeader::decode(bytes) {
             return Some((LearnerMessage::Request(request), decode(rest).ok()));
         }
         let message = digests::Message::decode(bytes)?;
@@ -77,7 +77,7 @@ impl Replica {
     }
 
     /// A learner's message to this server as the leader. `hop` is the learner itself, or its master.
-    pub(super) fn on_learner_bytes(&mut self, from: ServerId, hop: ServerId, bytes: &[u8]) {
+    pub(super) fn on_learner_bytes(&mut self, from: ServerId, hop: ServerId, bytes: &Bytes) {
         match LearnerMessage::decode(bytes) {
             Some((message, None)) => {
                 self.fence.confirmed.remove(&from);

@@ -13,7 +13,7 @@ use crate::state::is_client_write;
 use crate::status;
 use zab_core::Role;
 use zab_core::io::{Input as ZabInput, Note, Output as ZabOutput};
-use zk_types::{ServerId, mutant};
+use zk_types::{Bytes, ServerId, mutant};
 
 impl Replica {
     #[expect(
@@ -116,7 +116,7 @@ impl Replica {
     }
 
     /// Before the first write since a member's data began to run standalone, records that the data must be kept.
-    pub(super) fn note_standalone_write(&mut self, payload: &[u8]) {
+    pub(super) fn note_standalone_write(&mut self, payload: &Bytes) {
         if mutant!(
             "standalone-writes-set-aside",
             self.zab.history().is_replaceable(),
@@ -176,7 +176,7 @@ impl Replica {
         }
     }
 
-    fn on_app(&mut self, from: ServerId, bytes: &[u8]) {
+    fn on_app(&mut self, from: ServerId, bytes: &Bytes) {
         if bytes.first() == Some(&status::FIRST_BYTE) && self.monitor.shares_status {
             return self.roster.on_message(from, bytes);
         }

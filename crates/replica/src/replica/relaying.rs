@@ -223,8 +223,8 @@ impl Replica {
         }
     }
 
-    pub(super) fn relay(&mut self, from: ServerId, message: &[u8]) {
-        let bytes = Bytes::from(message);
+    pub(super) fn relay(&mut self, from: ServerId, message: &Bytes) {
+        let bytes = message.clone();
         let bytes = Relay::Request { from, bytes }.encode();
         self.work.push_back(Work::Zab(ZabInput::ToLeader { bytes }));
     }

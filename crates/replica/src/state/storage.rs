@@ -11,7 +11,7 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
-use wal::{Directory, Disk, DiskTask, FreeSpace, Recovered, RecoveryError, TaskId, WalConfig};
+use wal::{Directory, Disk, FreeSpace, Recovered, RecoveryError, TaskId, VectoredTask, WalConfig};
 use watch::WatchTable;
 use zab_core::Role;
 use zab_core::io::Output as ZabOutput;
@@ -152,8 +152,8 @@ impl State {
         self.store.flush();
     }
 
-    pub(crate) fn poll_task(&mut self, now: Instant) -> Option<DiskTask> {
-        self.store.poll_task(now)
+    pub(crate) fn poll_task(&mut self, now: Instant) -> Option<VectoredTask> {
+        self.store.poll_vectored(now)
     }
 
     /// Whether the log waits for space in a directory.

@@ -16,6 +16,7 @@ mod handshake;
 mod holding;
 mod keeper;
 mod kerberos;
+mod large_values;
 mod leases;
 mod limits;
 mod local_sessions;

@@ -192,3 +192,23 @@ fn a_short_list_of_long_names_is_expensive() {
     }
     assert!(server.replica.work() - before < 3 * BUDGET as u64);
 }
+
+#[test]
+fn pipelined_writes_are_limited_by_the_sum_of_their_operations() {
+    let Request::Write(write) = set("/", b"", -1) else {
+        unreachable!()
+    };
+    let multi = |length| Request::Write(zk_types::Op::Multi(vec![write.clone(); length]));
+    for (length, admitted) in [(1, 50), (1_000, 1)] {
+        let mut server = Standalone::start();
+        let mut client = server.connect();
+        queue(&mut server, &mut client, &multi(1_000));
+        for _ in 0..50 {
+            queue(&mut server, &mut client, &multi(length));
+        }
+        server.input(Input::Timeout);
+        server.input(Input::BatchEnd);
+        let proposed = server.replica.summary().last.0 - server.replica.applied().0;
+        assert_eq!(proposed, 1 + admitted);
+    }
+}

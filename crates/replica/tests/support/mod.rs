@@ -26,7 +26,7 @@ use zk_types::{Instant, ServerId, SessionId, WallTime};
 /// A standalone server with its disk and its sent bytes.
 pub(crate) struct Standalone {
     pub(crate) replica: Replica,
-    disk: MemoryDisk,
+    pub(crate) disk: MemoryDisk,
     tasks: VecDeque<DiskTask>,
     pub(crate) now: Instant,
     pub(crate) sent: BTreeMap<ConnId, Vec<u8>>,

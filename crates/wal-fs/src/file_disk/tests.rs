@@ -1,8 +1,10 @@
 //! Results of file operations, and their error messages.
 
+use super::error::advice;
 use super::*;
 use crate::allocation;
 use crate::data_directory::WhenMissing;
+use rustix::io::Errno;
 
 fn disk() -> (tempfile::TempDir, FileDisk) {
     let home = tempfile::tempdir().unwrap();
@@ -253,18 +255,32 @@ fn a_deleted_directory_comes_back_with_its_metadata_and_its_spare() {
 
 #[test]
 fn a_disk_fails_once_another_server_has_taken_its_directory() {
-    let (home, mut first) = disk();
-    let (file, log) = (log_file("log.1"), home.path().join("log"));
-    write(&mut first, &file, 0, b"first");
-    fs::remove_dir_all(&log).unwrap();
-    let mut second = FileDisk::new(DataDirectories::open(&log, &log, WhenMissing::Create).unwrap());
-    write(&mut second, &file, 0, b"second");
+    let file = log_file("log.1");
     for op in [
         DiskOp::Remove { file: file.clone() },
         DiskOp::Sync { file: file.clone() },
     ] {
+        let (home, mut first) = disk();
+        let log = home.path().join("log");
+        write(&mut first, &file, 0, b"first");
+        fs::remove_dir_all(&log).unwrap();
+        let mut second =
+            FileDisk::new(DataDirectories::open(&log, &log, WhenMissing::Create).unwrap());
+        write(&mut second, &file, 0, b"second");
         let error = first.run(&op).unwrap_err().to_string();
         assert!(error.contains("another process is using it"), "{error}");
+        assert_eq!(fs::read(second.path(&file)).unwrap(), b"second");
     }
-    assert_eq!(fs::read(second.path(&file)).unwrap(), b"second");
+}
+
+#[test]
+fn a_vectored_write_may_have_more_slices_than_one_system_call_takes() {
+    let (_home, mut disk) = disk();
+    let (file, mut bytes) = (log_file("log.1"), VectoredBytes::default());
+    for number in 0..3_000_u32 {
+        bytes.buffer_mut().push(b',');
+        bytes.push_shared(number.to_be_bytes().into());
+    }
+    disk.write_vectored(&file, 5, &bytes).unwrap();
+    assert_eq!(fs::read(disk.path(&file)).unwrap()[5..], bytes.into_vec());
 }

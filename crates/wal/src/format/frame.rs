@@ -10,8 +10,7 @@
 //! rejects frames from an earlier use of the file, frames from another server, and client data that imitates a frame.
 
 use super::{as_u64, take, take_u32, take_u64};
-use alloc::vec::Vec;
-use zk_types::{Bytes, Chain, Record, RecordBody, Zxid, mutant};
+use zk_types::{Bytes, Chain, Record, RecordBody, VectoredBytes, Zxid, mutant};
 
 /// Length of everything before the body.
 pub(crate) const FRAME_HEADER_BYTES: usize = 48;
@@ -34,9 +33,11 @@ impl Seed {
         Seed(hasher)
     }
 
-    fn checksum(&self, bytes: &[u8]) -> u32 {
+    fn checksum<const N: usize>(&self, parts: [&[u8]; N]) -> u32 {
         let mut hasher = self.0.clone();
-        hasher.update(bytes);
+        for part in parts {
+            hasher.update(part);
+        }
         hasher.finalize()
     }
 }
@@ -46,32 +47,50 @@ pub(crate) fn frame_bytes(body: usize) -> usize {
     (FRAME_HEADER_BYTES + body).next_multiple_of(FRAME_ALIGNMENT)
 }
 
-/// Appends a frame to `out`. [`seal`] fills in the remaining fields.
-pub(crate) fn push(out: &mut Vec<u8>, record: &Record) {
+/// The body of a record, if it is written by reference.
+pub(crate) fn shared_body(record: &Record) -> Option<&Bytes> {
+    match &record.body {
+        RecordBody::Txn(bytes) if bytes.len() >= Bytes::LARGE => Some(bytes),
+        RecordBody::Txn(_) | RecordBody::Config(_) | RecordBody::Marker => None,
+    }
+}
+
+/// Appends a record's frame to `out`.
+pub(crate) fn push(
+    out: &mut VectoredBytes,
+    record: &Record,
+    seed: &Seed,
+    incarnation: u32,
+    durable_upto: Zxid,
+) {
     let (kind, body): (u8, &[u8]) = match &record.body {
         RecordBody::Marker => (KIND_MARKER, &[]),
         RecordBody::Txn(bytes) => (KIND_TXN, bytes),
         RecordBody::Config(bytes) => (KIND_CONFIG, bytes),
     };
     let length = u32::try_from(body.len()).expect("a record is shorter than 4 GiB");
-    let start = out.len();
     let mut header = [0; FRAME_HEADER_BYTES];
     header[4..8].copy_from_slice(&length.to_be_bytes());
+    header[8..12].copy_from_slice(&incarnation.to_be_bytes());
     header[12] = kind;
     header[16..24].copy_from_slice(&record.zxid.0.to_be_bytes());
     header[24..32].copy_from_slice(&record.committed_upto.0.to_be_bytes());
+    header[32..40].copy_from_slice(&durable_upto.0.to_be_bytes());
     header[40..].copy_from_slice(&record.chain.0.to_be_bytes());
-    out.extend_from_slice(&header);
-    out.extend_from_slice(body);
-    out.resize(start + frame_bytes(body.len()), 0);
-}
-
-/// Fills in the fields that are known only at write time, and the checksum.
-pub(crate) fn seal(frame: &mut [u8], seed: &Seed, incarnation: u32, durable_upto: Zxid) {
-    frame[8..12].copy_from_slice(&incarnation.to_be_bytes());
-    frame[32..40].copy_from_slice(&durable_upto.0.to_be_bytes());
-    let checksum = seed.checksum(&frame[4..]);
-    frame[..4].copy_from_slice(&checksum.to_be_bytes());
+    let padding =
+        &[0; FRAME_ALIGNMENT][..frame_bytes(body.len()) - FRAME_HEADER_BYTES - body.len()];
+    let start = out.buffer_mut().len();
+    out.buffer_mut().extend_from_slice(&header);
+    let checksum = if let Some(shared) = shared_body(record) {
+        out.push_shared(shared.clone());
+        out.buffer_mut().extend_from_slice(padding);
+        seed.checksum([&header[4..], body, padding])
+    } else {
+        out.buffer_mut().extend_from_slice(body);
+        out.buffer_mut().extend_from_slice(padding);
+        seed.checksum([&out.buffer_mut()[start + 4..]])
+    };
+    out.buffer_mut()[start..start + 4].copy_from_slice(&checksum.to_be_bytes());
 }
 
 /// A frame with a valid checksum.
@@ -131,7 +150,7 @@ impl<'a> Frame<'a> {
         let [kind, ..] = take::<4>(&mut rest)?;
         if mutant!(
             "torn-record-accepted",
-            stated != seed.checksum(&frame[4..]),
+            stated != seed.checksum([&frame[4..]]),
             false
         ) {
             return None;
@@ -177,13 +196,13 @@ impl<'a> Frame<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::vec::Vec;
     use proptest::prelude::*;
 
     fn sealed(record: &Record, seed: &Seed) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        push(&mut bytes, record);
-        seal(&mut bytes, seed, 7, Zxid(40));
-        bytes
+        let mut bytes = VectoredBytes::default();
+        push(&mut bytes, record, seed, 7, Zxid(40));
+        bytes.into_vec()
     }
 
     fn txn(body: &[u8]) -> Record {
@@ -197,7 +216,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_record_reads_back(body in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn a_record_reads_back(body in proptest::collection::vec(any::<u8>(), 0..200), is_long: bool) {
+            let body = body.repeat(if is_long { 101 } else { 1 });
             let seed = Seed::new(1, 2);
             let bytes = sealed(&txn(&body), &seed);
             let frame = Frame::read(&bytes, &seed).expect("it was just written");
@@ -231,7 +251,8 @@ mod tests {
         for (at, byte) in [(12, 0), (12, 1), (12, 4), (13, 1), (14, 1), (15, 1)] {
             let mut bytes = good.clone();
             bytes[at] = byte;
-            seal(&mut bytes, &seed, 7, Zxid(40));
+            let checksum = seed.checksum([&bytes[4..]]);
+            bytes[..4].copy_from_slice(&checksum.to_be_bytes());
             assert!(Frame::read(&bytes, &seed).is_none(), "{byte} at {at}");
         }
     }

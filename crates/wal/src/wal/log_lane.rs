@@ -10,8 +10,9 @@ use crate::format::manifest::{self, Manifest};
 use crate::format::segment::{HEADER_BYTES, SegmentHeader};
 use crate::format::{RecordId, as_u64, history, names, promise};
 use crate::{Directory, DiskOp, DiskTask, Lane, Settled, Ticket};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
-use zk_types::{Chain, Promise, SnapshotId, SnapshotMeta, Zxid, mutant};
+use zk_types::{Chain, Promise, SnapshotId, SnapshotMeta, VectoredBytes, Zxid, mutant};
 
 /// Whether the front of the queue was issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -182,17 +183,20 @@ impl Wal {
         let durable_upto = mutant!("durable-underclaimed", durable_upto, zk_types::Zxid::ZERO);
         let segment = *self.segments.live.back().expect("a segment has space");
         let seed = Seed::new(self.storage_id, segment.id.generation);
-        let mut bytes = core::mem::take(&mut self.buffer);
-        if bytes.capacity() < batch.bytes {
-            // Growing would copy the old contents.
-            bytes = Vec::with_capacity(batch.bytes);
+        let mut bytes = VectoredBytes::from(core::mem::take(&mut self.buffer));
+        if bytes.buffer_mut().capacity() < batch.bytes {
+            let shared = batch
+                .records
+                .iter()
+                .filter_map(|(_, record)| frame::shared_body(record));
+            let shared: usize = shared.map(|body| body.len()).sum();
+            bytes.buffer_mut().reserve_exact(batch.bytes - shared);
         }
         // Drops each record while its payload is in the cache.
         for (_, record) in batch.records.drain(..) {
-            let at = bytes.len();
-            frame::push(&mut bytes, &record);
-            frame::seal(
-                &mut bytes[at..],
+            frame::push(
+                &mut bytes,
+                &record,
                 &seed,
                 self.segments.incarnation,
                 durable_upto,
@@ -211,6 +215,11 @@ impl Wal {
             "no file grows"
         );
         let file = names::segment(segment.id.generation);
+        let (bytes, vectored) = match bytes.is_contiguous() {
+            true => (bytes.into_vec(), None),
+            false => (Vec::new(), Some(Box::new(bytes))),
+        };
+        let write_index = self.tasks.len() + ops.len();
         ops.push(DiskOp::Write {
             file: file.clone(),
             offset,
@@ -221,12 +230,16 @@ impl Wal {
             ops.push(DiskOp::Sync { file: file.clone() });
         }
         self.issue_log(ops, InFlight::Append { ticket, after });
+        self.tasks[write_index].bytes = vectored;
         if unsynced {
-            self.tasks.push_back(DiskTask {
-                lane: Lane::Log,
-                op: DiskOp::Sync { file },
-                id: None,
-            });
+            self.tasks.push_back(
+                DiskTask {
+                    lane: Lane::Log,
+                    op: DiskOp::Sync { file },
+                    id: None,
+                }
+                .into(),
+            );
         }
     }
 

@@ -25,7 +25,10 @@ mod snapshots;
 mod work;
 
 use crate::format::{RecordId, as_u64, slots};
-use crate::{DiskOp, DiskTask, File, FreeSpace, Lane, Misuse, Settled, TaskId, Ticket, WalConfig};
+use crate::{
+    DiskOp, DiskTask, File, FreeSpace, Lane, Misuse, Settled, TaskId, Ticket, VectoredTask,
+    WalConfig,
+};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 pub(crate) use copies::Copies;
@@ -46,7 +49,7 @@ use zk_types::{Chain, Promise, Record, SnapshotId, SnapshotMeta, Zxid, mutant};
 pub struct Wal {
     config: WalConfig,
     storage_id: u64,
-    tasks: VecDeque<DiskTask>,
+    tasks: VecDeque<VectoredTask>,
     settled: VecDeque<Settled>,
     tasks_issued: u64,
     queue: VecDeque<Work>,
@@ -236,6 +239,11 @@ impl Wal {
 
     /// The next task for the disk.
     pub fn poll_task(&mut self) -> Option<DiskTask> {
+        self.poll_vectored().map(VectoredTask::into_task)
+    }
+
+    /// As [`Wal::poll_task`], without copying large records.
+    pub fn poll_vectored(&mut self) -> Option<VectoredTask> {
         self.tasks.pop_front()
     }
 
@@ -338,7 +346,7 @@ impl Wal {
         let last = ops.len().checked_sub(1).expect("there is something to do");
         for (at, op) in ops.into_iter().enumerate() {
             let id = (at == last).then_some(id);
-            self.tasks.push_back(DiskTask { lane, op, id });
+            self.tasks.push_back(DiskTask { lane, op, id }.into());
         }
         id
     }
@@ -346,11 +354,14 @@ impl Wal {
     /// Issues background operations without a report of their completion.
     fn issue_unreported(&mut self, ops: Vec<DiskOp>) {
         for op in ops {
-            self.tasks.push_back(DiskTask {
-                lane: Lane::Background(op.directory()),
-                op,
-                id: None,
-            });
+            self.tasks.push_back(
+                DiskTask {
+                    lane: Lane::Background(op.directory()),
+                    op,
+                    id: None,
+                }
+                .into(),
+            );
         }
     }
 

@@ -98,15 +98,18 @@ impl Wal {
         let file = target.file();
         self.tasks_issued += 1;
         let (id, directory) = (TaskId(self.tasks_issued | SCRUB_TASK), file.directory);
-        self.tasks.push_back(DiskTask {
-            lane: Lane::Background(directory),
-            op: DiskOp::Read {
-                file,
-                offset,
-                bytes_max,
-            },
-            id: Some(id),
-        });
+        self.tasks.push_back(
+            DiskTask {
+                lane: Lane::Background(directory),
+                op: DiskOp::Read {
+                    file,
+                    offset,
+                    bytes_max,
+                },
+                id: Some(id),
+            }
+            .into(),
+        );
         self.background
             .push_back((id, Background::Scrub(directory)));
         self.scrub.is_reading = true;

@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zab_core::io::Input as ZabInput;
 use zab_core::{Conflict, LinkId};
-use zk_types::{Membership, ServerId};
+use zk_types::{Membership, ServerId, VectoredBytes};
 
 /// An action from [`super::Links::poll_effect`]. Carry them out in order.
 #[derive(Clone, Debug)]
@@ -54,6 +54,23 @@ pub enum Effect {
         /// The member.
         server: ServerId,
     },
+    /// As [`Effect::Send`]. Only [`super::Links::poll_vectored`] returns it.
+    SendVectored {
+        /// The link.
+        link: LinkId,
+        /// The bytes.
+        bytes: VectoredBytes,
+    },
+}
+
+impl Effect {
+    pub(super) fn send(link: LinkId, bytes: VectoredBytes) -> Effect {
+        if bytes.is_contiguous() {
+            let bytes = bytes.into_vec();
+            return Effect::Send { link, bytes };
+        }
+        Effect::SendVectored { link, bytes }
+    }
 }
 
 /// Why a peer's link was closed.

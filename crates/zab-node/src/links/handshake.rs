@@ -55,7 +55,7 @@ impl Links {
         if let Some(process) = &mut handshake.process {
             process.is_callback = matches!(link.purpose, Purpose::Callback { .. });
         }
-        PeerFrame::Handshake(handshake).encode(&mut link.out);
+        PeerFrame::Handshake(handshake).encode_vectored(&mut link.out);
         self.unflushed.insert(id);
         match link.purpose {
             Purpose::ElectionOut { to } => self.on_mesh_link_up(to, id),

@@ -100,7 +100,7 @@ impl Links {
             link.exchange = Exchange::Asked;
             link.decoder
                 .set_frame_bytes_max(PeerFrame::MEMBERS_BYTES_MAX);
-            PeerFrame::MembersWanted.encode(&mut link.out);
+            PeerFrame::MembersWanted.encode_vectored(&mut link.out);
             self.unflushed.insert(id);
         }
     }
@@ -193,7 +193,7 @@ impl Links {
         let members = edited.unwrap_or(&self.newest);
         // If all voters have new ports, only the observers' lines show that the list is not foreign.
         if let Some(frame) = PeerFrame::members_for(members, to) {
-            frame.encode(&mut self.links.get_mut(&id).expect("it sent a frame").out);
+            frame.encode_vectored(&mut self.links.get_mut(&id).expect("it sent a frame").out);
             self.unflushed.insert(id);
         }
     }

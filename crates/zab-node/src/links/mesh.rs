@@ -195,7 +195,7 @@ impl Links {
             .filter(|it| may_vote || it.vote.is_none())
         {
             let link = self.links.get_mut(&id).expect("the mesh holds live links");
-            PeerFrame::Notification(notification).encode(&mut link.out);
+            PeerFrame::Notification(notification).encode_vectored(&mut link.out);
             self.unflushed.insert(id);
         }
     }

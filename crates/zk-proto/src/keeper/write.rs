@@ -166,7 +166,7 @@ fn read_create_txn(session: SessionId, reader: &mut Reader<'_>) -> Result<Keeper
     }
     Ok(KeeperTxn::Create(CreateTxn {
         with_stat: false,
-        ..read_create(session, form, reader)?
+        ..read_create(session, form, reader, None)?
     }))
 }
 

@@ -158,7 +158,7 @@ impl Tree {
         let index = self.find(CONFIG_PATH).expect("the node cannot be deleted");
         let before = self.nodes[index].data_length();
         self.alter(CONFIG_PATH, index, |node| {
-            node.data = Some(Bytes::from(text));
+            node.data = Some(Bytes::from(text)).into();
             node.version = -1;
             node.mzxid = zxid;
             node.mtime = time;
@@ -202,7 +202,7 @@ impl Tree {
             path,
             Node {
                 name: Name::new(name),
-                data: Some(Bytes::from([])),
+                data: Some(Bytes::from([])).into(),
                 czxid: Zxid::ZERO,
                 mzxid: Zxid::ZERO,
                 pzxid: Zxid::ZERO,

@@ -237,7 +237,7 @@ impl Tree {
         let text = format!("count={},bytes={}", usage.count, usage.bytes);
         let before = self.nodes[index].data_length();
         self.alter(&path, index, |node| {
-            node.data = Some(Bytes::from(text.as_bytes()));
+            node.data = Some(Bytes::from(text.as_bytes())).into();
         });
         self.resize_data(before, text.len());
     }

@@ -288,7 +288,7 @@ impl Loader {
         };
         let node = Node {
             name: Name::new(record.name),
-            data: data.map(Bytes::from),
+            data: data.map(Bytes::from).into(),
             czxid: record.czxid,
             mzxid: record.mzxid,
             pzxid: record.pzxid,

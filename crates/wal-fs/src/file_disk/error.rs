@@ -1,0 +1,80 @@
+//! Failed file operations, with advice for the operator.
+
+use rustix::io::Errno;
+use std::io;
+use std::path::PathBuf;
+
+/// A failed file operation: the action, the file, and the system's error.
+#[derive(Debug, thiserror::Error)]
+#[error("could not {action} {}: {source}; {}", path.display(), advice(source))]
+pub struct DiskError {
+    /// What was tried, as the verb of a sentence.
+    pub action: &'static str,
+    /// The file or directory.
+    pub path: PathBuf,
+    /// The system's error.
+    pub source: io::Error,
+}
+
+impl DiskError {
+    /// Whether the operation would succeed with more free space.
+    pub fn is_lack_of_space(&self) -> bool {
+        matches!(
+            self.source.kind(),
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+        )
+    }
+}
+
+/// Whether the process, or the system, has no descriptor left.
+pub(super) fn lacks_descriptors(error: &io::Error) -> bool {
+    let lacks = [Errno::MFILE, Errno::NFILE].map(Errno::raw_os_error);
+    error
+        .raw_os_error()
+        .is_some_and(|code| lacks.contains(&code))
+}
+
+/// What an operator can do about a failure.
+pub(super) fn advice(error: &io::Error) -> &'static str {
+    if lacks_descriptors(error) {
+        return "too many files and sockets are open: raise the limit (LimitNOFILE, ulimit -Hn), then \
+                start the server again";
+    }
+    let known = ADVICE.iter().find(|(kind, _)| *kind == error.kind());
+    known.map_or(ADVICE_OTHERWISE, |(_, advice)| advice)
+}
+
+const ADVICE: [(io::ErrorKind, &str); 7] = [
+    (
+        io::ErrorKind::ResourceBusy,
+        "another process is using it: give each server its own directory, and stop a server before you move or delete its files",
+    ),
+    (
+        io::ErrorKind::StorageFull,
+        "the disk is full: free some space, then start the server again",
+    ),
+    (
+        io::ErrorKind::QuotaExceeded,
+        "this user's disk quota is exhausted: raise it, then start the server again",
+    ),
+    (
+        io::ErrorKind::FileTooLarge,
+        "the file size limit (ulimit -f) is too low: raise it, then start the server again",
+    ),
+    (
+        io::ErrorKind::ReadOnlyFilesystem,
+        "the file system is read-only: check the disk for errors and remount it",
+    ),
+    (
+        io::ErrorKind::PermissionDenied,
+        "give this user read and write permission, then start the server again",
+    ),
+    (
+        io::ErrorKind::NotFound,
+        "it was deleted while the server was using it: restore it, or rejoin the ensemble with \
+         an empty data directory",
+    ),
+];
+
+const ADVICE_OTHERWISE: &str =
+    "check the disk and the system log, then start the server again; acknowledged writes are safe";

@@ -1,0 +1,155 @@
+//! Passes received bytes through authentication and the decoder, and routes the frames.
+
+use super::authentication::Received;
+use super::{Effect, HANDSHAKE_BYTES_MAX, Link, Links, PeerKerberosToken, Purpose, Rejection};
+use alloc::string::ToString;
+use auth::PeerKerberosAnswer;
+use quorum_proto::PeerFrame;
+use zab_core::LinkId;
+use zab_core::io::Input as ZabInput;
+use zk_types::Instant;
+
+impl Links {
+    /// Bytes came over a link.
+    pub fn on_bytes(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
+        let received = self.auth.on_bytes(id, bytes);
+        self.on_received(now, id, received);
+    }
+
+    /// The next token for the Kerberos library.
+    pub fn poll_kerberos(&mut self) -> Option<PeerKerberosToken> {
+        self.auth.poll_token()
+    }
+
+    /// Keeps an answer of the Kerberos library until [`Links::resume_authentication`].
+    pub fn on_kerberos(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
+        self.auth.on_answer(link, answer);
+    }
+
+    /// Continues the exchanges that the Kerberos library has answered.
+    pub fn resume_authentication(&mut self, now: Instant) {
+        while let Some((id, received)) = self.auth.next_answered() {
+            self.on_received(now, id, received);
+        }
+    }
+
+    fn on_received(&mut self, now: Instant, id: LinkId, received: Received<'_>) {
+        match received {
+            Received::Frames(bytes) => self.on_frame_bytes(now, id, &bytes),
+            Received::Exchange(send) => self.send_at_once(id, send),
+            Received::Authenticated { send, rest } => {
+                self.send_at_once(id, send);
+                self.send_handshake(now, id);
+                self.on_frame_bytes(now, id, &rest);
+            }
+            Received::Rejected { send, why } => {
+                self.send_at_once(id, send);
+                self.reject(id, Rejection::Other(why));
+            }
+        }
+    }
+
+    fn on_frame_bytes(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
+        self.note_bytes(id, bytes.len());
+        let awaits_handshake = self.links.get(&id).is_some_and(Link::awaits_handshake);
+        let (head, rest) = bytes.split_at(if awaits_handshake {
+            bytes.len().min(HANDSHAKE_BYTES_MAX)
+        } else {
+            0
+        });
+        self.decode(now, id, head);
+        if rest.is_empty() {
+            return;
+        }
+        if self.links.get(&id).is_some_and(Link::awaits_handshake)
+            && !self.processes.held.contains_key(&id)
+        {
+            return self.reject(id, "its handshake is too long".into());
+        }
+        self.decode(now, id, rest);
+    }
+
+    pub(super) fn decode(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
+        if let Some(link) = self.links.get_mut(&id) {
+            link.decoder.push(bytes);
+        }
+        let mut is_partial = !bytes.is_empty();
+        while !self.processes.held.contains_key(&id) {
+            let Some(link) = self.links.get_mut(&id) else {
+                return;
+            };
+            match link.decoder.next_frame() {
+                Ok(Some(frame)) => {
+                    is_partial = false;
+                    if let Err(why) = self.on_frame(now, id, frame) {
+                        return self.reject(id, why);
+                    }
+                }
+                Ok(None) => {
+                    if is_partial
+                        && let Purpose::QuorumOut { protocol, .. }
+                        | Purpose::QuorumIn { protocol, .. } = link.purpose
+                    {
+                        let input = ZabInput::Receiving { link: protocol };
+                        self.effects.push_back(Effect::Zab(input));
+                    }
+                    return;
+                }
+                Err(error) => return self.reject(id, Rejection::Other(error.to_string())),
+            }
+        }
+    }
+
+    fn on_frame(&mut self, now: Instant, id: LinkId, frame: PeerFrame) -> Result<(), Rejection> {
+        let link = self
+            .links
+            .get_mut(&id)
+            .expect("a link that sent a frame exists");
+        match (link.purpose, frame) {
+            (
+                Purpose::ElectionIn { from: None } | Purpose::QuorumIn { from: None, .. },
+                PeerFrame::Handshake(handshake),
+            ) => self.on_handshake(now, id, &handshake)?,
+            (Purpose::Callback { to }, PeerFrame::Handshake(reply)) => {
+                self.close(id);
+                self.on_callback_reply(now, to, &reply);
+            }
+            (Purpose::ElectionIn { from: Some(from) }, PeerFrame::Notification(notification)) => {
+                if self.mesh.contains_key(&from) {
+                    self.wait.on_notification(now, from, &notification);
+                }
+                self.effects
+                    .push_back(Effect::Zab(ZabInput::Notification { from, notification }));
+            }
+            (
+                Purpose::QuorumIn {
+                    from: Some(_),
+                    protocol,
+                }
+                | Purpose::QuorumOut { protocol, .. },
+                PeerFrame::Message(message),
+            ) => {
+                link.has_message = true;
+                self.effects.push_back(Effect::Zab(ZabInput::Message {
+                    link: protocol,
+                    message,
+                }));
+            }
+            (
+                Purpose::ElectionOut { .. }
+                | Purpose::QuorumOut { .. }
+                | Purpose::Announcement { .. },
+                PeerFrame::Handshake(reply),
+            ) => self.on_reply(now, id, &reply),
+            (_, PeerFrame::Members(voters)) => self.on_members(now, id, voters)?,
+            (_, PeerFrame::MembersWanted) => self.on_members_wanted(id)?,
+            (_, PeerFrame::Handshake(_)) => return Err("an unexpected handshake".into()),
+            (_, PeerFrame::Notification(_)) => {
+                return Err("an unexpected notification".into());
+            }
+            (_, PeerFrame::Message(_)) => return Err("an unexpected message".into()),
+            (_, _) => return Err("an unexpected frame".into()),
+        }
+        Ok(())
+    }
+}
