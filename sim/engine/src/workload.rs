@@ -105,7 +105,16 @@ impl Draw<'_> {
             0 => None,
             1 => Some(Vec::new()),
             drawn if drawn < 2 + self.weights.long => {
-                Some(self.tag.repeat(self.rng.index(400) + 1).into_bytes())
+                let repeats_max = if self.weights.has_large_values {
+                    4_000
+                } else {
+                    400
+                };
+                Some(
+                    self.tag
+                        .repeat(self.rng.index(repeats_max) + 1)
+                        .into_bytes(),
+                )
             }
             _ => Some(self.tag.clone().into_bytes()),
         }

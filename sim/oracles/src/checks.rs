@@ -130,6 +130,7 @@ impl Oracles {
         self.starts[server].push(now);
         self.roles[server] = None;
         self.votes.on_start(server);
+        self.peers.failover.on_start(server);
         self.service.reset(server, now, host.clock_rate());
         let may_be_copy = self.peers.offered.contains_key(&server);
         self.divergence.on_start(server, may_be_copy);

@@ -54,13 +54,8 @@ impl Votes {
         self.inboxes[server] = Inbox::default();
     }
 
-    /// A server ignores the notifications of a peer that it rejects, so the earlier ones may still count.
-    pub(crate) fn on_peer_rejected(&mut self, server: usize) {
-        self.inboxes[server].replaced.clear();
-    }
-
-    /// The notifications of `peer` may be waiting for a callback, so its earlier ones may still count.
-    pub(crate) fn on_peer_held(&mut self, server: usize, peer: usize) {
+    /// The notifications of `peer` wait for a callback or their link was rejected, so its earlier ones may still count.
+    pub(crate) fn on_peer_ignored(&mut self, server: usize, peer: usize) {
         self.inboxes[server].replaced.retain(|from| *from != peer);
     }
 

@@ -17,8 +17,8 @@ pub(crate) struct Failover {
     timeouts: SortedMap<ConnNumber, Micros>,
     /// By learner.
     leader_links: SortedMap<usize, LeaderLink>,
-    /// By server: the members whose last notification to it said that they are looking.
-    looking: SortedMap<usize, Servers>,
+    /// By server: the members whose last notification to it said that they are looking, and had to wait for a callback.
+    held_looking: SortedMap<usize, Servers>,
     /// By leader: the timeout in its last heartbeat, and how long it has been isolated.
     leaders: SortedMap<usize, (Micros, Intervals)>,
 }
@@ -68,6 +68,11 @@ const INTERVALS_MAX: u32 = 7;
 const ISOLATED_INTERVALS_MAX: u32 = 4;
 
 impl Failover {
+    /// A server starts, and has forgotten earlier notifications.
+    pub(crate) fn on_start(&mut self, server: usize) {
+        self.held_looking.remove(&server);
+    }
+
     /// A leader or an observer master sends a heartbeat.
     pub(crate) fn heartbeat(&mut self, conn: ConnNumber, from: usize, timeout: Micros) {
         let known = self.timeouts.entry(conn).or_insert(timeout);
@@ -101,7 +106,7 @@ impl Failover {
             .get_mut(&server)
             .filter(|it| it.conn == conn)
         {
-            let looking = self.looking.get(&server).copied().unwrap_or(0);
+            let looking = self.held_looking.get(&server).copied().unwrap_or(0);
             link.silence = Silence {
                 since: now,
                 ever_agreed: (link.silence.ever_agreed | looking) & held,
@@ -115,12 +120,13 @@ impl Failover {
         server: usize,
         from: usize,
         notification: &Notification,
+        held: Servers,
     ) {
         let is_looking = notification.state == PeerState::Looking;
-        let looking = self.looking.entry(server).or_default();
-        *looking &= !bit(from);
+        let looking = self.held_looking.entry(server).or_default();
+        *looking &= held & !bit(from);
         if is_looking && notification.standing == VoterState::Member {
-            *looking |= bit(from);
+            *looking |= held & bit(from);
         }
         let Some(link) = self.leader_links.get_mut(&server) else {
             return;
@@ -143,17 +149,10 @@ impl Failover {
         }
     }
 
-    /// The notifications of `peer` may be waiting for a callback.
-    pub(crate) fn on_peer_held(&mut self, server: usize, peer: usize) {
+    /// The notifications of `peer` may not count, because they wait for a callback or their link was rejected.
+    pub(crate) fn on_peer_ignored(&mut self, server: usize, peer: usize) {
         if let Some(link) = self.leader_links.get_mut(&server) {
             link.silence.agreed &= !bit(peer);
-        }
-    }
-
-    /// A server rejects a peer, so the notifications that it has read may not count.
-    pub(crate) fn on_peer_rejected(&mut self, server: usize) {
-        if let Some(link) = self.leader_links.get_mut(&server) {
-            link.silence.agreed = 0;
         }
     }
 

@@ -209,8 +209,8 @@ impl Links {
         self.processes.may_hold(peer, self.now)
     }
 
-    pub(crate) fn on_peer_rejected(&mut self) {
-        self.processes.on_rejection(self.now);
+    pub(crate) fn on_peer_rejected(&mut self, peer: usize) {
+        self.processes.on_rejection(peer, self.now);
     }
 
     pub(crate) fn held_peers(&self) -> Servers {

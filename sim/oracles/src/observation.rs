@@ -97,7 +97,8 @@ pub enum Notice<'s> {
         role: Role,
     },
     Protocol(&'s Note),
-    PeerRejected,
+    /// A link of this peer was rejected.
+    PeerRejected(usize),
     /// This server's tree differs from the majority's.
     Diverged,
     /// This learner's tree differs from the majority's.

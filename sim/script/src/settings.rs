@@ -218,6 +218,9 @@ pub struct WorkWeights {
     pub paths: usize,
     /// How many values in 20 are long.
     pub long: u64,
+    /// Whether long values reach the size at which servers share them by reference.
+    #[serde(default)]
+    pub has_large_values: bool,
     pub recipes: Patterns,
     /// Where the counters of the root begin. If not at zero, they overflow soon, and clients write the root.
     #[serde(default)]

@@ -5,7 +5,9 @@
 
 use super::Ensemble;
 use crate::environment::Environment;
+use crate::host::Host;
 use crate::net::{Location, Net};
+use replica::Replica;
 use sim_core::internal::Port;
 use sim_oracles::quorum_model::{is_quorum_alone, is_quorum_of};
 use sim_oracles::rule::Rule;
@@ -53,13 +55,21 @@ impl Ensemble {
         let Some(leader) = self.leader() else { return };
         let members = self.hosts[leader].replica().expect("it leads").members();
         let is_wildcard = |it: &Member| it.addresses.iter().all(|at| is_wildcard_host(&at.host));
-        if !members.get(id(leader)).is_some_and(is_wildcard) {
+        let has_address =
+            |list: &Membership| list.get(id(leader)).is_some_and(|it| !is_wildcard(it));
+        if has_address(members) {
             return;
         }
+        let is_stuck = |replica: &Replica| {
+            let (current, pending) = replica.known_members();
+            replica.role() == Role::Looking
+                && !has_address(current)
+                && !pending.is_some_and(has_address)
+        };
         let members = members.clone();
         for server in 0..self.hosts.len() {
             let host = &mut self.hosts[server];
-            if host.replica().is_some_and(|it| it.role() == Role::Looking)
+            if host.replica().is_some_and(is_stuck)
                 && let Some(line) = host.with_known_hosts(&members).get(id(leader))
                 && host.add_missing_line(id(leader), line.clone())
             {
@@ -105,13 +115,23 @@ impl Ensemble {
             is_needed && (own.last.0 > 0 || !has_rival) && others.all(|other| other.last < own.last)
         };
         let (_, pending) = self.hosts[lost].replica().expect("it runs").known_members();
+        // The servers that lack a proposed list elect a leader without regard to it.
+        let is_binding = |proposed: &&Membership| {
+            let lacks_it = |replica: &&Replica| {
+                let (current, pending) = replica.known_members();
+                pending.unwrap_or(current).version() != proposed.version()
+                    && replica.summary().standing == Standing::Member
+            };
+            let lacking = self.hosts.iter().filter_map(Host::replica).filter(lacks_it);
+            !is_quorum_of(lacking.map(|replica| replica.config().me), members)
+        };
         // Votes can also go to where the server's own come from, but one that does not know of its promotion sends none.
         let votes_in = |list: &Membership| list.voters().any(|(id, _)| id == own.me);
         let is_unaware =
             votes_in(members) && !votes_in(self.hosts[lost].replica().expect("it runs").members());
         let reason = if is_fresh && (is_unaware || env.settings.deployment.layout == Layout::Nat) {
             "because a server with an empty disk receives no votes"
-        } else if must_lead(members) || pending.is_some_and(must_lead) {
+        } else if must_lead(members) || pending.filter(is_binding).is_some_and(must_lead) {
             "because every quorum needs an unreachable server that has the most recent log"
         } else {
             return;

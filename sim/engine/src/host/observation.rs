@@ -126,7 +126,16 @@ impl Host {
         let observed = match notice {
             Notice::Role(role) => Observed::Role { role: *role },
             Notice::Note(note) => Observed::Protocol(note),
-            Notice::PeerRejected { .. } => Observed::PeerRejected,
+            Notice::PeerRejected { link, .. } => {
+                let end = self
+                    .links
+                    .get(link)
+                    .and_then(|(conn, _)| self.peer_links.get(conn));
+                match end.and_then(|end| end.peer) {
+                    Some(peer) => Observed::PeerRejected(peer),
+                    None => return Ok(()),
+                }
+            }
             Notice::Diverged { .. } => Observed::Diverged,
             Notice::LearnerDiverged { server, .. } => Observed::LearnerDiverged(*server),
             Notice::DigestMismatch { .. } => Observed::DigestMismatch,

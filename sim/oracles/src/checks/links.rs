@@ -79,11 +79,11 @@ impl Oracles {
             for notification in self.votes.on_read(link.conn, peer, server, bytes) {
                 self.peers
                     .failover
-                    .on_notification(server, peer, &notification);
+                    .on_notification(server, peer, &notification, held);
             }
             if self.links(server).may_hold(peer) {
-                self.peers.failover.on_peer_held(server, peer);
-                self.votes.on_peer_held(server, peer);
+                self.peers.failover.on_peer_ignored(server, peer);
+                self.votes.on_peer_ignored(server, peer);
             }
         }
     }
@@ -113,14 +113,14 @@ impl Oracles {
         let (failover, quorums) = (&mut self.peers.failover, &self.durability.quorums);
         let follows = matches!(self.roles[server], Some(Role::Following { .. }));
         match notice {
-            Notice::PeerRejected => {
-                failover.on_peer_rejected(server);
-                self.votes.on_peer_rejected(server);
+            Notice::PeerRejected(peer) => {
+                failover.on_peer_ignored(server, peer);
+                self.votes.on_peer_ignored(server, peer);
                 self.links[server]
                     .as_mut()
                     .expect(STARTED)
                     .at(now)
-                    .on_peer_rejected();
+                    .on_peer_rejected(peer);
             }
             Notice::Protocol(Note::LeaderSilent { .. }) => failover.on_suspicion(server),
             Notice::Protocol(Note::LeaderAbandoned { .. }) if follows => {

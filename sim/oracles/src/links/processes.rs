@@ -85,9 +85,8 @@ impl Processes {
         }
     }
 
-    /// The notice does not say which peer was rejected.
-    pub(super) fn on_rejection(&mut self, now: Micros) {
-        for process in self.latest.values_mut() {
+    pub(super) fn on_rejection(&mut self, peer: usize, now: Micros) {
+        if let Some(process) = self.latest.get_mut(&peer) {
             process.may_be_rejected |= now <= process.held_until;
         }
     }

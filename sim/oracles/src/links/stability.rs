@@ -64,7 +64,7 @@ impl Links {
                 // A peer becomes a learner with FOLLOWERINFO, once any callback has ended.
                 is_linked(link)
                     && link.has_sent_follower_info()
-                    && (link.has_epoch || !link.may_be_held)
+                    && (link.has_epoch || !link.may_be_held || !self.may_hold(link.peer))
                     && self.now - link.message_at < timeout * 3 / 2
             });
             // One heartbeat is not enough: a quorum must have been silent at the previous one too.

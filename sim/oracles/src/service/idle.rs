@@ -80,7 +80,7 @@ impl Service {
             self.ports[server].idle_at = now;
         }
         if is_sampled {
-            self.check_dead_holders(moment, &processes[moment.leader])?;
+            self.check_dead_holders(moment, &processes[moment.leader], quorums)?;
             self.idle_moments.push(moment);
             let leader = &mut self.ports[moment.leader];
             leader.wall_min_ms = leader.status.wall_ms;

@@ -4,7 +4,7 @@
 use super::connection::Connection;
 use super::idle::IdleMoment;
 use super::{Process, ROUNDING, Service};
-use crate::quorum_model::{Servers, bit};
+use crate::quorum_model::{QuorumModel, Servers, all_agree, bit};
 use crate::rule::Rule;
 use crate::sessions::Lifetimes;
 use crate::violation::Violation;
@@ -154,28 +154,29 @@ impl Service {
         &mut self,
         moment: IdleMoment,
         leader: &impl Process,
+        quorums: &QuorumModel,
     ) -> Result<(), Violation> {
         let Some(&previous) = self.idle_moments.last() else {
             return Ok(());
         };
         let tick = self.settings.tick;
-        // The deadlines are only in memory, and a leader needs a round trip to inherit them.
-        let mut has_inherited = !self
-            .terms
-            .keys()
-            .any(|epoch| previous.epoch < *epoch && *epoch < moment.epoch);
+        let mut with_tables: Servers = 0;
         for (server, port) in self.ports.iter_mut().enumerate() {
             if moment.servers & bit(server) == 0 {
                 continue;
             }
-            // An observer master does not pass them on.
+            // An observer master does not pass the activity table on.
             if matches!(port.role, Some(Role::Following { leader, .. }) if leader != id(moment.leader))
             {
                 port.first_idle_epoch = None;
-            } else {
-                has_inherited &= *port.first_idle_epoch.get_or_insert(moment.epoch) < moment.epoch;
+            } else if *port.first_idle_epoch.get_or_insert(moment.epoch) < moment.epoch {
+                with_tables |= bit(server);
             }
         }
+        // The deadlines are only in memory, and a leader needs a round trip to inherit them.
+        let is_between = |epoch: &u32| previous.epoch < *epoch && *epoch < moment.epoch;
+        let has_inherited = !self.terms.keys().any(is_between)
+            && all_agree(&quorums.rules_of(moment.leader), with_tables);
         let elapsed = self.ports[moment.leader]
             .clock
             .elapsed(previous.time, moment.time);

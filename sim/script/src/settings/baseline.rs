@@ -81,6 +81,7 @@ impl Default for Settings {
                 close: 0,
                 paths: 4,
                 long: 1,
+                has_large_values: false,
                 recipes: Patterns::default(),
                 root_age: 0,
             },

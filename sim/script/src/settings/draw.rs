@@ -305,6 +305,9 @@ impl Settings {
         settings.add_integrity(seed, may_diverge);
         if has_defaults {
             settings.use_defaults();
+            // They need room on the disk, and a network that can carry them within the timeouts.
+            settings.work.has_large_values =
+                settings.disk.volume.bytes.is_none() && settings.net.socket_bytes >= 32 << 10;
         }
         settings.add_high_counters(seed);
         if settings.requires_auth {
