@@ -231,6 +231,10 @@ impl Endpoints {
         if settled.version() < self.file.version() && !self.has_served {
             return None;
         }
+        // A member that the file lacks would get the original's address, and the list would no longer look foreign.
+        if self.routes.is_foreign(settled) {
+            return None;
+        }
         let members = self.routes.apply(settled).for_file_of(self.me, &self.file);
         let is_member = settled.get(self.me).is_some();
         // Earlier releases left the line of a removed server in its dynamic file.

@@ -153,7 +153,7 @@ impl Routes {
     }
 
     /// Whether `list` describes another deployment of this data, such as the original of a copy.
-    fn is_foreign(&self, list: &Membership) -> bool {
+    pub fn is_foreign(&self, list: &Membership) -> bool {
         let is_shared = |(server, _)| {
             let logged = dialable(list, server)?;
             Some(
