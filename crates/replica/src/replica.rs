@@ -558,6 +558,10 @@ impl Replica {
                 self.on_leader_reply(answer);
             }
             leader::Effect::Send(to, answer) => {
+                // The answer may name a record of this batch, which an observer master must have to pass it on at once.
+                if self.routes.next_hop(to) != to && core::mem::take(&mut self.has_proposed) {
+                    self.work.push_back(Work::Zab(ZabInput::BatchEnd));
+                }
                 let (to, bytes) = self.routes.route(to, encode(&answer));
                 self.work
                     .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
