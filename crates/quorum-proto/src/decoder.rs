@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use zab_core::DiskMark;
 use zk_types::Bytes;
 
-/// The most that is allocated for bytes that have not arrived yet.
+/// The most that is allocated for a frame of which only the start has arrived.
 const RESERVED_BYTES_MAX: usize = 4 << 20;
 
 /// Recognises other protocols by their first bytes. Tools for the client port start with text, such as `srvr` or
@@ -129,6 +129,11 @@ impl Decoder {
         }
         let (head, rest) = bytes.split_at(self.missing.min(bytes.len()));
         if !head.is_empty() {
+            if self.large.capacity() - self.large.len() < head.len() {
+                // Doubles, but not beyond the frame: a buffer with much spare capacity could not be shared.
+                let more = self.large.len().clamp(head.len(), self.missing);
+                self.large.reserve_exact(more);
+            }
             self.large.extend_from_slice(head);
             self.missing -= head.len();
         }
@@ -198,4 +203,25 @@ fn checked_payload(frame: &[u8]) -> Result<&[u8], DecodeError> {
         return Err(DecodeError::Checksum { stated, computed });
     }
     Ok(&covered[LENGTH_BYTES..])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec;
+    use zab_core::io::Message;
+
+    #[test]
+    fn a_frame_above_the_first_reservation_gets_no_spare_capacity() {
+        let bytes = Bytes::from(vec![7; 2 * RESERVED_BYTES_MAX + 1]);
+        let (frame, mut wire) = (PeerFrame::Message(Message::App { bytes }), Vec::new());
+        frame.encode(&mut wire);
+        let mut decoder = Decoder::new(PortKind::Quorum, wire.len());
+        for piece in wire.chunks(60_000) {
+            assert_eq!(decoder.next_frame(), Ok(None));
+            decoder.push(piece);
+        }
+        assert_eq!(decoder.large.capacity(), wire.len());
+        assert!(decoder.next_frame() == Ok(Some(frame)));
+    }
 }
