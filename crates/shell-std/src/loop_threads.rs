@@ -16,7 +16,7 @@ use std::ops::ControlFlow;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
-use wal::{Disk, DiskOp, VectoredTask};
+use wal::{Disk, VectoredTask};
 use wal_fs::DiskError;
 use wal_fs::{Attempt, SPACE_RETRY_INTERVAL, TaskRunner};
 
@@ -258,18 +258,10 @@ impl<D: Disk<Error = DiskError> + Clone> Drop for StopOnPanic<'_, D> {
 
 /// Whether the write is too small to be worth overlapping with the next batch.
 fn is_small(tasks: &[VectoredTask]) -> bool {
-    let bytes = tasks.iter().map(|task| match &task.header().op {
-        DiskOp::Write { .. } => Some(task.write_length()),
-        DiskOp::Sync { .. } => Some(0),
-        DiskOp::Allocate { .. }
-        | DiskOp::Truncate { .. }
-        | DiskOp::Rename { .. }
-        | DiskOp::Recycle { .. }
-        | DiskOp::Remove { .. }
-        | DiskOp::SyncDirectory { .. }
-        | DiskOp::Read { .. } => None,
-    });
-    bytes
+    let length = |task: &VectoredTask| task.write_length().or(task.is_sync().then_some(0));
+    tasks
+        .iter()
+        .map(length)
         .sum::<Option<usize>>()
         .is_some_and(|bytes| bytes <= INLINE_BYTES_MAX)
 }

@@ -155,7 +155,7 @@ impl Io for Sockets {
     }
 
     fn push_vectored(&mut self, task: VectoredTask) {
-        match task.header().lane {
+        match task.lane() {
             Lane::Log => self.log_tasks.push(task),
             Lane::Background(_) => self.disk_threads.push(task.into_task()),
         }

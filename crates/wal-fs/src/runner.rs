@@ -67,7 +67,7 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
     pub fn run_vectored(&mut self, task: VectoredTask, may_retry: bool) -> Attempt {
         let result = task.run(&mut self.disk);
         if result.is_ok() && !task.is_contiguous() {
-            return self.complete(task.header().clone(), result);
+            return self.report_done(task.id(), Vec::new());
         }
         self.on_result(task.into_task(), result, may_retry)
     }
@@ -96,7 +96,7 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
         task: DiskTask,
         result: Result<Vec<u8>, DiskError>,
     ) -> Attempt {
-        let mut bytes = match result {
+        let bytes = match result {
             Ok(answer) => answer,
             Err(error) => {
                 (self.report)(DiskReport::Failed(error));
@@ -107,7 +107,11 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
             self.buffer = written;
             self.buffer.clear();
         }
-        if let Some(id) = task.id {
+        self.report_done(task.id, bytes)
+    }
+
+    fn report_done(&mut self, id: Option<TaskId>, mut bytes: Vec<u8>) -> Attempt {
+        if let Some(id) = id {
             if bytes.is_empty() {
                 bytes = mem::take(&mut self.buffer);
             }

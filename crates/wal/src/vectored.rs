@@ -1,6 +1,6 @@
 //! Disk tasks that write large records by reference.
 
-use crate::{Disk, DiskOp, DiskTask};
+use crate::{Disk, DiskOp, DiskTask, Lane, TaskId};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use zk_types::VectoredBytes;
@@ -14,9 +14,19 @@ pub struct VectoredTask {
 }
 
 impl VectoredTask {
-    /// The task, without the bytes of a vectored write. Use it for scheduling only: running it would lose the records.
-    pub fn header(&self) -> &DiskTask {
-        &self.task
+    /// See [`DiskTask::lane`].
+    pub fn lane(&self) -> Lane {
+        self.task.lane
+    }
+
+    /// See [`DiskTask::id`].
+    pub fn id(&self) -> Option<TaskId> {
+        self.task.id
+    }
+
+    /// Whether the operation is a [`DiskOp::Sync`].
+    pub fn is_sync(&self) -> bool {
+        matches!(self.task.op, DiskOp::Sync { .. })
     }
 
     /// Whether [`VectoredTask::into_task`] needs no copy.
@@ -24,12 +34,12 @@ impl VectoredTask {
         self.bytes.is_none()
     }
 
-    /// The number of bytes that the task writes.
-    pub fn write_length(&self) -> usize {
+    /// The number of bytes, if the operation is a [`DiskOp::Write`].
+    pub fn write_length(&self) -> Option<usize> {
         match (&self.bytes, &self.task.op) {
-            (Some(bytes), _) => bytes.len(),
-            (None, DiskOp::Write { bytes, .. }) => bytes.len(),
-            (None, _) => 0,
+            (Some(bytes), _) => Some(bytes.len()),
+            (None, DiskOp::Write { bytes, .. }) => Some(bytes.len()),
+            (None, _) => None,
         }
     }
 

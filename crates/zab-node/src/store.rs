@@ -28,7 +28,7 @@ use scrubbing::Scrubbing;
 use set_aside::SetAside;
 use snapshots::{BASE_TICKET, PROMISE_TICKET, SnapshotState};
 use wal::{
-    Disk, DiskOp, DiskTask, File, FreeSpace, Recovered, RecoveryError, Settled, TaskId,
+    Disk, DiskTask, File, FreeSpace, Recovered, RecoveryError, Settled, TaskId,
     Ticket as WalTicket, VectoredTask, Wal, WalConfig,
 };
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
@@ -407,7 +407,7 @@ impl Store {
     /// As [`Store::poll_task`], without copying large records.
     pub fn poll_vectored(&mut self, now: Instant) -> Option<VectoredTask> {
         let task = self.wal.poll_vectored()?;
-        if let (DiskOp::Sync { .. }, Some(id)) = (&task.header().op, task.header().id) {
+        if let Some(id) = task.id().filter(|_| task.is_sync()) {
             self.syncs.insert(id, now);
         }
         Some(task)

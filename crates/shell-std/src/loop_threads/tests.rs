@@ -7,7 +7,7 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use wal::File;
+use wal::{DiskOp, File};
 
 #[path = "../../tests/support/settings.rs"]
 mod support;
