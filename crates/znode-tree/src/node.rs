@@ -54,6 +54,7 @@ impl Node {
         self.data.as_ref().map_or(0, |data| data.len())
     }
 
+    #[inline]
     pub(crate) fn stat(&self) -> Stat {
         Stat {
             czxid: self.czxid,

@@ -85,6 +85,7 @@ impl Clients {
     }
 
     /// Whether a connect request should wait, because there may soon be a leader. Four-letter words do not wait.
+    #[inline]
     pub(crate) fn must_delay_handshake(&self, stream: &Stream<'_>) -> bool {
         let is_new = |connection: &Connection| matches!(connection.phase, Phase::Handshake { .. });
         self.delay_handshakes_until.is_some()

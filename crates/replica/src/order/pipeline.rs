@@ -151,6 +151,7 @@ impl Pipeline {
     }
 
     /// Whether another request may be queued. An overloaded server allows only one per connection.
+    #[inline]
     pub(super) fn has_room(
         &self,
         backlog: Backlog,

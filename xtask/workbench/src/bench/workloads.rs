@@ -361,7 +361,7 @@ fn libraries() -> Vec<Case> {
     core.into_iter().chain(node).collect()
 }
 
-fn instruction_counts(options: &Options) -> [Case; 5] {
+fn instruction_counts(options: &Options) -> [Case; 6] {
     let mode = if options.save_instructions {
         Mode::Save
     } else {
@@ -369,6 +369,7 @@ fn instruction_counts(options: &Options) -> [Case; 5] {
     };
     [
         HotPath::ServerWrites,
+        HotPath::ServerReads,
         HotPath::Library("zab-core", 1),
         HotPath::Library("zab-core", 64),
         HotPath::Library("zab-node", 1),

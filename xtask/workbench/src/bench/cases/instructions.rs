@@ -19,6 +19,8 @@ const COMMANDS: &str = "100000";
 pub(in crate::bench) enum HotPath {
     /// The `write_path` example of `replica`.
     ServerWrites,
+    /// The same example, with reads.
+    ServerReads,
     /// A system of `protocol-bench`, with this many commands in flight.
     Library(&'static str, u32),
 }
@@ -34,6 +36,7 @@ impl fmt::Display for HotPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             HotPath::ServerWrites => f.write_str("the server's write path"),
+            HotPath::ServerReads => f.write_str("the server's read path"),
             HotPath::Library(system, in_flight) => {
                 write!(f, "{system}, {} in flight", grouped(in_flight))
             }
@@ -76,6 +79,7 @@ fn count(path: HotPath) -> Result<u64> {
     ));
     match path {
         HotPath::ServerWrites => valgrind.arg(write_path()?),
+        HotPath::ServerReads => valgrind.arg(write_path()?).arg("reads"),
         HotPath::Library(system, in_flight) => {
             valgrind
                 .arg(protocol::binary()?)
