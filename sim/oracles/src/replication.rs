@@ -95,9 +95,19 @@ pub(crate) struct Peers {
     pub(crate) snapshots: Vec<(usize, Micros)>,
     /// By server: the zxid of the newest snapshot that it was offered.
     pub(crate) offered: SortedMap<usize, u64>,
+    /// By server: the zxid of the snapshot that it may be installing.
+    installing: SortedMap<usize, u64>,
 }
 
 impl Peers {
+    /// Notices a snapshot that a server installs after its link has broken, and so never reports.
+    pub(crate) fn on_applied(&mut self, server: usize, zxid: u64, now: Micros) {
+        if self.installing.get(&server) == Some(&zxid) {
+            self.installing.remove(&server);
+            self.snapshots.push((server, now));
+        }
+    }
+
     /// Returns the messages that the bytes complete.
     pub(crate) fn parse(&mut self, sending: &Sending<'_>) -> Result<Vec<PeerMessage>, Violation> {
         let link = self.links.entry(sending.conn).or_default();
@@ -132,6 +142,7 @@ impl Peers {
                 counted,
             } => {
                 link.sent = segments.last().copied().unwrap_or_default();
+                self.installing.remove(&sending.from);
                 let Some(epoch) = link.epoch else {
                     let seen = format!("{} sends ACKEPOCH before LEADERINFO", name(sending));
                     return Err(violation(Rule::LegalMessages, seen, sending));
@@ -161,12 +172,14 @@ impl Peers {
             PeerMessage::Snap { zxid: last } => {
                 let offered = self.offered.entry(sending.to).or_default();
                 *offered = last.max(*offered);
+                self.installing.insert(sending.to, last);
                 link.sent = last;
                 disks.allow_truncation(sending.to, 0);
                 Ok(())
             }
             PeerMessage::SnapDone { last } => {
                 link.sent = last;
+                self.installing.remove(&sending.from);
                 self.snapshots.push((sending.from, sending.time));
                 Ok(())
             }

@@ -13,6 +13,9 @@ impl Oracles {
         now: Micros,
         processes: &[impl Process],
     ) -> Result<(), Violation> {
+        if let Some(status) = processes[server].status(now) {
+            self.peers.on_applied(server, status.applied, now);
+        }
         let transfers = self.peers.snapshots.iter();
         let snapshots = transfers.filter(|(to, _)| *to == server).count();
         self.service
