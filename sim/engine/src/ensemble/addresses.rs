@@ -171,13 +171,14 @@ impl Ensemble {
         };
         if self.deployment.moved == Some(server) && self.deployment.is_copy {
             let members = self.members();
+            // Peers have no address of a non-member, and a process that they have admitted stays so when it is added.
             let needs_no_admission =
-                || members.get(id(server)).is_none() || is_quorum_alone(server, &members);
+                members.get(id(server)).is_none() || serves && is_quorum_alone(server, &members);
             if !host.has_address_history() {
                 self.deployment.is_copy = false;
                 Rule::CopyRejected
                     .excused("because the moved server's disk records no earlier address");
-            } else if serves && needs_no_admission() {
+            } else if needs_no_admission {
                 self.deployment.is_copy = false;
                 Rule::CopyRejected
                     .excused("because the moved server is not a member, or is a quorum by itself");
