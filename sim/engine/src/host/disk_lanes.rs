@@ -48,6 +48,8 @@ pub(super) struct Running {
     /// The number of the disk's latest write when this operation began. A sync covers no later write.
     last_write: u64,
     since: Micros,
+    /// Whether a fault makes it take longer. It still does when the fault ends.
+    is_delayed: bool,
     failure: Option<DiskError>,
     /// Whether the server was notified that the operation waits for space.
     is_reported: bool,
@@ -68,6 +70,11 @@ impl Host {
     pub(crate) fn is_retrying_for_space(&self) -> bool {
         let mut running = self.lanes.iter().filter_map(|lane| lane.running.as_ref());
         running.any(|operation| operation.is_reported)
+    }
+
+    pub(crate) fn has_delayed_disk_operation(&self) -> bool {
+        let mut running = self.lanes.iter().filter_map(|lane| lane.running.as_ref());
+        running.any(|operation| operation.is_delayed)
     }
 
     pub(crate) fn on_disk_done(
@@ -160,6 +167,7 @@ impl Host {
             task,
             last_write: self.disk.last_write(),
             since: now,
+            is_delayed: self.disk_slowdown > 1 || done > now + latency,
             failure,
             is_reported: false,
             idle_tries: 0,

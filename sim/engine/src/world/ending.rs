@@ -211,6 +211,9 @@ impl World {
         if let Some(server) = hosts.iter().position(Host::is_retrying_for_space) {
             return Err(Rule::EveryServerServes.violated_by(server, "still waits for disk space"));
         }
+        if let Some(server) = hosts.iter().position(Host::has_delayed_disk_operation) {
+            return Err(Rule::EveryServerServes.violated_by(server, "still waits for its disk"));
+        }
         oracles.check_votes_regained()?;
         // A recipe may finish without a request, and so without noticing that its server has lost power.
         let is_half_open = |conn| !hosts.iter().any(|host| host.has_client(conn));
