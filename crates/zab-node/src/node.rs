@@ -446,7 +446,7 @@ impl<M: StateMachine> Node<M> {
                 let loaded = self.loader.loaded.take();
                 self.state = loaded.expect("an installed snapshot was loaded");
                 self.finish_covered();
-                self.report_change(self.store.applied(), None);
+                self.report_installed_snapshot();
                 self.notify(Notice::SnapshotInstalled(self.store.applied()));
             }
             store::Effect::SnapshotTaken { zxid, .. } => self.notify(Notice::SnapshotTaken(zxid)),

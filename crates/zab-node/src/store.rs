@@ -197,6 +197,12 @@ impl Store {
         self.records_since_snapshot = self.records_since_snapshot.saturating_add(1);
     }
 
+    /// Makes the record that is being applied count as this many towards the next snapshot, but at least as one.
+    pub(crate) fn count_as_records(&mut self, count: u32) {
+        let more = count.saturating_sub(1);
+        self.records_since_snapshot = self.records_since_snapshot.saturating_add(more);
+    }
+
     /// The server's role changed.
     pub fn on_role(&mut self, role: Role, loader: &mut dyn Loader) {
         self.is_serving = matches!(role, Role::Leading { .. } | Role::Following { .. });

@@ -46,15 +46,24 @@ impl StateMachine for Map {
     }
 }
 
-/// Node 1 of the example `kv` wrote the directory: 23 commands are in its snapshot, and 17 more in its log.
 #[test]
 fn data_of_release_9446534_opens_whole() {
+    opens_whole("tests/data-9446534");
+}
+
+#[test]
+fn data_in_format_2_opens_whole() {
+    opens_whole("tests/data-1cdb202");
+}
+
+/// Node 1 wrote the directory: of its 40 commands, about half are in a snapshot, and the others in the log.
+fn opens_whole(directory: &str) {
     run(async {
         let mut cluster = Cluster::new(2);
         cluster.members = [(crate::cluster::id(1), cluster.address(1))]
             .into_iter()
             .collect();
-        let old = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data-9446534");
+        let old = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
         copy_files(&old, &cluster.home.path().join("1/vivarium-1"));
         for count in [40, 41] {
             let node = cluster.builder(1).start::<Map>().await.unwrap();

@@ -1,7 +1,10 @@
 //! Applies committed records, and answers the requests behind them.
 
-use super::entry::{Entry, Header};
+use super::encoding::Encoding;
+use super::entry::{Entry, PayloadReader};
+use super::proposals::Position;
 use super::{Change, Context, Node, Output, RequestError, StateMachine, UnknownCommand};
+use alloc::string::String;
 use core::time::Duration;
 use zab_core::ConfigRecord;
 use zk_types::{Bytes, Record, RecordBody, Zxid};
@@ -20,9 +23,8 @@ impl<M: StateMachine> Node<M> {
         match &record.body {
             RecordBody::Marker => {}
             RecordBody::Txn(payload) => {
-                match Entry::parse(payload).and_then(|entry| Ok((entry.header, entry.command()?))) {
-                    Ok((header, command)) => self.apply_entry(zxid, payload, header, command),
-                    Err(reason) => return self.stop(Output::Stop(UnknownCommand { zxid, reason })),
+                if let Err(reason) = self.apply_payload(zxid, payload) {
+                    return self.stop(Output::Stop(UnknownCommand { zxid, reason }));
                 }
             }
             RecordBody::Config(body) => {
@@ -30,7 +32,7 @@ impl<M: StateMachine> Node<M> {
                     self.state.members = Some(members);
                     self.report_members();
                 }
-                let id = self.requests.finish(zxid, None);
+                let id = self.requests.finish(Position::first_in(zxid), None);
                 self.outputs
                     .extend(id.map(|id| Output::Reconfigured { id }));
             }
@@ -38,44 +40,65 @@ impl<M: StateMachine> Node<M> {
         self.store.on_applied(record);
     }
 
+    fn apply_payload(&mut self, zxid: Zxid, payload: &Bytes) -> Result<(), String> {
+        let mut reader = PayloadReader::new(payload)?;
+        self.state.format = self.state.format.max(Some(reader.format));
+        self.state.time_ms = self.state.time_ms.max(reader.time_ms);
+        let mut position = Position::first_in(zxid);
+        while let Some(entry) = reader.next_entry()? {
+            self.apply_entry(position, payload, entry)?;
+            position.index += 1;
+        }
+        self.state.count_commands(position.index, payload);
+        self.store.count_as_records(position.index);
+        Ok(())
+    }
+
     fn apply_entry(
         &mut self,
-        zxid: Zxid,
+        position: Position,
         payload: &Bytes,
-        header: Option<Header>,
-        command: Option<M::Command>,
-    ) {
-        let state = &mut self.state;
-        state.count_command(payload);
-        state.format = state.format.max(Some(if header.is_some() { 2 } else { 1 }));
-        let Header {
-            time_ms, sequence, ..
-        } = header.unwrap_or_default();
-        state.time_ms = state.time_ms.max(time_ms);
-        if sequence.is_some_and(|sequence| !state.senders.accept(sequence, command.is_none(), zxid))
+        entry: Entry<'_>,
+    ) -> Result<(), String> {
+        let decode =
+            |encoding: Encoding| Ok::<_, String>((encoding, encoding.decode(entry.command)?));
+        let command = entry.encoding.map(decode).transpose()?;
+        let senders = &mut self.state.senders;
+        if let Some(sequence) = entry.sequence
+            && !senders.accept(sequence, command.is_none(), position.zxid)
         {
-            return;
+            return Ok(());
         }
-        let id = self.requests.finish(zxid, sequence);
-        if let Some(command) = command {
-            let reply = self.state.machine.apply_with(command, self.context(zxid));
-            self.report_change(zxid, Some(payload));
-            self.outputs
-                .extend(id.map(|id| Output::Applied { id, reply }));
+        let id = self.requests.finish(position, entry.sequence);
+        if let Some((encoding, command)) = command {
+            let next = Zxid(self.state.last_command.0.saturating_add(1));
+            self.state.last_command = next.max(position.zxid);
+            let context = self.context(position.zxid);
+            let reply = self.state.machine.apply_with(command, context);
+            if self.settings.reports_changes {
+                let command = Some((encoding, payload.slice_or_copy(entry.command)));
+                self.outputs
+                    .push_back(Output::Changed(Change { context, command }));
+            }
+            if let Some(id) = id {
+                self.outputs.push_back(Output::Applied { id, reply });
+            }
         } else if let Some(id) = id {
             self.fail(id, RequestError::InvalidCommand);
         }
+        Ok(())
     }
 
-    pub(super) fn report_change(&mut self, zxid: Zxid, payload: Option<&Bytes>) {
+    pub(super) fn report_installed_snapshot(&mut self) {
         if self.settings.reports_changes {
-            let (context, payload) = (self.context(zxid), payload.cloned());
+            let (context, command) = (self.context(self.store.applied()), None);
             self.outputs
-                .push_back(Output::Changed(Change { context, payload }));
+                .push_back(Output::Changed(Change { context, command }));
         }
     }
 
-    fn context(&self, zxid: Zxid) -> Context {
-        Context::new(zxid, Duration::from_millis(self.state.time_ms))
+    fn context(&self, record: Zxid) -> Context {
+        let time = Duration::from_millis(self.state.time_ms);
+        Context::new(record.max(self.state.last_command), time)
     }
 }

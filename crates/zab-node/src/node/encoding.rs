@@ -75,12 +75,13 @@ impl Encoding {
         }
     }
 
-    /// Encodes a value, if decoding gives the same value.
+    /// Encodes a value into an empty `buffer`, if decoding gives the same value.
     pub(super) fn encode_verified<T: Serialize + DeserializeOwned>(
         self,
         value: &T,
+        buffer: Vec<u8>,
     ) -> Option<Vec<u8>> {
-        let bytes = self.encode(value, Vec::with_capacity(SMALL_BYTES)).ok()?;
+        let bytes = self.encode(value, buffer).ok()?;
         let copy: T = self.decode(&bytes).ok()?;
         (Fingerprint::of(&copy).ok()? == Fingerprint::of(value).ok()?).then_some(bytes)
     }

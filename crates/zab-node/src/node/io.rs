@@ -1,6 +1,6 @@
 //! The contract between a node and the program around it.
 
-use super::entry::Entry;
+use super::encoding::Encoding;
 use super::machine::Context;
 use super::notice::Notice;
 use crate::links::PeerPort;
@@ -185,15 +185,16 @@ pub enum Output<R> {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Change {
-    /// The command's context, or that of the last record in the snapshot.
+    /// The command's context. That of a snapshot is below those of all later commands, and not below any earlier one.
     pub context: Context,
-    pub(super) payload: Option<Bytes>,
+    pub(super) command: Option<(Encoding, Bytes)>,
 }
 
 impl Change {
     /// Decodes the command, whose type is [`crate::StateMachine::Command`]. Returns `None` for a snapshot.
     pub fn command<C: DeserializeOwned>(&self) -> Option<C> {
-        Entry::parse(self.payload.as_ref()?).ok()?.command().ok()?
+        let (encoding, bytes) = self.command.as_ref()?;
+        encoding.decode(bytes).ok()
     }
 }
 

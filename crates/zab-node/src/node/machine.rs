@@ -59,7 +59,8 @@ pub trait StateMachine: Default + Snapshot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Context {
-    /// The command's place in the log. It grows with every command, so it can serve as a fencing token.
+    /// Grows with every command, so it can serve as a fencing token. It is the zxid of the command's record, or one more than
+    /// the previous command's if that is higher: commands can share a record.
     pub zxid: Zxid,
     /// The leader's [wall clock](crate::Input::WallClock), since the Unix epoch. It never goes back: after a leader whose
     /// clock was ahead, it stands still until the next leader's clock has caught up.
@@ -126,7 +127,7 @@ impl<T: Serialize + DeserializeOwned> Snapshot for T {
 
     fn save_in_format_1(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
         // Postcard numbers the variants of an enum, so it can read back another value without an error.
-        let encoded = Encoding::Postcard.encode_verified(self);
+        let encoded = Encoding::Postcard.encode_verified(self, Vec::new());
         one_piece(encoded.ok_or_else(|| "postcard does not read back the same value".into()))
     }
 }

@@ -1,7 +1,7 @@
 //! The leader's part: validates the proposals of all nodes, and appends them to the log.
 
 use super::encoding::Encoding;
-use super::entry::{Entry, Header, Sequence};
+use super::entry::{Entry, PayloadReader, PayloadWriter, Sequence};
 use super::io::RequestError;
 use super::{Node, StateMachine, Work, members};
 use crate::reconfiguration::{
@@ -39,8 +39,21 @@ pub(super) struct Submission {
     pub(super) proposal: Proposal,
 }
 
-/// The zxid assigned to a proposal, or why it was rejected.
-pub(super) type Answer = Result<Zxid, RequestError>;
+/// An entry's record, and its index in that record.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Position {
+    pub(super) zxid: Zxid,
+    pub(super) index: u32,
+}
+
+impl Position {
+    pub(super) fn first_in(zxid: Zxid) -> Position {
+        Position { zxid, index: 0 }
+    }
+}
+
+/// The position assigned to a proposal, or why it was rejected.
+pub(super) type Answer = Result<Position, RequestError>;
 
 /// The leader's state within one term.
 #[derive(Default)]
@@ -52,7 +65,7 @@ pub(super) struct Term {
 }
 
 impl<M: StateMachine> Node<M> {
-    /// Whether the cluster may have nodes of release `9446534`, which stop at a record in format 2.
+    /// Whether the cluster may have nodes of release `9446534`, which stop at a record in a later format.
     pub(super) fn uses_format_1(&self) -> bool {
         match self.state.format {
             Some(format) => format == 1,
@@ -74,7 +87,7 @@ impl<M: StateMachine> Node<M> {
             && self.links.are_all_upgraded()
         {
             self.term.has_proposed_upgrade = true;
-            let payload = Entry::encode(&Header::default(), &[]);
+            let payload = PayloadWriter::new(0).finish();
             self.step_zab(ZabInput::Propose { payload });
         } else {
             self.propose_edited_addresses();
@@ -87,7 +100,7 @@ impl<M: StateMachine> Node<M> {
             return;
         };
         if self.leader() == Some(from) {
-            let answer = Encoding::Postcard.decode(body);
+            let answer = decode_answer(body);
             self.on_answer(tag, answer.unwrap_or(Err(RequestError::OutcomeUnknown)));
         } else if let Ok(proposal) = Encoding::Postcard.decode(body) {
             self.work.push_back(Work::Propose(Submission {
@@ -96,7 +109,7 @@ impl<M: StateMachine> Node<M> {
                 proposal,
             }));
         } else {
-            let bytes = encode(tag, &Answer::Err(RequestError::InvalidCommand));
+            let bytes = encode_answer(tag, Err(RequestError::InvalidCommand));
             let answer = ZabInput::ToLearner { to: from, bytes };
             self.work.push_back(Work::Zab(answer));
         }
@@ -111,6 +124,9 @@ impl<M: StateMachine> Node<M> {
             Some(queue) => queue.push(submission),
             None if is_change && self.zab.members().version() == 0 => {
                 self.term.early_changes.push(submission);
+            }
+            None if matches!(submission.proposal, Proposal::Command(..)) => {
+                self.propose_commands(submission);
             }
             None => self.propose(submission, None),
         }
@@ -135,19 +151,63 @@ impl<M: StateMachine> Node<M> {
         true
     }
 
-    /// Answers a proposal as the leader, and appends it unless it is rejected. `round` is that of its readiness check.
+    /// Answers a command and those that wait directly behind it, and appends the accepted ones as one record.
+    fn propose_commands(&mut self, first: Submission) {
+        let mut payload = PayloadWriter::new(self.wall_time_ms());
+        let mut next = Some(Work::Propose(first));
+        while let Some(Work::Propose(submission)) = next
+            && let Proposal::Command(sequence, encoding, body) = &submission.proposal
+        {
+            let Submission { from, tag, .. } = submission;
+            let answer = self.zxid_for(from).and_then(|zxid| {
+                let index = payload.push(self.validate_command(from, *sequence, *encoding, body)?);
+                Ok(Position { zxid, index })
+            });
+            if tag != RETRIED_TAG || answer.is_err() {
+                self.answer(from, tag, answer);
+            }
+            next = self.work.pop_front_if(|work| {
+                matches!(work, Work::Propose(Submission { from, proposal: Proposal::Command(.., body), .. })
+                    if payload.has_room_for(body) && self.term.readiness.queue_of(*from).is_none())
+            });
+        }
+        if !payload.is_empty() {
+            let payload = payload.finish();
+            self.step_zab(ZabInput::Propose { payload });
+        }
+    }
+
+    /// In the log, an undecodable command would stop every node for good.
+    fn validate_command<'b>(
+        &self,
+        from: ServerId,
+        sequence: Option<Sequence>,
+        encoding: Encoding,
+        command: &'b [u8],
+    ) -> Result<Entry<'b>, RequestError> {
+        if self.uses_format_1() {
+            return Err(RequestError::Busy);
+        }
+        // This node has decoded its own commands when they were submitted.
+        let is_valid = from == self.settings.me || encoding.decode::<M::Command>(command).is_ok();
+        // An earlier leader may have logged a command with a sequence, so only the log can refuse it.
+        if !is_valid && sequence.is_none() {
+            return Err(RequestError::InvalidCommand);
+        }
+        Ok(Entry {
+            sequence,
+            encoding: is_valid.then_some(encoding),
+            command: if is_valid { command } else { &[] },
+        })
+    }
+
+    /// Answers a proposal that needs its own record, and appends it unless it is rejected. `round` is that of its readiness check.
     fn propose(&mut self, submission: Submission, round: Option<u64>) {
         let Submission { from, tag, .. } = submission;
-        // A leader that shuts down still finishes its own requests.
-        let is_open = self.shutdown.is_none() || from == self.settings.me;
-        let next = self
-            .zab
-            .next_zxid()
-            .filter(|_| is_open)
-            .ok_or(RequestError::NoLeader);
-        let accepted =
-            next.and_then(|zxid| Ok((zxid, self.validate(&submission, round.unwrap_or(0))?)));
-        let (answer, input) = match accepted {
+        let accepted = self
+            .zxid_for(from)
+            .and_then(|zxid| Ok((zxid, self.validate(&submission, round.unwrap_or(0))?)));
+        match accepted {
             Ok((_, ZabInput::ProposeMembers { members, .. }))
                 if round.is_none() && needs_readiness_check(self.zab.members(), &members) =>
             {
@@ -160,67 +220,55 @@ impl<M: StateMachine> Node<M> {
                     later: Vec::new(),
                 };
                 self.term.readiness.begin(from, check);
-                return self.step_zab(ZabInput::PingLearners);
+                self.step_zab(ZabInput::PingLearners);
             }
-            Ok((_, input)) if tag == RETRIED_TAG => return self.step_zab(input),
-            Ok((zxid, input)) => (Ok(zxid), Some(input)),
-            Err(error) => (Err(error), None),
-        };
-        if from == self.settings.me {
-            self.on_answer(tag, answer);
-        } else {
-            let bytes = encode(tag, &answer);
-            self.step_zab(ZabInput::ToLearner { to: from, bytes });
-        }
-        if let Some(input) = input {
-            self.step_zab(input);
+            Ok((zxid, input)) => {
+                self.answer(from, tag, Ok(Position::first_in(zxid)));
+                self.step_zab(input);
+            }
+            Err(error) => self.answer(from, tag, Err(error)),
         }
     }
 
     /// Validates a proposal, and converts it to a protocol input. Only learners that answered ping `round` count as ready.
-    ///
-    /// In the log, an undecodable command would stop every node for good.
     fn validate(&self, submission: &Submission, round: u64) -> Result<ZabInput, RequestError> {
         let me = self.settings.me;
-        let payload = match submission.proposal {
-            Proposal::Postcard(ref payload) => match Entry::parse(payload) {
-                Ok(entry) if entry.header.is_none() && entry.command::<M::Command>().is_ok() => {
-                    payload.clone()
-                }
-                Ok(_) | Err(_) => return Err(RequestError::InvalidCommand),
-            },
-            Proposal::Command(..) if self.uses_format_1() => return Err(RequestError::Busy),
-            Proposal::Command(sequence, encoding, ref body) => {
-                let mut header = Header {
-                    time_ms: self.wall_time_ms(),
-                    sequence,
-                    encoding: Some(encoding),
-                };
-                // This node has decoded its own commands when they were submitted.
-                let is_valid = submission.from == me || encoding.decode::<M::Command>(body).is_ok();
-                match (is_valid, sequence) {
-                    (true, _) => Entry::encode(&header, body),
-                    (false, None) => return Err(RequestError::InvalidCommand),
-                    // An earlier leader may have logged it, so only the log can decide.
-                    (false, Some(_)) => {
-                        header.encoding = None;
-                        Entry::encode(&header, &[])
-                    }
-                }
+        match submission.proposal {
+            Proposal::Postcard(ref payload) => {
+                let is_valid = PayloadReader::new(payload).is_ok_and(|reader| reader.format == 1)
+                    && Encoding::Postcard.decode::<M::Command>(payload).is_ok();
+                let payload = payload.clone();
+                let input = is_valid.then_some(ZabInput::Propose { payload });
+                input.ok_or(RequestError::InvalidCommand)
             }
+            Proposal::Command(..) => unreachable!("commands share a record"),
             Proposal::AddMember(server, ref host, quorum_port, election_port) => {
                 let address = MemberAddress {
                     host: host.clone(),
                     quorum_port,
                     election_port,
                 };
-                return reconfigure(&self.zab, me, server, Some(address), round);
+                reconfigure(&self.zab, me, server, Some(address), round)
             }
-            Proposal::RemoveMember(server) => {
-                return reconfigure(&self.zab, me, server, None, round);
-            }
-        };
-        Ok(ZabInput::Propose { payload })
+            Proposal::RemoveMember(server) => reconfigure(&self.zab, me, server, None, round),
+        }
+    }
+
+    /// The zxid of the next record, if a proposal from this node may be in it.
+    fn zxid_for(&self, from: ServerId) -> Result<Zxid, RequestError> {
+        // A leader that shuts down still finishes its own requests.
+        let is_open = self.shutdown.is_none() || from == self.settings.me;
+        let next = self.zab.next_zxid().filter(|_| is_open);
+        next.ok_or(RequestError::NoLeader)
+    }
+
+    fn answer(&mut self, to: ServerId, tag: u64, answer: Answer) {
+        if to == self.settings.me {
+            self.on_answer(tag, answer);
+        } else {
+            let bytes = encode_answer(tag, answer);
+            self.step_zab(ZabInput::ToLearner { to, bytes });
+        }
     }
 
     fn wall_time_ms(&self) -> u64 {
@@ -258,4 +306,24 @@ fn reconfigure(
 pub(super) fn encode(tag: u64, body: &impl Serialize) -> Bytes {
     let bytes = postcard::to_allocvec(&(tag, body));
     bytes.expect("our own messages are encodable").into()
+}
+
+/// Index 0 is left out, because release `9446534` knows none.
+fn encode_answer(tag: u64, answer: Answer) -> Bytes {
+    let zxid = answer.map(|position| position.zxid);
+    match answer {
+        Ok(Position {
+            index: index @ 1.., ..
+        }) => encode(tag, &(zxid, index)),
+        Ok(_) | Err(_) => encode(tag, &zxid),
+    }
+}
+
+fn decode_answer(bytes: &[u8]) -> Option<Answer> {
+    let (zxid, rest) = postcard::take_from_bytes::<Result<Zxid, RequestError>>(bytes).ok()?;
+    let index = match rest {
+        [] => 0,
+        _ => Encoding::Postcard.decode(rest).ok()?,
+    };
+    Some(zxid.map(|zxid| Position { zxid, index }))
 }

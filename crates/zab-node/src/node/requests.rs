@@ -1,19 +1,19 @@
 //! A node's own requests: to the leader, and back to the caller.
 //!
-//! The leader tells a follower the zxid of its request before it sends the record, so a record from before a restart cannot
+//! The leader tells a follower the position of its request before it sends the record, so a record from before a restart cannot
 //! be mistaken for a new request. A command that is sent again after an election is recognised by its [`Sequence`] instead.
 
 use super::encoding::Encoding;
 use super::entry::Sequence;
 use super::io::{Output, RequestError, RequestId};
-use super::proposals::{Answer, Proposal, RETRIED_TAG, Submission, encode};
+use super::proposals::{Answer, Position, Proposal, RETRIED_TAG, Submission, encode};
 use super::{Node, StateMachine, Work};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::mem::take;
 use zab_core::SyncTag;
 use zab_core::io::Input as ZabInput;
-use zk_types::{Bytes, Instant, Zxid};
+use zk_types::{Bytes, Instant};
 
 /// The requests under way at this node. Tags are not reused while the process runs.
 #[derive(Default)]
@@ -21,7 +21,7 @@ pub(super) struct Requests {
     last_tag: u64,
     /// Proposals that the leader has not answered, in the order of their tags.
     forwarded: VecDeque<(u64, Pending)>,
-    proposed: VecDeque<(Zxid, Pending)>,
+    proposed: VecDeque<(Position, Pending)>,
     pub(super) reads: BTreeMap<u64, RequestId>,
     /// The commands that outlast elections, by their number.
     retried: BTreeMap<u64, Retried>,
@@ -31,6 +31,8 @@ pub(super) struct Requests {
     /// The size of all commands under way.
     bytes: usize,
     pub(super) resend_at: Option<Instant>,
+    /// An empty buffer in which to encode the next command.
+    buffer: Vec<u8>,
 }
 
 struct Pending {
@@ -63,10 +65,26 @@ impl Requests {
         self.forwarded.len() + self.proposed.len() + self.reads.len() + self.retried.len()
     }
 
-    /// Ends the request that a record answers, if it is this node's.
-    pub(super) fn finish(&mut self, zxid: Zxid, sequence: Option<Sequence>) -> Option<RequestId> {
+    /// Converts an encoded command, and keeps its buffer if that is small.
+    fn recycle(&mut self, mut encoded: Vec<u8>) -> Bytes {
+        if encoded.len() >= Bytes::LARGE {
+            return encoded.into();
+        }
+        let bytes = Bytes::from(&encoded[..]);
+        encoded.clear();
+        self.buffer = encoded;
+        bytes
+    }
+
+    /// Ends the request that an entry answers, if it is this node's.
+    #[inline]
+    pub(super) fn finish(
+        &mut self,
+        position: Position,
+        sequence: Option<Sequence>,
+    ) -> Option<RequestId> {
         let (id, bytes) = match sequence {
-            None => remove(&mut self.proposed, zxid).map(|it| (it.id, it.bytes))?,
+            None => remove(&mut self.proposed, position).map(|it| (it.id, it.bytes))?,
             Some(sequence) if sequence.sender != self.sender => return None,
             Some(sequence) => {
                 let retried = self.retried.remove(&sequence.number)?;
@@ -80,6 +98,9 @@ impl Requests {
 
 /// Takes a request out of a sorted queue. It is nearly always the first.
 fn remove<K: Ord + Copy>(queue: &mut VecDeque<(K, Pending)>, key: K) -> Option<Pending> {
+    if queue.front()?.0 == key {
+        return queue.pop_front().map(|(_, pending)| pending);
+    }
     let index = queue
         .iter()
         .take_while(|(other, _)| *other <= key)
@@ -94,7 +115,7 @@ impl<M: StateMachine> Node<M> {
             Ok(encoded) => encoded,
             Err(error) => return self.fail(id, error),
         };
-        let (bytes, body) = (body.len(), Bytes::from(body));
+        let bytes = body.len();
         if is_format_1 {
             self.forward(id, Proposal::Postcard(body), bytes);
         } else if retry == Retry::Never {
@@ -112,19 +133,19 @@ impl<M: StateMachine> Node<M> {
     }
 
     fn encode_command(
-        &self,
+        &mut self,
         command: &M::Command,
         is_format_1: bool,
-    ) -> Result<(Encoding, Vec<u8>), RequestError> {
+    ) -> Result<(Encoding, Bytes), RequestError> {
         let encodings = [Encoding::Cbor, Encoding::Postcard]
             .into_iter()
             .skip(is_format_1.into());
         let mut error = RequestError::InvalidCommand;
         // Postcard is also the more compact, so it is tried for a command that is too large.
         for encoding in encodings {
-            match encoding.encode_verified(command) {
+            match encoding.encode_verified(command, take(&mut self.requests.buffer)) {
                 Some(body) if body.len() <= self.settings.command_bytes_max => {
-                    return Ok((encoding, body));
+                    return Ok((encoding, self.requests.recycle(body)));
                 }
                 Some(_) => error = RequestError::TooLarge,
                 None => {}
@@ -216,7 +237,7 @@ impl<M: StateMachine> Node<M> {
 
     pub(super) fn on_answer(&mut self, tag: u64, answer: Answer) {
         match (remove(&mut self.requests.forwarded, tag), answer) {
-            (Some(pending), Ok(zxid)) => self.requests.proposed.push_back((zxid, pending)),
+            (Some(pending), Ok(position)) => self.requests.proposed.push_back((position, pending)),
             (Some(Pending { id, bytes }), Err(error)) => {
                 self.requests.bytes -= bytes;
                 self.fail(id, error);

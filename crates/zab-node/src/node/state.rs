@@ -9,7 +9,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use wal::{Refused, SnapshotSink};
-use zk_types::{Membership, SnapshotMeta};
+use zk_types::{Membership, SnapshotMeta, Zxid};
 
 /// The start of the first piece: the format version follows it.
 const MAGIC: &[u8] = b"zab-node";
@@ -23,10 +23,13 @@ pub(super) struct State<M> {
     pub(super) machine: M,
     /// The members, once a record has named them.
     pub(super) members: Option<Membership>,
-    /// 2 once any entry had that format, and otherwise 1 once there was an entry.
+    /// The highest format of any transaction record.
     pub(super) format: Option<u8>,
-    /// The latest time in any entry.
+    /// The latest time in any record.
     pub(super) time_ms: u64,
+    /// The [`Context::zxid`](crate::Context::zxid) of the last command. It is 0 in snapshots before format 3, when no commands
+    /// shared a record.
+    pub(super) last_command: Zxid,
     pub(super) senders: Senders,
     /// The size of the last snapshot that was written or loaded.
     snapshot_bytes: u64,
@@ -41,9 +44,9 @@ pub(super) struct State<M> {
 }
 
 impl<M> State<M> {
-    pub(super) fn count_command(&mut self, payload: &[u8]) {
+    pub(super) fn count_commands(&mut self, count: u32, payload: &[u8]) {
         self.command_bytes += length_of(payload);
-        self.commands += 1;
+        self.commands += u64::from(count);
     }
 }
 
@@ -97,12 +100,13 @@ impl<M: StateMachine> SnapshotSource for State<M> {
             (header, self.machine.save_in_format_1())
         } else {
             let fields = (
-                2_u8,
+                3_u8,
                 &self.members,
                 M::VERSION,
                 self.format,
                 self.time_ms,
                 &self.senders,
+                self.last_command,
             );
             (
                 postcard::to_extend(&fields, MAGIC.to_vec()),
@@ -226,14 +230,17 @@ fn read_header<M: StateMachine>(piece: &[u8]) -> Result<(State<M>, u32), String>
             state.members = Encoding::Postcard.decode(fields).map_err(invalid)?;
             state.format = Some(1);
         }
-        Some([2, fields @ ..]) => {
+        Some([format @ (2 | 3), fields @ ..]) => {
+            let missing: &[u8] = if *format == 2 { &[0] } else { &[] };
+            let fields = [fields, missing].concat();
             (
                 state.members,
                 version,
                 state.format,
                 state.time_ms,
                 state.senders,
-            ) = Encoding::Postcard.decode(fields).map_err(invalid)?;
+                state.last_command,
+            ) = Encoding::Postcard.decode(&fields).map_err(invalid)?;
         }
         Some(_) | None => return Err(OTHER_FORMAT.into()),
     }

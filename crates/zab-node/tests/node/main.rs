@@ -5,6 +5,7 @@
 mod map;
 mod property;
 mod serde_types;
+mod shared_records;
 mod single;
 
 #[test]
