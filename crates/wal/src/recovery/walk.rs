@@ -342,12 +342,18 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 self.log.manifest.cut.zxid
             );
         let missing = self.report_missing(cursor.as_deref());
+        let end = cursor.as_ref().map(|it| (it.segment, it.offset()));
         let mut trailing = self.scan_trailing(cursor, last)?;
         // The base record that the scan found may be a copy from a misdirected write. Its real successors then follow
         // the damaged range.
         if let Some((at, offset)) = self.damage {
             let mut cursor = self.cursor(at, offset);
             trailing = trailing.max(self.scan_trailing(Some(&mut cursor), last)?);
+            if let Some(end) = end
+                && self.has_later_frame_before(self.cursor(at, offset), end, last)?
+            {
+                trailing = Trailing::ClaimedDurable;
+            }
         }
         let claimed = mutant!(
             "claims-ignored",
@@ -363,6 +369,29 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             self.access
                 .findings
                 .push(Finding::TornTail { file, offset });
+        }
+        Ok(false)
+    }
+
+    /// Whether a record after `last` lies before `end`, a segment's index and an offset. No torn write can put one there.
+    fn has_later_frame_before(
+        &mut self,
+        mut cursor: Cursor,
+        end: (usize, u64),
+        last: RecordId,
+    ) -> Result<bool, RecoveryError<D::Error>> {
+        let (current, mut budget) = (self.log.manifest.incarnation, SEARCH_BYTES_MAX);
+        while (cursor.segment, cursor.offset()) < end {
+            cursor.fill_buffer(self.access)?;
+            if cursor
+                .later_frame(current, last.zxid, &mut budget)
+                .is_some()
+            {
+                return Ok(true);
+            }
+            if !cursor.skip() {
+                break;
+            }
         }
         Ok(false)
     }
@@ -503,6 +532,6 @@ enum Trailing {
     None,
     /// Parts of writes that were never acknowledged.
     Torn,
-    /// A frame or header which shows that records after the end were durable.
+    /// A frame or header which shows that records after the end were durable, or that the end is in the wrong place.
     ClaimedDurable,
 }
