@@ -53,6 +53,8 @@ pub(crate) struct Context {
     /// Elected leaders that could not be reached, and until when votes for them are ignored. This lets the next election find a
     /// leader that all servers can reach.
     pub(crate) out_of_reach: (ServerSet, Instant),
+    /// Whether this server has failed to reach an elected leader since it last followed or tried to lead.
+    pub(crate) has_missed_a_leader: bool,
     /// Until this time, this server gives its own candidacy the lowest rank, because it was elected but no quorum connected.
     /// Peers may receive its votes and still be unable to dial it.
     pub(crate) passed_over: Option<Instant>,
@@ -134,6 +136,7 @@ impl Context {
             dialled_at: Instant::ZERO,
             terms_failed: 0,
             out_of_reach: (ServerSet::EMPTY, Instant::ZERO),
+            has_missed_a_leader: false,
             passed_over: None,
             is_remote: false,
         }
@@ -194,6 +197,7 @@ impl Context {
         self.failures = (None, 0);
         self.terms_failed = 0;
         self.out_of_reach.0 = ServerSet::EMPTY;
+        self.has_missed_a_leader = false;
         self.passed_over = None;
         self.is_remote = false;
     }
@@ -312,7 +316,7 @@ impl Context {
         );
         let avoids_a_leader = zk_types::mutant!(
             "unreachable-empty-server-always-elected",
-            !self.out_of_reach.0.is_empty(),
+            self.has_missed_a_leader,
             false
         );
         let (epoch, zxid) = if self.passed_over.is_some() || self.is_remote {

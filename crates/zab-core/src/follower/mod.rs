@@ -384,6 +384,7 @@ impl Follower {
         if self.phase() == Phase::Discovery && cx.votes(self.vote.leader) {
             cx.out_of_reach.0.insert(self.vote.leader);
             cx.out_of_reach.1 = now + cx.dial_timeout() * 2;
+            cx.has_missed_a_leader = true;
         }
     }
 

@@ -135,6 +135,7 @@ impl Leader {
         let lasted = now.since(self.established_at);
         if !matches!(self.stage, Stage::Broadcasting(_)) {
             cx.count_failure(cx.me);
+            cx.has_missed_a_leader = false;
         }
         if matches!(self.stage, Stage::Choosing) && lasted >= timeout / 2 {
             // Other candidates get a chance meanwhile.
