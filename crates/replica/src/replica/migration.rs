@@ -14,8 +14,8 @@ use alloc::vec::Vec;
 use apache_peer::{Input as PeerInput, Transaction};
 use ops_core::finish::{CUTOVER_ZNODE, Stage};
 use zab_core::io::{Input as ZabInput, Message};
-use zab_core::{LinkId, Role};
-use zk_types::{PeerRole, Promise, SessionId, Standing, Txn, TxnHeader, Zxid, mutant};
+use zab_core::{LinkId, Role, Vote};
+use zk_types::{Epoch, PeerRole, Promise, SessionId, Standing, Txn, TxnHeader, Zxid, mutant};
 
 impl Replica {
     /// The migration's stage as `srvr` shows it, or `None` if this server is not migrating ([`crate::Settings::migrate_from`]).
@@ -92,7 +92,9 @@ impl Replica {
                 self.join_members();
             }
         } else if let ZabInput::Notification { notification, .. } = input {
-            let has_history = notification.vote.is_some_and(|vote| vote.zxid > Zxid::ZERO);
+            // The vote for a leader that was elected while it ranked itself last shows only its epoch.
+            let shows_data = |vote: Vote| vote.zxid > Zxid::ZERO || vote.epoch > Epoch(0);
+            let has_history = notification.vote.is_some_and(shows_data);
             if has_history && needs_data_from_members {
                 self.join_members();
             }
