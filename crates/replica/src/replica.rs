@@ -557,15 +557,7 @@ impl Replica {
             leader::Effect::Send(to, answer) if to == self.config.me => {
                 self.on_leader_reply(answer);
             }
-            leader::Effect::Send(to, answer) => {
-                // The answer may name a record of this batch, which an observer master must have to pass it on at once.
-                if self.routes.next_hop(to) != to && core::mem::take(&mut self.has_proposed) {
-                    self.work.push_back(Work::Zab(ZabInput::BatchEnd));
-                }
-                let (to, bytes) = self.routes.route(to, encode(&answer));
-                self.work
-                    .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
-            }
+            leader::Effect::Send(to, answer) => self.send_to_learner(to, encode(&answer)),
         }
     }
 

@@ -223,6 +223,17 @@ impl Replica {
         }
     }
 
+    /// Sends a learner the leader's answer, directly or through its master.
+    pub(super) fn send_to_learner(&mut self, to: ServerId, answer: Bytes) {
+        // The answer may name a record of this batch, which a master must have to pass it on at once.
+        if self.routes.next_hop(to) != to && core::mem::take(&mut self.has_proposed) {
+            self.work.push_back(Work::Zab(ZabInput::BatchEnd));
+        }
+        let (to, bytes) = self.routes.route(to, answer);
+        self.work
+            .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
+    }
+
     pub(super) fn relay(&mut self, from: ServerId, message: &Bytes) {
         let bytes = message.clone();
         let bytes = Relay::Request { from, bytes }.encode();
