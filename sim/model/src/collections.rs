@@ -178,7 +178,7 @@ fn within<'i, T, Q: ?Sized>(
 }
 
 impl<'m, K, V> Entry<'m, K, V> {
-    pub(crate) fn or_insert_with(self, value: impl FnOnce() -> V) -> &'m mut V {
+    pub fn or_insert_with(self, value: impl FnOnce() -> V) -> &'m mut V {
         let (Ok(at) | Err(at)) = self.place;
         if self.place.is_err() {
             self.entries.insert(at, (self.key, value()));

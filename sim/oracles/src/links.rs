@@ -21,7 +21,7 @@ use crate::quorum_model::{QuorumModel, Servers, bit, index_of};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side};
-use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::collections::SortedMap;
 use sim_model::peer_frames::PeerMessage;
 use sim_script::names::server_name;
 use zab_core::io::Note;
@@ -48,8 +48,8 @@ pub(crate) struct Links {
     informed: Servers,
     /// Voters that asked to follow during the current election, even if their links have closed since.
     waiting: Servers,
-    /// Learners that this leader rejected because they promised a later epoch.
-    locked_out: SortedSet<usize>,
+    /// Learners that this leader rejected because they promised a later epoch, and when it first did.
+    locked_out: SortedMap<usize, Micros>,
     /// Since when this leader has lacked a quorum of the members in force, or of the joint configuration.
     no_quorum_since: Option<Micros>,
     no_joint_quorum_since: Option<Micros>,
@@ -98,7 +98,7 @@ impl Links {
             last_leader: None,
             informed: bit(server),
             waiting: 0,
-            locked_out: SortedSet::new(),
+            locked_out: SortedMap::new(),
             no_quorum_since: None,
             no_joint_quorum_since: None,
             discovery_at: 0,
@@ -253,7 +253,9 @@ impl Links {
                 self.dials = SortedMap::new();
             }
             Notice::Protocol(Note::LockedOut { learner }) if self.leads() => {
-                self.locked_out.insert(index_of(*learner));
+                self.locked_out
+                    .entry(index_of(*learner))
+                    .or_insert(self.now);
             }
             Notice::Protocol(Note::LeaderAbandoned { .. } | Note::EpochsSkipped { .. })
             | Notice::Diverged => {
@@ -320,7 +322,7 @@ impl Links {
             0
         };
         if self.step.ended_term.is_some() {
-            self.locked_out = SortedSet::new();
+            self.locked_out = SortedMap::new();
         }
         self.links.retain(Link::is_open);
         self.impostors.retain(|_, is_open| *is_open);

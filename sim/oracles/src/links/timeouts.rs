@@ -119,10 +119,12 @@ impl Links {
                 )?;
             }
         }
-        if self.locked_out.is_empty() {
+        let Some(&since) = self.locked_out.values().min() else {
             return Ok(());
-        }
-        self.require(Rule::NoLockout, self.now <= self.role_since + sync, || {
+        };
+        // A timer that is set while another one is handled fires in the next step.
+        let deadline = since.max(self.role_since + sync);
+        self.require(Rule::NoLockout, self.now <= deadline, || {
             "keeps its epoch, although a server has promised a later one".to_owned()
         })
     }

@@ -106,10 +106,15 @@ impl Service {
             .flat_map(|port| port.open.values())
             .filter_map(|it| Some((it.session()?, it.timeout(), it.is_paused)));
         for (id, timeout, is_paused) in connected.chain(global) {
-            let session = self
-                .sessions
-                .entry(id)
-                .or_insert(Session::new(timeout, now));
+            let session = self.sessions.entry(id).or_insert_with(|| {
+                // No client was told of this session, but the server in its id's first byte still reports the handshake.
+                let mut session = Session::new(timeout, now);
+                let server = usize::from(id.to_be_bytes()[0]).wrapping_sub(1);
+                if server < processes.len() {
+                    session.silence.on_activity(server, now);
+                }
+                session
+            });
             if is_interrupted || is_paused || timeout > session.longest_timeout {
                 session.on_activity(timeout, now);
             }
