@@ -178,10 +178,15 @@ impl Site {
                 .enumerate()
                 .filter(|(_, it)| it.history == *history);
             let has_forked = holders.clone().any(|(_, it)| it.has_reported_conflict);
-            let is_outage =
-                [Rule::MajorityServes, Rule::MistakeCorrected].contains(&violation.rule);
+            // A fork causes an outage, and an original on its other side cannot answer for its id.
+            let follows_a_fork = [
+                Rule::MajorityServes,
+                Rule::MistakeCorrected,
+                Rule::OneProcessPerId,
+            ]
+            .contains(&violation.rule);
             holders.any(|(index, _)| violation.who.contains(&server_name(index)))
-                && (violation.rule == Rule::SeparateHistories || is_outage && has_forked)
+                && (violation.rule == Rule::SeparateHistories || follows_a_fork && has_forked)
         });
         if !is_caused {
             return Err(violation);

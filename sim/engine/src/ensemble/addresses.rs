@@ -17,7 +17,7 @@ use sim_script::members::id;
 use sim_script::names::server_name;
 use sim_script::settings::deployment::Layout;
 use zab_core::Role;
-use zk_types::{Member, MemberAddress, Membership, Standing, is_wildcard_host};
+use zk_types::{Member, MemberAddress, Membership, ServerId, Standing, is_wildcard_host};
 
 impl Ensemble {
     pub(crate) fn move_all(&mut self, env: &mut Environment) {
@@ -74,6 +74,38 @@ impl Ensemble {
                 && host.add_missing_line(id(leader), line.clone())
             {
                 Rule::Recovery.excused("because no list of a server has an address of the leader");
+                self.restart(server, env);
+            }
+        }
+    }
+
+    /// A leader announces new ports only to members. If a non-member knows only old ones, the operator corrects its file.
+    pub(crate) fn correct_ports_of_non_members(&mut self, env: &mut Environment) {
+        let Some(leader) = self.leader() else { return };
+        let members = self.hosts[leader]
+            .replica()
+            .expect("it leads")
+            .members()
+            .clone();
+        let has_new_ports = |(voter, known): (ServerId, &Member)| {
+            let current = members.get(voter);
+            current.is_some_and(|it| it.addresses[0].quorum_port != known.addresses[0].quorum_port)
+        };
+        let is_stuck = |replica: &Replica| {
+            let (me, (current, pending)) = (replica.config().me, replica.known_members());
+            let known = current
+                .voters()
+                .chain(pending.into_iter().flat_map(Membership::voters));
+            replica.role() == Role::Looking
+                && members.get(me).is_none()
+                && known.filter(|(voter, _)| *voter != me).all(has_new_ports)
+        };
+        for server in 0..self.hosts.len() {
+            let host = &mut self.hosts[server];
+            if host.replica().is_some_and(is_stuck) && host.correct_ports(&members) {
+                Rule::EveryServerServes.excused(
+                    "because a non-member has missed the new ports of every voter that it knows",
+                );
                 self.restart(server, env);
             }
         }

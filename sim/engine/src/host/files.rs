@@ -105,6 +105,23 @@ impl Host {
         }
     }
 
+    /// The operator copies the ports of `members` into the config file. Returns whether that changed it.
+    pub(crate) fn correct_ports(&mut self, members: &Membership) -> bool {
+        let before = self.members.clone();
+        for (id, line) in before.iter() {
+            let Some(current) = members.get(id) else {
+                continue;
+            };
+            let mut line = line.clone();
+            for (address, current) in line.addresses.iter_mut().zip(&current.addresses) {
+                (address.quorum_port, address.election_port) =
+                    (current.quorum_port, current.election_port);
+            }
+            self.members = std::mem::take(&mut self.members).with_member(id, line);
+        }
+        self.members != before
+    }
+
     pub(crate) fn own_line(&self) -> Option<Member> {
         self.members.get(self.config.me).cloned()
     }

@@ -65,6 +65,7 @@ impl World {
         let elapsed = now - self.ending.healed_at;
         if elapsed > self.init_and_sync_timeout() {
             self.ensemble.name_wildcard_leader(&mut self.env);
+            self.ensemble.correct_ports_of_non_members(&mut self.env);
         }
         let health = self.check_health();
         self.record_stages(elapsed, health.is_ok());
