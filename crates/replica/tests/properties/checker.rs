@@ -175,6 +175,7 @@ impl Checker {
     /// Waits for a quorum. Clients that lost their server connect to another server.
     fn reconnect_all(&mut self) {
         self.ensemble.wait_until_all_serve();
+        self.model_container_scan();
         let running = self.running();
         for id in 0..CLIENTS {
             let User { client, server, .. } = &self.clients[id];
@@ -183,6 +184,29 @@ impl Checker {
             }
         }
         self.ping(None);
+    }
+
+    /// A new leader deletes emptied containers at once, in an order of its own.
+    fn model_container_scan(&mut self) {
+        self.ensemble.advance(Duration::from_millis(1));
+        let time = wall(self.ensemble.now);
+        let tree = self.ensemble.replicas().next().unwrap().tree();
+        for path in self.model.due(time.0, i64::MAX) {
+            if tree.stat(&path).is_none() && self.model.nodes[&path].kind == NodeKind::Container {
+                let parent = &path[..path.rfind('/').unwrap().max(1)];
+                let context = RequestContext {
+                    session: SessionId::NONE,
+                    identities: &[],
+                    zxid: tree.stat(parent).unwrap().pzxid,
+                    time,
+                    in_multi: false,
+                };
+                let path = Some(path.into());
+                self.model
+                    .request(context, &Op::DeleteContainer { path })
+                    .unwrap();
+            }
+        }
     }
 
     /// Connects a client again, with the session it has.

@@ -29,6 +29,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use requests::{op, path};
 use support::Storage;
+use zk_types::{CreateCall, CreateOp, Op};
 
 fn call(servers: usize) -> BoxedStrategy<Call> {
     prop_oneof![
@@ -102,4 +103,28 @@ fn three_servers_match_the_model_and_each_other() {
 #[test]
 fn three_servers_with_local_sessions_match_the_model() {
     run(3, 30, 30, true);
+}
+
+#[test]
+fn the_model_follows_a_new_leader_that_deletes_a_container() {
+    let create = |call, path: &'static str, flags| {
+        let (path, acl) = (Some(path.into()), support::open_acl());
+        Call::Write(Op::Create(CreateOp {
+            call,
+            path,
+            data: None,
+            acl,
+            flags,
+            ttl_ms: -1,
+        }))
+    };
+    let calls = vec![
+        create(CreateCall::Container, "/b", support::CONTAINER),
+        create(CreateCall::Create, "/b/x", support::EPHEMERAL),
+    ];
+    let storage = Storage {
+        snapshot_txns: 3,
+        window_bytes_max: 600,
+    };
+    Checker::new(3, storage, 0, false).run(vec![Step::Burst(vec![(0, calls)]), Step::Expire(0)]);
 }
