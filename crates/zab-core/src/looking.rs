@@ -229,6 +229,13 @@ impl Looking {
                         return Next::LOOK;
                     }
                 }
+                // The candidate may be gone, and learners count only while this server votes for itself.
+                if self.vote().is_some_and(|vote| vote.leader != cx.me)
+                    && !self.waiting.is_empty()
+                    && now.since(self.began_at) >= cx.dial_timeout() * 3
+                {
+                    return Next::LOOK;
+                }
                 let is_alone = !cx.quorum().is_quorum(self.within_reach);
                 let asks_after = match (is_new(cx), is_alone) {
                     // Probe at once: an operator is waiting for this server to join.
