@@ -131,10 +131,7 @@ impl Clients {
             }
             // The local session is being upgraded. This leader has not seen that, but the next may have, so report no expiry.
             Verdict::Expired if self.locals.is_announced(session) => self.close(conn),
-            Verdict::Expired if self.has_peers => {
-                self.effects.push_back(Effect::ConfirmExpiry(conn, after));
-            }
-            Verdict::Expired => self.reject_session(conn, opening.read_only),
+            Verdict::Expired => self.effects.push_back(Effect::ConfirmExpiry(conn, after)),
         }
     }
 
