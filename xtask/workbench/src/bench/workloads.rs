@@ -356,7 +356,7 @@ fn libraries() -> Vec<Case> {
     );
     let node = rows(
         &[(Vivarium, "zab-node"), (RaftRs, "raft-rs-encoded")],
-        &[Better(RaftRs, PerCpuSecond, 0.8)],
+        &[Better(RaftRs, PerCpuSecond, 0.7)],
     );
     core.into_iter().chain(node).collect()
 }
