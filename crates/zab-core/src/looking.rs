@@ -27,6 +27,8 @@ pub(crate) struct Looking {
     finalizing: Option<Vote>,
     resend_after: Duration,
     began_at: Instant,
+    /// When this server last began a round itself.
+    round_began_at: Instant,
     /// Learners whose election ended earlier, with their messages.
     waiting: BTreeMap<ServerId, Waiting>,
     /// Probes the voters' quorum ports for a leader. A server that is new or gets no quorum of votes may not be a member, or
@@ -49,6 +51,7 @@ impl Looking {
             finalizing: None,
             resend_after: cx.settings.notification_interval.0,
             began_at: now,
+            round_began_at: now,
             waiting: BTreeMap::new(),
             seeking: Seeking::new(),
         };
@@ -67,6 +70,7 @@ impl Looking {
             cx.out_of_reach.0 = ServerSet::EMPTY;
         }
         self.election = election(cx);
+        self.round_began_at = now;
         self.finalizing = None;
         cx.notify_all(self.election.vote(), PeerState::Looking);
         self.arm_resend(cx, now);
@@ -180,8 +184,16 @@ impl Looking {
     /// Counts connected learners as supporters. A voter that does not yet know of its promotion, or that this server's votes do
     /// not reach, never votes for this server but would follow it.
     fn count_waiting(&mut self, cx: &mut Context) {
+        for server in self.waiting_voters(cx) {
+            self.mark_reachable(cx, server);
+            self.election.join(server);
+        }
+    }
+
+    /// The connected learners that would count towards this server's quorum.
+    fn waiting_voters(&self, cx: &Context) -> Vec<ServerId> {
         if cx.standing() == Standing::Fresh && !cx.store.configs().is_logged() {
-            return;
+            return Vec::new();
         }
         let would_follow = |(server, waiting): (&ServerId, &Waiting)| {
             let (_, standing) = waiting.info?;
@@ -191,11 +203,7 @@ impl Looking {
                 && !mutant!("former-voters-elect-a-stale-server", is_demoted, false);
             (votes && counts_among(cx.standing(), standing)).then_some(*server)
         };
-        let waiting: Vec<ServerId> = self.waiting.iter().filter_map(would_follow).collect();
-        for server in waiting {
-            self.mark_reachable(cx, server);
-            self.election.join(server);
-        }
+        self.waiting.iter().filter_map(would_follow).collect()
     }
 
     /// Restarts the election if a finished write or install now lets this server take part.
@@ -229,13 +237,6 @@ impl Looking {
                         return Next::LOOK;
                     }
                 }
-                // The candidate may be gone, and learners count only while this server votes for itself.
-                if self.vote().is_some_and(|vote| vote.leader != cx.me)
-                    && !self.waiting.is_empty()
-                    && now.since(self.began_at) >= cx.dial_timeout() * 3
-                {
-                    return Next::LOOK;
-                }
                 let is_alone = !cx.quorum().is_quorum(self.within_reach);
                 let asks_after = match (is_new(cx), is_alone) {
                     // Probe at once: an operator is waiting for this server to join.
@@ -253,6 +254,15 @@ impl Looking {
                     && now.since(self.began_at) >= asks_after
                 {
                     self.seeking.ask(cx, now);
+                }
+                // The candidate may be gone, and learners count only while this server votes for itself.
+                if self.vote().is_some_and(|vote| vote.leader != cx.me)
+                    && self.finalizing.is_none()
+                    && now.since(self.round_began_at) >= cx.dial_timeout() * 3
+                    && !self.waiting_voters(cx).is_empty()
+                {
+                    cx.round = cx.round.saturating_add(1);
+                    return self.begin(cx, now);
                 }
                 let longest = cx.settings.notification_interval.1;
                 self.resend_after = (self.resend_after * 2).min(longest);

@@ -248,3 +248,44 @@ fn while_it_looks_a_server_votes_for_itself() {
     let vote = looking().zab.summary().vote.expect("it may vote");
     assert_eq!((vote.leader, vote.zxid), (ServerId(2), z(1, 1)));
 }
+
+/// Server 2 of five, which has a quorum of votes in reach. Its candidate, server 5, never wins. Returns its outputs of a minute.
+fn with_a_candidate_that_never_wins(learner: u64) -> (Machine, Vec<Output>) {
+    let log = recovered(&[z(1, 0), z(1, 1)], promise(1, Standing::Member));
+    let mut machine = Machine::new(config(2, 5), log);
+    let end = machine.now + Duration::from_secs(60);
+    let mut outputs = Vec::new();
+    send_info(&mut machine, learner, promise(1, Standing::Member));
+    while machine.now < end {
+        let round = machine.zab.summary().round;
+        machine.receive_vote(5, votes(PeerState::Looking, round, 5));
+        for follower in [3, 4] {
+            machine.receive_vote(follower, votes(PeerState::Following, 1, 1));
+        }
+        machine.wait(machine.until_deadline());
+        machine.step(Input::Timeout);
+        let new = machine.take_outputs();
+        let closed = select!(new.clone(), Output::Close { link, .. } => link);
+        if closed.contains(&link(learner)) {
+            send_info(&mut machine, learner, promise(1, Standing::Member));
+        }
+        outputs.extend(new);
+    }
+    (machine, outputs)
+}
+
+#[test]
+fn a_server_with_a_waiting_voter_begins_new_rounds_and_still_probes_for_the_leader() {
+    let (machine, outputs) = with_a_candidate_that_never_wins(5);
+    assert!(machine.zab.summary().round > 1);
+    let dialled = select!(outputs, Output::Dial { peer, .. } => peer);
+    assert!(dialled.contains(&ServerId(1)), "{dialled:?}");
+}
+
+#[test]
+fn a_waiting_observer_causes_no_new_round_and_stays_connected() {
+    let (machine, outputs) = with_a_candidate_that_never_wins(6);
+    assert_eq!(machine.zab.summary().round, 1);
+    let closed = select!(outputs, Output::Close { link, .. } => link);
+    assert!(!closed.contains(&link(6)));
+}
