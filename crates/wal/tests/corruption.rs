@@ -148,6 +148,56 @@ pub(crate) fn a_misdirected_write_loses_nothing_silently() {
     assert!(found > 0);
 }
 
+#[cfg_attr(not(mutants), test)]
+pub(crate) fn a_misdirected_base_record_does_not_make_the_last_record_look_torn() {
+    let mut checked = 0;
+    for before in 0..80 {
+        // An earlier snapshot keeps the first segment in use.
+        let mut harness = with_records_around_a_snapshot(1, before);
+        let without_base = harness.disk.clone();
+        harness.append_durably(Epoch(1), txn(30, 1));
+        harness.snapshot_durably();
+        // The successor moves with the base, or recovery would find that first.
+        harness.append_durably(Epoch(1), txn(30, 2));
+        let with_base = harness.disk.clone();
+        harness.append_durably(Epoch(1), txn(30, 3));
+        let last = harness.model.last().tail().0;
+        for file in log_files(&harness.disk) {
+            let (Some(old), Some(new)) = (without_base.contents(&file), with_base.contents(&file))
+            else {
+                continue;
+            };
+            let changed = || (0..old.len().min(new.len())).filter(|at| old[*at] != new[*at]);
+            let (Some(first), Some(end)) = (changed().next(), changed().next_back()) else {
+                continue;
+            };
+            let frame = first / 8 * 8..(end + 1).next_multiple_of(8);
+            let mut bytes = harness.disk.contents(&file).unwrap().to_vec();
+            let to = bytes.len() - frame.len();
+            let is_free = bytes[to..].iter().all(|&byte| byte == 0);
+            // The last record may have begun a new segment.
+            if first == 0 || !is_free || bytes == new {
+                continue;
+            }
+            bytes.copy_within(frame.clone(), to);
+            bytes[frame].fill(0);
+            let mut moved = harness.disk.clone();
+            moved.replace(&file, bytes);
+            // With a corrupt header, the search for the base starts in the previous segment.
+            for mut disk in [flipped(&moved, &file, 9), moved] {
+                let (_, recovered, _) = recover(&harness.config, &mut disk);
+                assert!(
+                    tail(&recovered) == last || recovered.promise.standing == Standing::Damaged,
+                    "{before} before, {file:?}: {:?}",
+                    recovered.findings
+                );
+                checked += 1;
+            }
+        }
+    }
+    assert!(checked > 20, "{checked}");
+}
+
 /// A client payload full of fake frame headers. Their lengths decrease, so that they exhaust a scan's checksum budget
 /// completely.
 fn fake_frame_headers() -> RecordBody {

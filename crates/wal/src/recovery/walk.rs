@@ -389,8 +389,8 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             {
                 return Ok(true);
             }
-            if !cursor.skip() {
-                break;
+            if !cursor.skip() && cursor.segment < end.0 {
+                cursor = self.cursor_at_start(cursor.segment + 1);
             }
         }
         Ok(false)
