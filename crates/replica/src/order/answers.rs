@@ -43,10 +43,23 @@ impl Order {
 
     /// The leader does not know a connection's session. The client is notified once the leader is confirmed.
     pub(crate) fn on_session_unknown(&mut self, conn: ConnId, after: Zxid, view: &mut View<'_>) {
-        self.outcomes
-            .deferred
-            .push_back((after, Deferred::Expired(conn)));
+        self.defer_handshake(after, Deferred::Expired(conn));
         self.deliver_deferred(view);
+    }
+
+    /// Clients keep reconnecting while a full disk holds up the queue, so it drops closed connections before it grows.
+    fn defer_handshake(&mut self, after: Zxid, outcome: Deferred) {
+        let deferred = &mut self.outcomes.deferred;
+        if deferred.len() == deferred.capacity() {
+            deferred.retain(|(_, outcome)| match outcome {
+                Deferred::Reads(conn) | Deferred::Expired(conn) => {
+                    self.pipelines.get(*conn).is_some()
+                }
+                Deferred::Refusal(..) | Deferred::Rejoined(_) => true,
+            });
+            deferred.reserve(deferred.len());
+        }
+        deferred.push_back((after, outcome));
     }
 
     /// Delays the reads of a resumed session until `after` is applied, so that the client sees the writes from its previous connection.
@@ -57,9 +70,7 @@ impl Order {
         }
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.own_writes = OwnWrites::Pending;
-            self.outcomes
-                .deferred
-                .push_back((after, Deferred::Reads(conn)));
+            self.defer_handshake(after, Deferred::Reads(conn));
         }
     }
 
@@ -509,4 +520,28 @@ fn record_reply(
     answers.last_zxid = zxid.0.cast_signed();
     answers.last_at = now;
     answers.latency.record(took);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::budget::MemoryBudget;
+    use alloc::sync::Arc;
+
+    #[test]
+    fn handshakes_that_give_up_do_not_accumulate() {
+        let config = Arc::new(crate::Config::new(zk_types::ServerId(1)));
+        let budget = MemoryBudget::new(None, 0);
+        let mut order = Order::new(config, false, budget, 1 << 16, RequestTag(1));
+        for conn in (0..10_000).map(ConnId) {
+            order.on_connected(conn);
+            order.defer_handshake(Zxid(1), Deferred::Expired(conn));
+            if conn != ConnId(0) {
+                order.on_closed(conn);
+            }
+        }
+        let deferred = &order.outcomes.deferred;
+        assert!(deferred.len() < 10, "{}", deferred.len());
+        assert!(matches!(deferred[0].1, Deferred::Expired(ConnId(0))));
+    }
 }
