@@ -230,10 +230,6 @@ impl Links {
                     Role::Looking => self.looking_since = self.now,
                     Role::LeadingPrepare { epoch: None } => {
                         self.check_eligibility(zab, quorums)?;
-                        // The timeouts of learners that connected during the election start now.
-                        for link in &mut self.links {
-                            link.read_at = self.now;
-                        }
                     }
                     Role::LeadingPrepare { epoch: Some(_) } => {
                         self.check_bootstrap_wait(zab, quorums)?;
@@ -241,6 +237,12 @@ impl Links {
                     Role::Leading { .. } => self.last_leader = None,
                     Role::FollowingPrepare { leader } | Role::Following { leader, .. } => {
                         self.last_leader = Some(leader);
+                    }
+                }
+                // The timeouts of learners that connected during the election start now.
+                if self.role == Role::Looking && role != Role::Looking {
+                    for link in self.links.iter_mut().filter(|link| link.is_learner) {
+                        link.read_at = self.now;
                     }
                 }
                 if self.leads() {
