@@ -312,7 +312,17 @@ impl Watches {
         };
         // While its client was away, a node that did not exist may have come and gone unseen.
         let may_miss_changes = watch.kind == Kind::Missing && watch.has_reconnected;
+        // A reconnected client gets no event for a znode that it may no longer read; W5 checks that.
+        let is_hidden_at_reconnect = |change: u64, upto: u64| {
+            let zxids = timeline.moments.iter().map(|moment| moment.zxid);
+            let mut between = zxids.filter(|zxid| (change..=upto).contains(zxid));
+            watch.has_reconnected && between.any(|zxid| timeline.is_hidden(&watch.path, zxid))
+        };
         match (watch.fired, first) {
+            (Some(fired), None) if self.is_hidden_creation(timeline, watch, fired) => {
+                Rule::NoSpuriousEvent.excused(UNREADABLE);
+                Ok(())
+            }
             (Some(_), None) => violation(
                 Rule::NoSpuriousEvent,
                 "it fired although nothing changed".to_owned(),
@@ -340,6 +350,11 @@ impl Watches {
                     first
                 };
                 match self.shown_between(watch.order, fired.order, change) {
+                    // The watch was restored without its event, which a later reconnect can still bring.
+                    Some(zxid) if is_hidden_at_reconnect(first, zxid) => {
+                        Rule::EventBeforeReply.excused(UNREADABLE);
+                        Ok(())
+                    }
                     Some(zxid) => violation(
                         Rule::EventBeforeReply,
                         format!(
@@ -358,11 +373,7 @@ impl Watches {
                     );
                     return Ok(());
                 }
-                // A reconnected client gets no event for a znode that it may no longer read; W5 checks that.
-                let mut later = timeline.moments.iter().filter(|moment| moment.zxid > first);
-                if watch.has_reconnected
-                    && later.any(|moment| timeline.is_hidden(&watch.path, moment.zxid))
-                {
+                if is_hidden_at_reconnect(first, last) {
                     Rule::WatchFires.excused(UNREADABLE);
                     return Ok(());
                 }
@@ -373,6 +384,20 @@ impl Watches {
             }
             (None, Some(_) | None) => Ok(()),
         }
+    }
+
+    /// Whether `fired` is the late event of an older watch, from which an ACL hid the creation of the znode. An event fires
+    /// all data watches on its path, as in the Java client.
+    fn is_hidden_creation(&self, timeline: &Timeline, watch: &Watch, fired: Fired) -> bool {
+        let changes = timeline.last.changes_of(&watch.path);
+        let missed_creation = |older: &Watch| {
+            let first = changes.iter().find(|zxid| **zxid > older.set_at);
+            older.kind == Kind::Missing
+                && older.path == watch.path
+                && older.fired.is_some_and(|other| other.order == fired.order)
+                && first.is_some_and(|zxid| timeline.is_hidden(&watch.path, *zxid))
+        };
+        fired.zxid.is_none() && self.watches.values().any(missed_creation)
     }
 
     /// A zxid at or after `change` that a result showed between two positions.
