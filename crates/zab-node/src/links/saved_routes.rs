@@ -72,8 +72,8 @@ impl Routes {
             .of(&saved.file)
             .filter(|_| own.of(&saved.file) != own.of(&self.file));
         self.former = edited.or_else(|| saved.moves.last()?.get(&self.me).cloned());
-        // The log has no address of a removed server, so only its last file can show a move.
-        if logged.unwrap_or(&self.file).get(self.me).is_none()
+        // If this server was removed or has lost its log, only its last file can show a move.
+        if logged.and_then(|logged| logged.get(self.me)).is_none()
             && mutant!(
                 "removed-server-moves-unnoticed",
                 self.has_other_host(&saved.file, self.me),
