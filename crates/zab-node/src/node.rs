@@ -118,7 +118,7 @@ impl<M: StateMachine> Node<M> {
         let zab = Zab::start(protocol, history, rng, now);
         let logged = zab.pending_members().unwrap_or(zab.members());
         let mut node = Node {
-            routes: Routes::new(settings.me, &listed, &[], Some(logged)),
+            routes: Routes::new(settings.me, &listed, &[], &[logged]),
             dials: Dials::default(),
             settings,
             now,

@@ -84,10 +84,8 @@ impl Endpoints {
     pub(crate) fn new(settings: &Settings, file: &Membership, lists: Lists<'_>) -> Endpoints {
         let me = settings.config.me;
         let in_force = Some(lists.in_force).filter(|_| lists.is_logged);
-        let newest = lists
-            .pending
-            .or(in_force)
-            .filter(|_| !lists.is_bootstrapping);
+        let logged = lists.pending.into_iter().chain(in_force);
+        let logged: Vec<&Membership> = logged.filter(|_| !lists.is_bootstrapping).collect();
         let mut endpoints = Endpoints {
             me,
             file: file.clone(),
@@ -99,16 +97,13 @@ impl Endpoints {
             has_initialize_file: settings.is_new,
             has_written_members: false,
             has_served: false,
-            routes: Routes::new(me, file, &settings.address_history, newest),
+            routes: Routes::new(me, file, &settings.address_history, &logged),
             saved: settings.address_history.clone(),
             dials: Dials::new(settings.observer_port),
             listeners: Listeners::new(settings.listen.clone()),
             files: Files::new(settings.config.tick),
             outputs: VecDeque::new(),
         };
-        if !lists.is_bootstrapping {
-            endpoints.routes.compare_with(lists.in_force);
-        }
         if !file.is_empty() {
             endpoints.report_differences(lists, &settings.listen);
         }

@@ -100,12 +100,12 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// `saved` is the last result of [`Routes::save`], or empty. `logged` is the newest list in the log, if it has one.
+    /// `saved` is the last result of [`Routes::save`], or empty. `logged` has the lists in the log, newest first.
     pub fn new(
         me: ServerId,
         configured: &Membership,
         saved: &[u8],
-        logged: Option<&Membership>,
+        logged: &[&Membership],
     ) -> Routes {
         let mut routes = Routes {
             me,
@@ -118,21 +118,20 @@ impl Routes {
             served: None,
             served_epoch: Epoch(0),
         };
-        routes.load(saved, logged);
-        routes.find_edits(logged.unwrap_or(configured));
+        let newest = logged.first().copied();
+        // The server may have stopped before it wrote the newest list to the file.
+        let is_source = |list: &&Membership| list.version() == configured.version();
+        let source = logged.iter().copied().find(is_source);
+        routes.load(saved, newest, source);
+        for list in newest.into_iter().chain(source) {
+            routes.find_edits(list);
+        }
         routes
     }
 
     /// The configured members at this start.
     pub fn configured(&self) -> &Membership {
         &self.file
-    }
-
-    /// Compares the configured members with an older list in the log, from which their file may have been written.
-    pub fn compare_with(&mut self, older: &Membership) {
-        if older.version() == self.file.version() {
-            self.find_edits(older);
-        }
     }
 
     fn find_edits(&mut self, list: &Membership) {

@@ -53,8 +53,13 @@ impl Routes {
         postcard::to_extend(&fields, HEADER.to_vec()).unwrap_or_default()
     }
 
-    /// Unreadable bytes count as none.
-    pub(super) fn load(&mut self, bytes: &[u8], logged: Option<&Membership>) {
+    /// Unreadable bytes count as none. `logged` is the newest list in the log, and `source` the one with the file's version.
+    pub(super) fn load(
+        &mut self,
+        bytes: &[u8],
+        logged: Option<&Membership>,
+        source: Option<&Membership>,
+    ) {
         let Some(Ok((saved, rest))) = bytes
             .strip_prefix(HEADER)
             .map(postcard::take_from_bytes::<Saved>)
@@ -84,8 +89,8 @@ impl Routes {
         }
         for entry in Entry::all(&self.file) {
             let has_changed = entry.of(&saved.file) != entry.of(&self.file);
-            let is_from_log = !is_same_file
-                && logged.is_some_and(|logged| entry.of(logged) == entry.of(&self.file));
+            let has_entry = |list| entry.of(list) == entry.of(&self.file);
+            let is_from_log = !is_same_file && logged.into_iter().chain(source).any(has_entry);
             if has_changed && entry.part == Part::Peer && !is_from_log {
                 self.served_from = None;
             }
@@ -110,7 +115,7 @@ mod tests {
         let bytes = b"VIVA\x01\x1dserver.1=a:1:2\nserver.2=y:1:2\x00\x01\x02\x00\x05b:1:2\x05\x01\x01\x01\x05q:1:2\x03";
         let file = Membership::parse("server.1=a:1:2\nserver.2=y:1:2").unwrap();
         let log = Membership::parse("server.1=a:1:2\nserver.2=b:1:2\nversion=5").unwrap();
-        let applied = |saved: &[u8]| Routes::new(ServerId(1), &file, saved, Some(&log)).apply(&log);
+        let applied = |saved: &[u8]| Routes::new(ServerId(1), &file, saved, &[&log]).apply(&log);
         assert_eq!(applied(bytes).get(ServerId(2)), file.get(ServerId(2)));
         assert_eq!(applied(&[]), log);
     }
