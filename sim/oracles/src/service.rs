@@ -53,6 +53,8 @@ pub struct Status {
     pub applied: u64,
     /// Whether only a part of the record `applied` is applied.
     pub is_applying: bool,
+    /// The zxid of the newest snapshot.
+    pub snapshot: Option<u64>,
     pub wall_ms: i64,
     pub is_member: bool,
     pub is_migrating: bool,
@@ -402,6 +404,8 @@ impl Service {
         port.wall_min_ms = port.wall_min_ms.min(status.wall_ms);
         if status.applied != port.status.applied {
             self.applied_at[server].entry(status.applied).or_insert(now);
+            // It has installed a snapshot. After a disk stall, that can happen in read-only mode.
+            port.may_close_all |= status.snapshot == Some(status.applied);
         }
         port.status = status;
         self.check_closes_of_step(server, now)?;
