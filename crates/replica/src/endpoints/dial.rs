@@ -40,6 +40,7 @@ pub(crate) struct Dials {
 struct Attempt {
     target: (ServerId, PeerPort),
     route: usize,
+    routes: usize,
     is_observer_port: bool,
     /// `None` once the link is connected.
     dialling_since: Option<Instant>,
@@ -95,6 +96,7 @@ impl Dials {
         let attempt = Attempt {
             target,
             route,
+            routes: routes.len(),
             is_observer_port: routes[route].is_observer_port,
             dialling_since: Some(now),
         };
@@ -155,9 +157,10 @@ impl Dials {
     fn end(&mut self, link: LinkId, has_failed: impl FnOnce(&Attempt) -> bool) {
         self.origins.remove(&link);
         if let Some(attempt) = self.unanswered.remove(&link).filter(has_failed) {
+            // A hint can add a first route for just one dial, which an index past the end would skip.
             let next = mutant!(
                 "failed-route-dialled-again",
-                attempt.route + 1,
+                (attempt.route + 1) % attempt.routes,
                 attempt.route
             );
             self.next.insert(attempt.target, next);

@@ -222,8 +222,11 @@ impl Endpoints {
 
     fn members_to_write(&mut self) -> Option<FileUpdate> {
         let settled = self.settled.as_ref()?;
-        // Recovery may not know that the file's list is committed. An older one would drop the lines of its new members.
-        if settled.version() < self.file.version() && !self.has_served {
+        let is_member = settled.get(self.me).is_some();
+        // Recovery may not know that a later list is committed, and the file may already have the lines of its new members.
+        let may_drop_lines = settled.version() < self.file.version()
+            || (settled.version() == self.file.version() && is_member);
+        if may_drop_lines && !self.has_served {
             return None;
         }
         // A member that the file lacks would get the original's address, and the list would no longer look foreign.
@@ -231,7 +234,6 @@ impl Endpoints {
             return None;
         }
         let members = self.routes.apply(settled).for_file_of(self.me, &self.file);
-        let is_member = settled.get(self.me).is_some();
         // Earlier releases left the line of a removed server in its dynamic file.
         if members == self.file && (is_member || self.has_written_members) {
             return None;

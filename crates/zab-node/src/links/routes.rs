@@ -140,6 +140,12 @@ impl Routes {
         let is_all_newer = is_moving || list.version() == self.file.version();
         let differing = Entry::all(&self.file).filter(|entry| entry.differs(&self.file, list));
         self.edits.extend(differing.filter(|_| is_all_newer));
+        // The operator has added the line of a server that moved while it was being added.
+        if list.version() == self.file.version() {
+            let peers = self.file.iter().map(|(server, _)| server);
+            let added = peers.filter(|server| *server != self.me && list.get(*server).is_none());
+            self.edits.extend(added.map(Entry::peer));
+        }
         // A reconfiguration can change the ports of a process, but cannot take it to another host.
         if !self.knows_edits && self.has_other_host(list, self.me) {
             self.edits.insert(Entry::peer(self.me));
