@@ -14,7 +14,7 @@ mod submit;
 
 pub(crate) use submit::{Context, Submission};
 
-use crate::activity::{ActivityTable, LeaderTime, leader_time};
+use crate::activity::{ActivityTable, leader_time};
 use crate::api::Config;
 use crate::envelope::{self, Origin};
 use crate::messages::{FromLeader, RENEW, ToLeader, decode};
@@ -169,6 +169,7 @@ impl Leader {
         if !self.has_peers {
             let earlier = core::mem::take(&mut self.last_activity);
             self.term().activity.inherit(&earlier, leader_time(now));
+            self.term().activity.as_of = leader_time(now);
             self.term().reschedule_all();
         }
     }
@@ -177,12 +178,10 @@ impl Leader {
         let Some(term) = self.term.take() else { return };
         if !self.has_peers {
             self.last_activity = term.activity;
-            // Just after a pause, pings may still be unread, so no silence counts.
-            self.last_activity.as_of = if term.expire_from <= now {
-                leader_time(now)
-            } else {
-                LeaderTime::MIN
-            };
+            // Just after a pause, pings may still be unread, so only the silence before it counts.
+            if term.expire_from <= now {
+                self.last_activity.as_of = leader_time(now);
+            }
         } else if term.activity.version.is_some() {
             self.last_activity = term.activity;
         }
@@ -217,6 +216,9 @@ impl Leader {
             return;
         };
         if term.expire_from <= now {
+            if !self.has_peers {
+                term.activity.as_of = leader_time(now);
+            }
             let expired = term.expire(now);
             let notice = Notice::of_expired(&expired).map(Effect::Notice);
             self.effects.extend(notice);
