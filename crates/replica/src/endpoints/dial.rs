@@ -56,6 +56,10 @@ impl Dials {
 
     pub(crate) fn set_observer_port(&mut self, port: Option<u16>) {
         self.observer_port = port;
+        // A dial that has already begun must be able to fail over to the new routes.
+        for attempt in self.unanswered.values_mut() {
+            attempt.routes = usize::MAX;
+        }
     }
 
     pub(super) fn routes(
