@@ -1,6 +1,7 @@
 //! Read requests, which each server answers from its own tree.
 
 use crate::access::redacted_id;
+use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
 use crate::{AccessList, Tree};
 use alloc::borrow::Cow;
@@ -221,17 +222,29 @@ pub struct Children<'t> {
     remaining: usize,
 }
 
-impl<'t> Iterator for Children<'t> {
-    type Item = &'t str;
+impl<'t> Children<'t> {
+    /// The lengths of the remaining names in bytes. Faster than iterating over the names, which validates their UTF-8.
+    pub fn lengths(mut self) -> impl Iterator<Item = usize> + 't {
+        core::iter::from_fn(move || Some(self.next_name()?.as_bytes().len()))
+    }
 
-    fn next(&mut self) -> Option<&'t str> {
+    #[inline]
+    fn next_name(&mut self) -> Option<&'t Name> {
         if self.next == NO_NODE {
             return None;
         }
         let node = &self.tree.nodes[self.next];
         self.next = node.next_sibling;
         self.remaining -= 1;
-        Some(node.name.as_str())
+        Some(&node.name)
+    }
+}
+
+impl<'t> Iterator for Children<'t> {
+    type Item = &'t str;
+
+    fn next(&mut self) -> Option<&'t str> {
+        self.next_name().map(Name::as_str)
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
