@@ -3,7 +3,6 @@
 //! Apache's snapshots are fuzzy, so a node may already reflect transactions that are replayed later. Source:
 //! `operations.md` §3.4; Apache `DataTree.java`, `processTxn` and `deserialize`.
 
-use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, kind_of_owner};
 use crate::path::{or_root, split};
 use crate::tree::CONFIG_PATH;
@@ -13,6 +12,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
+use smol_str::SmolStr;
 use zk_types::{
     Acl, Bytes, CreateTxn, NodeKind, Perms, SessionId, StoredStat, Txn, TxnHeader, WallTime,
     ZnodePath, Zxid,
@@ -116,7 +116,7 @@ impl Adoption {
         }
         let acl = self.tree.acls.intern(acl.unwrap_or_default());
         let node = Node {
-            name: Name::new(name),
+            name: SmolStr::new(name),
             data: data.map(Bytes::from).into(),
             czxid: stat.czxid,
             mzxid: stat.mzxid,

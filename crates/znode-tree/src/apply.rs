@@ -1,11 +1,11 @@
 //! Applies committed transactions to the tree. This runs on every server.
 
-use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, is_later, owner_of_kind};
 use crate::path::{or_root, split};
 use crate::progress::deleted_paths;
 use crate::usage::Usage;
 use crate::{Applied, Change, ChangeKind, Tree};
+use smol_str::SmolStr;
 use zk_types::{Acl, Bytes, CreateTxn, KeeperTxn, Stat, Txn, TxnHeader};
 
 /// The panic message for a transaction that does not fit the tree.
@@ -85,7 +85,7 @@ impl Tree {
         let index = self.attach(
             &txn.path,
             Node {
-                name: Name::new(name),
+                name: SmolStr::new(name),
                 data: txn.data.clone().into(),
                 czxid: header.zxid,
                 mzxid: header.zxid,

@@ -144,13 +144,13 @@ const DEFERRED_MAX: usize = 32;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::name::Name;
     use alloc::collections::BTreeMap;
+    use smol_str::SmolStr;
     use zk_types::{Bytes, WallTime, Zxid};
 
     fn node(data: &[u8], version: i32) -> Node {
         Node {
-            name: Name::new("n"),
+            name: SmolStr::new("n"),
             data: Some(Bytes::from(data)).into(),
             czxid: Zxid(1),
             mzxid: Zxid(0x0102_0304_0506_0708),

@@ -21,7 +21,6 @@ mod invariants;
 mod ip;
 mod limits;
 mod listing;
-mod name;
 mod node;
 mod path;
 mod path_index;

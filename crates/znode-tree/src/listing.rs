@@ -148,7 +148,7 @@ impl Tree {
                 (kept_names, kept_czxid) = (page.names.len(), previous);
                 previous = child.czxid;
             }
-            bytes += NAME_LENGTH_BYTES + child.name.as_bytes().len();
+            bytes += NAME_LENGTH_BYTES + child.name.len();
             page.names.push(child.name.as_str());
             if bytes > PAGE_BYTES && kept_names > 0 {
                 page.names.truncate(kept_names);

@@ -1,6 +1,6 @@
 //! A znode in memory: 128 bytes, excluding its data.
 
-use crate::name::Name;
+use smol_str::SmolStr;
 use zk_types::{NodeKind, NullableBytes, SessionId, Stat, TTL_MS_MAX, WallTime, Zxid};
 
 /// Index of a node in the slab.
@@ -18,7 +18,8 @@ pub(crate) const ROOT: NodeIndex = 0;
 /// kept for a snapshot costs no second copy.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
-    pub(crate) name: Name,
+    /// The last component of the path; empty only for the root. Up to 23 bytes need no allocation.
+    pub(crate) name: SmolStr,
     pub(crate) data: NullableBytes,
     pub(crate) czxid: Zxid,
     pub(crate) mzxid: Zxid,

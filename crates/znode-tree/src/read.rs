@@ -1,7 +1,6 @@
 //! Read requests, which each server answers from its own tree.
 
 use crate::access::redacted_id;
-use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
 use crate::{AccessList, Tree};
 use alloc::borrow::Cow;
@@ -222,14 +221,11 @@ pub struct Children<'t> {
     remaining: usize,
 }
 
-impl<'t> Children<'t> {
-    /// The lengths of the remaining names in bytes. Faster than iterating over the names, which validates their UTF-8.
-    pub fn lengths(mut self) -> impl Iterator<Item = usize> + 't {
-        core::iter::from_fn(move || Some(self.next_name()?.as_bytes().len()))
-    }
+impl<'t> Iterator for Children<'t> {
+    type Item = &'t str;
 
     #[inline]
-    fn next_name(&mut self) -> Option<&'t Name> {
+    fn next(&mut self) -> Option<&'t str> {
         if self.next == NO_NODE {
             return None;
         }
@@ -237,14 +233,6 @@ impl<'t> Children<'t> {
         self.next = node.next_sibling;
         self.remaining -= 1;
         Some(&node.name)
-    }
-}
-
-impl<'t> Iterator for Children<'t> {
-    type Item = &'t str;
-
-    fn next(&mut self) -> Option<&'t str> {
-        self.next_name().map(Name::as_str)
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {

@@ -252,7 +252,7 @@ fn estimate(
             .tree
             .children(path.as_deref().unwrap_or(""), identities);
         listed.map_or(0, |(names, _)| {
-            names.len() + work::of_bytes(names.lengths().take(MEASURED_MAX).sum())
+            names.len() + work::of_bytes(names.take(MEASURED_MAX).map(str::len).sum())
         })
     };
     let data =

@@ -245,12 +245,7 @@ impl<'t> Reads<'_, 't> {
                 self.visited_nodes += names.len();
                 let bytes_of_all = usize::try_from(self.tree.approximate_data_size());
                 if bytes_of_all.unwrap_or(usize::MAX) > NAMES_BYTES_MAX
-                    && names
-                        .clone()
-                        .lengths()
-                        .map(|length| length + 4)
-                        .sum::<usize>()
-                        > NAMES_BYTES_MAX
+                    && names.clone().map(|name| name.len() + 4).sum::<usize>() > NAMES_BYTES_MAX
                 {
                     return Err(ErrorCode::MarshallingError);
                 }

@@ -10,7 +10,6 @@ use crate::change::{Change, ChangeKind};
 use crate::config::TreeConfig;
 use crate::digest::Digest;
 use crate::footprint::NODE_BYTES;
-use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
 use crate::path::{or_root, split};
 use crate::path_index::PathIndex;
@@ -22,6 +21,7 @@ use core::hash::Hasher;
 use quota::Quotas;
 use reap::Reapable;
 use siphasher::sip::SipHasher13;
+use smol_str::SmolStr;
 use snapshot::Snapshot;
 use zk_types::{Acl, Bytes, Perms, SessionId, WallTime, Zxid};
 
@@ -201,7 +201,7 @@ impl Tree {
         self.attach(
             path,
             Node {
-                name: Name::new(name),
+                name: SmolStr::new(name),
                 data: Some(Bytes::from([])).into(),
                 czxid: Zxid::ZERO,
                 mzxid: Zxid::ZERO,
@@ -279,7 +279,7 @@ impl Tree {
     pub(crate) fn path_length(&self, mut at: NodeIndex) -> usize {
         let mut length = 0;
         while at != ROOT {
-            length += 1 + self.nodes[at].name.as_bytes().len();
+            length += 1 + self.nodes[at].name.len();
             at = self.nodes[at].parent;
         }
         length

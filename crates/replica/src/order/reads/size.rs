@@ -68,7 +68,7 @@ impl ReplySize<'_> {
             .as_deref()
             .and_then(|path| self.tree.children(path, self.identities).ok());
         found.map_or(0, |(names, _)| {
-            self.sum(names.lengths().map(|length| PREFIX_BYTES + length))
+            self.sum(names.map(|name| PREFIX_BYTES + name.len()))
         })
     }
 

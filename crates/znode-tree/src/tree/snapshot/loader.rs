@@ -6,7 +6,6 @@ use super::linking::Linker;
 use super::node_record::{self, NodeRecord};
 use super::record::{FORMAT, PREFIX_BYTES, RECORD_BYTES_MAX, Record};
 use crate::TreeConfig;
-use crate::name::Name;
 use crate::node::{NO_NODE, Node, ROOT, kind_of_owner};
 use crate::tree::Tree;
 use crate::usage::Usage;
@@ -14,6 +13,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use smol_str::SmolStr;
 use zk_types::{Acl, Bytes, NodeKind, ZnodePath, Zxid};
 
 /// Builds a tree from a snapshot's bytes, which may be split at any offset.
@@ -287,7 +287,7 @@ impl Loader {
             None => record.data,
         };
         let node = Node {
-            name: Name::new(record.name),
+            name: SmolStr::new(record.name),
             data: data.map(Bytes::from).into(),
             czxid: record.czxid,
             mzxid: record.mzxid,
