@@ -7,6 +7,25 @@ use std::vec;
 use std::vec::Vec;
 
 #[test]
+fn large_buffers_keep_earlier_bytes_and_rarely_move_them() {
+    let value = vec![7; 10_000];
+    let mut out = Vec::with_capacity(5_000);
+    let mut moves = 0;
+    for number in 0..1_000 {
+        let capacity = out.capacity();
+        Writer::new(&mut out).int(number);
+        Writer::new(&mut out).buffer(Some(&value));
+        moves += usize::from(out.capacity() != capacity);
+    }
+    assert!(moves <= 12, "{moves}");
+    let mut reader = Reader::new(&out, usize::MAX);
+    for number in 0..1_000 {
+        assert_eq!(reader.int("number"), Ok(number));
+        assert_eq!(reader.buffer("value"), Ok(Some(&*value)));
+    }
+}
+
+#[test]
 fn null_and_empty_buffers_are_distinct() {
     let mut out = Vec::new();
     let mut writer = Writer::new(&mut out);

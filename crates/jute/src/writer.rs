@@ -56,7 +56,7 @@ impl<'a> Writer<'a> {
             Some(bytes) => {
                 self.count(bytes.len());
                 if bytes.len() >= LARGE_BYTES {
-                    self.out.reserve(bytes.len() + FOLLOWING_BYTES);
+                    reserve_large(self.out, bytes.len() + FOLLOWING_BYTES);
                 }
                 self.out.extend_from_slice(bytes);
             }
@@ -82,5 +82,14 @@ impl<'a> Writer<'a> {
     #[inline]
     pub fn raw(&mut self, bytes: &[u8]) {
         self.out.extend_from_slice(bytes);
+    }
+}
+
+/// Like `Vec::reserve`, which would also copy the unused capacity.
+fn reserve_large(out: &mut Vec<u8>, additional: usize) {
+    if out.capacity() - out.len() < additional {
+        let mut larger = Vec::with_capacity(out.len() + additional.max(out.len()));
+        larger.extend_from_slice(out);
+        *out = larger;
     }
 }
