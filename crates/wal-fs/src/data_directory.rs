@@ -5,7 +5,7 @@ use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The mode of new data files. Znodes hold secrets, and reading the files bypasses their ACLs.
@@ -22,7 +22,7 @@ pub struct DataDirectories {
     data: PathBuf,
     pub(crate) is_writable: bool,
     /// Of `data`, and then of `log` if that is another directory.
-    locks: Arc<Mutex<Vec<File>>>,
+    locks: Arc<Mutex<Vec<Lock>>>,
 }
 
 /// Why a server's directories cannot be used.
@@ -129,32 +129,28 @@ impl DataDirectories {
     }
 
     pub(crate) fn has_lost_a_lock(&self) -> bool {
-        let locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut locks = locks.iter().zip([&self.data, &self.log]);
-        locks.any(|(held, directory)| has_lost_name(held, &directory.join("lock")))
+        self.locks().iter().any(|lock| lock.name() != Name::Own)
     }
 
     /// Whether a lock file was deleted and another has its name.
     pub(crate) fn has_foreign_lock(&self) -> bool {
-        let locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut locks = locks.iter().zip([&self.data, &self.log]);
-        locks.any(|(held, directory)| {
-            let path = directory.join("lock");
-            has_lost_name(held, &path) && path.exists()
-        })
+        self.locks().iter().any(|lock| lock.name() == Name::Taken)
     }
 
     /// Puts back the directories and locks that another program has deleted. Fails if another server has started there.
     pub(crate) fn lock_again(&self) -> Result<(), DirectoryError> {
-        let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
-        for (held, directory) in locks.iter_mut().zip([&self.data, &self.log]) {
-            if has_lost_name(held, &directory.join("lock")) {
+        for (held, directory) in self.locks().iter_mut().zip([&self.data, &self.log]) {
+            if held.name() != Name::Own {
                 // Locking reports a failure.
                 let _ = create_durably(directory);
                 *held = lock(directory, &mut |_| Duration::ZERO)?;
             }
         }
         Ok(())
+    }
+
+    fn locks(&self) -> MutexGuard<'_, Vec<Lock>> {
+        self.locks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The directory of the log and its metadata.
@@ -168,14 +164,54 @@ impl DataDirectories {
     }
 }
 
+/// A locked file. Every sync checks its name, which takes one system call because the identity is kept.
+#[derive(Debug)]
+struct Lock {
+    _file: File,
+    path: PathBuf,
+    identity: (u64, u64),
+}
+
+impl Lock {
+    fn new(file: File, path: PathBuf) -> io::Result<Lock> {
+        Ok(Lock {
+            identity: identity(&file.metadata()?),
+            _file: file,
+            path,
+        })
+    }
+
+    fn name(&self) -> Name {
+        name_of(self.identity, &self.path)
+    }
+}
+
+/// What has become of the name of an open file.
+#[derive(PartialEq, Eq)]
+enum Name {
+    Own,
+    Deleted,
+    Taken,
+}
+
+fn identity(metadata: &fs::Metadata) -> (u64, u64) {
+    (metadata.dev(), metadata.ino())
+}
+
+fn name_of(file: (u64, u64), path: &Path) -> Name {
+    match fs::metadata(path) {
+        Ok(named) if identity(&named) != file => Name::Taken,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Name::Deleted,
+        Ok(_) | Err(_) => Name::Own,
+    }
+}
+
 /// Whether an open file was deleted from `path`, or replaced there.
 pub(crate) fn has_lost_name(handle: &File, path: &Path) -> bool {
-    let identity = |it: fs::Metadata| (it.dev(), it.ino());
-    match fs::metadata(path) {
-        Ok(named) => handle
-            .metadata()
-            .is_ok_and(|it| identity(it) != identity(named)),
-        Err(error) => error.kind() == io::ErrorKind::NotFound,
+    match handle.metadata() {
+        Ok(open) => name_of(identity(&open), path) != Name::Own,
+        // NFS has no metadata for a file that another machine has deleted.
+        Err(_) => path.try_exists().is_ok_and(|exists| !exists),
     }
 }
 
@@ -240,15 +276,18 @@ fn locate(given: &Path) -> Result<PathBuf, DirectoryError> {
 }
 
 /// `None` for a copy without the lock file.
-fn lock_shared(directory: &Path) -> Result<Option<File>, DirectoryError> {
+fn lock_shared(directory: &Path) -> Result<Option<Lock>, DirectoryError> {
     let path = directory.to_path_buf();
-    let file = match File::open(directory.join("lock")) {
+    let name = directory.join("lock");
+    let file = match File::open(&name) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(source) => return Err(DirectoryError::Unusable { path, source }),
     };
     match file.try_lock_shared() {
-        Ok(()) => Ok(Some(file)),
+        Ok(()) => Lock::new(file, name)
+            .map(Some)
+            .map_err(|source| DirectoryError::Unusable { path, source }),
         Err(TryLockError::WouldBlock) => Err(DirectoryError::InUse(path)),
         Err(TryLockError::Error(source)) => Err(DirectoryError::Unusable { path, source }),
     }
@@ -281,7 +320,7 @@ fn refuse_apache_data(version_2: &Path) -> Result<(), DirectoryError> {
 fn lock(
     directory: &Path,
     timeout: &mut impl FnMut(&Path) -> Duration,
-) -> Result<File, DirectoryError> {
+) -> Result<Lock, DirectoryError> {
     let unusable = |source| DirectoryError::Unusable {
         path: directory.to_path_buf(),
         source,
@@ -292,12 +331,12 @@ fn lock(
         .mode(FILE_MODE)
         .truncate(false)
         .write(true)
-        .open(path)
+        .open(&path)
         .map_err(unusable)?;
     let mut time_left = None;
     loop {
         match file.try_lock() {
-            Ok(()) => return Ok(file),
+            Ok(()) => return Lock::new(file, path).map_err(unusable),
             Err(TryLockError::Error(source)) => return Err(unusable(source)),
             Err(TryLockError::WouldBlock) => {}
         }
@@ -323,11 +362,14 @@ mod tests {
         let open = || DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
         let first = open().unwrap();
         fs::remove_dir_all(first.log()).unwrap();
+        assert!(first.has_lost_a_lock() && !first.has_foreign_lock());
         first.lock_again().unwrap();
+        assert!(!first.has_lost_a_lock());
         assert!(matches!(open(), Err(DirectoryError::InUse(_))));
 
         fs::remove_dir_all(first.log()).unwrap();
         let _second = open().unwrap();
+        assert!(first.has_foreign_lock());
         assert!(matches!(first.lock_again(), Err(DirectoryError::InUse(_))));
     }
 

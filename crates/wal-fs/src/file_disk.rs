@@ -102,10 +102,9 @@ impl FileDisk {
         action: &'static str,
         file: &File,
     ) -> impl FnOnce(io::Error) -> DiskError {
-        let path = self.path(file);
         move |source| DiskError {
             action,
-            path,
+            path: self.path(file),
             source,
         }
     }
