@@ -146,6 +146,7 @@ impl Dials {
     }
 
     /// This server closed the link.
+    #[cold]
     pub(crate) fn on_abandoned(&mut self, now: Instant, link: LinkId) {
         let attempt = self.unanswered.get(&link);
         let waited =

@@ -259,6 +259,7 @@ impl Endpoints {
     }
 
     /// A peer sent its member list. It only helps to find servers: the log still decides who is a member.
+    #[cold]
     pub(crate) fn on_hint(&mut self, members: Option<&Membership>) {
         self.hint = members.cloned();
         // When a hint ends, its ports stay open until the next list, which usually has them too.

@@ -64,6 +64,7 @@ impl Replica {
         }
     }
 
+    #[cold]
     fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
         self.update_endpoints();
         let dial = self.endpoints.dial(self.now, link, to, port, &self.links);

@@ -108,6 +108,7 @@ impl Replica {
         }
     }
 
+    #[cold]
     fn on_migrator_effect(&mut self, effect: Effect) {
         let Some(migrator) = &mut self.migrator else {
             return;

@@ -20,6 +20,7 @@ impl Links {
     }
 
     /// The configured members, with each disputed address replaced by the one that its server states, or else erased.
+    #[cold]
     fn first_members(&self) -> Option<Membership> {
         let mut list = (self.members.version() == 0).then(|| self.members.clone())?;
         let ids = || self.members.iter().map(|(server, _)| server);

@@ -24,6 +24,7 @@ impl Links {
     }
 
     /// Rechecks the links that were admitted before this server had an id. Of a peer's handshake, only the id cannot be outdated.
+    #[cold]
     fn reject_other_ids(&mut self, own: HistoryId) {
         let foreign = self.links.iter().filter_map(|(id, link)| {
             let why = Rejection::OtherHistory {
