@@ -537,16 +537,17 @@ fn an_unmounted_snapshot_disk_leaves_the_log_unchanged() {
             unmounted.lose(&file);
         }
     }
-    let before = unmounted.clone();
-    let found = in_log("manifest");
-    let missing = RecoveryError::SnapshotsMissing { found };
-    assert_eq!(try_recover(&harness.config, &mut unmounted), Err(missing));
-    for file in before.files() {
-        assert_eq!(
-            before.contents(&file),
-            unmounted.contents(&file),
-            "{file:?}"
-        );
+    let mut without_manifest = unmounted.clone();
+    without_manifest.lose(&in_log("manifest"));
+    for mut disk in [unmounted, without_manifest] {
+        let before = disk.clone();
+        let found = in_log("manifest");
+        let missing = RecoveryError::SnapshotsMissing { found };
+        assert_eq!(try_recover(&harness.config, &mut disk), Err(missing));
+        assert_eq!(before.files(), disk.files());
+        for file in before.files() {
+            assert_eq!(before.contents(&file), disk.contents(&file), "{file:?}");
+        }
     }
 }
 

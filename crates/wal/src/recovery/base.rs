@@ -5,7 +5,7 @@ use super::open::LoadedManifest;
 use super::{Finding, RecoveryError};
 use crate::format::{RecordId, as_u64, names};
 use crate::snapshot::{HEADER_BYTES_MAX, read_header};
-use crate::{Disk, SnapshotError, SnapshotReader, SnapshotSink};
+use crate::{Directory, Disk, SnapshotError, SnapshotReader, SnapshotSink};
 use alloc::vec::Vec;
 use zk_types::{SnapshotId, SnapshotMeta};
 
@@ -72,11 +72,16 @@ impl Base {
     }
 }
 
-/// Whether the manifest names snapshots and the data directory lacks all of them.
+/// Whether the manifest names snapshots and the data directory lacks all of them. A lost manifest may have named some,
+/// so then an empty directory is enough.
 pub(super) fn all_snapshots_missing<D: Disk>(
     access: &Access<'_, D>,
     loaded: &LoadedManifest,
 ) -> bool {
+    if loaded.lost {
+        let mut files = access.files.keys();
+        return files.all(|file| file.directory != Directory::Data);
+    }
     let snapshots = &loaded.manifest.snapshots;
     let is_here = |id: &SnapshotId| access.length(&names::snapshot(*id)).is_some();
     !snapshots.is_empty() && !snapshots.iter().any(is_here)

@@ -193,10 +193,10 @@ pub enum RecoveryError<E> {
         /// The `log-identity` file.
         found: File,
     },
-    /// The manifest names snapshots, and the data directory has none of them.
+    /// The manifest names snapshots or is lost, and the data directory has none.
     #[error(
-        "{found} names snapshots, and the snapshot directory has none: mount the snapshots' disk, or correct \
-         that directory's path; or empty both directories to start this server without data"
+        "{found} names snapshots or is corrupt, and the snapshot directory has none: mount the snapshots' disk, or \
+         correct that directory's path; or empty both directories to start this server without data"
     )]
     SnapshotsMissing {
         /// The manifest.
