@@ -170,6 +170,20 @@ impl Context {
         self.settings.reconfigurable || !self.hinted.is_empty()
     }
 
+    /// Whether a hint no longer lists `server` as a voter.
+    pub(crate) fn is_demoted(&self, server: ServerId) -> bool {
+        !self.hinted.is_empty() && !self.hinted.contains(&server)
+    }
+
+    /// Gives the other candidates a chance for a while.
+    pub(crate) fn ignore_votes_for(&mut self, candidate: ServerId, now: Instant) {
+        // Only voters are elected, and a `ServerSet` holds only a few large ids.
+        if self.votes(candidate) {
+            self.out_of_reach.0.insert(candidate);
+            self.out_of_reach.1 = now + self.dial_timeout() * 2;
+        }
+    }
+
     /// Whether an observer master may feed `server`. The leader feeds non-members itself, because it decides whether they can
     /// become voters.
     pub(crate) fn has_masters_for(&self, server: ServerId) -> bool {

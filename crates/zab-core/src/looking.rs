@@ -74,11 +74,8 @@ impl Looking {
         self.finalizing = None;
         cx.notify_all(self.election.vote(), PeerState::Looking);
         self.arm_resend(cx, now);
-        // New servers can elect each other for ever while the bootstrap lacks a server. Removed servers can do the same while the
-        // members have a leader.
-        let others_may_lead =
-            cx.members_may_be_stale() && (is_new(cx) || cx.store.configs().is_logged());
-        if others_may_lead && cx.terms_failed() > FAILURES_MAX {
+        // Servers with outdated members can elect each other for ever, while the current members have a leader or need one of them.
+        if cx.members_may_be_stale() && cx.terms_failed() > FAILURES_MAX {
             self.seeking.ask(cx, now);
         }
         self.evaluate(cx, now)
@@ -198,7 +195,7 @@ impl Looking {
         let would_follow = |(server, waiting): (&ServerId, &Waiting)| {
             let (_, standing) = waiting.info?;
             // A former voter dials every server. If it elected this one, it would promise an epoch that deposes the real leader.
-            let is_demoted = !cx.hinted.is_empty() && !cx.hinted.contains(server);
+            let is_demoted = cx.is_demoted(*server);
             let votes = cx.votes(*server)
                 && !mutant!("former-voters-elect-a-stale-server", is_demoted, false);
             (votes && counts_among(cx.standing(), standing)).then_some(*server)

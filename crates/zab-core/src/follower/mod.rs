@@ -194,6 +194,14 @@ impl Follower {
             {
                 self.avoid_leader(cx, now);
             }
+            // A former voter that has missed the commit of its demotion would win every election of the old members.
+            if zk_types::mutant!(
+                "stale-server-elects-a-former-voter",
+                cx.is_demoted(self.vote.leader),
+                false
+            ) {
+                cx.ignore_votes_for(self.vote.leader, now);
+            }
             let own_position = (cx.store.current_epoch(), cx.store.log.last());
             if matches!(self.stage, Stage::AwaitingSync)
                 && own_position > (self.vote.epoch, self.vote.zxid)
@@ -380,10 +388,8 @@ impl Follower {
 
     /// Ignores the votes for a leader that has never answered.
     fn avoid_leader(&self, cx: &mut Context, now: Instant) {
-        // Only voters are elected, and a `ServerSet` holds only a few large ids.
         if self.phase() == Phase::Discovery && cx.votes(self.vote.leader) {
-            cx.out_of_reach.0.insert(self.vote.leader);
-            cx.out_of_reach.1 = now + cx.dial_timeout() * 2;
+            cx.ignore_votes_for(self.vote.leader, now);
             cx.has_missed_a_leader = true;
         }
     }
