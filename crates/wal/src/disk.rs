@@ -167,8 +167,8 @@ impl DiskTask {
     }
 
     /// Whether the task may overtake `before`, an earlier operation of its lane that waits for space.
-    /// Removals and renames of other files may: they need no space and can free some. The order of
-    /// [`Lane::Log`] is never changed.
+    /// Removals and renames of other files may: they need no space and can free some. A removal also overtakes any
+    /// read. The order of [`Lane::Log`] is never changed.
     pub fn may_pass(&self, before: &DiskOp) -> bool {
         let is_untouched = |file: &File| match before {
             DiskOp::Rename { from, to } | DiskOp::Recycle { from, to } => {
@@ -186,7 +186,8 @@ impl DiskTask {
             return false;
         }
         match &self.op {
-            DiskOp::Remove { file } => is_untouched(file),
+            // A reader copes with a file that is gone, and must not keep it from making room.
+            DiskOp::Remove { file } => matches!(before, DiskOp::Read { .. }) || is_untouched(file),
             DiskOp::Rename { from, to } => is_untouched(from) && is_untouched(to),
             // A sync also covers the names that were changed earlier in the lane.
             DiskOp::SyncDirectory { .. } => !matches!(
@@ -273,5 +274,39 @@ pub trait Disk {
         Self: Sized,
     {
         (one(self), other(self))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_removal_overtakes_a_read_of_its_file_but_not_a_write() {
+        let file = |name: &str| File {
+            directory: Directory::Data,
+            name: name.into(),
+        };
+        let write = |name| DiskOp::Write {
+            file: file(name),
+            offset: 0,
+            bytes: alloc::vec![1],
+        };
+        let read = DiskOp::Read {
+            file: file("old"),
+            offset: 0,
+            bytes_max: 1,
+        };
+        let task = |op| DiskTask {
+            lane: Lane::Background(Directory::Data),
+            op,
+            id: None,
+        };
+        let removal = task(DiskOp::Remove { file: file("old") });
+        for (before, may_pass) in [(read, true), (write("old"), false)] {
+            let mut waiting = VecDeque::from([task(before), removal.clone()]);
+            let taken = DiskTask::take_one_that_may_pass(&write("new"), &mut waiting);
+            assert_eq!(taken, may_pass.then(|| removal.clone()));
+        }
     }
 }
