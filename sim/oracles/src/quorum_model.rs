@@ -312,6 +312,13 @@ impl QuorumModel {
         versions.filter(|version| image.has(*version)).collect()
     }
 
+    /// The proposed versions in a log. The members of a refounded ensemble apply at once, and supersede all earlier ones.
+    pub(crate) fn uncommitted(&self, image: &Image) -> Vec<u64> {
+        let changes = self.changes(image, image.committed(), image.last());
+        let mut ensembles = changes.rsplit(|version| self.refoundings.contains(version));
+        ensembles.next().unwrap_or_default().to_vec()
+    }
+
     /// Marks these versions as committed.
     pub(crate) fn commit(&mut self, changes: &[u64]) {
         self.in_force.extend(changes.iter().copied());

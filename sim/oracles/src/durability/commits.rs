@@ -169,7 +169,7 @@ impl Durability {
             let what = format!("uses the members of {known}, and its log names those of {written}");
             return Err(Rule::LoggedMembership.violated_by(server, &what));
         }
-        let uncommitted = self.quorums.changes(image, image.committed(), image.last());
+        let uncommitted = self.quorums.uncommitted(image);
         if !uncommitted.is_empty() {
             Rule::SingleReconfiguration.checked();
         }
