@@ -90,8 +90,16 @@ fn mark_of(observed: &Observation<'_>) -> Option<i64> {
 }
 
 fn is_majority(rule: &QuorumRule, servers: Servers) -> bool {
-    let count = (servers & rule.voters).count_ones();
-    count >= 2 && 2 * count > rule.voters.count_ones() && rule.is_quorum(servers)
+    is_joint_majority(&[rule], servers)
+}
+
+/// During a reconfiguration, the old and the new voters count together, and both need their quorum.
+fn is_joint_majority(rules: &[&QuorumRule], servers: Servers) -> bool {
+    let voters = rules.iter().fold(0, |all, rule| all | rule.voters);
+    let count = (servers & voters).count_ones();
+    count >= 2
+        && 2 * count > voters.count_ones()
+        && rules.iter().all(|rule| rule.is_quorum(servers))
 }
 
 impl Oracles {
@@ -113,10 +121,10 @@ impl Oracles {
         let others = self.links(leader).countable() & self.divergence.comparing & !bit(learner);
         let quorums = &self.durability.quorums;
         Rule::DigestMajority.checked();
-        if quorums
-            .known_in_step(leader)
-            .any(|known| is_majority(quorums.rule(known.current), others))
-        {
+        if quorums.known_in_step(leader).any(|known| {
+            is_majority(quorums.rule(known.current), others)
+                || is_joint_majority(&quorums.rules_known(known), others)
+        }) {
             return Ok(());
         }
         let what = format!(
@@ -194,6 +202,7 @@ impl Oracles {
         let outvotes = |group: Servers| {
             let group = group & divergence.comparing & !bit(server);
             rules.iter().any(|rule| is_majority(rule, group))
+                || rules.windows(2).any(|pair| is_joint_majority(pair, group))
         };
         if groups.any(outvotes) {
             return Ok(());
