@@ -1,13 +1,15 @@
 //! A table of client connections by id.
 
 use crate::api::ConnId;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 
 #[derive(Clone)]
 pub(crate) struct ByConn<T> {
-    /// Ids are sequential, so clients cannot cause hash collisions.
-    all: HashTable<(ConnId, T)>,
+    /// Ids are sequential, so clients cannot cause hash collisions. Values are boxed, because they are large, and up to
+    /// half of the buckets are empty.
+    all: HashTable<(ConnId, Box<T>)>,
     /// Caches the bucket of the last mutable look-up, since most look-ups repeat the previous one.
     latest: Option<(ConnId, usize)>,
 }
@@ -28,7 +30,7 @@ impl<T> ByConn<T> {
         assert!(self.get(conn).is_none(), "connection ids are unique");
         // Buckets may move when the table grows.
         self.latest = None;
-        let entry = (conn, value);
+        let entry = (conn, Box::new(value));
         self.all
             .insert_unique(hash(conn), entry, |(conn, _)| hash(*conn));
     }
@@ -37,7 +39,7 @@ impl<T> ByConn<T> {
         self.latest = None;
         let entry = self.all.find_entry(hash(conn), |(id, _)| *id == conn);
         let ((_, value), _) = entry.ok()?.remove();
-        Some(value)
+        Some(*value)
     }
 
     #[inline]
@@ -46,7 +48,7 @@ impl<T> ByConn<T> {
             Some((id, bucket)) if id == conn => bucket,
             Some(_) | None => self.search(conn)?,
         };
-        self.all.get_bucket(bucket).map(|(_, value)| value)
+        self.all.get_bucket(bucket).map(|(_, value)| &**value)
     }
 
     #[inline]
@@ -56,7 +58,7 @@ impl<T> ByConn<T> {
             Some(_) | None => self.latest.insert((conn, self.search(conn)?)).1,
         };
         let found = self.all.get_bucket_mut(bucket);
-        found.map(|(_, value)| value)
+        found.map(|(_, value)| &mut **value)
     }
 
     /// Stays out of line, so that the repeated look-up is small enough to be inlined.
@@ -74,11 +76,11 @@ impl<T> ByConn<T> {
     }
 
     pub(crate) fn iter_unordered(&self) -> impl Iterator<Item = (ConnId, &T)> {
-        self.all.iter().map(|(conn, value)| (*conn, value))
+        self.all.iter().map(|(conn, value)| (*conn, &**value))
     }
 
     pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.all.iter_mut().map(|(_, value)| value)
+        self.all.iter_mut().map(|(_, value)| &mut **value)
     }
 }
 
