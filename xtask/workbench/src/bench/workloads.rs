@@ -287,7 +287,7 @@ fn connections() -> [Case; 9] {
             .rounds(1)
             .goals(&[AtMost(CpuShare, 0.2), AtMost(Memory, 20.0)]),
         Case::custom("start of an empty server", WITH_APACHE, quiet::start)
-            .rounds(5)
+            .rounds(31)
             .goals(&[AtMost(Start, 50.0)]),
     ]
 }
