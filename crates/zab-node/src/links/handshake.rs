@@ -21,7 +21,7 @@ pub struct AddressBook {
     pub former: BTreeMap<ServerId, String>,
     /// The addresses that this server states.
     pub(super) own: Process,
-    /// The newest member list in the log.
+    /// The newest member list in the log, with the addresses to send to peers. If it is `None`, they get the logged ones.
     pub newest: Option<Membership>,
 }
 

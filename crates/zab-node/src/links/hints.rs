@@ -187,7 +187,7 @@ impl Links {
     }
 
     fn send_members(&mut self, id: LinkId, to: ServerId) {
-        // The log may not have the operator's edits yet.
+        // The log may have the addresses of another deployment.
         let edited = self.addresses.newest.as_ref();
         let edited = edited.filter(|edited| edited.version() == self.newest.version());
         let members = edited.unwrap_or(&self.newest);

@@ -295,6 +295,10 @@ impl Routes {
                     .or_insert_with(|| text(&self.addresses(server, lists, links)));
             }
         }
+        let logged = lists.iter().find(|list| Some(**list) != links.hint());
+        book.newest = logged
+            .filter(|list| mutant!("foreign-addresses-hinted", self.is_foreign(list), false))
+            .map(|list| self.with_configured_addresses(list));
         let own = Entry::peer(self.me);
         book.own.has_moved = self.edits.contains(&own) || self.is_foreign(newest);
         let may_have_moved =
@@ -327,6 +331,17 @@ impl Routes {
             .take(CHECKSUMS_MAX)
             .collect();
         book
+    }
+
+    /// A foreign `list` without its own addresses. A peer that has served would take those for newer ones, and dial them.
+    fn with_configured_addresses(&self, list: &Membership) -> Membership {
+        let mut applied = self.apply(list);
+        for (server, _) in list.iter() {
+            if dialable(&self.file, server).is_none() {
+                update(&mut applied, server, |member| erase(server, member));
+            }
+        }
+        applied
     }
 
     fn current_entries(&self) -> impl Iterator<Item = Entry> {
