@@ -6,6 +6,7 @@ use crate::context::{Context, Next};
 use crate::interface::{CloseReason, LinkId};
 use crate::leader::{Leader, Stage};
 use crate::learners::learner::{Learner, Readmission};
+use crate::message::PeerState;
 use crate::timers::Timer;
 use alloc::vec::Vec;
 use zk_types::{Epoch, Instant, Standing, mutant};
@@ -30,6 +31,7 @@ impl Leader {
         self.grace_until = self.grace_until.filter(|until| *until > now);
         let mut next = self.check_support(cx);
         if next == Next::Stay && matches!(self.stage, Stage::Choosing) {
+            mutant!("leader-waits-to-be-asked", self.notify_supporters(cx), ());
             next = self.advance(cx, now);
         }
         if next == Next::Stay {
@@ -45,6 +47,16 @@ impl Leader {
             return self.maintain_members(cx, now);
         }
         next
+    }
+
+    /// Tells the supporters that have not connected that this server leads. They may not have seen the votes that completed
+    /// its quorum, and may not ask again before the term times out.
+    fn notify_supporters(&self, cx: &mut Context) {
+        for server in self.supporters.iter() {
+            if server != cx.me && self.learners.link_of(server).is_none() {
+                cx.notify(server, Some(self.vote), PeerState::Leading);
+            }
+        }
     }
 
     /// Whether a local write has exceeded `sync_limit` and the followers committed it without this server, so that every commit
