@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use quorum_proto::{Handshake, Hello, MembersSum, PeerFrame, PortKind, Process};
 use zab_core::io::Input as ZabInput;
 use zab_core::{LinkId, Outline};
-use zk_types::{Instant, Member, Membership, ServerId};
+use zk_types::{Instant, Member, Membership, ServerId, mutant};
 
 /// The servers' addresses, including the operator's edits. Addresses are in the canonical form of a `server.N` line.
 #[derive(Clone, Debug, Default)]
@@ -119,6 +119,15 @@ impl Links {
         if !self.admit_process(now, id, handshake) {
             return Ok(());
         }
+        let server = handshake.hello.sender;
+        if mutant!(
+            "late-handshake-replaces-the-live-link",
+            self.is_abandoned(id, server),
+            false
+        ) {
+            self.close(id);
+            return Ok(());
+        }
         let link = self.links.get_mut(&id).expect("the link is open");
         link.history_id = super::history::outline_in(handshake).and_then(|outline| outline.id());
         if admission == Admission::Known {
@@ -126,7 +135,6 @@ impl Links {
             self.unadmitted.retain(|(_, link)| *link != id);
         }
         self.compare_versions(id, handshake);
-        let server = handshake.hello.sender;
         if let Purpose::QuorumIn { protocol, .. } = self.links[&id].purpose {
             self.accept_learner(id, protocol, handshake);
         } else {
@@ -136,6 +144,16 @@ impl Links {
             self.redial_at_once(server);
         }
         Ok(())
+    }
+
+    /// Whether `server` has connected to the quorum port again since this link, whose handshake was delayed.
+    fn is_abandoned(&self, id: LinkId, server: ServerId) -> bool {
+        let accepted_at = |id| match (self.links[&id].purpose, self.links[&id].state) {
+            (Purpose::QuorumIn { .. }, LinkState::Up { since }) => Some(since),
+            _ => None,
+        };
+        let newest = self.links_from(server).filter_map(accepted_at).max();
+        accepted_at(id).is_some_and(|own| Some(own) < newest)
     }
 
     fn accept_learner(&mut self, id: LinkId, protocol: LinkId, handshake: &Handshake) {
