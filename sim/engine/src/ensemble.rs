@@ -87,14 +87,17 @@ impl Ensemble {
 
     /// The newest committed member list that a running server knows.
     pub(crate) fn members(&self) -> Membership {
-        let known = self
-            .hosts
-            .iter()
-            .filter_map(Host::replica)
-            .map(|replica| replica.known_members().0);
-        known
-            .max_by_key(|members| members.version())
-            .cloned()
+        // A server without a leader may have its list from an edited file, under the version of the logged one.
+        let rank = |replica: &&Replica| {
+            let is_synchronised = matches!(
+                replica.role(),
+                Role::Leading { .. } | Role::Following { .. }
+            );
+            (replica.known_members().0.version(), is_synchronised)
+        };
+        let newest = self.hosts.iter().filter_map(Host::replica).max_by_key(rank);
+        newest
+            .map(|replica| replica.known_members().0.clone())
             .unwrap_or_default()
     }
 
