@@ -70,7 +70,12 @@ impl Leader {
             | Stage::Collecting(_)
             | Stage::Synchronising(_) => true,
         };
-        others_are_ahead && cx.voters().len() > 1 && waited > cx.ticks(cx.settings.sync_limit)
+        let has_successor = mutant!(
+            "removed-leader-counts-as-the-only-voter",
+            cx.voters().iter().any(|voter| voter != cx.me),
+            cx.voters().len() > 1
+        );
+        others_are_ahead && has_successor && waited > cx.ticks(cx.settings.sync_limit)
     }
 
     /// The reason to drop a learner, if any. Learners cannot synchronise during discovery, so they do not time out then.
