@@ -149,6 +149,7 @@ impl Replica {
             self.leader.postpone_expiry(until);
         }
         self.now = now;
+        self.order.set_time(now);
         self.wall = wall;
         self.dispatch(input);
         self.settle();

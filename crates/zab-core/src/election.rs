@@ -91,8 +91,9 @@ impl Election {
         from: ServerId,
         received: &Notification,
     ) -> Recipients {
-        if received.state == PeerState::Looking {
-            // The sender has left its leader, whether its vote counts or not.
+        let names_leader = mutant!("outdated-decision-kept", received.vote.is_some(), false);
+        if received.state == PeerState::Looking || names_leader {
+            // The sender's earlier decision is outdated, whether its new vote counts or not.
             self.settled.remove(&from);
         }
         let Some(vote) = received.vote else {

@@ -474,7 +474,7 @@ impl Order {
                 let pipeline = self.pipelines.get_mut(conn);
                 match pipeline.and_then(|pipeline| pipeline.held.as_mut()) {
                     Some(held) => held.is_finished = true,
-                    None => self.close(conn),
+                    None => self.finish(conn),
                 }
             }
         }

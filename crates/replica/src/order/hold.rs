@@ -161,7 +161,7 @@ impl Order {
             return 0;
         };
         if pipeline.held.take().is_some_and(|held| held.is_finished) {
-            self.close(conn);
+            self.finish(conn);
             return 0;
         }
         if let Some(tag) = pipeline.opening {

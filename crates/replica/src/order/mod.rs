@@ -45,7 +45,7 @@ use pipelines::Pipelines;
 use reads::keeper::VirtualNode;
 use reads::list_cache::ListCache;
 use zab_core::SyncTag;
-use zk_types::{Identity, SessionId};
+use zk_types::{Identity, Instant, SessionId};
 
 /// Above this many bytes of outstanding requests, each connection may queue only one.
 const OUTSTANDING_BYTES_MAX: usize = 64 << 20;
@@ -59,6 +59,8 @@ pub(crate) struct Order {
     config: Arc<Config>,
     /// False for a standalone server, which cannot be deposed.
     has_peers: bool,
+    /// The time of the current input.
+    now: Instant,
     budget: MemoryBudget,
     memory: ReplyMemory,
     lists: ListCache,
@@ -126,6 +128,7 @@ impl Order {
         let mut order = Order {
             config,
             has_peers,
+            now: Instant::ZERO,
             budget,
             memory: ReplyMemory::default(),
             lists: ListCache::new(budget.small_output() / 16),
@@ -143,6 +146,10 @@ impl Order {
         };
         order.set_pool(budget.pool(0, 0), 0);
         order
+    }
+
+    pub(crate) fn set_time(&mut self, now: Instant) {
+        self.now = now;
     }
 
     #[inline]

@@ -7,7 +7,7 @@ use crate::api::ConnId;
 use crate::io::Output;
 use crate::report::{Answers, OrderCounts};
 use crate::view::View;
-use zk_types::Instant;
+use zk_types::{Instant, mutant};
 
 impl Order {
     pub(crate) fn on_session_accepted(&mut self, conn: ConnId, frame: &[u8], view: &View<'_>) {
@@ -29,7 +29,7 @@ impl Order {
     pub(crate) fn on_session_rejected(&mut self, conn: ConnId, frame: &[u8]) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.out.extend_from_slice(frame);
-            self.close(conn);
+            self.finish(conn);
         }
     }
 
@@ -117,19 +117,32 @@ impl Order {
         }
     }
 
-    /// Closes a connection, after flushing its output unless it is held.
+    /// Closes a connection whose own request has ended it. The client expects that, so its last replies need no lease.
+    pub(super) fn finish(&mut self, conn: ConnId) {
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            pipeline.lease.send_until = None;
+        }
+        self.close(conn);
+    }
+
+    /// Closes a connection, after flushing its output unless it is held or withheld. The client might get the output and
+    /// miss the close.
     pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            let is_covered = self.lease.covers(pipeline, self.now, self.config.tick);
             let bytes = pipeline.take_out();
             if !bytes.is_empty() && pipeline.held.is_none() {
-                count_frames(
-                    &bytes,
-                    &mut pipeline.answers,
-                    &mut pipeline.has_connect_reply,
-                    &mut self.counts,
-                );
                 self.pipelines.remove_buffered(bytes.len());
-                self.emit(Output::ClientSend { conn, bytes });
+                if mutant!("close-sends-withheld-output", is_covered, true) {
+                    let pipeline = self.pipelines.expect_mut(conn);
+                    count_frames(
+                        &bytes,
+                        &mut pipeline.answers,
+                        &mut pipeline.has_connect_reply,
+                        &mut self.counts,
+                    );
+                    self.emit(Output::ClientSend { conn, bytes });
+                }
             }
             self.emit(Output::ClientClose { conn });
             self.on_closed(conn);

@@ -14,7 +14,7 @@ use sim_model::model::code;
 use sim_model::wire::opcode;
 use sim_script::settings::{Locality, Settings};
 
-/// A server closed a connection that had a session.
+/// A server closed a connection that had a session, or had asked to resume one.
 #[derive(Clone, Copy)]
 pub(super) struct Close {
     /// The index in [`Service::past`].
@@ -25,7 +25,7 @@ pub(super) struct Close {
 
 impl Connection {
     /// Whether the client's own input ends the connection.
-    fn has_provoked_close(&self) -> bool {
+    pub(super) fn has_provoked_close(&self) -> bool {
         let was_final = self.exchanges.last().is_some_and(|last| {
             last.request.opcode == opcode::CLOSE_SESSION
                 || matches!(
@@ -95,7 +95,13 @@ impl ClientPort {
             is_timed_out || !self.expects_leader || has_waited(LEADER_WAIT, self.leaderless_since);
         // The timeout also runs while a handshake waits for a leader.
         let was_delayed = is_timed_out && handshake.arrived <= self.role_since;
-        handshake.is_ahead || was_delayed || connection.closed_without_leader && has_given_up
+        // A new session can expire before its creation is answered. The lease then covers no reply.
+        let may_have_expired =
+            handshake.session == 0 && has_waited(handshake.timeout, handshake.arrived);
+        handshake.is_ahead
+            || was_delayed
+            || may_have_expired
+            || connection.closed_without_leader && has_given_up
     }
 }
 
@@ -124,17 +130,17 @@ impl Service {
                 Rule::CloseCause.excused(MIGRATING);
             } else if port.may_close_all {
                 Rule::CloseCause.excused("because the server stopped serving in that step, and could not hold connections");
-            } else if connection.grant.is_some() {
+            } else if connection.grant.is_none() && !connection.leader_losses.is_empty() {
+                Rule::CloseCause.excused("because an election interrupted the handshake");
+            } else if connection.grant.is_none() && may_be_upgrading {
+                Rule::CloseCause
+                    .excused("because the upgrade of the local session may be undecided");
+            } else if connection.grant.is_some() || connection.session().is_some() {
                 self.unexplained.push(Close {
                     connection: self.past.len(),
                     time: now,
                     applied: port.status.applied,
                 });
-            } else if !connection.leader_losses.is_empty() {
-                Rule::CloseCause.excused("because an election interrupted the handshake");
-            } else if may_be_upgrading {
-                Rule::CloseCause
-                    .excused("because the upgrade of the local session may be undecided");
             } else {
                 return Err(connection.violation(
                     Rule::CloseCause,
@@ -177,7 +183,7 @@ impl Service {
 
     fn has_session_ended(&self, close: &Close, lifetimes: &Lifetimes) -> bool {
         let connection = &self.past[close.connection];
-        let session = connection.session().expect("it was granted");
+        let session = connection.session().expect("it has a session");
         // A local session expires without a transaction.
         let is_local = connection.is_read_only() || !lifetimes.is_global_at(session, close.applied);
         let renewed = connection
@@ -196,16 +202,29 @@ impl Service {
     /// Whether a handshake on another connection, with the right password, may have reached the leader later.
     fn has_session_moved(&self, close: &Close) -> bool {
         let connection = &self.past[close.connection];
-        let (Some(own), Some(grant)) = (connection.handshake, connection.grant) else {
+        let Some(own) = connection.handshake else {
             return false;
         };
+        let credentials = connection
+            .grant
+            .map_or((own.session, own.password), |it| (it.session, it.password));
+        // A handshake that a later leader granted may still be on its way to this server's leader.
+        let epoch = u32::try_from(close.applied >> 32).expect("an epoch has 32 bits");
+        let mut later_terms = self.terms.iter().filter(|(later, _)| **later > epoch);
+        let replaced_at = later_terms.next().map(|(_, term)| term.since);
         self.connections()
             .filter(|other| other.number != connection.number)
             .any(|other| {
                 other.handshake.is_some_and(|it| {
-                    (it.session, it.password) == (grant.session, grant.password)
+                    let was_repeated = |granted| {
+                        replaced_at.is_some_and(|at| (it.arrived..=granted).contains(&at))
+                    };
+                    (it.session, it.password) == credentials
                         && it.arrived <= close.time
-                }) && other.grant.is_none_or(|it| it.time >= own.arrived)
+                        && other
+                            .grant
+                            .is_none_or(|it| it.time >= own.arrived || was_repeated(it.time))
+                })
             })
     }
 

@@ -81,10 +81,9 @@ impl Service {
         timeout: Micros,
         expired: Micros,
     ) -> Result<(), Violation> {
-        let mut sends = connection
-            .sends
-            .iter()
-            .filter(|sent| connection.closed != Some(**sent));
+        // A partition can separate the last frame from the close, which is harmless only if the client expects the close.
+        let is_final = |sent| connection.closed == Some(sent) && connection.has_provoked_close();
+        let mut sends = connection.sends.iter().filter(|sent| !is_final(**sent));
         // A session that expires before its creation is answered has never held a lock.
         let is_resumed = connection.handshake.is_some_and(|it| it.session != 0);
         let first = sends.next().filter(|sent| is_resumed || **sent < expired);
