@@ -65,7 +65,7 @@ pub enum Sender {
 pub struct LogFile {
     /// The name of the file, without directories.
     pub name: String,
-    /// The contents of the file; zeros at the end may be left out.
+    /// The contents of the file.
     pub bytes: Blob,
 }
 

@@ -206,7 +206,7 @@ fn inspection(paths: &BTreeSet<String>) -> Vec<ClientRequest> {
     all
 }
 
-/// The log files below a directory, without the zeros at their ends.
+/// The log files below a directory.
 pub(crate) fn logs_of(home: &Path) -> Vec<LogFile> {
     let mut files = Vec::new();
     let mut folders = vec![home.to_owned()];
@@ -222,10 +222,8 @@ pub(crate) fn logs_of(home: &Path) -> Vec<LogFile> {
             if name != "identity" && !name.starts_with("log.") {
                 continue;
             }
-            let mut bytes = fs::read(&path).unwrap_or_default();
-            let used = bytes.iter().rposition(|byte| *byte != 0);
-            bytes.truncate(used.map_or(0, |last| (last + 1).next_multiple_of(8)));
-            let bytes = Blob(bytes);
+            // The zeros at the end stay, because some can belong to the last record.
+            let bytes = Blob(fs::read(&path).unwrap_or_default());
             files.push(LogFile { name, bytes });
         }
     }
