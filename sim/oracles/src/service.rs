@@ -60,6 +60,13 @@ pub struct Status {
     pub is_migrating: bool,
 }
 
+impl Status {
+    /// The zxid of the last record that is completely applied.
+    fn last_complete(self) -> u64 {
+        self.applied - u64::from(self.is_applying)
+    }
+}
+
 /// An input or output of a server that concerns one client connection.
 #[derive(Clone, Copy)]
 pub enum Traffic<'b> {
@@ -313,8 +320,7 @@ impl Service {
             Traffic::Accepted(_) => {}
             Traffic::ClosedByClient => connection.closed = Some(now),
             Traffic::Received(bytes) => {
-                let complete = port.status.applied - u64::from(port.status.is_applying);
-                connection.on_received(settings, now, complete, bytes);
+                connection.on_received(settings, now, port.status.last_complete(), bytes);
             }
             Traffic::Sent(bytes) => {
                 connection.on_sent(now, bytes).map_err(|_| {
@@ -407,8 +413,8 @@ impl Service {
             // It has installed a snapshot. After a disk stall, that can happen in read-only mode.
             port.may_close_all |= status.snapshot == Some(status.applied);
         }
-        port.status = status;
-        self.check_closes_of_step(server, now)?;
+        let before = std::mem::replace(&mut port.status, status);
+        self.check_closes_of_step(server, now, before.last_complete())?;
         let port = &mut self.ports[server];
         port.track_read_only(&self.settings, now, process);
         port.may_close_all = false;

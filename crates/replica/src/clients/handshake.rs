@@ -138,7 +138,11 @@ impl Clients {
     /// Rejects the session, now that its expiry is confirmed.
     pub(crate) fn on_expired(&mut self, conn: ConnId) {
         if let Some(opening) = self.opening_of(conn) {
-            self.reject_session(conn, opening.read_only);
+            mutant!(
+                "expired-session-gets-no-reply",
+                self.reject_session(conn, opening.read_only),
+                self.close(conn)
+            );
         }
     }
 

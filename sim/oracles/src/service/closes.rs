@@ -1,7 +1,7 @@
 //! Checks that a server closes a client connection only for a reason in `docs/configuration.md` or `docs/zab.md` §14.1 and §15.1.
 //! A connection is *held* if it stays open during an election. Its *grant* is the reply to its handshake.
 
-use super::connection::{Connection, OtherInput};
+use super::connection::{Connection, Handshake, OtherInput};
 use super::deadlines::{LEADER_WAIT, MIGRATING, SLOT_WAIT, unconfirmed_max};
 use super::{ClientPort, Service};
 use crate::rule::Rule;
@@ -14,12 +14,14 @@ use sim_model::model::code;
 use sim_model::wire::opcode;
 use sim_script::settings::{Locality, Settings};
 
-/// A server closed a connection that had a session, or had asked to resume one.
+/// A server closed a connection that had a session, or had asked for one.
 #[derive(Clone, Copy)]
 pub(super) struct Close {
     /// The index in [`Service::past`].
     connection: usize,
     time: Micros,
+    /// The last zxid that the server had completely applied before the step.
+    applied_before: u64,
     applied: u64,
 }
 
@@ -95,13 +97,7 @@ impl ClientPort {
             is_timed_out || !self.expects_leader || has_waited(LEADER_WAIT, self.leaderless_since);
         // The timeout also runs while a handshake waits for a leader.
         let was_delayed = is_timed_out && handshake.arrived <= self.role_since;
-        // A new session can expire before its creation is answered. The lease then covers no reply.
-        let may_have_expired =
-            handshake.session == 0 && has_waited(handshake.timeout, handshake.arrived);
-        handshake.is_ahead
-            || was_delayed
-            || may_have_expired
-            || connection.closed_without_leader && has_given_up
+        handshake.is_ahead || was_delayed || connection.closed_without_leader && has_given_up
     }
 }
 
@@ -110,6 +106,7 @@ impl Service {
         &mut self,
         server: usize,
         now: Micros,
+        applied_before: u64,
     ) -> Result<(), Violation> {
         let port = &mut self.ports[server];
         for connection in std::mem::take(&mut port.closing) {
@@ -135,17 +132,16 @@ impl Service {
             } else if connection.grant.is_none() && may_be_upgrading {
                 Rule::CloseCause
                     .excused("because the upgrade of the local session may be undecided");
-            } else if connection.grant.is_some() || connection.session().is_some() {
+            } else if connection.handshake.is_some() {
                 self.unexplained.push(Close {
                     connection: self.past.len(),
                     time: now,
+                    applied_before,
                     applied: port.status.applied,
                 });
             } else {
-                return Err(connection.violation(
-                    Rule::CloseCause,
-                    "closed a connection before it had a session",
-                ));
+                return Err(connection
+                    .violation(Rule::CloseCause, "closed a connection before its handshake"));
             }
             self.past.push(connection);
         }
@@ -160,6 +156,17 @@ impl Service {
     ) -> Result<(), Violation> {
         for close in &self.unexplained {
             let connection = &self.past[close.connection];
+            if let Some(handshake) = connection.pending_handshake() {
+                Rule::CloseCause.checked();
+                if self.may_have_lost_grant(close, handshake, lifetimes) {
+                    continue;
+                }
+                let what = format!(
+                    "closed a connection at {} ms without answering its handshake",
+                    close.time / 1_000
+                );
+                return Err(connection.violation(Rule::CloseCause, &what));
+            }
             let was_held = !connection.leader_losses.is_empty();
             let rule = if was_held {
                 Rule::ConnectionSurvives
@@ -179,6 +186,31 @@ impl Service {
             }
         }
         Ok(())
+    }
+
+    /// Whether the session ended or moved while its grant waited for the lease. A session that ended in an earlier step
+    /// must get the reply "expired".
+    fn may_have_lost_grant(
+        &self,
+        close: &Close,
+        handshake: Handshake,
+        lifetimes: &Lifetimes,
+    ) -> bool {
+        let mut ended_now = lifetimes.ended_in(close.applied_before + 1..=close.applied);
+        if handshake.session != 0 {
+            let mut ended_earlier = lifetimes.ended_in(0..=close.applied_before);
+            return ended_now.any(|session| session == handshake.session)
+                || !ended_earlier.any(|session| session == handshake.session)
+                    && self.has_session_moved(close);
+        }
+        // The ID of a new session is only in its grant.
+        let server = self.past[close.connection].server;
+        ended_now.any(|session| {
+            let mut grants = self.connections().filter_map(|it| it.grant);
+            home_of(session) == Some(server)
+                && !lifetimes.is_global_at(session, handshake.applied)
+                && grants.all(|grant| grant.session != session)
+        })
     }
 
     fn has_session_ended(&self, close: &Close, lifetimes: &Lifetimes) -> bool {

@@ -72,6 +72,8 @@ pub(super) struct Handshake {
     /// Clamped to the server's limits.
     pub timeout: Micros,
     pub accepts_read_only: bool,
+    /// The last zxid that the server had completely applied.
+    pub applied: u64,
     /// Whether the client had seen a later state than the server had applied.
     pub is_ahead: bool,
 }
@@ -281,6 +283,7 @@ impl Connection {
             password,
             timeout,
             accepts_read_only,
+            applied,
             is_ahead: last_seen > applied,
         });
     }

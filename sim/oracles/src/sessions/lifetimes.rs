@@ -9,6 +9,7 @@ use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::model::code;
 use sim_model::txn::Change;
 use sim_model::wire::{FrameKind, Request, Tap};
+use std::ops::RangeInclusive;
 
 #[derive(Default)]
 pub struct Lifetimes {
@@ -102,6 +103,13 @@ impl Lifetimes {
         self.ended
             .get(&session)
             .is_some_and(|(_, proposed)| *proposed <= time)
+    }
+
+    /// The sessions that the records with these zxids ended.
+    pub(crate) fn ended_in(&self, zxids: RangeInclusive<u64>) -> impl Iterator<Item = i64> {
+        self.ended
+            .iter()
+            .filter_map(move |(session, (zxid, _))| zxids.contains(zxid).then_some(*session))
     }
 
     /// Checks the replies which say that a session has ended or moved.
