@@ -12,7 +12,7 @@ Run what CI runs: clippy, all tests, and `tidy --quick`.
 Usage: cargo xtask ci [--long]
 
   --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, check
-           that the simulator finds twenty deliberate bugs, and run twenty seeds
+           that the simulator finds a sample of deliberate bugs, and run twenty seeds
            on real servers.";
 
 const LONG_COMMANDS: [&[&str]; 3] = [

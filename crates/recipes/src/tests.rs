@@ -1,5 +1,6 @@
 //! Runs each recipe's state machine against scripted replies, for cases that are clearer here than in a simulation.
 
+mod cache;
 mod deleted_nodes;
 mod unknown_codes;
 

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::{Mutex, mpsc};
 use std::thread;
@@ -59,7 +59,7 @@ pub(crate) struct Options {
     /// Try only these mutants, separated by commas.
     #[arg(long, value_delimiter = ',', conflicts_with = "quick")]
     only: Vec<String>,
-    /// Try only twenty mutants that are detected quickly.
+    /// Try only twenty mutants that are detected quickly, and those that a scenario detects.
     #[arg(long)]
     quick: bool,
     /// Continue after the first seed that detects a mutant, and count the seeds and rules.
@@ -102,7 +102,11 @@ struct Kill {
 /// Fails if a mutant survives.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let mut mutants = mutants()?;
-    let quick: Vec<String> = QUICK.iter().map(|&name| name.to_owned()).collect();
+    let table = Table::load()?;
+    // A scenario takes no time, and an unrelated change can keep it from reaching its bug.
+    let is_quick =
+        |name: &&String| QUICK.contains(&name.as_str()) || table.scenario(name).is_some();
+    let quick: Vec<String> = mutants.keys().filter(is_quick).cloned().collect();
     let only = if options.quick { &quick } else { &options.only };
     for name in only {
         ensure!(
@@ -112,7 +116,6 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     }
     mutants.retain(|name, _| only.is_empty() || only.contains(name));
     let simulator = build_mutants()?;
-    let table = Table::load()?;
     let mut updated_table = table.clone();
     if !options.json {
         println!(
@@ -256,11 +259,18 @@ fn search_runs(options: &Options, simulator: &Path, name: &str) -> Result<Search
     })
 }
 
+fn scenario_file(name: &str) -> Result<PathBuf> {
+    let folders = fs::read_dir(root().join("sim/scenarios"))?.flatten();
+    folders
+        .map(|folder| folder.path().join(format!("{name}.zks")))
+        .find(|file| file.is_file())
+        .with_context(|| format!("there is no scenario called {name}"))
+}
+
 /// Runs a scenario, which must pass without the mutant.
 fn search_scenario(simulator: &Path, name: &str, scenario: &str) -> Result<Search> {
-    let file = root().join(format!("sim/scenarios/found/{scenario}.zks"));
     let mut command = program(simulator);
-    command.arg("--scenario").arg(file);
+    command.arg("--scenario").arg(scenario_file(scenario)?);
     output(&mut command).with_context(|| format!("{scenario} fails without a mutant"))?;
     let mutated = command.args(["--mutant", name]).output();
     let status = mutated.context("cannot start the simulator")?.status;
@@ -346,6 +356,14 @@ mod tests {
         let text = "let a = mutant!(\"ack-early\", 1, 2);\nzk_types::mutant!(\n    \"late\", 1, 2)\n\
                     macro_rules! mutant { () => {} }";
         assert_eq!(mutants_in(text).collect::<Vec<_>>(), ["ack-early", "late"]);
+    }
+
+    #[test]
+    fn the_scenarios_in_the_table_exist() {
+        let table = Table::load().unwrap();
+        for scenario in table.names().filter_map(|name| table.scenario(name)) {
+            scenario_file(scenario).unwrap();
+        }
     }
 
     #[test]

@@ -486,3 +486,26 @@ fn a_client_dials_at_once_and_once_only() {
     ));
     assert!(harness.step(Input::Timeout).is_empty());
 }
+
+/// Vivarium's own lease hides these bugs from the simulator. They matter with other servers.
+#[cfg(mutants)]
+#[test]
+fn mutants_of_the_lease_are_killed() {
+    let tests: [(&str, fn()); 2] = [
+        (
+            "certain-by-the-request-itself",
+            after_a_pause_a_sync_extends_the_lease_only_once_the_session_is_reported,
+        ),
+        (
+            "resume-extends-the-lease",
+            resuming_extends_the_lease_only_after_a_quorum_operation,
+        ),
+    ];
+    for (name, test) in tests {
+        zk_types::activate_mutant(name);
+        let outcome = std::panic::catch_unwind(test);
+        zk_types::activate_mutant("");
+        assert!(outcome.is_err(), "{name} survives");
+        std::println!("{name}: killed");
+    }
+}

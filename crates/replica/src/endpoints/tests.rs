@@ -475,7 +475,7 @@ fn a_refused_clone_stays_refused_when_its_original_stops_answering() {
 #[cfg(mutants)]
 #[test]
 fn mutants_that_simulated_runs_seldom_reach_are_killed() {
-    let tests: [(&str, fn()); 3] = [
+    let tests: [(&str, fn()); 4] = [
         (
             "clone-of-the-leader-admitted",
             a_clone_of_the_leader_is_refused_for_as_long_as_the_leader_sends,
@@ -483,6 +483,10 @@ fn mutants_that_simulated_runs_seldom_reach_are_killed() {
         (
             "stale-address-taken-for-an-edit",
             a_stale_file_does_not_undo_a_reconfiguration,
+        ),
+        (
+            "new-voter-not-called-back",
+            a_refused_clone_stays_refused_when_its_original_stops_answering,
         ),
         (
             "refused-clone-forgotten",

@@ -55,7 +55,7 @@ fn a_silent_client_gets_its_events_and_expires_on_time() {
 }
 
 #[test]
-fn a_server_that_is_cut_off_just_before_a_ping_leaves_two_thirds_of_the_timeout() {
+pub(crate) fn a_server_that_is_cut_off_just_before_a_ping_leaves_two_thirds_of_the_timeout() {
     let (mut ensemble, follower, client) = client_at_follower();
     ensemble.advance(TIMEOUT / 4);
     ensemble.set_partitioned(Some(follower));

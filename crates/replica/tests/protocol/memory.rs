@@ -193,7 +193,7 @@ fn start_crowd(server: &mut Standalone) -> (Vec<Client>, Vec<Client>) {
 }
 
 #[test]
-fn large_replies_wait_in_order_until_earlier_ones_are_read() {
+pub(crate) fn large_replies_wait_in_order_until_earlier_ones_are_read() {
     let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
     let (answered, waiting) = start_crowd(&mut server);
     let mut reader = answered[0].conn;
@@ -220,7 +220,7 @@ fn only_clients_that_stop_reading_are_disconnected_for_waiting_replies() {
 }
 
 #[test]
-fn a_cached_list_equals_a_fresh_one_and_follows_changes() {
+pub(crate) fn a_cached_list_equals_a_fresh_one_and_follows_changes() {
     let mut server = start(MemoryDisk::default(), BUFFER_LIMIT_MIN);
     let list = |server: &mut Standalone| {
         let mut client = server.connect();

@@ -1,10 +1,20 @@
 //! Checks that tests detect (*kill*) those deliberate bugs (*mutants*) that the simulator seldom reaches. Run it with
 //! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
 
-use crate::{ensemble, growing, holding, reserves, stale_members, turns, watch_replay};
+use crate::{
+    ensemble, growing, holding, leases, memory, reserves, stale_members, turns, watch_replay,
+};
 use std::panic::catch_unwind;
 
-const KILLERS: [(&str, fn()); 22] = [
+const KILLERS: &[(&str, fn())] = &[
+    (
+        "large-replies-never-wait",
+        memory::large_replies_wait_in_order_until_earlier_ones_are_read,
+    ),
+    (
+        "cached-list-outlives-a-change",
+        memory::a_cached_list_equals_a_fresh_one_and_follows_changes,
+    ),
     (
         "locks-get-no-reserve",
         reserves::a_leak_of_ephemerals_leaves_room_for_a_lock,
@@ -34,6 +44,10 @@ const KILLERS: [(&str, fn()); 22] = [
         watch_replay::nothing_from_before_a_session_is_replayed,
     ),
     (
+        "watch-replay-ignores-acls",
+        watch_replay::the_acl_at_the_time_of_a_change_filters_its_replay,
+    ),
+    (
         "received-events-replayed",
         watch_replay::a_client_that_only_pings_gets_recent_events_again_but_no_old_ones,
     ),
@@ -52,6 +66,18 @@ const KILLERS: [(&str, fn()); 22] = [
     (
         "refusal-by-a-deposed-leader",
         ensemble::a_deposed_leader_sends_no_errors_based_on_stale_state,
+    ),
+    (
+        "no-time-to-move",
+        leases::a_server_that_is_cut_off_just_before_a_ping_leaves_two_thirds_of_the_timeout,
+    ),
+    (
+        "observer-asks-only-voters",
+        stale_members::an_observer_soon_finds_a_leader_that_it_knows_as_an_observer,
+    ),
+    (
+        "former-voters-elect-a-stale-server",
+        stale_members::former_voters_promise_nothing_to_a_server_that_missed_their_demotion,
     ),
     (
         "member-hints-ignored",
@@ -98,12 +124,16 @@ const KILLERS: [(&str, fn()); 22] = [
 /// One test for all, because the active mutant is global.
 #[test]
 fn each_mutant_is_killed_by_its_test() {
-    for (mutant, test) in KILLERS {
+    let mut survivors = Vec::new();
+    for &(mutant, test) in KILLERS {
         test();
         zk_types::activate_mutant(mutant);
         let outcome = catch_unwind(test);
         zk_types::activate_mutant("");
-        assert!(outcome.is_err(), "{mutant} survives");
-        println!("{mutant}: killed");
+        match outcome {
+            Ok(()) => survivors.push(mutant),
+            Err(_) => println!("{mutant}: killed"),
+        }
     }
+    assert!(survivors.is_empty(), "{survivors:?} survive");
 }

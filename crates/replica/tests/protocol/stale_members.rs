@@ -5,6 +5,7 @@ use crate::support::*;
 use quorum_proto::{Decoder, Handshake, Hello, PeerFrame, PortKind};
 use replica::io::{Input, Output};
 use replica::{Notice, PeerPort, ReconfigRules, Replica, Settings, accepted_link};
+use std::time::Duration;
 use zk_types::{Instant, Membership, ServerId, SessionId};
 
 const STORAGE: Storage = Storage {
@@ -73,6 +74,48 @@ pub(crate) fn a_member_that_was_down_forms_a_quorum_with_an_unknown_new_voter() 
     ensemble.wait_until_all_serve();
     let mut client = connect(&mut ensemble, 0);
     write(&mut ensemble, 0, &mut client, "/by-1-and-4");
+}
+
+#[test]
+pub(crate) fn an_observer_soon_finds_a_leader_that_it_knows_as_an_observer() {
+    let mut ensemble = Ensemble::start_growing(3, 3, STORAGE, 1);
+    let roles = |voter: usize| {
+        let role = |id| {
+            if id == voter {
+                "participant"
+            } else {
+                "observer"
+            }
+        };
+        [1, 2, 3].map(|id| server_line(id, role(id))).join(",")
+    };
+    reconfigure(&mut ensemble, Some(&roles(1)), None);
+    ensemble.stop_server(1);
+    reconfigure(&mut ensemble, Some(&roles(3)), None);
+    ensemble.stop_server(0);
+    ensemble.start_server(1);
+    for _ in 0..15 {
+        ensemble.advance(Duration::from_millis(100));
+    }
+    assert!(serves(&mut ensemble, 1));
+}
+
+#[test]
+pub(crate) fn former_voters_promise_nothing_to_a_server_that_missed_their_demotion() {
+    let mut ensemble = Ensemble::start_growing(5, 5, STORAGE, 1);
+    ensemble.stop_server(0);
+    ensemble.wait_until_all_serve();
+    let demoted = [2, 3].map(|id| server_line(id, "observer")).join(",");
+    reconfigure(&mut ensemble, Some(&demoted), None);
+    let before = ensemble.applied().epoch();
+    ensemble.stop_server(3);
+    ensemble.stop_server(4);
+    ensemble.start_server(0);
+    ensemble.advance(TICK * 2);
+    ensemble.start_server(3);
+    ensemble.start_server(4);
+    ensemble.wait_until_all_serve();
+    assert_eq!(ensemble.applied().epoch().0, before.0 + 1);
 }
 
 #[test]

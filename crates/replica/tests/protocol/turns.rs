@@ -143,11 +143,14 @@ fn long_answers_to_four_letter_words_are_complete() {
 pub(crate) fn a_replay_does_not_visit_unrelated_changes() {
     let (mut server, mut client) = with_large_session();
     let relative_zxid = server.replica.applied().0.cast_signed();
-    for path in ["/a", "/a-b", "/a/b", "/a/b/c"] {
-        for _ in 0..1_500 {
+    // The creates span two blocks of the index, and `/a-b` sorts between `/a` and its descendants.
+    for paths in [&["/a"][..], &["/a-b", "/a/b", "/a/b/c"]] {
+        for path in paths {
+            server.assert_ok(&mut client, &create(path, b"", 0));
+        }
+        for _ in 0..4_500 {
             server.assert_ok(&mut client, &set("/q", b"", -1));
         }
-        server.assert_ok(&mut client, &create(path, b"", 0));
     }
     let request = Request::SetWatches(SetWatches {
         relative_zxid,

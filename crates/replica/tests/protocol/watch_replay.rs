@@ -79,7 +79,7 @@ fn a_replayed_event_also_fires_the_one_shot_watches_on_its_path() {
 }
 
 #[test]
-fn the_acl_at_the_time_of_a_change_filters_its_replay() {
+pub(crate) fn the_acl_at_the_time_of_a_change_filters_its_replay() {
     let mut server = Standalone::start();
     let (writer, listener) = (server.connect().conn, server.connect());
     server.create_node(writer, "/p");

@@ -30,7 +30,7 @@ impl Table {
         self.quoted_after(name, "| tests of `")
     }
 
-    /// The scenario in `sim/scenarios/found` that must kill the mutant, if random runs seldom reach it.
+    /// The scenario that must kill the mutant, if random runs seldom reach it.
     pub(super) fn scenario(&self, name: &str) -> Option<&str> {
         self.quoted_after(name, "| scenario `")
     }

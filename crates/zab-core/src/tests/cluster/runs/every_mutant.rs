@@ -1,4 +1,4 @@
-//! Checks that the cluster tests detect this crate's mutants.
+//! Checks that the cluster tests detect these mutants, as the simulator does.
 
 use super::{
     a_deposed_leader_confirms_no_sync,
@@ -6,7 +6,7 @@ use super::{
     readmission_waits_for_a_partitioned_voter, run_with, setup,
 };
 
-const MUTANTS: [&str; 20] = [
+const MUTANTS: [&str; 19] = [
     "founded-by-a-quorum",
     "quorum-off-by-one",
     "vote-compares-zxid-before-epoch",
@@ -26,7 +26,6 @@ const MUTANTS: [&str; 20] = [
     "sync-without-quorum",
     "committed-by-the-old-quorum",
     "joint-rule-forgotten",
-    "removed-leader-goes-on",
 ];
 
 const SCRIPTS: [fn(); 4] = [
