@@ -22,6 +22,7 @@ pub(crate) use self::injector::Injector;
 use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;
+use crate::workload::Workload;
 use sim_core::internal::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
@@ -75,8 +76,10 @@ impl Nemesis {
     pub(crate) fn draw(
         &mut self,
         kind: FaultKind,
+        workload: &Workload,
         cx: &mut Handle<'_>,
     ) -> Result<Vec<Fault>, Violation> {
+        let now = cx.env.queue.now();
         let draw = &mut Draw::new(&mut self.rng, cx);
         if draw.settings.servers < kind.servers_min() {
             return Ok(Vec::new());
@@ -86,7 +89,7 @@ impl Nemesis {
             Family::Network => network::draw(kind, draw),
             Family::Disks => disks::draw(kind, draw)?,
             Family::Members => members::draw(kind, draw),
-            Family::Clients => clients::draw(kind, draw),
+            Family::Clients => clients::draw(kind, workload.recipe_holder(now), draw),
             Family::Neighbours => unreachable!("the family has no kinds"),
         };
         for (delay, fault) in std::mem::take(&mut draw.follow_ups) {

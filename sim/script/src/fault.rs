@@ -165,7 +165,7 @@ faults! {
         Disconnect = "disconnect" { first: Client, "to" last: Client, "for" duration: Time }
         /// Sends a server N silent sessions, watchers of one znode, or pipelined requests.
         Storm = "storm" { server: Server, kind: StormKind, count: Number<u32> }
-        /// Connects a client that uses a session twice, or after closing it.
+        /// Connects a client that uses a session twice or after closing it, and sometimes one that is ahead of the servers.
         MisbehavingClient = "misbehaving client" { "key" key: Number<u64> }
         /// Connects clients and peers with right and wrong credentials.
         Probes = "probes" { "key" key: Number<u64> }

@@ -13,7 +13,12 @@ use sim_oracles::violation::Violation;
 use sim_script::fault::{Fault, FaultKind, StormKind};
 use sim_script::settings::Settings;
 
-pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
+/// `holder` is a client that holds a lock or the like.
+pub(super) fn draw(
+    kind: FaultKind,
+    holder: Option<usize>,
+    draw: &mut Draw<'_>,
+) -> Option<Vec<Fault>> {
     let settings = draw.settings;
     let seeds = std::iter::repeat_with(|| draw.rng.next_u64());
     Some(match kind {
@@ -26,10 +31,12 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             .map(|key| Fault::MalformedTraffic { key })
             .collect(),
         FaultKind::ClientPause => {
-            let client = draw.rng.index(settings.clients);
+            let any = draw.rng.index(settings.clients);
+            let client = holder.filter(|_| draw.rng.percent(50)).unwrap_or(any);
             let (shortest, longest) = settings.session_timeout;
             let duration = if draw.rng.percent(50) {
-                draw.log_uniform(shortest * 2 / 3, longest * 3 / 2)
+                // A session can outlast its timeout by two ticks, and the next holder needs time too.
+                draw.log_uniform(shortest * 2 / 3, longest * 3 / 2 + settings.tick * 4)
             } else {
                 draw.duration()
             };

@@ -173,6 +173,11 @@ impl SimClient {
         Ticket(self.next_ticket)
     }
 
+    /// Whether it has or will get a session.
+    pub(crate) fn has_session(&self) -> bool {
+        !self.has_session_ended
+    }
+
     /// Whether it is running, and has or will get a session.
     pub(crate) fn can_submit(&self) -> bool {
         !self.paused && !self.has_session_ended

@@ -1,5 +1,5 @@
 //! Clients that send valid frames but misuse them: they write after closing their session, use a session on two
-//! connections, or exceed limits. They never reconnect, however long a reply takes.
+//! connections, come from another ensemble, or exceed limits. They never reconnect, however long a reply takes.
 
 mod limits;
 
@@ -42,6 +42,8 @@ enum Behaviour {
     Pipeline(u32),
     /// Writes at about the time when its session expires.
     LateWriter,
+    /// Has seen a later zxid than any server, like a client that outlived a rebuilt ensemble.
+    Ahead,
     Limit(LimitTest),
 }
 
@@ -80,7 +82,7 @@ impl MisbehavingClients {
         }
     }
 
-    /// Connects one client that misuses its session.
+    /// Connects one client that misuses its session, and sometimes one that is ahead of the servers.
     pub(crate) fn launch(&mut self, seed: u64, net: &mut Net) {
         let mut rng = Rng::new(seed, Stream::Action, 1);
         let server = rng.index(self.servers);
@@ -90,6 +92,14 @@ impl MisbehavingClients {
             _ => Behaviour::WriteAfterClose,
         };
         self.dial(server, behaviour, Session::default(), rng, net);
+        let mut rng = Rng::new(seed, Stream::Action, 6);
+        if rng.percent(10) {
+            let session = Session {
+                last_seen: rng.pick(&[1 << 62, i64::MAX]),
+                ..Session::default()
+            };
+            self.dial(server, Behaviour::Ahead, session, rng, net);
+        }
     }
 
     /// Starts a load spike on one server: `count` clients, or one client with `count` pipelined requests.
@@ -273,6 +283,7 @@ impl MisbehavingClients {
             }
             Behaviour::WriteAfterClose
             | Behaviour::Silent
+            | Behaviour::Ahead
             | Behaviour::Watcher { .. }
             | Behaviour::Pipeline(_)
             | Behaviour::Limit(_) => {}
@@ -302,6 +313,7 @@ impl Behaviour {
                 })
                 .collect(),
             Behaviour::NewOwner(_) => vec![write(1, PERSISTENT)],
+            Behaviour::Ahead => vec![exists("/", false)],
             Behaviour::Limit(test) => test.requests(&format!("/raw-{conn}"), settings),
             Behaviour::Silent | Behaviour::OldOwner | Behaviour::LateWriter => Vec::new(),
         }

@@ -101,8 +101,7 @@ pub(crate) enum Holding {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionState {
-    /// The client is paused, or its session is over.
-    Inactive,
+    Ended,
     /// The session may be over.
     Uncertain,
     /// The session lease is valid.

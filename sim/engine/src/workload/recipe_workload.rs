@@ -63,6 +63,15 @@ impl Workload {
         self.clients.iter().flat_map(|client| &client.recipe)
     }
 
+    /// The first client that believes that it holds something.
+    pub(crate) fn recipe_holder(&self, now: Micros) -> Option<usize> {
+        let now = Instant::from_micros(now);
+        self.clients.iter().position(|client| {
+            let recipe = client.recipe.as_ref();
+            recipe.is_some_and(|it| it.holding(now, client.certain_until()).is_some())
+        })
+    }
+
     /// Draws one recipe from the seed, and makes all clients run it.
     pub(crate) fn assign_recipes(&mut self, seed: u64) {
         let rng = |entity| Rng::new(seed, Stream::Workload, RECIPE_ENTITIES + entity);
@@ -104,7 +113,7 @@ impl Workload {
         recipe.next_request(ticket).map(Ask::Request)
     }
 
-    /// Checks the outcomes and holdings of all active clients. Runs after every event.
+    /// Checks the outcomes and holdings of all clients. Runs after every event.
     pub(crate) fn check_recipes(
         &mut self,
         now: Micros,
@@ -120,7 +129,12 @@ impl Workload {
         };
         let additions = self.recipe_clients().map(RecipeClient::started).sum();
         let mut holdings = Vec::new();
-        for client in self.clients.iter_mut().filter(|client| client.can_submit()) {
+        // A paused client counts, because it may act on its belief as soon as it resumes.
+        for client in self
+            .clients
+            .iter_mut()
+            .filter(|client| client.has_session())
+        {
             let certain_until = client.certain_until();
             let index = client.index;
             let Some(recipe) = &mut client.recipe else {
@@ -201,8 +215,8 @@ impl Workload {
     fn take_client_changes(&mut self, now: Instant) -> bool {
         let mut has_changed = false;
         for client in &mut self.clients {
-            let state = if !client.can_submit() {
-                SessionState::Inactive
+            let state = if !client.has_session() {
+                SessionState::Ended
             } else if client.certain_until().is_some_and(|until| now < until) {
                 SessionState::Certain
             } else {

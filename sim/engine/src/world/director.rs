@@ -107,7 +107,7 @@ impl World {
     /// Draws the faults of one kind. Returns whether any of them was injected.
     pub(crate) fn inject_kind(&mut self, kind: FaultKind) -> Result<bool, Violation> {
         let mut uncounted = Some(kind);
-        for fault in self.nemesis.draw(kind, lend!(self))? {
+        for fault in self.nemesis.draw(kind, &self.workload, lend!(self))? {
             if self.inject(fault, uncounted)? {
                 uncounted = None;
             }
