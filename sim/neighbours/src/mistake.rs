@@ -105,13 +105,17 @@ impl Mistake {
         if let Stage::Cloned { original } = self.stage {
             let originals = site.machines.group_of(original);
             for &clone in &self.involved {
-                // A leader serves before the followers that it has counted do.
-                let was_counted = originals.contains(&serving)
-                    && site.servers[clone].has_promised_epoch_of(&site.servers[serving]);
+                let original = originals.start + site.machines.position(clone);
+                let has_promised = |server: usize| {
+                    site.servers[server].has_promised_epoch_of(&site.servers[serving])
+                };
+                // A leader serves before the followers that it has counted do. If the original has promised the epoch too,
+                // the clone may have promised it to another leader while the original was down.
+                let was_counted =
+                    originals.contains(&serving) && has_promised(clone) && !has_promised(original);
                 if clone != serving && !was_counted {
                     continue;
                 }
-                let original = originals.start + site.machines.position(clone);
                 if !was_hidden(original) || site.servers[clone].has_own_address(&site.machines) {
                     return Err(
                         Rule::OneProcessPerId.violated_by(clone, "joins beside its original")
