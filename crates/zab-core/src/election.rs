@@ -209,10 +209,15 @@ impl Election {
             });
             return if is_leading { decided } else { Verdict::Open };
         }
-        let has_follower = self
-            .settled
-            .iter()
-            .any(|(server, settled)| settled.round == self.round && support.contains(*server));
+        // A server that connected as a learner is a supporter, even if its last notification named another leader.
+        let has_follower = self.settled.iter().any(|(server, settled)| {
+            let follows = mutant!(
+                "any-decision-ends-the-wait",
+                settled.vote.leader == vote.leader,
+                true
+            );
+            follows && settled.round == self.round && support.contains(*server)
+        });
         let candidate_agrees = support.contains(vote.leader);
         // A quorum agrees. Decide at once if the candidate already leads, or if no reachable voter is left to object. Followers
         // alone prove nothing, because their leader may have crashed.
