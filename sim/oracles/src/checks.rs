@@ -54,6 +54,8 @@ pub struct Oracles {
     /// Epochs that had to end: their counter ran out, a restore ended them, or one of their servers diverged.
     expired_epochs: SortedSet<u32>,
     snapshots_taken: Vec<SnapshotsTaken>,
+    /// By server: the snapshot files at a start without a manifest. It may keep them all until its next snapshot.
+    snapshots_without_manifest: Vec<usize>,
     votes: Votes,
     divergence: Divergence,
     scrubs: Vec<Scrub>,
@@ -89,6 +91,7 @@ impl Oracles {
             confirmations: Confirmations::default(),
             expired_epochs: SortedSet::new(),
             snapshots_taken: vec![SnapshotsTaken::default(); servers],
+            snapshots_without_manifest: vec![0; servers],
             votes: Votes::new(servers),
             divergence: Divergence::new(settings),
             scrubs: vec![Scrub::default(); servers],
@@ -136,7 +139,9 @@ impl Oracles {
         self.divergence.on_start(server, may_be_copy);
         self.scrubs[server].on_start();
         let cached = host.disk().as_cached();
-        self.durability.before_start(server, host.disk(), &cached)
+        self.durability.before_start(server, host.disk(), &cached)?;
+        self.note_missing_manifest(server, host);
+        Ok(())
     }
 
     pub fn on_leader_suggested(&mut self, server: usize) {

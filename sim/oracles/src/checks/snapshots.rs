@@ -23,7 +23,19 @@ fn snapshots_max(limits: &Limits) -> usize {
     limits.snapshots_kept + limits.undo_window.map_or(0, |_| 4)
 }
 
+fn snapshot_files(host: &impl Server) -> usize {
+    let cached = host.disk().as_cached();
+    let files = cached.durable_files();
+    files.filter(|(file, _)| is_snapshot(&file.name)).count()
+}
+
 impl Oracles {
+    pub(super) fn note_missing_manifest(&mut self, server: usize, host: &impl Server) {
+        if !self.durability.disk(server).image.has_manifest() {
+            self.snapshots_without_manifest[server] = snapshot_files(host);
+        }
+    }
+
     /// Restarts the count, because a server that runs out of space deletes its older snapshots.
     pub fn on_out_of_space(&mut self, server: usize) {
         self.snapshots_taken[server] = SnapshotsTaken::default();
@@ -44,6 +56,7 @@ impl Oracles {
         let Notice::SnapshotTaken { has_space_limit } = notice else {
             return Ok(());
         };
+        self.snapshots_without_manifest[server] = 0;
         let limits = self.links(server).limits;
         let taken = &mut self.snapshots_taken[server].list;
         let is_new = |zxid: &Zxid| taken.last().is_none_or(|(_, last)| last != zxid);
@@ -94,16 +107,11 @@ impl Oracles {
             return Ok(());
         }
         let (name, limits) = (server_name(server), self.links(server).limits);
-        let cached = host.disk().as_cached();
-        let files = cached
-            .durable_files()
-            .filter(|(file, _)| is_snapshot(&file.name))
-            .count();
-        if files > snapshots_max(&limits) {
-            let seen = format!(
-                "{name} has {files} snapshot files, and should keep at most {}",
-                snapshots_max(&limits)
-            );
+        let files = snapshot_files(host);
+        let files_max = snapshots_max(&limits).max(self.snapshots_without_manifest[server]);
+        if files > files_max {
+            let seen =
+                format!("{name} has {files} snapshot files, and should keep at most {files_max}");
             return Err(Rule::SnapshotRetention.violated(seen).server(server));
         }
         let interval_for_tree_size = observed
