@@ -30,6 +30,10 @@ impl Ensemble {
     }
 
     pub(crate) fn move_server(&mut self, server: usize, env: &mut Environment) {
+        self.deployment.unaware_of_move.retain(|it| *it != server);
+        if !self.hosts[server].has_address_history() && self.members().version() == 0 {
+            self.deployment.unaware_of_move.push(server);
+        }
         let location = self.relocate(server, env);
         self.hosts[server].correct_lines(&[location]);
         self.deployment.moved = Some(server);
@@ -251,6 +255,12 @@ impl Ensemble {
         let addresses = members.iter().flat_map(|(_, member)| &member.addresses);
         for listed in addresses.filter_map(|address| Location::of(&address.host)) {
             let site = net.location(listed.server).site;
+            if listed.site != site && self.deployment.unaware_of_move.contains(&listed.server) {
+                Rule::LoggedAddresses.excused(
+                    "because the first reconfiguration gave a server a host at which it never ran",
+                );
+                continue;
+            }
             if site > 0 {
                 Rule::LoggedAddresses.checked();
             }
