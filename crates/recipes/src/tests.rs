@@ -26,6 +26,17 @@ const STAT: Stat = Stat {
     pzxid: Zxid(7),
 };
 
+/// Asserts that `test` fails with a mutant, and prints the line that `cargo xtask simulate mutants` looks for.
+#[cfg(mutants)]
+fn assert_killed(mutant: &'static str, test: fn()) {
+    extern crate std;
+    zk_types::activate_mutant(mutant);
+    let outcome = std::panic::catch_unwind(test);
+    zk_types::activate_mutant("");
+    assert!(outcome.is_err(), "{mutant} survives");
+    std::println!("{mutant}: killed");
+}
+
 fn contender() -> Contender {
     Contender::new(Place {
         directory: "/lock".to_owned(),

@@ -27,11 +27,8 @@ fn a_cache_reloads_after_a_reconnect() {
 #[cfg(mutants)]
 #[test]
 fn the_mutant_that_does_not_reload_is_killed() {
-    extern crate std;
-    let name = "cache-sleeps-through-a-reconnect";
-    zk_types::activate_mutant(name);
-    let outcome = std::panic::catch_unwind(a_cache_reloads_after_a_reconnect);
-    zk_types::activate_mutant("");
-    assert!(outcome.is_err(), "{name} survives");
-    std::println!("{name}: killed");
+    assert_killed(
+        "cache-sleeps-through-a-reconnect",
+        a_cache_reloads_after_a_reconnect,
+    );
 }

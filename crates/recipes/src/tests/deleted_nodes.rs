@@ -70,3 +70,12 @@ fn locks_and_leases_are_held_only_until_the_session_lease_ends() {
         assert_eq!(lease.holds(now, until), is_certain);
     }
 }
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_keeps_an_expired_lease_is_killed() {
+    assert_killed(
+        "lease-kept-after-expiry",
+        locks_and_leases_are_held_only_until_the_session_lease_ends,
+    );
+}
