@@ -45,6 +45,15 @@ impl Ensemble {
         let Some(moved) = self.deployment.moved.take() else {
             return;
         };
+        // Files that are corrected before the first reconfiguration must give the log the right address.
+        let has_reconfigured = |replica: &Replica| {
+            let (current, pending) = replica.known_members();
+            current.version() != 0 || pending.is_some()
+        };
+        let mut replicas = self.hosts.iter().filter_map(Host::replica);
+        if !replicas.any(has_reconfigured) {
+            self.deployment.unaware_of_move.retain(|it| *it != moved);
+        }
         for server in (0..self.hosts.len()).filter(|server| *server != moved) {
             self.restart(server, env);
             if let Some(line) = self.hosts[moved].own_line() {
