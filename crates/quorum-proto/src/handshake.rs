@@ -125,6 +125,8 @@ pub struct Process {
     pub address: String,
     /// Checksums of the addresses in the sender's configuration.
     pub configured: Vec<[u8; 4]>,
+    /// How many of them, from the first, are of edited addresses that the sender's log lacks.
+    pub edited: u8,
 }
 
 impl Process {

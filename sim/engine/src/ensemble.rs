@@ -152,6 +152,7 @@ impl Ensemble {
             self.oracles
                 .check_client_ports(server, env.queue.now(), &self.hosts)?;
         }
+        self.watch_moved_server(server);
         self.check_addresses(server, env)?;
         if let Step::Crashes(crash) = step {
             env.count("deaths at an effect");

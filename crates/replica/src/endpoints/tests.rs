@@ -202,6 +202,31 @@ fn an_edit_is_proposed_only_if_a_second_file_has_it_and_its_server_has_not_staye
 }
 
 #[test]
+fn a_wrong_host_is_corrected_once_another_file_is_edited_whichever_server_leads() {
+    let (right, wrong) = (list(&["a", "b", "c"], 0), list(&["a", "b", "x"], 0));
+    let (log, corrected) = (list(&["a", "b", "x"], 7), list(&["a", "b", "c"], 7));
+    // Server 1 leads. The numbers are those of the server with the wrong host, and of the one whose file is edited.
+    for (listed, editor) in [(3, 1), (3, 2), (1, 2), (3, 0), (1, 0)] {
+        let swapped = |list: &Membership| {
+            let host = |id| list.get(ServerId(id)).unwrap().clone();
+            let list = list.clone().with_member(ServerId(listed), host(3));
+            list.with_member(ServerId(3), host(listed))
+        };
+        let [right, wrong, log, corrected] = [&right, &wrong, &log, &corrected].map(swapped);
+        let start = |id| {
+            let first = if id == editor { &wrong } else { &right };
+            let server = Server::with(Settings::new(ServerId(id)), first, first);
+            server.serving(first).restart(&right, &log).serving(&log)
+        };
+        let mut leader = start(1);
+        leader.accept_peer(start(2));
+        leader.accept_peer(start(3));
+        // Without an edit, this is a planned move with read-only files.
+        assert_eq!(leader.correction(), (editor != 0).then_some(corrected));
+    }
+}
+
+#[test]
 fn a_copy_logs_neither_a_typo_nor_an_address_of_the_original() {
     let (log, copy) = (list(&["a", "b", "c"], 7), list(&["x", "y", "z"], 0));
     for file in [list(&["x", "y", "typo"], 0), list(&["x", "y"], 0)] {

@@ -330,6 +330,7 @@ impl Routes {
             .map(|entry| self.checksum(entry))
             .take(CHECKSUMS_MAX)
             .collect();
+        book.own.edited = u8::try_from(self.edits.len()).unwrap_or(u8::MAX);
         book
     }
 
@@ -360,6 +361,11 @@ impl Routes {
         for entry in self.current_entries() {
             let is_edit = entry.of(&applied) != entry.of(list);
             if self.is_own_move(entry, list, links)
+                || mutant!(
+                    "wrong-host-never-corrected",
+                    self.is_own_host(entry, list, links),
+                    false
+                )
                 || (is_edit
                     && mutant!(
                         "one-file-changes-the-membership",
@@ -403,6 +409,25 @@ impl Routes {
                 && (process.has_moved
                     || (!self.knows_edits && self.has_other_host(list, entry.server)))
         })
+    }
+
+    /// Whether a server is configured with this host itself, and another's file was edited to agree. The server cannot tell a
+    /// wrong host in the log from a planned move, so it reports the logged address.
+    fn is_own_host(&self, entry: Entry, list: &Membership, links: &Links) -> bool {
+        let checksum = self.checksum(entry);
+        let is_edited_by = |server| match links.process(server) {
+            Some(peer) => {
+                let mut edits = peer.configured.iter().take(peer.edited.into());
+                edits.any(|edit| *edit == checksum)
+            }
+            None => server == self.me && self.edits.contains(&entry),
+        };
+        let has_it = |own: &Process| own.configured.contains(&checksum);
+        let mut members = list.iter().map(|(server, _)| server);
+        entry.part == Part::Peer
+            && self.has_other_host(list, entry.server)
+            && (entry.server == self.me || links.process(entry.server).is_some_and(has_it))
+            && members.any(|server| server != entry.server && is_edited_by(server))
     }
 
     /// Whether a second member is configured with this address, and its server does not report the logged one.

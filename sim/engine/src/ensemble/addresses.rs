@@ -30,29 +30,27 @@ impl Ensemble {
     }
 
     pub(crate) fn move_server(&mut self, server: usize, env: &mut Environment) {
-        self.deployment.unaware_of_move.retain(|it| *it != server);
-        if !self.hosts[server].has_address_history() && self.members().version() == 0 {
-            self.deployment.unaware_of_move.push(server);
-        }
+        self.deployment.has_served_unlisted = false;
         let location = self.relocate(server, env);
         self.hosts[server].correct_lines(&[location]);
         self.deployment.moved = Some(server);
         self.deployment.is_copy = true;
     }
 
-    /// Puts the moved server's address, if there is one, into the other servers' config files.
+    /// Puts the moved server's address, if there is one, into the config files, and restarts the other servers.
     pub(crate) fn correct_addresses(&mut self, env: &mut Environment) {
         let Some(moved) = self.deployment.moved.take() else {
             return;
         };
-        // Files that are corrected before the first reconfiguration must give the log the right address.
         let has_reconfigured = |replica: &Replica| {
             let (current, pending) = replica.known_members();
             current.version() != 0 || pending.is_some()
         };
         let mut replicas = self.hosts.iter().filter_map(Host::replica);
-        if !replicas.any(has_reconfigured) {
-            self.deployment.unaware_of_move.retain(|it| *it != moved);
+        // The moved server took its old address in the first list for a planned move, and may have written it to its file.
+        if self.deployment.has_served_unlisted && replicas.any(has_reconfigured) {
+            self.restart(moved, env);
+            self.hosts[moved].correct_lines(&[env.net.location(moved)]);
         }
         for server in (0..self.hosts.len()).filter(|server| *server != moved) {
             self.restart(server, env);
@@ -196,6 +194,18 @@ impl Ensemble {
         env.net.location(server)
     }
 
+    /// Notes whether the moved server serves before the log has a member list.
+    pub(super) fn watch_moved_server(&mut self, server: usize) {
+        let is_unlisted = |replica: &Replica| {
+            matches!(
+                replica.role(),
+                Role::Leading { .. } | Role::Following { .. }
+            ) && replica.known_members().0.version() == 0
+        };
+        self.deployment.has_served_unlisted |= self.deployment.moved == Some(server)
+            && self.hosts[server].replica().is_some_and(is_unlisted);
+    }
+
     /// Checks that a copy does not serve, and that a serving server listens on its configured ports.
     pub(super) fn check_addresses(
         &mut self,
@@ -264,12 +274,6 @@ impl Ensemble {
         let addresses = members.iter().flat_map(|(_, member)| &member.addresses);
         for listed in addresses.filter_map(|address| Location::of(&address.host)) {
             let site = net.location(listed.server).site;
-            if listed.site != site && self.deployment.unaware_of_move.contains(&listed.server) {
-                Rule::LoggedAddresses.excused(
-                    "because the first reconfiguration gave a server a host at which it never ran",
-                );
-                continue;
-            }
             if site > 0 {
                 Rule::LoggedAddresses.checked();
             }

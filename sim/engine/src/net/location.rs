@@ -52,6 +52,6 @@ pub(crate) struct AddressChanges {
     pub(crate) moved: Option<usize>,
     /// Whether that server still has the disk from its old address.
     pub(crate) is_copy: bool,
-    /// The moved servers whose old address was neither on their disk nor in a log.
-    pub(crate) unaware_of_move: Vec<usize>,
+    /// Whether it has served at its new address before the log had a member list.
+    pub(crate) has_served_unlisted: bool,
 }
