@@ -401,7 +401,7 @@ impl Context {
             standing::Log::Empty
         } else if let Some(run) = self.history.standalone {
             // The handshake has shown that the peer has no record that this log lacks, so the writes can win the election.
-            let keeps_vote = run.has_writes && run.member == Some(self.me);
+            let keeps_vote = run.has_writes() && run.member == Some(self.me);
             if zk_types::mutant!("standalone-writes-lose-the-election", keeps_vote, false) {
                 standing::Log::Ensemble
             } else {

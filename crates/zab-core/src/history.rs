@@ -80,10 +80,16 @@ pub(crate) struct Nonce {
 pub(crate) struct StandaloneRun {
     /// The member, if it had lost neither records nor promises.
     pub(crate) member: Option<ServerId>,
-    /// Whether a client has written since.
-    pub(crate) has_writes: bool,
+    /// The first write of a client since. It is stored before its record.
+    pub(crate) first_write: Option<Zxid>,
     /// The last record from the ensemble.
     pub(crate) after: Zxid,
+}
+
+impl StandaloneRun {
+    pub(crate) fn has_writes(self) -> bool {
+        self.first_write.is_some()
+    }
 }
 
 /// The id of a server's history, and the nonces of its recent epochs. The default has neither.
@@ -120,14 +126,14 @@ impl History {
     pub fn begin_standalone(&mut self, member: Option<ServerId>, after: Zxid) {
         self.standalone.get_or_insert(StandaloneRun {
             member,
-            has_writes: false,
+            first_write: None,
             after,
         });
     }
 
     /// Whether no client has written since [`History::begin_standalone`]. The ensemble's history may then replace this one.
     pub fn is_replaceable(&self) -> bool {
-        self.standalone.is_some_and(|run| !run.has_writes)
+        self.standalone.is_some_and(|run| !run.has_writes())
     }
 
     pub(crate) fn nonce_of(&self, epoch: Epoch) -> Option<u32> {

@@ -151,11 +151,11 @@ impl Outline {
         let rank = |run: StandaloneRun, server| {
             (
                 mutant!("lagging-standalone-run-wins", run.after, Zxid::ZERO),
-                run.has_writes,
+                run.has_writes(),
                 server,
             )
         };
-        mutant!("standalone-runs-never-yield", !own.has_writes, false)
+        mutant!("standalone-runs-never-yield", !own.has_writes(), false)
             && self.id().is_some()
             && self.id() == other.id()
             && [self.standing, other.standing] == [Standing::Fresh; 2]
@@ -166,7 +166,7 @@ impl Outline {
 
     /// Whether this server will set its log aside when it follows the leader of `other`.
     fn yields_to(&self, other: &Outline) -> bool {
-        let is_replaceable = self.standalone.is_some_and(|run| !run.has_writes);
+        let is_replaceable = self.standalone.is_some_and(|run| !run.has_writes());
         mutant!("unused-standalone-run-conflicts", is_replaceable, false)
             && other.standing != Standing::Fresh
     }

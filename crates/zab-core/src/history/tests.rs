@@ -97,10 +97,10 @@ fn a_voter_needs_the_id_once_all_voters_had_it() {
 
 #[test]
 fn a_standalone_run_never_displaces_a_members_records() {
-    let run = |has_writes| Outline {
+    let run = |has_writes: bool| Outline {
         standalone: Some(StandaloneRun {
             member: Some(ServerId(1)),
-            has_writes,
+            first_write: has_writes.then_some(Zxid::new(Epoch(2), 1)),
             after: Zxid::new(Epoch(1), 5),
         }),
         standing: Standing::Fresh,
@@ -124,7 +124,7 @@ fn a_standalone_run_that_has_outlasted_its_nonces_conflicts() {
     let mut run = member(&epochs);
     run.standalone = Some(StandaloneRun {
         member: None,
-        has_writes: true,
+        first_write: Some(Zxid::new(Epoch(2), 1)),
         after: Zxid::new(Epoch(1), 4),
     });
     assert_eq!(compare(&run, &member(&[[1, 5, 11]])), Some(Conflict::Fork));

@@ -39,10 +39,12 @@ impl Zab {
                 Next::Stay
             }
             Input::ClientWrite => {
-                if let Some(run) = &mut cx.history.standalone
-                    && !run.has_writes
+                if let RoleState::Leading(leader) = &self.role
+                    && let Some(zxid) = leader.next_zxid(cx)
+                    && let Some(run) = &mut cx.history.standalone
+                    && !run.has_writes()
                 {
-                    run.has_writes = true;
+                    run.first_write = Some(zxid);
                     cx.write_history();
                 }
                 Next::Stay

@@ -9,7 +9,7 @@ use crate::quorum::QuorumRule;
 use crate::server_set::ServerSet;
 use crate::settings::{Ensemble, Settings};
 use rand_chacha::ChaCha8Rng;
-use zk_types::{Instant, Membership, Promise, Standing};
+use zk_types::{Instant, Membership, Promise, Standing, Zxid, mutant};
 
 impl Zab {
     /// Starts a machine from what recovery found. Outputs may be waiting: committed records to deliver and the first
@@ -21,8 +21,9 @@ impl Zab {
         let configs = configs(&settings, recovered.promise.standing);
         let mut cx = Context::new(settings, configs, recovered, rng);
         cx.note_mark(cx.me, cx.settings.mark);
-        if cx.settings.runs_standalone && cx.history.is_replaceable() {
-            // The next promise no longer shows that this data was a member's.
+        if forget_lost_write(&mut cx) || cx.settings.runs_standalone && cx.history.is_replaceable()
+        {
+            // The next promise no longer shows that this data was a member's, and the next epoch hides a lost write.
             cx.write_history();
         }
         repair_promise(&mut cx);
@@ -74,4 +75,15 @@ fn repair_promise(cx: &mut Context) {
         cx.store.write_promise(&mut cx.outbox, promise);
         cx.note(Note::Standing(promise.standing));
     }
+}
+
+/// A standalone server can stop after it has noted its first write, and before it has logged it. Nothing was acknowledged then,
+/// so the ensemble may still replace its log. Returns whether that happened.
+fn forget_lost_write(cx: &mut Context) -> bool {
+    let is_standalone = cx.settings.runs_standalone || cx.settings.ran_standalone;
+    let last = cx.store.log.last();
+    let is_lost = |zxid: &mut Zxid| mutant!("lost-standalone-write-counts", *zxid > last, false);
+    let run = cx.history.standalone.as_mut().filter(|_| is_standalone);
+    run.and_then(|run| run.first_write.take_if(is_lost))
+        .is_some()
 }
