@@ -224,6 +224,20 @@ impl Connection {
         last.is_some_and(|request| now <= request.arrived + self.timeout() / 3)
     }
 
+    /// The longest time between two requests that renew the session, of those times that overlap `start..end`.
+    pub(super) fn longest_silence(&self, start: Micros, end: Micros) -> Micros {
+        let answered = self.exchanges.iter().map(|it| &it.request);
+        let renewals = answered
+            .chain(&self.pending)
+            .filter(|it| it.renews_session());
+        let arrivals = renewals.map(|request| request.arrived);
+        let gaps = arrivals.clone().zip(arrivals.skip(1));
+        gaps.filter(|(from, to)| *from < end && start < *to)
+            .map(|(from, to)| to.saturating_sub(from))
+            .max()
+            .unwrap_or(0)
+    }
+
     /// The length of the incomplete frame, once it is known.
     pub(super) fn next_length(&self) -> Option<usize> {
         Some(u32::from_be_bytes(*self.head.first_chunk()?) as usize)

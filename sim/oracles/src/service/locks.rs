@@ -139,6 +139,12 @@ impl Service {
         if given_up + timeout * 2 / 3 <= expired + self.drift_within(timeout) {
             return Ok(());
         }
+        // Unconfirmed reports may still have reached the leader, and shown it that the ping was overdue.
+        if connection.longest_silence(outage.start, given_up) > timeout / 3 + self.settings.tick / 2
+        {
+            Rule::TimeToMove.excused("because the client missed a ping during the outage");
+            return Ok(());
+        }
         let what = format!(
             "gave up at {} ms, and the session with a timeout of {} ms expired at {} ms",
             given_up / 1_000,
