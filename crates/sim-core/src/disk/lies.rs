@@ -143,6 +143,8 @@ impl SimDisk {
             *inode = Inode::durable(std::mem::take(&mut inode.durable));
         }
         actual.cached = actual.durable.clone();
+        // A backup can be restored after a process has exited with unsynced names.
+        actual.names_pending.clear();
         actual.free_unused_inodes();
         actual.note_external_change();
         actual.counters.count(lie.kind.name());

@@ -71,6 +71,19 @@ fn a_name_is_gone_unless_its_directory_was_synced() {
 }
 
 #[test]
+fn a_restored_backup_has_none_of_the_unsynced_names() {
+    let mut disk = with_durable("a", b"x");
+    disk.lie(LieKind::OldBackup, 1);
+    write(&mut disk, "b", 0, b"y");
+    disk.restore();
+    let (mut restored, _) = disk.reveal_lie().unwrap();
+    let directory = Directory::Log;
+    restored.run(&DiskOp::SyncDirectory { directory }).unwrap();
+    let files: Vec<_> = restored.durable_files().collect();
+    assert_eq!(files, [(&file("a"), &b"x"[..])]);
+}
+
+#[test]
 fn a_removed_file_comes_back_unless_its_directory_was_synced() {
     let mut disk = with_durable("a", b"x");
     disk.run(&DiskOp::Remove { file: file("a") }).unwrap();
