@@ -83,7 +83,10 @@ impl Endpoints {
     /// `file` is the config file's list, and `lists` is what recovery found.
     pub(crate) fn new(settings: &Settings, file: &Membership, lists: Lists<'_>) -> Endpoints {
         let me = settings.config.me;
-        let in_force = Some(lists.in_force).filter(|_| lists.is_logged);
+        // While the log's first list is uncommitted, the file's is in force. It must not pass for proof that the file is unedited.
+        let is_before = |next: &Membership| (1..next.version()).contains(&lists.in_force.version());
+        let is_logged = lists.is_logged && lists.pending.is_none_or(is_before);
+        let in_force = Some(lists.in_force).filter(|_| is_logged);
         let logged = lists.pending.into_iter().chain(in_force);
         let logged: Vec<&Membership> = logged.filter(|_| !lists.is_bootstrapping).collect();
         let mut endpoints = Endpoints {
