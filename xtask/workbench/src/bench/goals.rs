@@ -28,7 +28,9 @@ impl Results {
         let pairs = self
             .values(dividend, metric)
             .zip(self.values(divisor, metric));
-        Spread::of(pairs.map(|(dividend, divisor)| dividend / divisor))
+        let quotients = pairs.map(|(dividend, divisor)| dividend / divisor);
+        // Zero and zero are level.
+        Spread::of(quotients.map(|it| if it.is_nan() { 1.0 } else { it }))
     }
 
     /// How many times better Vivarium is than a competitor.
@@ -42,26 +44,40 @@ impl Results {
 
     /// A failing verdict if Vivarium is worse than the baseline.
     pub(super) fn regression(&self, metric: Metric) -> Option<Verdict> {
-        use Metric::{Drift, LoadCpuShare, Memory, Ratio, ServerThread};
+        use Metric::{Drift, LoadCpuShare, LongWaits, Memory, Ratio, ServerThread};
         // These can rise because something else got cheaper.
         if [Ratio, Drift, ServerThread, LoadCpuShare].contains(&metric) {
             return None;
         }
         let median = |product| Some(self.spread(product, metric)?.median);
-        let difference = (median(Product::Vivarium)? - median(Product::Baseline)?).abs();
+        let (ours, other) = (median(Product::Vivarium)?, median(Product::Baseline)?);
         let ratio = self.ratio(Product::Vivarium, Product::Baseline, metric)?;
         let is_worse = if metric.more_is_better() {
             ratio.median < 1.0 - TOLERANCE
         } else {
             ratio.median > 1.0 + TOLERANCE
         };
-        let negligible = if metric == Memory { EQUAL_MIB } else { 0.0 };
-        (is_worse && difference > negligible).then(|| Verdict {
+        let negligible = if metric == Memory {
+            EQUAL_MIB
+        } else if metric == LongWaits {
+            // A silent leader is replaced after about one second, so one write falls on either side of the threshold.
+            // The longest write shows whether it took longer.
+            1.0
+        } else {
+            0.0
+        };
+        let (result, range) = if ratio.max.is_finite() {
+            (format!("{}x", rounded(ratio.median)), ratio.range())
+        } else {
+            let [ours, other] = [ours, other].map(|it| metric.show(it));
+            (format!("{ours} instead of {other}"), String::new())
+        };
+        (is_worse && (ours - other).abs() > negligible).then(|| Verdict {
             metric,
             goal: format!("within {}% of the other build", rounded(TOLERANCE * 100.0)),
             outcome: Outcome::Missed,
-            result: format!("{}x", rounded(ratio.median)),
-            range: ratio.range(),
+            result,
+            range,
         })
     }
 }
@@ -220,6 +236,22 @@ mod tests {
     }
 
     #[test]
+    fn rounds_in_which_both_count_zero_are_level() {
+        let verdict = |ours: &[f64], other: &[f64]| {
+            let results = results(Disturbed, &[(Vivarium, ours), (Baseline, other)]);
+            results.regression(Disturbed).map(|it| it.sentence())
+        };
+        assert_eq!(
+            verdict(&[0.0, 2.0, 2.0], &[0.0, 1.0, 1.0]).as_deref(),
+            Some("clients disturbed, goal within 10% of the other build: MISSED: 2x (1 to 2)")
+        );
+        assert_eq!(
+            verdict(&[0.0, 2.0, 2.0], &[0.0; 3]).as_deref(),
+            Some("clients disturbed, goal within 10% of the other build: MISSED: 2 instead of 0")
+        );
+    }
+
+    #[test]
     fn more_than_ten_percent_worse_is_a_regression() {
         for (metric, ours, other, is_regression) in [
             (CpuTime, 10.9, 10.0, false),
@@ -233,6 +265,8 @@ mod tests {
             (Memory, 105.0, 100.0, false),
             (Disturbed, 0.0, 0.0, false),
             (Disturbed, 1.0, 0.0, true),
+            (Metric::LongWaits, 1.0, 0.0, false),
+            (Metric::LongWaits, 2.0, 0.0, true),
             (Metric::Ratio, 2.0, 1.0, false),
         ] {
             let results = results(metric, &[(Vivarium, &[ours]), (Baseline, &[other])]);
