@@ -13,7 +13,7 @@ fn every_profile_has_its_recorded_trace_hash_with_other_hash_keys() {
     let text = fs::read_to_string(path).expect("the file is committed");
     let recorded: BTreeMap<Profile, BTreeMap<u64, String>> =
         serde_json::from_str(&text).expect("hashes by profile and seed");
-    for profile in Profile::ALL {
+    for profile in Profile::FLEET {
         let options = Options {
             profile,
             ..Options::seed(0)

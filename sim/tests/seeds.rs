@@ -30,7 +30,7 @@ fn search(profile: Profile, rules: &[Rule]) {
 
 #[test]
 fn every_profile_passes_and_does_work() {
-    for profile in Profile::ALL {
+    for profile in Profile::FLEET {
         let reports = [0, 1].map(|seed| sim::run(&options(seed, profile)));
         for report in &reports {
             assert!(report.passed(), "{:#?}", report.story);

@@ -199,6 +199,13 @@ impl Network {
         );
         let index = path_index(from, to, open.key.port);
         let path = &mut self.paths[index];
+        let packet_bytes = path.packet_bytes();
+        if bytes.len() > packet_bytes {
+            for packet in bytes.chunks(packet_bytes) {
+                self.send(conn, side, packet.to_vec());
+            }
+            return;
+        }
         let leaves = path.leave(now, bytes.len()) + path.clog;
         self.counters.capped += u64::from(path.rate > 0);
         let model = self.knobs.latency_model(from, to);

@@ -32,6 +32,7 @@ pub(crate) enum Event {
     /// The active fault with this number ends.
     Heal(usize),
     CheckPhase,
+    CheckAvailability,
     Migration(MigrationEvent),
     /// A timer of the operator may be due.
     Operator,
@@ -53,6 +54,7 @@ impl Named for Event {
             Event::DrawRequests(_) | Event::ScriptedOp => 1,
             Event::Heal(_) => 2,
             Event::CheckPhase => 3,
+            Event::CheckAvailability => 4,
             Event::Operator => 20,
             Event::Console => 25,
             Event::Host(index, _, event) => {

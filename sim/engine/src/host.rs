@@ -174,6 +174,8 @@ pub(crate) struct Host {
     crash_on_disk_error: Option<Crash>,
     pub(crate) refusal: Option<Refusal>,
     disk_slowdown: u64,
+    /// The least time that an fsync takes.
+    sync_time_min: Micros,
     /// By lane.
     disk_stalled_until: [Micros; LANES],
     /// The number of batches since the start.
@@ -235,6 +237,7 @@ impl Host {
             crash_on_disk_error: None,
             refusal: None,
             disk_slowdown: 1,
+            sync_time_min: 0,
             disk_stalled_until: [0; LANES],
             batches: 0,
             effects: 0,

@@ -10,6 +10,7 @@
 
 mod clients;
 mod crowd;
+mod degraded;
 mod disks;
 mod draw;
 mod injector;
@@ -36,6 +37,8 @@ pub(crate) struct Nemesis {
     address_rng: Rng,
     /// Whether the first fault waits until the ensemble serves. Otherwise it may hit the bootstrap.
     awaits_service: bool,
+    /// `None` until the faults of the profile `degraded` have begun.
+    degradation: Option<degraded::Plan>,
 }
 
 impl Nemesis {
@@ -45,13 +48,14 @@ impl Nemesis {
             suggestion_rng: Rng::new(seed, Stream::Nemesis, 2),
             address_rng: Rng::new(seed, Stream::Nemesis, 0xdea),
             awaits_service: false,
+            degradation: None,
         }
     }
 
     pub(crate) fn begin(&mut self, env: &mut Environment) {
         let settings = &env.settings;
         self.awaits_service = self.rng.percent(80);
-        if !settings.faults.is_empty() || settings.crowd.is_some() {
+        if !settings.faults.is_empty() || settings.has_load() {
             env.queue
                 .at(self.rng.below(settings.tick), Event::DrawFault);
         }

@@ -1,6 +1,7 @@
 //! The event loop of a simulated run. It dispatches each event to the servers or to an actor: the workload (clients),
 //! the nemesis (which draws faults) or the operator. The verdict is the oracles' final check of the whole history.
 
+mod availability;
 pub mod checkpoint;
 mod director;
 mod ending;
@@ -19,6 +20,7 @@ use crate::nemesis::{Injector, Nemesis};
 use crate::operator::Operator;
 use crate::workload::Workload;
 use sim_core::internal::{Micros, Noise, NoiseRules, Side, SocketEvent, SocketIo};
+use sim_oracles::availability::Availability;
 use sim_oracles::checks::RunEnd;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
@@ -54,6 +56,7 @@ pub(crate) struct World {
     pub(crate) recovery: Option<Micros>,
     pub(crate) stages: Recovery,
     ending: ending::Ending,
+    availability: Availability,
 }
 
 /// Borrows a [`Handle`], and leaves the actors free to be borrowed too.
@@ -105,6 +108,7 @@ impl World {
             profile,
             director: Director::Seed,
             ensemble: Ensemble::new(&env),
+            availability: Availability::new(&env.settings),
             workload: Workload::new(&mut env),
             env,
             nemesis: Nemesis::new(seed),
@@ -164,6 +168,9 @@ impl World {
             self.workload.clients[index].start(&mut self.env.taps, context!(self))?;
         }
         self.schedule_first_actions();
+        if self.env.settings.degraded.is_some() {
+            self.env.queue.at(1, Event::CheckAvailability);
+        }
         if self.env.settings.has_console {
             self.env.queue.at(self.env.settings.tick, Event::Console);
         }
@@ -218,6 +225,7 @@ impl World {
             Event::Operator => {}
             // The remaining events only happen while faults last.
             _ if !self.env.injects_faults() => {}
+            Event::CheckAvailability => self.check_availability()?,
             Event::ScriptedOp => self.play_scripted_op()?,
             Event::ScriptedFault => self.play_scripted_fault()?,
             Event::DrawFault => self.draw_fault()?,
@@ -336,7 +344,8 @@ impl World {
         let is_injected = self
             .injector
             .inject(fault, kind, &mut self.workload, lend!(self))?;
-        if is_injected {
+        if let Some(injection) = self.injector.log.iter().next_back().filter(|_| is_injected) {
+            self.availability.on_fault(injection.at, &injection.fault);
             self.flush()?;
         }
         Ok(is_injected)

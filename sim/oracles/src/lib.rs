@@ -3,6 +3,7 @@
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 
 mod admission;
+pub mod availability;
 pub mod checks;
 pub mod clients;
 mod durability;

@@ -177,12 +177,12 @@ fn idle_messages_max(settings: &Settings, span: Micros) -> u64 {
     let times = |interval: Micros| span / interval + 1;
     let learners = settings.servers as u64 - 1;
     // A ping, its pong, and session reports, which an observer master relays.
-    let pings = 4 * learners * times(settings.tick / 2);
+    let pings = 4 * learners * times(settings.shortest_tick() / 2);
     let heartbeats = settings
         .failover_timeout
         .map_or(0, |timeout| 3 * learners * times(timeout / 4));
     // Each server's renewal and its answer, perhaps relayed, with the table's changes and a round of pings.
-    let confirmations = (learners + 1) * (4 + 3 * learners) * times(settings.tick / 2);
+    let confirmations = (learners + 1) * (4 + 3 * learners) * times(settings.shortest_tick() / 2);
     // A report and a table about once per second, and the table again from an observer master.
     let status = 3 * count(&|server| settings.shares_status(server)) * times(950_000);
     pings + heartbeats + confirmations + status

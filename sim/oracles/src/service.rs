@@ -263,7 +263,7 @@ impl Service {
         }
         if let Role::Leading { epoch } = change.role {
             let grace = if change.voters > 0 {
-                self.settings.tick
+                self.settings.timing(server).tick
             } else {
                 0
             };

@@ -73,6 +73,10 @@ faults! {
         Delay = "delay" { machine: Machine, "by" delay: Time, "for" duration: Time }
         /// Limits each path to and from a machine to N bytes per second.
         Throttle = "throttle" { machine: Machine, "to" rate: Number<u64>, "for" duration: Time }
+        /// Delays the packets between a server and its peers, in each direction.
+        DelayLinks = "delay links" { server: Server, "by" delay: Time, "for" duration: Time }
+        /// Limits each path between a server and its peers to N bytes per second.
+        ThrottleLinks = "throttle links" { server: Server, "to" rate: Number<u64>, "for" duration: Time }
         /// Resets a connection.
         Reset = "reset" { conn: ConnName }
         /// Resets a connection once N more bytes from one side have arrived.
@@ -95,6 +99,8 @@ faults! {
     Disks {
         /// Makes a disk N times slower.
         SlowDisk = "slow disk" { server: Server, "times" times: Number<u64>, "for" duration: Time }
+        /// Makes every fsync take this long.
+        SlowSyncs = "slow syncs" { server: Server, "to" time: Time, "for" duration: Time }
         /// Completes no disk operation.
         StallDisk = "stall disk" { server: Server, "for" duration: Time }
         /// Stalls either the log's disk queue or the background queues.
@@ -159,6 +165,8 @@ faults! {
     Clients {
         /// Freezes a client.
         PauseClient = "pause" { client: Client, "for" duration: Time }
+        /// Makes this server the only one that a client knows, until the faults end.
+        Point = "point" { client: Client, "at" server: Server }
         /// Makes each of these clients send N operations of one kind without waiting for replies.
         Load = "load" { first: Client, "to" last: Client, kind: LoadKind, count: Number<u16> }
         /// Resets the connections of these clients, and freezes the clients.

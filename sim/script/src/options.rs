@@ -50,10 +50,12 @@ pub enum Profile {
     Neighbours,
     /// Dozens of clients overload servers with small budgets, beside one client that takes locks.
     Crowd,
+    /// A quorum stays up but is slow for good, and must serve while that lasts.
+    Degraded,
 }
 
 impl Profile {
-    pub const ALL: [Profile; 11] = [
+    pub const ALL: [Profile; 12] = [
         Profile::Focus,
         Profile::Swarm,
         Profile::Quiet,
@@ -65,7 +67,11 @@ impl Profile {
         Profile::Operator,
         Profile::Neighbours,
         Profile::Crowd,
+        Profile::Degraded,
     ];
+
+    /// The profiles that the server passes, and `fleet` therefore runs.
+    pub const FLEET: [Profile; 11] = *Profile::ALL.first_chunk().expect("`degraded` is last");
 
     /// The profile's name on a command line.
     pub fn name(self) -> &'static str {
@@ -81,6 +87,7 @@ impl Profile {
             Profile::Operator => "operator",
             Profile::Neighbours => "neighbours",
             Profile::Crowd => "crowd",
+            Profile::Degraded => "degraded",
         }
     }
 }
@@ -93,7 +100,7 @@ impl fmt::Display for Profile {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "there is no profile {0:?}; there are focus, swarm, quiet, lite, hostile, beyond, recipes, migration, operator, neighbours and crowd"
+    "there is no profile {0:?}; there are focus, swarm, quiet, lite, hostile, beyond, recipes, migration, operator, neighbours, crowd and degraded"
 )]
 pub struct UnknownProfile(pub String);
 

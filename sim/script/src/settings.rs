@@ -1,6 +1,7 @@
 //! The settings of a run: sizes, limits and kinds of fault. Scenario files call them knobs.
 
 mod baseline;
+pub mod degraded;
 pub mod deployment;
 mod describe;
 mod draw;
@@ -175,6 +176,8 @@ pub struct Settings {
     pub neighbours: bool,
     /// If set, a server's work takes simulated time, and the first client only takes locks.
     pub crowd: Option<Crowd>,
+    /// If set, the ensemble must serve while the faults last, and each client keeps to one server.
+    pub degraded: Option<degraded::Degraded>,
     /// The Apache ensemble that the servers migrate from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migration: Option<Setup>,
@@ -275,6 +278,11 @@ impl Settings {
     /// Whether any of the run's faults adds, removes, promotes or demotes members.
     pub fn changes_roles(&self) -> bool {
         self.faults.iter().any(|(kind, _)| kind.changes_roles())
+    }
+
+    /// Whether clients send bursts of megabytes, and servers may have little memory for them.
+    pub fn has_load(&self) -> bool {
+        self.crowd.is_some() || self.degraded.is_some()
     }
 
     pub fn servers(&self) -> usize {

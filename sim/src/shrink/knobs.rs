@@ -6,7 +6,7 @@ use serde_json::Value;
 use sim_script::settings::Settings;
 
 /// The script's names and times depend on these settings.
-const NEVER_RESET: [&str; 8] = [
+const NEVER_RESET: [&str; 9] = [
     "servers",
     "clients",
     "tick",
@@ -15,6 +15,7 @@ const NEVER_RESET: [&str; 8] = [
     "migration",
     "neighbours",
     "crowd",
+    "degraded",
 ];
 
 impl Shrinker<'_> {

@@ -137,8 +137,12 @@ impl Direction {
         Some(broken)
     }
 
-    /// How many bytes of the sender's backlog now fit into its send buffer.
+    /// How many bytes of the sender's backlog now go into its send buffer. As in Linux, a full
+    /// socket takes more only once a third of it is free.
     pub(super) fn settle(&mut self, knobs: &NetKnobs) -> usize {
+        if self.bytes.saturating_sub(self.owed) > knobs.socket_bytes - knobs.socket_bytes / 3 {
+            return 0;
+        }
         let unsent_allowed = self.bytes.saturating_sub(knobs.socket_bytes);
         let settled = self.owed.saturating_sub(unsent_allowed);
         self.owed -= settled;

@@ -58,6 +58,14 @@ impl Path {
         self.free_at
     }
 
+    /// The most bytes that arrive at once. Under a limit, a long message trickles in.
+    pub(super) fn packet_bytes(&self) -> usize {
+        match self.rate {
+            0 => usize::MAX,
+            rate => usize::try_from(rate / 20).map_or(usize::MAX, |bytes| bytes.max(1_460)),
+        }
+    }
+
     /// Sets the bandwidth limit. Bytes in flight are not affected.
     pub(super) fn cap(&mut self, rate: u64) {
         self.rate = rate;

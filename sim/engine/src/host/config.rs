@@ -19,9 +19,9 @@ pub fn server_settings(index: usize, settings: &Settings) -> replica::Settings {
 
 pub(super) fn config(index: usize, settings: &Settings) -> Config {
     Config {
-        tick: Duration::from_micros(settings.tick),
+        tick: Duration::from_micros(settings.timing(index).tick),
         init_limit: settings.init_limit,
-        sync_limit: settings.sync_limit,
+        sync_limit: settings.timing(index).sync_limit,
         session_timeout_min: Duration::from_micros(settings.session_timeout.0),
         session_timeout_max: Duration::from_micros(settings.session_timeout.1),
         outstanding_max: settings.outstanding_max,
@@ -138,9 +138,11 @@ mod tests {
                 reconfig: drawn.reconfig,
                 segment_bytes: drawn.segment_bytes,
                 // It scales with the memory limit.
-                frame_bytes_max: settings
-                    .crowd
-                    .map_or(shipped.config.frame_bytes_max, |_| drawn.frame_bytes_max),
+                frame_bytes_max: if settings.has_load() {
+                    drawn.frame_bytes_max
+                } else {
+                    shipped.config.frame_bytes_max
+                },
                 ..shipped.config.clone()
             };
             assert_eq!(format!("{:?}", server.config), format!("{expected:?}"));

@@ -162,7 +162,8 @@ impl Host {
         let key = (self.process_key() << 2 | lane_key, self.lanes[lane].begun);
         self.lanes[lane].begun += 1;
         let latency = cx.noise.range(Domain::Disk, key, low, high) * self.disk_slowdown;
-        let done = (now + latency).max(self.disk_stalled_until[lane]);
+        let least = u64::from(is_sync(&task.op)) * self.sync_time_min;
+        let done = (now + latency.max(least)).max(self.disk_stalled_until[lane]);
         self.lanes[lane].running = Some(Running {
             task,
             last_write: self.disk.last_write(),

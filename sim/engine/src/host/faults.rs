@@ -49,6 +49,10 @@ impl Host {
         self.disk_slowdown = times;
     }
 
+    pub(crate) fn slow_syncs(&mut self, time: Micros) {
+        self.sync_time_min = time;
+    }
+
     /// Stalls these lanes (queues of disk operations) until the given time.
     pub(crate) fn stall_disk(&mut self, lanes: Range<usize>, until: Micros) {
         self.disk_stalled_until[lanes].fill(until);

@@ -84,7 +84,7 @@ fn storm(kind: StormKind, draw: &mut Draw<'_>) -> Fault {
 
 pub(super) fn is_possible(fault: &Fault, settings: &Settings) -> bool {
     match *fault {
-        Fault::PauseClient { client, .. } => client < settings.clients,
+        Fault::PauseClient { client, .. } | Fault::Point { client, .. } => client < settings.clients,
         Fault::Load { first, last, .. } | Fault::Disconnect { first, last, .. } => {
             first <= last && last < settings.clients
         }
@@ -101,6 +101,9 @@ pub(super) fn apply(
     match *fault {
         Fault::PauseClient { client, duration } => {
             pause(&mut workload.clients[client], duration, cx);
+        }
+        Fault::Point { client, server } => {
+            workload.clients[client].point_at(server, &mut cx.env.taps, context!(cx))?;
         }
         Fault::Disconnect {
             first,

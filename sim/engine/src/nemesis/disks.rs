@@ -367,6 +367,10 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
             host.slow_disk(times);
             return Some(duration);
         }
+        Fault::SlowSyncs { time, duration, .. } => {
+            host.slow_syncs(time);
+            return Some(duration);
+        }
         Fault::StallDisk { duration, .. } => host.stall_disk(0..LANES, end(duration)),
         Fault::StallQueue {
             background,
@@ -446,6 +450,7 @@ pub(super) fn heal(fault: &Fault, cx: &mut Handle<'_>) {
     let hosts = &mut cx.ensemble.hosts;
     match *fault {
         Fault::SlowDisk { server, .. } => hosts[server].slow_disk(1),
+        Fault::SlowSyncs { server, .. } => hosts[server].slow_syncs(0),
         Fault::IoErrors { server, .. } => hosts[server].disk.set_io_fault(None),
         Fault::Unmount { server, .. } => cx.ensemble.remount(server, cx.env),
         Fault::StallFiles { server, .. } => hosts[server].release_files(context!(cx)),

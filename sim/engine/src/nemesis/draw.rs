@@ -14,7 +14,7 @@ pub(super) struct Draw<'d> {
     pub(super) settings: &'d Settings,
     /// Mutable because the oracles cache what they read from disks. Drawing does not change the run.
     pub(super) ensemble: &'d mut Ensemble,
-    net: &'d Net,
+    pub(super) net: &'d Net,
     /// Faults to inject later, with their delays.
     pub(super) follow_ups: Vec<(Micros, Fault)>,
 }

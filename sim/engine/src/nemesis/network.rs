@@ -246,13 +246,16 @@ pub(super) fn apply(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) -> H
         }
         | Fault::Delay {
             delay, duration, ..
+        }
+        | Fault::DelayLinks {
+            delay, duration, ..
         } => {
             for (from, to, port) in paths(fault, net) {
                 net.clog(from, to, port, delay);
             }
             return Some(duration);
         }
-        Fault::Throttle { rate, duration, .. } => {
+        Fault::Throttle { rate, duration, .. } | Fault::ThrottleLinks { rate, duration, .. } => {
             for (from, to, port) in paths(fault, net) {
                 net.cap(from, to, port, rate);
             }
@@ -293,8 +296,8 @@ pub(super) fn heal(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) {
             for (from, to, port) in paths(fault, net) {
                 match fault {
                     Fault::Partition { .. } => net.unblock(from, to, port),
-                    Fault::Clog { .. } | Fault::Delay { .. } => net.clog(from, to, port, 0),
-                    Fault::Throttle { .. } => net.cap(from, to, port, 0),
+                    Fault::Clog { .. } | Fault::Delay { .. } | Fault::DelayLinks { .. } => net.clog(from, to, port, 0),
+                    Fault::Throttle { .. } | Fault::ThrottleLinks { .. } => net.cap(from, to, port, 0),
                     Fault::FailDials { .. } => net.dials(from, to, port, Dials::Accepted),
                     _ => unreachable!("no arm heals `{fault}`"),
                 }
@@ -310,6 +313,9 @@ fn paths(fault: &Fault, net: &Net) -> Vec<(Node, Node, Port)> {
         Fault::Clog { from, to, port, .. } => (sender, receiver, at) == (from, to, port),
         Fault::Delay { machine, .. } | Fault::Throttle { machine, .. } => {
             (sender == machine) != (receiver == machine)
+        }
+        Fault::DelayLinks { server, .. } | Fault::ThrottleLinks { server, .. } => {
+            Partition::Isolate(server).blocks(sender, receiver, at)
         }
         Fault::FailDials { server, port, .. } => receiver == Machine::Server(server) && at == port,
         _ => unreachable!("`{fault}` has no paths"),

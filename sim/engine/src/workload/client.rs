@@ -4,6 +4,7 @@
 mod crowd;
 mod health_check;
 mod outputs;
+mod placement;
 mod roaming;
 
 use self::health_check::{HEALTH_CHECK_ROUNDS, HealthCheck};
@@ -24,6 +25,7 @@ use sim_core::internal::{
 };
 use sim_model::collections::SortedMap;
 use sim_model::wire::Tap;
+use sim_oracles::availability::Incident;
 use sim_oracles::clients::Watches;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -61,11 +63,17 @@ pub(crate) struct SimClient {
     generation: u64,
     conn: Option<ConnNumber>,
     is_connected: bool,
+    /// Whether a server has accepted its session on the current connection.
+    is_established: bool,
     has_session_ended: bool,
     /// Whether the client's list of servers may be incomplete.
     roams: bool,
     /// Whether `roams` was ever set during the current session.
     has_roamed: bool,
+    /// The only server that it knows while the faults last, if it has one.
+    home: Option<usize>,
+    /// Recorded only while it has a home.
+    incidents: Vec<(Micros, usize, Incident)>,
     /// The server that the client dialled last.
     dialled: usize,
     roster: Roster,
@@ -111,9 +119,12 @@ impl SimClient {
             generation: 0,
             conn: None,
             is_connected: false,
+            is_established: false,
             has_session_ended: false,
             roams: false,
             has_roamed: false,
+            home: settings.placement(index).map(|it| it.server - 1),
+            incidents: Vec::new(),
             dialled: 0,
             roster: roaming::whole_roster(settings),
             members_read: None,
@@ -237,6 +248,7 @@ impl SimClient {
             || self.mode != ClientMode::Work
             || is_busy
             || self.is_bystander(settings)
+            || settings.degraded.is_some() && self.index > 0
         {
             return Vec::new();
         }
@@ -290,6 +302,7 @@ impl SimClient {
         taps: &mut [Tap],
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
+        self.go_home(taps, cx)?;
         self.handle(Input::Timeout, taps, cx)?;
         self.take_lock(taps, cx)
     }
@@ -467,6 +480,7 @@ impl SimClient {
             cx.net.close(conn, Side::Dialler);
         }
         self.disconnected();
+        self.is_established = false;
         self.generation += 1;
         self.leaked_watch_bytes = 0;
         self.machine = machine(cx.noise, self.index, self.generation, cx.settings);
@@ -479,6 +493,7 @@ impl SimClient {
         self.pending.clear();
         self.watches.session_over();
         self.health_check = HealthCheck::Ready;
+        self.go_home(taps, cx)?;
         self.handle(Input::Timeout, taps, cx)
     }
 
@@ -523,17 +538,20 @@ fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) ->
     let entity = u64::try_from(index).expect("few clients");
     let key = (entity, generation);
     let (low, high) = settings.session_timeout;
-    let timeout = noise.range_or(Domain::Timeout, key, low, high, high);
+    let timeout = match settings.placement(index) {
+        Some(placement) => placement.timeout,
+        None => noise.range_or(Domain::Timeout, key, low, high, high),
+    };
     let config = ClientConfig {
         session_timeout: Duration::from_micros(timeout),
         backoff_min: Duration::from_micros(settings.tick / 10),
         backoff_max: Duration::from_micros(settings.tick * 2),
         // Other runs also send requests that are too long for the server.
-        frame_bytes_max: settings
-            .crowd
-            .map_or(zk_proto::FRAME_BYTES_MAX_DEFAULT, |_| {
-                settings.frame_bytes_max
-            }),
+        frame_bytes_max: if settings.has_load() {
+            settings.frame_bytes_max
+        } else {
+            zk_proto::FRAME_BYTES_MAX_DEFAULT
+        },
         auths: credentials(index, settings),
         chroot: zk_types::ZnodePath::parse(settings.chroot(index)).ok(),
         read_only_servers: match settings.read_only {

@@ -8,7 +8,6 @@ use sim_script::fault::LoadKind;
 pub(crate) const LEAK_BYTES: usize = 4 << 10;
 /// The size of a small ephemeral's value, like that of a service registration.
 pub(crate) const EPHEMERAL_BYTES: usize = 200;
-const VALUE_BYTES: usize = 15 << 10;
 const CREATES_PER_MULTI: usize = 10;
 const DIRECTORY: &str = "/directory";
 const VALUE: &str = "/value";
@@ -45,7 +44,7 @@ pub(super) fn requests(kind: LoadKind, count: usize, tag: &str) -> Vec<ClientReq
             watcher: Watcher::Own,
         }),
         LoadKind::Updates => after_creating(LEAK, repeat(set(LEAK, tag.len()))),
-        LoadKind::Uploads => after_creating(VALUE, repeat(set(VALUE, VALUE_BYTES))),
+        LoadKind::Uploads => after_creating(VALUE, repeat(set(VALUE, LoadKind::VALUE_BYTES))),
         LoadKind::Downloads => repeat(get_data(VALUE.to_owned(), watch)),
         LoadKind::Znodes => {
             let mode = CreateMode::PersistentSequential;

@@ -81,6 +81,9 @@ impl World {
             self.nemesis.draw_overload(&self.workload, lend!(self));
             return Ok(());
         }
+        if self.env.settings.degraded.is_some() {
+            return self.nemesis.draw_degradation(&self.workload, lend!(self));
+        }
         if self.nemesis.try_postpone(lend!(self)) {
             return Ok(());
         }

@@ -621,6 +621,32 @@ rules! {
             "the memory that a server counts stays within its limit"
             "the end of every turn";
     }
+    Availability {
+        QuorumServes Q1 Liveness "quorum serves"
+            "every server that runs and is connected leads or follows within 10 `syncLimit`"
+            "eight times per tick, counted from its start or from the loss of its leader";
+        LeaderKept Q2 Liveness "leader kept"
+            "a sound leader keeps its epoch and its sound learners"
+            "as Q1";
+        WritesCommit Q3 Liveness "writes commit"
+            "a request is answered within 2 `syncLimit`, and a write is not refused for memory that a quorum has"
+            "as Q1: every client that reads its replies at once";
+        LiveClientKept Q4 Liveness "live client kept"
+            "a client that pings keeps its connection and its session"
+            "as Q1";
+        ClientAdmitted Q5 Liveness "client admitted"
+            "a client resumes its session, or gets a new one, within T and 3 `syncLimit`"
+            "as Q1; a new session only if a commit takes at most 2T/3";
+        DeadSessionEnds Q6 Liveness "dead session ends"
+            "the session of a frozen client ends within 4T/3, two ticks and 2 `syncLimit`"
+            "as Q1";
+        ClientReleased Q7 Liveness "client released"
+            "a server that is cut off closes its clients' connections within `syncLimit` and two ticks"
+            "as Q1, while the server is isolated";
+        StallOutlasted Q8 Liveness "stall outlasted"
+            "a learner that is cut off keeps a connection for `syncLimit` less a tick or, if that is shorter and the session is global, for 2T/3 less two ticks"
+            "every close during a server's first isolation";
+    }
     Migration {
         OldHistory M1 Safety "old history"
             "a migrating server has only states that the old ensemble committed"

@@ -64,11 +64,11 @@ impl ClientPort {
         timeout: Micros,
         now: Micros,
     ) -> bool {
-        let limit = unconfirmed_max(settings, timeout);
+        let limit = unconfirmed_max(settings.shortest_tick(), timeout);
         self.clock.may_have_passed(limit, handshake_at, now)
             && self
                 .clock
-                .may_have_passed(limit - settings.tick / 2, self.idle_at, now)
+                .may_have_passed(limit.saturating_sub(settings.tick / 2), self.idle_at, now)
     }
 
     /// Whether the server's own state explains a close.

@@ -24,8 +24,8 @@ pub(super) struct LeaderLoss {
 }
 
 /// For how long a connection with this session timeout stays open without a confirmed report.
-pub(super) fn unconfirmed_max(settings: &Settings, timeout: Micros) -> Micros {
-    timeout / 3 + settings.tick
+pub(super) fn unconfirmed_max(tick: Micros, timeout: Micros) -> Micros {
+    timeout / 3 + tick
 }
 
 fn read_only_delay(settings: &Settings) -> Micros {
@@ -161,7 +161,7 @@ impl ClientPort {
             let age = connection
                 .grant
                 .map_or(0, |grant| self.clock.elapsed(grant.time, loss.time));
-            unconfirmed_max(settings, handshake.timeout).saturating_sub(loss.unconfirmed.min(age))
+            unconfirmed_max(settings.tick, handshake.timeout).saturating_sub(loss.unconfirmed.min(age))
         });
         if connection.grant.is_none() {
             let since = self.leaderless_since.max(handshake.arrived).max(admitted);

@@ -94,7 +94,7 @@ impl Service {
         // A later close does not count, because a pause or a partition could have prevented it.
         let noticed = sent + timeout * 2 / 3;
         // The lease must leave a quarter tick for drift and the delay to the client.
-        if noticed + self.settings.tick / 4 <= expired + self.drift_within(timeout) {
+        if noticed + self.settings.shortest_tick() / 4 <= expired + self.drift_within(timeout) {
             return Ok(());
         }
         let what = format!(

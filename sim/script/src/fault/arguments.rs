@@ -147,6 +147,11 @@ pub enum LoadKind {
     Watches,
 }
 
+impl LoadKind {
+    /// The size of an upload or a download.
+    pub const VALUE_BYTES: usize = 15 << 10;
+}
+
 /// The fields of `replica::Config` that may differ after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub struct Limits {

@@ -100,6 +100,7 @@ impl Default for Settings {
             beyond: false,
             neighbours: false,
             crowd: None,
+            degraded: None,
             migration: None,
         }
     }

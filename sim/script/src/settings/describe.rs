@@ -16,6 +16,7 @@ impl Settings {
         parts.push(match self.faults.len() {
             _ if self.neighbours => "a second ensemble".to_owned(),
             _ if self.crowd.is_some() => "overloads".to_owned(),
+            _ if self.degraded.is_some() => "faults that do not heal".to_owned(),
             0 => "no faults".to_owned(),
             kinds => format!("{} of fault", count(kinds, "kind")),
         });

@@ -4,6 +4,7 @@
 mod clients;
 mod crowd;
 mod defaults;
+mod degraded;
 mod deployment;
 mod ensemble;
 mod fault;
@@ -70,6 +71,7 @@ impl Sizes {
             | Profile::Recipes
             | Profile::Migration
             | Profile::Crowd
+            | Profile::Degraded
             | Profile::Neighbours => Sizes {
                 servers: &[1, 2, 3, 3, 3, 3, 3, 3],
                 clients: 2..=2,
@@ -109,6 +111,9 @@ impl Settings {
         }
         if profile == Profile::Crowd {
             return crowd::settings(seed, has_defaults);
+        }
+        if profile == Profile::Degraded {
+            return degraded::settings(seed, has_defaults);
         }
         Settings::draw_with(seed, profile, has_defaults, None)
     }
@@ -248,6 +253,7 @@ impl Settings {
             has_scripted_faults: false,
             neighbours: false,
             crowd: None,
+            degraded: None,
             beyond: profile == Profile::Beyond,
             migration: None,
         };

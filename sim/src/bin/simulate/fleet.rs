@@ -74,8 +74,11 @@ impl Options {
 
     fn schedule(&self, first_seed: u64) -> Take<Schedule> {
         let schedule = match self.profile {
-            Some(profile) => Schedule::new(&[Weight::of(profile)], first_seed),
-            None => Schedule::new(&Profile::ALL.map(Weight::of), first_seed),
+            Some(profile) => {
+                let (share, run_ms) = (1, 1);
+                Schedule::new(&[Weight { profile, share, run_ms }], first_seed)
+            }
+            None => Schedule::new(&Profile::FLEET.map(Weight::of), first_seed),
         };
         schedule.take(self.runs.unwrap_or(usize::MAX))
     }

@@ -84,7 +84,7 @@ pub(crate) fn check() -> Result<Vec<String>, String> {
 
 fn bless() -> Result<(), String> {
     let mut expected = Hashes(BTreeMap::new());
-    for profile in Profile::ALL {
+    for profile in Profile::FLEET {
         let hashes = (0..SEEDS_PER_PROFILE)
             .map(|seed| Ok((seed, hash(seed, profile, 0)?)))
             .collect::<Result<_, String>>()?;

@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn every_profile_gets_its_share_of_the_time() {
-        let weights = Profile::ALL.map(Weight::of);
+        let weights = Profile::FLEET.map(Weight::of);
         let runs: Vec<Options> = Schedule::new(&weights, 7).take(20_000).collect();
         assert!(runs.iter().map(|run| run.seed).eq(7..20_007));
         let time = |weight: &Weight| {

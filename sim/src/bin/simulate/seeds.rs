@@ -59,6 +59,7 @@ pub(crate) fn profile() -> impl TypedValueParser<Value = Profile> {
             Profile::Migration => "a live migration from Apache",
             Profile::Neighbours => "two ensembles whose volumes and addresses get mixed up",
             Profile::Crowd => "overload by dozens of clients, beside one that takes locks",
+            Profile::Degraded => "a quorum that stays slow, and must serve all the same",
             Profile::Operator => {
                 "an operator who reconfigures, backs up, restores and makes mistakes"
             }

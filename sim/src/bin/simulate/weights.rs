@@ -51,8 +51,8 @@ fn regenerate(options: &Options) -> Result<(), String> {
     let page = fs::read_to_string(directory.join("mutants.md"))
         .map_err(|error| format!("cannot read sim/mutants.md: {error}"))?;
     let seconds = f64::from(options.seconds);
-    let timing_seconds = seconds * TIMING_PART / Profile::ALL.len() as f64;
-    let equal = Profile::ALL.map(|profile| Weight {
+    let timing_seconds = seconds * TIMING_PART / Profile::FLEET.len() as f64;
+    let equal = Profile::FLEET.map(|profile| Weight {
         profile,
         share: 1,
         run_ms: run_ms(profile, options.from, timing_seconds),
@@ -126,7 +126,7 @@ fn share(profile: Profile, killers: &[Profile]) -> u64 {
             SHARE_MIN
         }
     };
-    let rest = 1_000 - Profile::ALL.map(minimum).iter().sum::<u64>();
+    let rest = 1_000 - Profile::FLEET.map(minimum).iter().sum::<u64>();
     minimum(profile) + rest * kills as u64 / killers.len().max(1) as u64
 }
 

@@ -7,6 +7,7 @@ use client_core::{ClientError, ConnectionState, End, Loss, Output, Response, Tic
 use sim_core::internal::{Domain, Micros, Port, Side};
 use sim_model::txn::{self, Change};
 use sim_model::wire::{FrameKind, Tap};
+use sim_oracles::availability::Incident;
 use sim_oracles::clients::{Record, Watched};
 use sim_oracles::ledger::Committed;
 use sim_oracles::rule::Rule;
@@ -121,6 +122,7 @@ impl SimClient {
                     let is_served = zxid.is_some() && !is_refused;
                     if let Err(ClientError::Server(ErrorCode::QuotaExceeded)) = result {
                         self.excuse_event(ticket);
+                        self.record(now, self.dialled, Incident::RefusedForMemory);
                     }
                     self.advance_health_check(ticket, is_served, &request);
                 }
@@ -161,6 +163,7 @@ impl SimClient {
                     if let Some(tap) = tap_before {
                         check_loss(&taps[tap], loss, now)?;
                     }
+                    self.record_loss(now, server, loss);
                     let text = format!("lost s{}: {}", server + 1, describe_loss(loss));
                     cx.notes.add_as(Kind::Session, now, self.name(), text);
                     if self.is_bystander(cx.settings) {
@@ -263,6 +266,7 @@ impl SimClient {
         cx.notes.add_as(Kind::Session, now, self.name(), text);
         match state {
             ConnectionState::Connected => {
+                self.is_established = true;
                 if cx.settings.is_fault_free() {
                     Rule::SessionKept.checked();
                 }

@@ -47,7 +47,7 @@ impl SimClient {
     }
 
     /// `chosen` has a bit for each server.
-    fn use_servers(
+    pub(super) fn use_servers(
         &mut self,
         chosen: u64,
         taps: &mut [Tap],

@@ -14,7 +14,8 @@ pub(super) struct Row {
     pub(super) reasons: BTreeMap<&'static str, u64>,
 }
 
-/// One row for each rule, except the `Harness` rules, which only label errors of the simulator itself.
+/// One row for each rule, except those for errors of the simulator itself, and those that only a
+/// profile outside the fleet checks.
 pub(super) fn rows(tally: &Tally) -> Vec<Row> {
     let row = |rule: &Rule| Row {
         id: rule.id(),
@@ -26,6 +27,7 @@ pub(super) fn rows(tally: &Tally) -> Vec<Row> {
     Rule::ALL
         .iter()
         .filter(|rule| rule.family() != Family::Harness)
+        .filter(|rule| rule.family() != Family::Availability || tally.checked(**rule) > 0)
         .map(row)
         .collect()
 }

@@ -61,7 +61,7 @@ impl Statistics {
     /// Whether the search was long enough to check every rule, and did not.
     pub(super) fn misses_rules(&self) -> bool {
         self.cpu_ms() >= LONG_SEARCH_MS
-            && self.profiles.len() == Profile::ALL.len()
+            && self.profiles.len() == Profile::FLEET.len()
             && !never_checked(&self.totals.rules).is_empty()
     }
 
@@ -108,9 +108,9 @@ mod tests {
             }
             statistics
         };
-        assert!(!search(&Profile::ALL, 1.0).misses_rules());
+        assert!(!search(&Profile::FLEET, 1.0).misses_rules());
         assert!(!search(&[Profile::Lite], LONG_SEARCH_MS).misses_rules());
-        let text = search(&Profile::ALL, LONG_SEARCH_MS).never_checked_text();
+        let text = search(&Profile::FLEET, LONG_SEARCH_MS).never_checked_text();
         assert!(text.starts_with("FAILED") && text.contains("S21"), "{text}");
     }
 }

@@ -1,0 +1,181 @@
+//! Checks that an ensemble serves *while* its faults last, whenever a quorum of its voters is sound.
+//!
+//! A server is *sound* unless a partition has ever touched it, or it has not served since a fault
+//! stopped it. A sound server may be slow, within the bounds of [`Slowness`].
+
+mod clients;
+mod slowness;
+
+pub use self::clients::{ClientState, Incident};
+pub use self::slowness::Slowness;
+
+use self::clients::ClientRecord;
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_core::internal::Micros;
+use sim_script::fault::{Fault, Partition};
+use sim_script::names::{Machine, server_name};
+use sim_script::settings::Settings;
+use std::ops::Range;
+use zab_core::Role;
+use zk_types::Epoch;
+
+/// The longest wait for service, in units of `syncLimit`: one to miss the old leader, about three
+/// for an attempt with a candidate that is not sound, and the rest for slow syncs and round trips.
+const ELECTION_LIMITS: u64 = 10;
+
+#[derive(Clone)]
+pub struct Availability {
+    slowness: Slowness,
+    servers: Vec<ServerRecord>,
+    clients: Vec<ClientRecord>,
+}
+
+#[derive(Clone, Default)]
+struct ServerRecord {
+    was_partitioned: bool,
+    is_recovering: bool,
+    /// Its leader and epoch at the last check.
+    term: Option<(usize, Epoch)>,
+    /// When it last served, was down, or could not be expected to serve.
+    waiting_since: Micros,
+    /// From when it owes its clients service; `None` unless it and its leader are sound.
+    owes_from: Option<Micros>,
+    has_served: bool,
+    isolation: Option<Isolation>,
+}
+
+#[derive(Clone)]
+struct Isolation {
+    time: Range<Micros>,
+    /// Whether the server was a learner that owed its clients service until then.
+    interrupts_service: bool,
+}
+
+impl ServerRecord {
+    fn is_sound(&self) -> bool {
+        !self.was_partitioned && !self.is_recovering
+    }
+
+    fn owes_at(&self, time: Micros) -> bool {
+        self.owes_from.is_some_and(|from| from <= time)
+    }
+}
+
+impl Availability {
+    pub fn new(settings: &Settings) -> Self {
+        Availability {
+            slowness: Slowness::default(),
+            servers: vec![ServerRecord::default(); settings.servers],
+            clients: vec![ClientRecord::default(); settings.clients],
+        }
+    }
+
+    pub fn on_fault(&mut self, now: Micros, fault: &Fault) {
+        self.slowness.on_fault(fault);
+        if let Fault::Partition {
+            partition,
+            duration,
+        } = fault
+        {
+            self.on_partition(partition, now..now + duration);
+        } else if let Fault::Throttle {
+            machine: Machine::Client(client),
+            ..
+        } = *fault
+        {
+            self.clients[client].is_trickling = true;
+        } else if fault.crash().is_some() {
+            for server in fault.servers() {
+                self.servers[server].is_recovering = true;
+            }
+        }
+    }
+
+    fn on_partition(&mut self, partition: &Partition, time: Range<Micros>) {
+        match *partition {
+            Partition::Isolate(server) => {
+                let record = &mut self.servers[server];
+                let is_learner = record.term.is_some_and(|(leader, _)| leader != server);
+                record.isolation = Some(Isolation {
+                    interrupts_service: is_learner && record.owes_at(time.start),
+                    time,
+                });
+                record.was_partitioned = true;
+            }
+            Partition::OneWay {
+                to: Machine::Server(server),
+                ..
+            }
+            | Partition::AtPort { server, .. }
+            | Partition::Clients(server) => self.servers[server].was_partitioned = true,
+            Partition::OneWay { .. } | Partition::Between(_) | Partition::Pairs(_) => {
+                for record in &mut self.servers {
+                    record.was_partitioned = true;
+                }
+            }
+        }
+    }
+
+    /// `roles` has `None` for a server that is down.
+    pub fn check_servers(
+        &mut self,
+        now: Micros,
+        settings: &Settings,
+        roles: &[Option<Role>],
+    ) -> Result<(), Violation> {
+        let terms: Vec<_> = roles.iter().enumerate().map(term_of).collect();
+        for (record, term) in self.servers.iter_mut().zip(&terms) {
+            record.is_recovering &= term.is_none();
+        }
+        let sound: Vec<bool> = self.servers.iter().map(ServerRecord::is_sound).collect();
+        let sound_voters = sound[..settings.voters()].iter().filter(|it| **it).count();
+        let applies =
+            2 * sound_voters > settings.voters() && self.slowness.is_within_bounds(settings);
+        if !applies {
+            Rule::QuorumServes
+                .excused("because no quorum is sound, or it is slower than the bounds");
+        }
+        let sync_timeout = settings.longest_sync_timeout();
+        for (server, record) in self.servers.iter_mut().enumerate() {
+            let (before, term) = (record.term, terms[server]);
+            record.term = term;
+            let is_sound = |term: &(usize, Epoch)| applies && sound[server] && sound[term.0];
+            if let Some((leader, epoch)) = before.filter(is_sound) {
+                Rule::LeaderKept.checked();
+                if term != before {
+                    let leader = server_name(leader);
+                    let what = format!("has left epoch {}, which {leader} led", epoch.0);
+                    return Err(Rule::LeaderKept.violated_by(server, &what));
+                }
+            }
+            if term.filter(is_sound).is_none() {
+                record.owes_from = None;
+            } else if record.owes_from.is_none() {
+                // Connections may still break because of the outage before.
+                let aftermath = u64::from(record.has_served) * 2 * sync_timeout;
+                record.owes_from = Some(now + aftermath);
+            }
+            record.has_served |= term.is_some();
+            if !applies || term.is_some() || roles[server].is_none() || record.was_partitioned {
+                record.waiting_since = now;
+                continue;
+            }
+            Rule::QuorumServes.checked();
+            let waited = now - record.waiting_since;
+            if waited > ELECTION_LIMITS * sync_timeout {
+                let what = format!("has had no leader for {} ms", waited / 1_000);
+                return Err(Rule::QuorumServes.violated_by(server, &what));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn term_of((server, role): (usize, &Option<Role>)) -> Option<(usize, Epoch)> {
+    match (*role)? {
+        Role::Leading { epoch } => Some((server, epoch)),
+        Role::Following { leader, epoch } => Some((usize::try_from(leader.0).ok()? - 1, epoch)),
+        Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => None,
+    }
+}

@@ -1,0 +1,223 @@
+//! What an ensemble owes its clients while its faults last.
+
+use super::{Availability, ServerRecord};
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_core::internal::Micros;
+use sim_script::names::{client_name, server_name};
+use sim_script::settings::Settings;
+use sim_script::settings::degraded::Timing;
+
+/// A client that knows only one server, at one moment.
+pub struct ClientState {
+    pub server: usize,
+    /// The timeout that it was granted, or else the one that it asks for.
+    pub timeout: Micros,
+    pub is_frozen: bool,
+    pub is_connected: bool,
+    /// `None` once it has asked to close its session.
+    pub session: Option<i64>,
+    /// Whether the ensemble has its session, which is then not a local one.
+    pub has_global_session: bool,
+    /// A number that identifies its oldest unanswered request.
+    pub oldest_request: Option<u64>,
+    /// What has happened to it since the last check, with the time and the server.
+    pub incidents: Vec<(Micros, usize, Incident)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Incident {
+    ClosedByServer,
+    ReadTimeout,
+    RefusedForMemory,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct ClientRecord {
+    pub(super) is_trickling: bool,
+    /// The global session that it has used ever since its servers have owed it service.
+    kept_session: Option<i64>,
+    /// Its last session from before the round trips became long.
+    early_session: Option<i64>,
+    /// When it last ran, or its server owed it nothing.
+    awake_at: Micros,
+    /// When it was last connected, or was owed no connection.
+    admitted_at: Micros,
+    /// Its oldest unanswered request, and since when an answer is owed.
+    request: Option<(u64, Micros)>,
+}
+
+impl Availability {
+    /// Call [`Availability::check_servers`] first. `data_bytes` is the size of the largest tree.
+    pub fn check_client(
+        &mut self,
+        now: Micros,
+        settings: &Settings,
+        client: usize,
+        state: &ClientState,
+        data_bytes: u64,
+    ) -> Result<(), Violation> {
+        let blame = |(rule, what): (Rule, String)| {
+            let (name, server) = (client_name(client), server_name(state.server));
+            let timeout = state.timeout / 1_000;
+            let seen = format!("{name}, at {server} with a timeout of {timeout} ms, {what}");
+            rule.violated(seen).client(client).server(state.server)
+        };
+        let (record, round_trip) = (&mut self.clients[client], self.slowness.round_trip());
+        if round_trip == 0 {
+            record.early_session = state.session;
+        }
+        // A server can lengthen a timeout only when it opens the session.
+        let is_early = record.early_session == state.session;
+        if state.timeout < round_trip * if is_early { 10 } else { 3 } {
+            Rule::LiveClientKept.excused("because the timeout is too short for the round trip");
+            *record = ClientRecord {
+                kept_session: None,
+                awake_at: now,
+                admitted_at: now,
+                request: None,
+                ..*record
+            };
+            return Ok(());
+        }
+        for &(time, server, incident) in &state.incidents {
+            let server = (&self.servers[server], settings.timing(server));
+            if incident == Incident::RefusedForMemory {
+                check_refusal(settings, data_bytes).map_err(blame)?;
+            } else if server.0.owes_at(time) {
+                let what = match incident == Incident::ClosedByServer {
+                    true => "was disconnected",
+                    false => "got no answer to its pings",
+                };
+                return Err(blame((Rule::LiveClientKept, what.to_owned())));
+            } else if incident == Incident::ClosedByServer {
+                self.check_early_close(time, server, state).map_err(blame)?;
+            }
+        }
+        self.check_waits(now, settings, client, state)
+            .and_then(|()| self.check_release(now, settings, client, state))
+            .map_err(blame)
+    }
+
+    fn check_early_close(
+        &self,
+        time: Micros,
+        (server, timing): (&ServerRecord, Timing),
+        state: &ClientState,
+    ) -> Checked {
+        let Some(isolation) = &server.isolation else {
+            return Ok(());
+        };
+        if !isolation.interrupts_service || !isolation.time.contains(&time) {
+            return Ok(());
+        }
+        let mut limit = timing.sync_timeout().saturating_sub(timing.tick);
+        if state.has_global_session {
+            limit = limit.min((state.timeout * 2 / 3).saturating_sub(2 * timing.tick));
+        }
+        // The last word from the leader may be that much older than the isolation.
+        let limit = limit.saturating_sub(self.slowness.commit_time());
+        let waited = time - isolation.time.start;
+        Rule::StallOutlasted.checked();
+        if waited >= limit {
+            return Ok(());
+        }
+        let what = format!("was disconnected {} ms into a stall", waited / 1_000);
+        Err((Rule::StallOutlasted, what))
+    }
+
+    fn check_release(
+        &self,
+        now: Micros,
+        settings: &Settings,
+        client: usize,
+        state: &ClientState,
+    ) -> Checked {
+        let isolation = self.servers[state.server].isolation.as_ref();
+        let sees_a_close = !state.is_frozen && !self.clients[client].is_trickling;
+        let Some(isolation) = isolation.filter(|it| sees_a_close && it.time.contains(&now)) else {
+            return Ok(());
+        };
+        let timing = settings.timing(state.server);
+        let waited = now - isolation.time.start;
+        Rule::ClientReleased.checked();
+        if !state.is_connected || waited <= timing.sync_timeout() + 2 * timing.tick {
+            return Ok(());
+        }
+        let what = format!("is still connected {} ms into a stall", waited / 1_000);
+        Err((Rule::ClientReleased, what))
+    }
+
+    /// Checks how long a client has waited for an answer or a connection, or has been dead.
+    fn check_waits(
+        &mut self,
+        now: Micros,
+        settings: &Settings,
+        client: usize,
+        state: &ClientState,
+    ) -> Checked {
+        let (record, sync_timeout) = (&mut self.clients[client], settings.longest_sync_timeout());
+        let is_owed = self.servers[state.server].owes_at(now);
+        let is_served = is_owed && !state.is_frozen;
+        let within = |rule: Rule, since: Micros, limit: Micros, what: &str| {
+            rule.checked();
+            if now - since <= limit {
+                return Ok(());
+            }
+            Err((rule, format!("{what} after {} ms", (now - since) / 1_000)))
+        };
+        record
+            .kept_session
+            .take_if(|kept| !is_served || state.session != Some(*kept));
+        if record.kept_session.is_some() && !state.has_global_session {
+            return Err((Rule::LiveClientKept, "lost its session".to_owned()));
+        }
+        if is_served && state.is_connected {
+            Rule::LiveClientKept.checked();
+            record.kept_session = state.session.filter(|_| state.has_global_session);
+        }
+
+        let request = state
+            .oldest_request
+            .filter(|_| is_served && state.is_connected && !record.is_trickling);
+        let known = record.request.filter(|(id, _)| Some(*id) == request);
+        record.request = known.or(request.map(|id| (id, now)));
+        if let Some((_, since)) = record.request {
+            within(Rule::WritesCommit, since, 2 * sync_timeout, "has no answer")?;
+        }
+
+        let can_open = self.slowness.commit_time() <= state.timeout * 2 / 3;
+        if is_served && !state.is_connected && (state.has_global_session || can_open) {
+            let limit = state.timeout + 3 * sync_timeout;
+            let what = "is not connected";
+            within(Rule::ClientAdmitted, record.admitted_at, limit, what)?;
+        } else {
+            record.admitted_at = now;
+        }
+
+        if is_owed && state.is_frozen && state.has_global_session {
+            let limit = state.timeout * 4 / 3 + 2 * settings.tick + 2 * sync_timeout;
+            let what = "is frozen and still has its session";
+            within(Rule::DeadSessionEnds, record.awake_at, limit, what)?;
+        } else {
+            record.awake_at = now;
+        }
+        Ok(())
+    }
+}
+
+/// The violated rule, and what happened to the client.
+type Checked = Result<(), (Rule, String)>;
+
+/// Half of the limit allows for the sessions, and for the writes in progress.
+fn check_refusal(settings: &Settings, data_bytes: u64) -> Checked {
+    let has_room = |voter: &usize| {
+        let limit = settings.data_limit(*voter);
+        limit.is_none_or(|limit| 2 * data_bytes + (64 << 10) < limit as u64)
+    };
+    if 2 * (0..settings.voters()).filter(has_room).count() <= settings.voters() {
+        return Ok(());
+    }
+    let what = format!("was refused a write, although a quorum has room for {data_bytes} bytes");
+    Err((Rule::WritesCommit, what))
+}
