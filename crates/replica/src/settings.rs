@@ -10,7 +10,7 @@ use auth::{AuthRules, PeerAuthRules};
 use core::num::NonZeroUsize;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
-use zk_types::{Membership, ServerId};
+use zk_types::{Membership, ServerId, Sizes};
 
 /// The settings of a server. Start from [`Settings::new`], and change the fields that you need.
 // `Config` cannot grow, because programs build it field by field, so new settings go here. Recordings store the
@@ -74,6 +74,10 @@ pub struct Settings {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_counter: Option<u32>,
+    /// For simulations.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Sizes::are_shipped")]
+    pub sizes: Sizes,
     /// The silence after which the followers of this server replace it (`vivarium.failoverTimeout`); one second by default. With
     /// `None`, only [`Config::sync_limit`] applies.
     #[serde(default)]
@@ -159,6 +163,7 @@ impl From<Config> for Settings {
             turn_budget: turn_budget_default(),
             root_age: 0,
             first_counter: None,
+            sizes: Sizes::SHIPPED,
             failover_timeout: Some(Duration::from_secs(1)),
             applies_ahead_of_disk: true,
             holds_connections: true,

@@ -8,10 +8,6 @@ use core::ops::{Deref, Range};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use zk_types::{Record, Zxid};
 
-/// A batch ends with the record that reaches this size. A learner can use no part of a batch before all of it has arrived,
-/// and its memory is freed as a whole.
-pub(crate) const BATCH_BYTES: usize = 64 << 10;
-
 /// Consecutive records. It dereferences to a slice, and its clones share their memory.
 #[derive(Clone)]
 pub struct Batch {

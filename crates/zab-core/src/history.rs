@@ -15,9 +15,6 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use zk_types::{Epoch, ServerId, Zxid};
 
-/// How many nonces are kept. They fit into one disk block.
-pub(crate) const NONCES_MAX: usize = 256;
-
 /// The id that all servers of an ensemble share. It is displayed as 16 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HistoryId(pub u64);
@@ -147,7 +144,7 @@ impl History {
     pub(crate) fn is_well_formed(&self) -> bool {
         self.label.is_some()
             && self.standalone.is_none()
-            && self.nonces.len() <= NONCES_MAX
+            && self.nonces.len() <= zk_types::Sizes::SHIPPED.kept_epochs
             && self.nonces.is_sorted_by(|a, b| a.epoch < b.epoch)
     }
 }

@@ -4,7 +4,7 @@
 //! A record is added as soon as its write is issued. Records trimmed from the window stay on disk, but a learner that needs them
 //! is sent a snapshot.
 
-use crate::batch::{BATCH_BYTES, Batch};
+use crate::batch::Batch;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use zk_types::{Chain, EpochSegments, Record, RecordBody, SnapshotMeta, Zxid};
@@ -58,7 +58,10 @@ impl Log {
         let mut log = Log::new(base);
         let mut records = records.into_iter();
         while records.len() > 0 {
-            let count = count_reaching(records.as_slice(), BATCH_BYTES);
+            let count = count_reaching(
+                records.as_slice(),
+                zk_types::Sizes::SHIPPED.proposal_batch_bytes,
+            );
             log.push(records.by_ref().take(count).collect());
         }
         log

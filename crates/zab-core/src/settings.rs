@@ -5,7 +5,7 @@ use crate::interface::DiskMark;
 use crate::quorum::QuorumRule;
 use core::num::NonZeroUsize;
 use core::time::Duration;
-use zk_types::{Membership, ServerId};
+use zk_types::{Membership, ServerId, Sizes};
 
 /// A leader sends this many heartbeats within [`Settings::failover_timeout`].
 pub(crate) const HEARTBEATS_PER_TIMEOUT: u32 = 4;
@@ -83,6 +83,9 @@ pub struct Settings {
     /// For simulations: an epoch's first transaction gets this one of [`zk_types::Zxid::LATE_FIRST_COUNTERS`] instead of 1.
     #[doc(hidden)]
     pub first_counter: Option<u32>,
+    /// For simulations.
+    #[doc(hidden)]
+    pub sizes: Sizes,
 }
 
 impl Settings {
@@ -113,6 +116,7 @@ impl Settings {
             learner_backlog_bytes_max: 16 << 20,
             counter_max: u32::MAX - 65_536,
             first_counter: None,
+            sizes: Sizes::SHIPPED,
         }
     }
 

@@ -175,6 +175,7 @@ impl Zab {
     /// Brings this server's outline up to date. Takes constant time within an epoch.
     pub fn update_outline(&self, outline: &mut Outline) {
         let cx = &self.cx;
+        outline.sizes = cx.settings.sizes;
         outline.update(&cx.history, cx.store.log.segments(), cx.store.log.last());
         outline.standing = cx.standing();
         outline.is_voter = cx.votes(cx.me);

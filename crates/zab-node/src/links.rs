@@ -50,9 +50,6 @@ const LEARNER_FRAME_BYTES_MAX: usize = 1 << 20;
 const HANDSHAKE_BYTES_MAX: usize = 1_024;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A link's output is flushed early at this size, to avoid reallocating a large buffer.
-const BUFFERED_BYTES_MAX: usize = 256 << 10;
-
 /// The most links that may wait for their handshake.
 const UNADMITTED_MAX: usize = 64;
 
@@ -81,6 +78,7 @@ pub struct Links {
     differing: BTreeMap<ServerId, MembersSum>,
     /// An older election link may have died silently, and is replaced before use.
     link_age_max: Duration,
+    buffer_bytes: usize,
     dialled_count: u64,
     links: BTreeMap<LinkId, Link>,
     mesh: BTreeMap<ServerId, MeshPeer>,
@@ -201,6 +199,7 @@ impl Links {
             admits_non_members: settings.reconfigurable,
             differing: BTreeMap::new(),
             link_age_max: settings.tick * 2,
+            buffer_bytes: settings.sizes.link_buffer_bytes,
             dialled_count: 0,
             links: BTreeMap::new(),
             mesh: BTreeMap::new(),
@@ -324,7 +323,7 @@ impl Links {
                 LEARNER_FRAME_BYTES_MAX
             ));
         }
-        if link.out.len() >= BUFFERED_BYTES_MAX && link.state != LinkState::Dialling {
+        if link.out.len() >= self.buffer_bytes && link.state != LinkState::Dialling {
             let bytes = core::mem::take(&mut link.out);
             self.effects.push_back(Effect::send(id, bytes));
         }

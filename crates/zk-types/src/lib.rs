@@ -20,6 +20,7 @@ mod path;
 mod printable;
 mod record;
 mod server_line;
+mod sizes;
 mod stat;
 mod stored_stat;
 mod time;
@@ -44,6 +45,7 @@ pub use record::{
     Chain, EpochSegments, Promise, Record, RecordBody, SnapshotId, SnapshotMeta, Standing,
 };
 pub use server_line::ServerLine;
+pub use sizes::Sizes;
 pub use stat::Stat;
 pub use stored_stat::StoredStat;
 pub use time::{Instant, WallTime};

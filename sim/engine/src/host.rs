@@ -9,6 +9,7 @@ mod disk_lanes;
 mod faults;
 mod files;
 mod hooks;
+mod in_progress;
 mod inputs;
 mod load;
 mod mounts;

@@ -8,6 +8,7 @@
     reason = "each module handles one family of faults"
 )]
 
+mod aimed;
 mod clients;
 mod crowd;
 mod degraded;
@@ -35,6 +36,8 @@ pub(crate) struct Nemesis {
     rng: Rng,
     suggestion_rng: Rng,
     address_rng: Rng,
+    aiming_rng: Rng,
+    aimed_faults: u32,
     /// Whether the first fault waits until the ensemble serves. Otherwise it may hit the bootstrap.
     awaits_service: bool,
     /// `None` until the faults of the profile `degraded` have begun.
@@ -47,6 +50,8 @@ impl Nemesis {
             rng: Rng::new(seed, Stream::Nemesis, 0),
             suggestion_rng: Rng::new(seed, Stream::Nemesis, 2),
             address_rng: Rng::new(seed, Stream::Nemesis, 0xdea),
+            aiming_rng: Rng::new(seed, Stream::Nemesis, 3),
+            aimed_faults: 0,
             awaits_service: false,
             degradation: None,
         }

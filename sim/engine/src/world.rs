@@ -6,6 +6,7 @@ pub mod checkpoint;
 mod director;
 mod ending;
 mod idle;
+mod in_progress;
 pub(crate) mod sampling;
 
 use self::director::Director;
@@ -57,6 +58,8 @@ pub(crate) struct World {
     pub(crate) stages: Recovery,
     ending: ending::Ending,
     availability: Availability,
+    /// By server, as of its last step.
+    in_progress: Vec<in_progress::States>,
 }
 
 /// Borrows a [`Handle`], and leaves the actors free to be borrowed too.
@@ -109,6 +112,7 @@ impl World {
             director: Director::Seed,
             ensemble: Ensemble::new(&env),
             availability: Availability::new(&env.settings),
+            in_progress: vec![Default::default(); env.settings.servers],
             workload: Workload::new(&mut env),
             env,
             nemesis: Nemesis::new(seed),
@@ -201,6 +205,7 @@ impl World {
             Event::Host(index, process, event) => {
                 self.ensemble
                     .handle_event(index, process, event, &mut self.env)?;
+                self.follow_progress(index);
             }
             Event::Client(index, event) => {
                 self.workload.clients[index].on_event(event, &mut self.env.taps, context!(self))?;
@@ -341,11 +346,13 @@ impl World {
         fault: Fault,
         kind: Option<FaultKind>,
     ) -> Result<bool, Violation> {
+        let workload = &mut self.workload;
         let is_injected = self
             .injector
-            .inject(fault, kind, &mut self.workload, lend!(self))?;
-        if let Some(injection) = self.injector.log.iter().next_back().filter(|_| is_injected) {
-            self.availability.on_fault(injection.at, &injection.fault);
+            .inject(fault.clone(), kind, workload, lend!(self))?;
+        if is_injected {
+            self.availability.on_fault(self.env.queue.now(), &fault);
+            self.count_hits(&fault);
             self.flush()?;
         }
         Ok(is_injected)

@@ -2,12 +2,14 @@
 //! [`FaultKind`] is a type of incident, which the nemesis (the fault injector) picks at random and turns into faults.
 
 mod arguments;
+mod in_progress;
 mod syntax;
 mod table;
 
 pub use self::arguments::{
     Crash, CrashKind, Limits, LoadKind, MemberRole, Mount, Partition, StormKind,
 };
+pub use self::in_progress::InProgress;
 use self::syntax::{
     AndCrash, Client, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time, Unedited,
 };

@@ -108,6 +108,9 @@ pub struct Settings {
     pub window_bytes_max: usize,
     pub backlog_bytes_max: usize,
     pub chunk_bytes: u32,
+    /// The work after which a server's turn ends; `None` for the shipped budget.
+    pub turn_budget: Option<usize>,
+    pub sizes: zk_types::Sizes,
     pub counter_max: u32,
     /// The counter of each epoch's first transaction, if not 1; one of `Zxid::LATE_FIRST_COUNTERS`.
     pub first_counter: Option<u32>,
@@ -140,6 +143,8 @@ pub struct Settings {
     pub faults_end: Micros,
     /// The kinds of faults, with their weights.
     pub faults: Vec<(FaultKind, u32)>,
+    /// What further faults are aimed at, as soon as it is in progress at a server.
+    pub targets: Vec<crate::fault::InProgress>,
     /// Mean time between two faults, or two groups of faults.
     pub fault_interval: Micros,
     /// Mean time between two operations of a client.

@@ -12,9 +12,6 @@ use zab_core::{Role, SyncTag};
 use zk_types::{Bytes, ErrorCode, Record, RecordBody, Txn, TxnHeader, mutant};
 use znode_tree::{Applied, Progress};
 
-/// The backlog may reach this size even if the log window is smaller.
-const BACKLOG_BYTES_MIN: usize = 1 << 20;
-
 /// The records that are committed, and not yet applied completely.
 #[derive(Clone)]
 pub(super) struct Commits {
@@ -81,7 +78,8 @@ impl Replica {
                 self.apply_backlog();
             }
             // Beyond this, the server slows down its acknowledgements instead of using more memory.
-            while self.commits.backlog_bytes > self.config.window_bytes_max.max(BACKLOG_BYTES_MIN) {
+            let least = self.zab_settings.sizes.apply_backlog_bytes;
+            while self.commits.backlog_bytes > self.config.window_bytes_max.max(least) {
                 self.apply_next();
             }
         }

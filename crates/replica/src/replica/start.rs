@@ -101,6 +101,7 @@ impl Replica {
             memory_limit,
             root_age,
             first_counter,
+            sizes,
             failover_timeout,
             applies_ahead_of_disk,
             holds_connections,
@@ -150,6 +151,7 @@ impl Replica {
             zab_settings(&config, Ensemble::Members(members.clone()), has_peers);
         base_settings.mark = mark;
         base_settings.first_counter = first_counter;
+        base_settings.sizes = sizes;
         base_settings.reconfigurable = config.reconfig != ReconfigRules::Disabled;
         base_settings.observer_masters = observer_masters;
         base_settings.observer_snapshots_max = observer_snapshots_max;
@@ -160,7 +162,7 @@ impl Replica {
         snapshots.scrub_interval = scrub_interval;
         snapshots.undo_window = undo_window;
         let state_config = StateConfig {
-            wal: wal_config(&config),
+            wal: wal_config(&config, sizes.log_batch_bytes),
             snapshots,
             watch_history_bytes: watch_history_bytes.min(budget.watch_history()),
             root_age,
@@ -318,6 +320,7 @@ fn start_zab(
     if listed.is_empty() {
         let mut standalone = zab_settings(config, Ensemble::Standalone, false);
         standalone.runs_standalone = true;
+        standalone.sizes = settings.sizes;
         standalone.history = settings.history;
         return Zab::start(standalone, recovered, rng, now);
     }
@@ -379,11 +382,11 @@ fn snapshot_policy(
     policy
 }
 
-fn wal_config(config: &Config) -> WalConfig {
+fn wal_config(config: &Config, batch_bytes_max: usize) -> WalConfig {
     WalConfig {
         segment_bytes: config.segment_bytes,
         snapshots_kept: config.snapshots_kept,
-        batch_bytes_max: 4 << 20,
+        batch_bytes_max,
         read_bytes: config.chunk_bytes,
         // The store allows repair if there are other voters.
         ..WalConfig::with_repair(config.me, Repair::Nobody)

@@ -1,13 +1,10 @@
 //! Decides whether two servers have the same history, from the summaries in their handshakes.
 
-use super::{Agreement, History, HistoryId, Label, NONCES_MAX, StandaloneRun};
+use super::{Agreement, History, HistoryId, Label, StandaloneRun};
 use crate::standing::may_propose;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zk_types::{Epoch, EpochSegments, ServerId, Standing, Zxid, mutant};
-
-/// How many epochs a handshake lists.
-const SENT_EPOCHS_MAX: usize = 20;
 
 /// A summary of a server's history. See [`crate::Zab::update_outline`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +20,8 @@ pub struct Outline {
     /// How many nonces were known when `epochs` was built.
     #[serde(skip)]
     pub(super) nonce_count: usize,
+    #[serde(skip)]
+    pub(crate) sizes: zk_types::Sizes,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +57,7 @@ impl Default for Outline {
             committed: Zxid::ZERO,
             epochs: Vec::new(),
             nonce_count: 0,
+            sizes: zk_types::Sizes::SHIPPED,
         }
     }
 }
@@ -78,7 +78,7 @@ impl Outline {
                     last,
                     nonce: history.nonce_of(last.epoch()),
                 };
-                let lasts = newest(segments.lasts(), NONCES_MAX);
+                let lasts = newest(segments.lasts(), self.sizes.kept_epochs);
                 self.epochs = lasts.iter().map(end).collect();
             }
         }
@@ -90,7 +90,7 @@ impl Outline {
     /// A copy with so few epochs that it fits into a handshake.
     #[must_use]
     pub fn abridged(&self) -> Outline {
-        let epochs = newest(&self.epochs, SENT_EPOCHS_MAX).to_vec();
+        let epochs = newest(&self.epochs, self.sizes.sent_epochs).to_vec();
         Outline { epochs, ..*self }
     }
 
@@ -205,8 +205,9 @@ impl Outline {
         let oldest = other.epochs.first();
         let is_listed = oldest.is_some_and(|end| end.last.epoch() <= own.epoch());
         // Each standalone start takes an epoch, so a crash loop can push the branch out of even the full list.
-        let is_unverifiable =
-            other.standalone.is_some() && other.epochs.len() == NONCES_MAX && own != Zxid::ZERO;
+        let is_unverifiable = other.standalone.is_some()
+            && other.epochs.len() == other.sizes.kept_epochs
+            && own != Zxid::ZERO;
         own <= theirs
             && (is_listed || is_unverifiable)
             && other.end_of(own.epoch()).is_none_or(|end| end.last < own)

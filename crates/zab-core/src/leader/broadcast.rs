@@ -1,7 +1,7 @@
 //! The broadcast phase at the leader: proposes records, counts acknowledgements, and commits. An epoch's first record is its
 //! *marker*. `Err(())` means that a learner violated the protocol. Source: `zab.md` §9.
 
-use crate::batch::{BATCH_BYTES, Batch};
+use crate::batch::Batch;
 use crate::context::{Context, Next};
 use crate::interface::LinkId;
 use crate::io::{Note, Output};
@@ -82,7 +82,7 @@ impl Leader {
         let record = Record::new(chain, zxid, self.logged_commit, body);
         self.batch.bytes += log::cost(&record);
         self.batch.records.push(record);
-        if may_wait && self.batch.bytes < BATCH_BYTES {
+        if may_wait && self.batch.bytes < cx.settings.sizes.proposal_batch_bytes {
             Next::Stay
         } else {
             self.end_batch(cx, now)

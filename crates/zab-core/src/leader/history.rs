@@ -2,7 +2,7 @@
 //! stored it. Source: `zab.md` §17.1.
 
 use crate::context::Context;
-use crate::history::{Agreement, HistoryId, Label, NONCES_MAX, Nonce};
+use crate::history::{Agreement, HistoryId, Label, Nonce};
 use crate::interface::LinkId;
 use crate::leader::Leader;
 use crate::quorum::Quorum;
@@ -35,7 +35,7 @@ impl Leader {
         history.label = Some(label);
         history.nonces.retain(|nonce| nonce.epoch < epoch);
         history.nonces.push(Nonce { epoch, value });
-        if history.nonces.len() > NONCES_MAX {
+        if history.nonces.len() > cx.settings.sizes.kept_epochs {
             history.nonces.remove(0);
         }
         if !cx.settings.runs_standalone {

@@ -14,6 +14,10 @@ pub(super) struct Restores {
 }
 
 impl Restores {
+    pub(super) fn is_pending(&self) -> bool {
+        self.unanswered > 0
+    }
+
     pub(super) fn answered(&mut self, outcome: Result<Zxid, RestoreError>) {
         self.unanswered -= 1;
         self.last_outcome = (self.unanswered == 0).then_some(outcome);

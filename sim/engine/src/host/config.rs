@@ -94,6 +94,8 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
     server.applies_ahead_of_disk = settings.applies_ahead;
     server.compares_digests = settings.digests.is_on_at(index);
     server.memory_limit = settings.memory_limits.get(index).copied();
+    server.sizes = settings.sizes;
+    server.turn_budget = settings.turn_budget.unwrap_or(server.turn_budget);
     if let Some(crowd) = settings.crowd {
         server.turn_budget = usize::try_from(crowd.turn_work).unwrap_or(usize::MAX);
     }

@@ -77,6 +77,13 @@ impl Host {
         running.any(|operation| operation.is_delayed)
     }
 
+    pub(super) fn is_writing(&self, name: &str) -> bool {
+        let mut running = self.lanes.iter().filter_map(|lane| lane.running.as_ref());
+        running.any(|it| {
+            matches!(&it.task.op, DiskOp::Write { file, .. } | DiskOp::Sync { file } if file.name == name)
+        })
+    }
+
     pub(crate) fn on_disk_done(
         &mut self,
         lane: usize,

@@ -84,7 +84,9 @@ fn storm(kind: StormKind, draw: &mut Draw<'_>) -> Fault {
 
 pub(super) fn is_possible(fault: &Fault, settings: &Settings) -> bool {
     match *fault {
-        Fault::PauseClient { client, .. } | Fault::Point { client, .. } => client < settings.clients,
+        Fault::PauseClient { client, .. } | Fault::Point { client, .. } => {
+            client < settings.clients
+        }
         Fault::Load { first, last, .. } | Fault::Disconnect { first, last, .. } => {
             first <= last && last < settings.clients
         }

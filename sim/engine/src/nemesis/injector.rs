@@ -72,7 +72,10 @@ impl Injector {
         let Some(ActiveFault { fault, conn }) = self.active[number].take() else {
             return;
         };
-        if let Fault::Clog { delay, .. } | Fault::Delay { delay, .. } | Fault::DelayLinks { delay, .. } = fault {
+        if let Fault::Clog { delay, .. }
+        | Fault::Delay { delay, .. }
+        | Fault::DelayLinks { delay, .. } = fault
+        {
             cx.env.delayed_until = cx.env.delayed_until.max(cx.env.queue.now() + delay);
         }
         match fault.family() {

@@ -296,8 +296,12 @@ pub(super) fn heal(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) {
             for (from, to, port) in paths(fault, net) {
                 match fault {
                     Fault::Partition { .. } => net.unblock(from, to, port),
-                    Fault::Clog { .. } | Fault::Delay { .. } | Fault::DelayLinks { .. } => net.clog(from, to, port, 0),
-                    Fault::Throttle { .. } | Fault::ThrottleLinks { .. } => net.cap(from, to, port, 0),
+                    Fault::Clog { .. } | Fault::Delay { .. } | Fault::DelayLinks { .. } => {
+                        net.clog(from, to, port, 0)
+                    }
+                    Fault::Throttle { .. } | Fault::ThrottleLinks { .. } => {
+                        net.cap(from, to, port, 0)
+                    }
                     Fault::FailDials { .. } => net.dials(from, to, port, Dials::Accepted),
                     _ => unreachable!("no arm heals `{fault}`"),
                 }

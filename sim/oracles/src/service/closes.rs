@@ -66,9 +66,11 @@ impl ClientPort {
     ) -> bool {
         let limit = unconfirmed_max(settings.shortest_tick(), timeout);
         self.clock.may_have_passed(limit, handshake_at, now)
-            && self
-                .clock
-                .may_have_passed(limit.saturating_sub(settings.tick / 2), self.idle_at, now)
+            && self.clock.may_have_passed(
+                limit.saturating_sub(settings.tick / 2),
+                self.idle_at,
+                now,
+            )
     }
 
     /// Whether the server's own state explains a close.

@@ -161,7 +161,8 @@ impl ClientPort {
             let age = connection
                 .grant
                 .map_or(0, |grant| self.clock.elapsed(grant.time, loss.time));
-            unconfirmed_max(settings.tick, handshake.timeout).saturating_sub(loss.unconfirmed.min(age))
+            unconfirmed_max(settings.tick, handshake.timeout)
+                .saturating_sub(loss.unconfirmed.min(age))
         });
         if connection.grant.is_none() {
             let since = self.leaderless_since.max(handshake.arrived).max(admitted);

@@ -37,6 +37,8 @@ impl Settings {
         let follows_members = self.member_lists == MemberLists::Followed;
         let features = [
             (self.has_defaults, "the shipped defaults"),
+            (!self.sizes.are_shipped(), "small limits"),
+            (!self.targets.is_empty(), "aimed faults"),
             (self.failover_timeout.is_some(), "heartbeats"),
             (self.scrub_interval.is_some(), "scrubbing"),
             (self.observer_masters, "observer masters"),

@@ -16,6 +16,7 @@ mod neighbours;
 mod network;
 mod operator;
 mod security;
+mod small_limits;
 mod storage;
 mod substream;
 
@@ -23,10 +24,8 @@ use self::substream::Substream;
 use crate::draws::Stream;
 use crate::fault::FaultKind;
 use crate::options::Profile;
-use crate::policy::Policy;
-use crate::settings::deployment::Deployment;
 use crate::settings::security::PeerAuth;
-use crate::settings::{DiskSettings, MemberLists, Settings, Throttles};
+use crate::settings::{DiskSettings, Settings};
 use sim_core::internal::{Micros, Rng};
 use std::ops::RangeInclusive;
 
@@ -151,54 +150,28 @@ impl Settings {
         let group_size = (3 * faults).div_ceil(ticks);
         let fault_interval = faults_end / faults;
         let mut settings = Settings {
-            focus: String::new(),
             has_defaults,
             servers,
             observers: ensemble::observers(seed, servers),
-            observer_masters: false,
             peer_auth: security::peer_auth(seed),
-            weights: Vec::new(),
-            groups: 1,
-            reconfigures: false,
-            deployment: Deployment::default(),
-            initialized_servers: 0,
-            late_servers: 0,
             clients: usize::try_from(clients).expect("few"),
             roaming: clients::roaming(seed, servers),
-            member_lists: MemberLists::Ignored,
             tick,
             init_limit: u32::try_from(rng.range(5, 10)).expect("small"),
             sync_limit: u32::try_from(rng.range(2, 6)).expect("small"),
-            failover_timeout: None,
             applies_ahead: storage::applies_ahead(seed),
             segment_bytes: if has_small_logs {
                 4_096
             } else {
                 rng.log_uniform(4_096, 262_144)
             },
-            snapshot_txns: u32::try_from(
-                rng.log_uniform(if has_small_logs { 4 } else { 40 }, 2_000),
-            )
-            .expect("small"),
             snapshot_nodes_per_txn: storage::snapshot_nodes_per_txn(seed),
-            snapshot_log_bytes: if rng.percent(30) {
-                rng.log_uniform(2_048, 65_536)
-            } else {
-                0
-            },
             snapshots_kept: u32::try_from(rng.range(1, 3)).expect("small"),
-            window_bytes_max: usize::try_from(rng.log_uniform(256, 1 << 20)).expect("small"),
-            backlog_bytes_max: ensemble::backlog(seed),
-            chunk_bytes: u32::try_from(rng.log_uniform(64, 65_536)).expect("small"),
-            first_counter: None,
             counter_max: if rng.percent(25) {
                 u32::try_from(rng.log_uniform(10, 400)).expect("small")
             } else {
                 u32::MAX - 65_536
             },
-            outstanding_max: u32::try_from(rng.log_uniform(2, 1_000)).expect("small"),
-            frame_bytes_max: 1_048_575,
-            memory_limits: Vec::new(),
             session_timeout: (timeout_min, timeout_max),
             locality: clients::locality(seed, servers),
             read_only: clients::read_only(seed, servers),
@@ -207,7 +180,6 @@ impl Settings {
             has_console: clients::has_console(seed, profile),
             linearizable_reads: clients::linearizable_reads(seed, servers),
             digests: integrity::digests(seed),
-            scrub_interval: None,
             net: network::draw(rng, seed, profile, tick),
             disk: DiskSettings {
                 sync: latency_range(rng, 100, 8_000),
@@ -223,19 +195,11 @@ impl Settings {
             batch_max: rng.log_uniform(1, 64),
             input_cost: latency_range(rng, 2, 100),
             faults_end,
-            faults: Vec::new(),
             fault_interval: fault_interval * group_size,
             think_time: think_time.max(4_000),
             pipeline_depth: usize::try_from(rng.range(1, 6)).expect("small"),
-            burst: 0,
             work: clients::work(rng, seed),
             requires_auth: rng.percent(10),
-            policy: Policy::default(),
-            has_logins: false,
-            has_chroots: false,
-            probes: None,
-            lock_holders: 0,
-            throttles: Throttles::default(),
             requests_max: if rng.percent(20) {
                 usize::try_from(rng.log_uniform(1, 50)).expect("small")
             } else {
@@ -250,17 +214,13 @@ impl Settings {
                 .expect("small"),
             adversary: (profile != Profile::Quiet && rng.percent(25))
                 .then(|| rng.log_uniform((tick / 4).max(20_000), tick * 8)),
-            has_scripted_faults: false,
-            neighbours: false,
-            crowd: None,
-            degraded: None,
             beyond: profile == Profile::Beyond,
-            migration: None,
+            ..Settings::default()
         };
         // The remaining settings depend on earlier ones, and may override them to avoid unsupported combinations.
         settings.add_faults(seed, profile);
         settings.add_heartbeats(seed);
-        settings.add_extreme_limits(seed, profile);
+        settings.add_small_limits(seed);
         if let Some(mechanism) = mechanism {
             settings.faults = mechanism.draw_faults(rng, &settings);
         }
@@ -316,6 +276,7 @@ impl Settings {
                 settings.disk.volume.bytes.is_none() && settings.net.socket_bytes >= 32 << 10;
         }
         settings.add_high_counters(seed);
+        settings.add_targets(seed, profile);
         if settings.requires_auth {
             // These clients do not authenticate, so all their requests would be rejected.
             settings

@@ -76,7 +76,14 @@ impl Options {
         let schedule = match self.profile {
             Some(profile) => {
                 let (share, run_ms) = (1, 1);
-                Schedule::new(&[Weight { profile, share, run_ms }], first_seed)
+                Schedule::new(
+                    &[Weight {
+                        profile,
+                        share,
+                        run_ms,
+                    }],
+                    first_seed,
+                )
             }
             None => Schedule::new(&Profile::FLEET.map(Weight::of), first_seed),
         };
@@ -243,8 +250,9 @@ fn print_json(findings: &Findings, statistics: &Statistics, page: &Path) {
 fn print_text(findings: &Findings, statistics: &Statistics, page: &Path) {
     let totals = &statistics.totals;
     println!(
-        "{}\n{}",
+        "{}\n{}\n{}",
         rules::table(&totals.rules),
+        statistics.progress_table(),
         statistics.profile_table()
     );
     println!("{}{}", totals.faults_text(), totals.recovery_text());

@@ -46,6 +46,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         ..Settings::default()
     };
     settings.disk.sync = latency_range(rng, 100, 4_000);
+    settings.add_small_limits(seed);
     if has_defaults {
         settings.use_defaults();
     }

@@ -55,6 +55,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
     }
     add_memory_limits(rng, &mut settings);
     settings.degraded = Some(degraded.clone());
+    settings.add_small_limits(seed);
     settings.session_timeout.0 = 2 * settings.shortest_tick();
     settings.faults_end = LENGTH * settings.longest_sync_timeout();
     degraded.clients = placements(rng, &settings);

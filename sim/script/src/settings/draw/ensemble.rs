@@ -59,16 +59,6 @@ pub(super) fn status_sharing(seed: u64) -> u16 {
     }
 }
 
-/// A low limit makes a learner wait in the middle of its synchronisation, while clients keep writing.
-pub(super) fn backlog(seed: u64) -> usize {
-    let rng = &mut Substream::Backlog.rng(seed);
-    if rng.percent(50) {
-        usize::try_from(rng.log_uniform(128, 16_384)).expect("small")
-    } else {
-        16 << 20
-    }
-}
-
 impl Settings {
     /// Enables fast failover in a minority of runs, since all runs with the default configuration already have it.
     pub(super) fn add_heartbeats(&mut self, seed: u64) {

@@ -1,7 +1,7 @@
 //! Chooses which kinds of fault a run injects, and their weights (relative frequencies).
 
 use super::substream::Substream;
-use crate::fault::{Family, FaultKind};
+use crate::fault::{Family, FaultKind, InProgress};
 use crate::options::Profile;
 use crate::settings::Settings;
 use sim_core::internal::Rng;
@@ -57,6 +57,18 @@ impl Settings {
         }
         if self.beyond {
             self.add_disk_damage(rng);
+        }
+    }
+
+    pub(super) fn add_targets(&mut self, seed: u64, profile: Profile) {
+        let rng = &mut Substream::Targets.rng(seed);
+        let percent = rng.pick(&[0, 30, 70]);
+        if !self.faults.is_empty() {
+            self.targets = InProgress::ALL.to_vec();
+            // Only the operator restores, so its runs must not miss the chance.
+            let is_rare = |it| it == InProgress::Restore && profile == Profile::Operator;
+            self.targets
+                .retain(|it| rng.percent(if is_rare(*it) { 70 } else { percent }));
         }
     }
 

@@ -1,34 +1,10 @@
-//! Lowers the servers' limits at random, so that even a short run reaches them.
+//! Draws throttles, memory limits and counters that are about to overflow.
 
 use super::substream::Substream;
-use crate::options::Profile;
 use crate::settings::Settings;
 use zk_types::Zxid;
 
 impl Settings {
-    pub(super) fn add_extreme_limits(&mut self, seed: u64, profile: Profile) {
-        let rng = &mut Substream::Extremes.rng(seed);
-        if profile == Profile::Quiet || rng.percent(70) {
-            return;
-        }
-        if rng.percent(30) {
-            self.snapshot_txns = 3;
-        }
-        if rng.percent(30) {
-            self.segment_bytes = 4_096;
-        }
-        if rng.percent(30) {
-            self.batch_max = 1;
-        }
-        if rng.percent(30) {
-            self.outstanding_max = 2;
-            self.window_bytes_max = 256;
-        }
-        if rng.percent(30) {
-            self.net.socket_bytes = 256;
-        }
-    }
-
     pub(super) fn add_throttles(&mut self, seed: u64) {
         let rng = &mut Substream::Throttles.rng(seed);
         if !self.faults.is_empty() && rng.percent(40) {

@@ -45,6 +45,9 @@ pub(super) fn settings(seed: u64) -> Settings {
         snapshot_txns: lite.snapshot_txns,
         window_bytes_max: lite.window_bytes_max,
         chunk_bytes: lite.chunk_bytes,
+        backlog_bytes_max: lite.backlog_bytes_max,
+        turn_budget: lite.turn_budget,
+        sizes: lite.sizes,
         session_timeout: (tick * if is_fault_free { 12 } else { 4 }, tick * 20),
         holding: lite.holding,
         status_sharing: lite.status_sharing,
@@ -57,6 +60,11 @@ pub(super) fn settings(seed: u64) -> Settings {
         batch_max: lite.batch_max,
         input_cost: lite.input_cost,
         faults_end,
+        targets: if is_fault_free {
+            Vec::new()
+        } else {
+            lite.targets
+        },
         faults,
         fault_interval: faults_end / rng.log_uniform(2, 16),
         think_time: faults_end * clients / rng.range(150, 400),

@@ -34,12 +34,10 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         applies_ahead: rng.percent(50),
         holding: rollout,
         digests: rollout,
-        // Frequent snapshots and a small window make a leader choose SNAP over DIFF.
-        snapshot_txns: rng.pick(&[6, 30, 10_000]),
-        window_bytes_max: rng.pick(&[1 << 9, 1 << 20]),
         segment_bytes: 8 << 10,
         ..Settings::default()
     };
+    settings.add_small_limits(seed);
     if has_defaults {
         settings.use_defaults();
     }

@@ -4,6 +4,7 @@ use super::rules::never_checked;
 use crate::totals::{Totals, wrapped};
 use serde::Serialize;
 use sim::{Profile, Report};
+use sim_script::fault::InProgress;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -74,6 +75,19 @@ impl Statistics {
         } else {
             wrapped("Not checked in this search: ", &rules)
         }
+    }
+
+    /// In how many runs each short-lived state occurred, and in how many a fault hit it.
+    pub(super) fn progress_table(&self) -> String {
+        let runs = |name| self.counters.get(name).map_or(0, |counter| counter.runs);
+        let mut lines = vec![format!(
+            "{:<20} {:>9} {:>13}\n",
+            "In progress", "runs", "with a fault"
+        )];
+        for (name, hit) in InProgress::ALL.map(InProgress::counters) {
+            lines.push(format!("{name:<20} {:>9} {:>13}\n", runs(name), runs(hit)));
+        }
+        lines.concat()
     }
 
     pub(super) fn profile_table(&self) -> String {

@@ -1,0 +1,42 @@
+//! The short-lived states of a server that faults are aimed at, because chance rarely hits them.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum InProgress {
+    Bootstrap,
+    /// The server writes a snapshot of its own tree.
+    Snapshot,
+    /// It stores one from its leader.
+    SnapshotTransfer,
+    Restore,
+    /// A proposed member list gives a server a vote.
+    Promotion,
+    SlicedTransaction,
+}
+
+impl InProgress {
+    pub const ALL: [InProgress; 6] = [
+        InProgress::Bootstrap,
+        InProgress::Snapshot,
+        InProgress::SnapshotTransfer,
+        InProgress::Restore,
+        InProgress::Promotion,
+        InProgress::SlicedTransaction,
+    ];
+
+    /// The counters in reports: how often it began, and how often a fault hit it.
+    pub fn counters(self) -> (&'static str, &'static str) {
+        match self {
+            InProgress::Bootstrap => ("bootstrap", "fault in a bootstrap"),
+            InProgress::Snapshot => ("snapshot", "fault in a snapshot"),
+            InProgress::SnapshotTransfer => ("snapshot transfer", "fault in a snapshot transfer"),
+            InProgress::Restore => ("restore", "fault in a restore"),
+            InProgress::Promotion => ("promotion", "fault in a promotion"),
+            InProgress::SlicedTransaction => {
+                ("sliced transaction", "fault in a sliced transaction")
+            }
+        }
+    }
+}
