@@ -5,8 +5,8 @@ use crate::shrink::{Shrunk, shrink};
 use sim_engine::report::Report;
 use sim_script::options::{Options, Tracing};
 
-/// The reports of those `runs` that fail with the mutant and pass without it. The active mutant is global, so no other
-/// thread may simulate meanwhile.
+/// The reports of those `runs` that fail with the mutant and pass without it; a void run does neither. The active
+/// mutant is global, so no other thread may simulate meanwhile.
 ///
 /// # Panics
 /// In a build without `--cfg mutants`.
@@ -15,7 +15,7 @@ pub fn kills(mutant: &str, runs: impl Iterator<Item = Options>) -> impl Iterator
         activate(mutant);
         let report = run(&options);
         activate("");
-        (!report.passed() && run(&options).passed()).then_some(report)
+        (report.failed() && run(&options).passed()).then_some(report)
     })
 }
 

@@ -79,7 +79,7 @@ pub fn shrink(
     is_fair: &mut dyn FnMut(&Script) -> bool,
 ) -> Option<Shrunk> {
     let (report, tape, done) = run_script_with_tape(&script);
-    if report.passed() {
+    if !report.failed() {
         return None;
     }
     let before = Size {

@@ -74,9 +74,9 @@ fn writes_stop_while_all_disks_are_full() {
 }
 
 #[test]
-fn a_few_seeds_without_a_budget_pass() {
+fn a_few_seeds_without_a_budget_do_not_fail() {
     for seed in 3..6 {
         let report = sim::run(&options(seed, Profile::Beyond));
-        assert!(report.passed(), "{:#?}", report.story);
+        assert!(!report.failed(), "{:#?}", report.story);
     }
 }

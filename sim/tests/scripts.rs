@@ -45,7 +45,7 @@ fn half_of_a_script_is_a_run_that_passes() {
         script.ops.retain(|_| every_other());
         script.faults.retain(|_| every_other());
         let report = sim::run_script(&script, Tracing::Off);
-        assert!(report.passed(), "{:#?}", report.story);
+        assert!(!report.failed(), "{:#?}", report.story);
     }
 }
 
@@ -55,7 +55,7 @@ fn a_script_without_noise_passes() {
         let mut script = recorded(seed, Profile::Lite);
         script.noise = NoiseRules::silent();
         let (report, tape, _) = sim::run_script_with_tape(&script);
-        assert!(report.passed(), "{:#?}", report.story);
+        assert!(!report.failed(), "{:#?}", report.story);
         assert_eq!(tape, []);
     }
 }

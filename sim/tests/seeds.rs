@@ -8,7 +8,7 @@ use sim_oracles::rule::{Family, Rule};
 fn the_same_seed_is_the_same_run() {
     for seed in [1, 2, 3] {
         let report = sim::run_twice(&options(seed, Profile::Lite));
-        assert!(report.passed(), "{:#?}", report.story);
+        assert!(!report.failed(), "{:#?}", report.story);
         let other = sim::run(&options(seed + 10, Profile::Lite));
         assert_ne!(report.trace_hash, other.trace_hash);
     }
@@ -19,7 +19,7 @@ fn search(profile: Profile, rules: &[Rule]) {
     let mut unchecked = rules.to_vec();
     for seed in 0..500 {
         let report = sim::run(&options(seed, profile));
-        assert!(report.passed(), "{:#?}", report.story);
+        assert!(!report.failed(), "{:#?}", report.story);
         unchecked.retain(|rule| report.rules.checked(*rule) == 0);
         if unchecked.is_empty() {
             return;
@@ -33,7 +33,7 @@ fn every_profile_passes_and_does_work() {
     for profile in Profile::FLEET {
         let reports = [0, 1].map(|seed| sim::run(&options(seed, profile)));
         for report in &reports {
-            assert!(report.passed(), "{:#?}", report.story);
+            assert!(!report.failed(), "{:#?}", report.story);
         }
         let has_worked = |report: &Report| report.client_ops > 0 && report.txns > 0;
         assert!(reports.iter().any(has_worked), "{profile}");
@@ -79,7 +79,7 @@ fn recipes_pass() {
     // Scenarios cannot run recipes. In this seed, a client still has a half-open connection when its recipe ends.
     for seed in (0..15).chain([3_004_572]) {
         let report = sim::run(&options(seed, Profile::Recipes));
-        assert!(report.passed(), "{:#?}", report.story);
+        assert!(!report.failed(), "{:#?}", report.story);
     }
 }
 

@@ -13,6 +13,7 @@ use sim_core::internal::{Domain, Micros};
 use sim_oracles::checks::Oracles;
 use sim_oracles::reconfig::ReconfigOracle;
 use sim_oracles::violation::Violation;
+use sim_oracles::void::Void;
 use sim_script::fault::{Crash, CrashKind};
 use sim_script::names::server_name;
 use zab_core::Role;
@@ -26,7 +27,8 @@ pub(crate) struct Ensemble {
     pub(crate) deployment: AddressChanges,
     /// Whether a disk has lost data that it had reported as durable.
     has_lying_disk: bool,
-    has_undetectable_damage: bool,
+    /// Why the run has left the fault model, if it has.
+    pub(crate) void: Option<Void>,
 }
 
 impl Ensemble {
@@ -42,7 +44,7 @@ impl Ensemble {
             reconfigs: ReconfigOracle::default(),
             deployment: AddressChanges::default(),
             has_lying_disk: false,
-            has_undetectable_damage: false,
+            void: None,
         }
     }
 
@@ -59,6 +61,13 @@ impl Ensemble {
                 .noise
                 .range(Domain::Start, (server as u64, 0), 0, latest);
             self.start_after(server, delay, env);
+        }
+    }
+
+    fn leave_fault_model(&mut self, void: Void, env: &mut Environment) {
+        if self.void < Some(void) {
+            self.void = Some(void);
+            env.note("all", format!("the run is void: {}", void.reason()));
         }
     }
 

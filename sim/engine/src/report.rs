@@ -15,7 +15,9 @@ pub struct Report {
     pub seed: u64,
     pub profile: Profile,
     pub verdict: Verdict,
-    /// The rule that was violated, as a sentence; `None` when the run passed.
+    /// How the run left the fault model, if it did. It may have failed nevertheless.
+    pub void_reason: Option<&'static str>,
+    /// The rule that was violated, as a sentence; `None` unless the run failed.
     pub rule: Option<String>,
     /// The signature of failures with the same cause: the rule, the roles, and the order of the transactions.
     pub signature: Option<String>,
@@ -52,6 +54,7 @@ impl Report {
             seed: options.seed,
             profile: options.profile,
             verdict: Verdict::Harness,
+            void_reason: None,
             rule: Some(Rule::NoSimulatorPanic.to_string()),
             signature: None,
             trace_hash: 0,
@@ -90,7 +93,12 @@ impl Report {
         self.trace = Some(trace);
     }
 
+    /// False for a void run, like [`Report::failed`].
     pub fn passed(&self) -> bool {
         self.verdict == Verdict::Pass
+    }
+
+    pub fn failed(&self) -> bool {
+        self.verdict.is_failure()
     }
 }

@@ -9,6 +9,7 @@ use core::ops::Range;
 use sim_core::internal::{Noise, SimDisk, Tape};
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
+use sim_oracles::void::{self, Void};
 use sim_script::options::{Options, Tracing};
 use sim_script::scenario::Verdict;
 use sim_script::script::Script;
@@ -78,11 +79,6 @@ pub(crate) fn finish_with(
 ) -> Report {
     let finished = panics::catch(|| {
         let outcome = drive(world);
-        let outcome = outcome.or_else(|violation| {
-            world
-                .ensemble
-                .excuse_undetectable_damage(violation, &mut world.env)
-        });
         report(options, world, &outcome)
     });
     match finished {
@@ -182,14 +178,11 @@ pub(crate) fn report(
 ) -> Report {
     let drawn = world.env.settings.describe();
     let violation = outcome.as_ref().err();
-    let signature = outcome.as_ref().err().map(Violation::signature);
-    let (verdict, rule, story) = match outcome {
-        Ok(()) => (Verdict::Pass, None, Vec::new()),
-        Err(violation) => {
-            let story = story::lines(options, &drawn, violation, &world.env.notes);
-            (violation.verdict, Some(violation.rule.to_string()), story)
-        }
-    };
+    let verdict = void::verdict(world.ensemble.void, violation);
+    let violation = violation.filter(|_| verdict.is_failure());
+    let story = violation.map_or_else(Vec::new, |it| {
+        story::lines(options, &drawn, it, &world.env.notes)
+    });
     let trace = world.take_trace(violation);
     let rules = Tally::take();
     let clients = &world.workload.clients;
@@ -197,8 +190,9 @@ pub(crate) fn report(
         seed: options.seed,
         profile: options.profile,
         verdict,
-        rule,
-        signature,
+        void_reason: world.ensemble.void.map(Void::reason),
+        rule: violation.map(|it| it.rule.to_string()),
+        signature: violation.map(Violation::signature),
         trace_hash: world.env.trace_hash.value(),
         events: world.env.trace_hash.events(),
         sim_ms: world.env.queue.now() / 1_000,

@@ -36,7 +36,7 @@ pub fn run_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
     let transcript = world.env.notes.lines();
     let unreached = waiting.as_slice().first();
     let surprise = surprise(&scenario.expect, &report).or_else(|| {
-        let unreached = unreached.filter(|_| report.passed())?;
+        let unreached = unreached.filter(|_| !report.failed())?;
         Some(format!("nothing came of `when {}`", unreached.fact))
     });
     Outcome {
@@ -70,13 +70,14 @@ fn perform(world: &mut World, what: &What) -> Result<(), Violation> {
 
 /// How the result differs from the expected one, if it does.
 pub fn surprise(expect: &Expect, report: &Report) -> Option<String> {
-    let seen = match &report.rule {
-        None => "no rule was broken".to_owned(),
-        Some(rule) => format!("violated {rule}"),
+    let seen = match (&report.rule, report.void_reason) {
+        (Some(rule), _) => format!("violated {rule}"),
+        (None, Some(reason)) => format!("the run is void: {reason}"),
+        (None, None) => "the run passed".to_owned(),
     };
     match expect {
-        Expect::Pass if report.verdict == Verdict::Pass => None,
-        Expect::Pass => Some(seen),
+        Expect::Pass => report.failed().then_some(seen),
+        Expect::Void => (report.verdict != Verdict::Void).then_some(seen),
         Expect::Violation { rule, .. } => {
             let violated = report.rule.as_deref().and_then(Rule::parse);
             let is_expected = violated.is_some_and(|violated| violated.is_named_by(rule));

@@ -8,6 +8,7 @@ use crate::site::{Site, Volume};
 use sim_core::internal::Micros;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
+use sim_oracles::void::Void;
 
 pub(crate) struct Mistake {
     stage: Stage,
@@ -122,7 +123,7 @@ impl Mistake {
                     );
                 }
                 Rule::OneProcessPerId.excused("because the original was down or cut off");
-                site.joined_by_clone.push(site.servers[original].history);
+                site.void = Some(Void::CloneVoted);
             }
         }
         if let Stage::Regrown { server, parent } = self.stage

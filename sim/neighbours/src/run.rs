@@ -12,9 +12,9 @@ use sim_oracles::ledger::Ledger;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
+use sim_oracles::void::{self, Void};
 use sim_script::fault::{CrashKind, Fault, Partition};
 use sim_script::options::{Options, Tracing};
-use sim_script::scenario::Verdict;
 use sim_script::script::{Ask, Script};
 use sim_trace::notes::Notes;
 use sim_trace::story;
@@ -61,9 +61,7 @@ pub fn play(script: &Script, trace: Tracing, hash_salt: u64) -> Played {
         counters: BTreeMap::new(),
     };
     let report = panics::catch(|| {
-        let outcome = run
-            .play(script)
-            .or_else(|violation| run.site.excuse_old_copy(violation));
+        let outcome = run.play(script);
         run.report(&options, outcome.err().as_ref())
     });
     Played {
@@ -453,12 +451,15 @@ impl Run {
     }
 
     fn report(&mut self, options: &Options, violation: Option<&Violation>) -> Report {
+        let verdict = void::verdict(self.site.void, violation);
+        let violation = violation.filter(|_| verdict.is_failure());
         let machines = &mut self.site.machines;
         let drawn = machines.settings.describe();
         let mut report = Report {
             seed: options.seed,
             profile: options.profile,
-            verdict: violation.map_or(Verdict::Pass, |it| it.verdict),
+            verdict,
+            void_reason: self.site.void.map(Void::reason),
             rule: violation.map(|it| it.rule.to_string()),
             signature: violation.map(Violation::signature),
             trace_hash: u128::from(machines.env.trace_hash()) << 64 | u128::from(self.events),

@@ -8,6 +8,7 @@ use sim_core::internal::{Micros, SimDisk};
 use sim_model::image::Image;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
+use sim_oracles::void::Void;
 use sim_script::names::server_name;
 use sim_trace::trace::Kind;
 use std::collections::BTreeMap;
@@ -16,8 +17,8 @@ pub(crate) struct Site {
     pub(crate) machines: Machines,
     pub(crate) servers: Vec<Server>,
     pub(crate) histories: Histories,
-    /// The histories in which a clone has taken the place of its absent original.
-    pub(crate) joined_by_clone: Vec<HistoryId>,
+    /// Set once a clone has voted: it and its original are then old copies of each other's disk.
+    pub(crate) void: Option<Void>,
     /// By server: when it is started next.
     pub(crate) starts: BTreeMap<usize, Micros>,
 }
@@ -61,7 +62,7 @@ impl Site {
             machines,
             servers,
             histories,
-            joined_by_clone: Vec::new(),
+            void: None,
             starts: BTreeMap::new(),
         }
     }
@@ -166,35 +167,6 @@ impl Site {
             return Ok(());
         };
         Err(Rule::SeparateHistories.violated_by(index, &what))
-    }
-
-    /// Ends a run without failure if it lost a write or forked because a clone and its original both took part in quorums.
-    /// Each is then an old copy of the other's disk, which no rule can cover.
-    pub(crate) fn excuse_old_copy(&self, violation: Violation) -> Result<(), Violation> {
-        let is_caused = self.joined_by_clone.iter().any(|history| {
-            let mut holders = self
-                .servers
-                .iter()
-                .enumerate()
-                .filter(|(_, it)| it.history == *history);
-            let has_forked = holders.clone().any(|(_, it)| it.has_reported_conflict);
-            // A fork causes an outage, and an original on its other side cannot answer for its id.
-            let follows_a_fork = [
-                Rule::MajorityServes,
-                Rule::MistakeCorrected,
-                Rule::OneProcessPerId,
-            ]
-            .contains(&violation.rule);
-            holders.any(|(index, _)| violation.who.contains(&server_name(index)))
-                && (violation.rule == Rule::SeparateHistories || follows_a_fork && has_forked)
-        });
-        if !is_caused {
-            return Err(violation);
-        }
-        violation
-            .rule
-            .excused("because a clone had voted in place of its absent original");
-        Ok(())
     }
 
     pub(crate) fn check_addresses(&self, index: usize) -> Result<(), Violation> {

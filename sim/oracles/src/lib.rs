@@ -30,4 +30,5 @@ pub mod sessions;
 mod synthetic;
 mod timeline;
 pub mod violation;
+pub mod void;
 pub mod watches;

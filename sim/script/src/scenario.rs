@@ -56,7 +56,9 @@ pub enum What {
 /// How a scenario ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Expect {
+    /// Also accepts a void run, because files from before that verdict must keep working.
     Pass,
+    Void,
     /// For a run with a mutant, or beyond the fault budget.
     Violation {
         verdict: Verdict,
@@ -69,6 +71,8 @@ pub enum Expect {
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
     Pass,
+    /// The run left the fault model, so it shows nothing. It has neither passed nor failed.
+    Void,
     /// A server violated a protocol or durability rule, or panicked.
     Safety,
     /// A client saw an answer or an event that contradicts the history.
@@ -81,4 +85,10 @@ pub enum Verdict {
     Nondeterminism,
     /// The simulator itself failed.
     Harness,
+}
+
+impl Verdict {
+    pub fn is_failure(self) -> bool {
+        !matches!(self, Verdict::Pass | Verdict::Void)
+    }
 }

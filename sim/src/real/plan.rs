@@ -134,7 +134,7 @@ impl Plan {
     pub fn of(scenario: &Scenario, slower: u64) -> Result<Plan, Vec<String>> {
         let mut translator = Translator::of(&scenario.script.knobs, slower);
         translator.check_knobs(&scenario.script.knobs);
-        if scenario.expect != Expect::Pass {
+        if matches!(scenario.expect, Expect::Violation { .. }) {
             translator.refuse(
                 "expect",
                 "real servers have no mutants that could violate a rule",

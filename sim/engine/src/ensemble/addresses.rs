@@ -12,6 +12,7 @@ use sim_core::internal::Port;
 use sim_oracles::quorum_model::{is_quorum_alone, is_quorum_of};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
+use sim_oracles::void::Void;
 use sim_script::fault::Crash;
 use sim_script::members::id;
 use sim_script::names::server_name;
@@ -84,7 +85,7 @@ impl Ensemble {
                 && let Some(line) = host.with_known_hosts(&members).get(id(leader))
                 && host.add_missing_line(id(leader), line.clone())
             {
-                Rule::Recovery.excused("because no list of a server has an address of the leader");
+                self.leave_fault_model(Void::LeaderAddressAdded, env);
                 self.restart(server, env);
             }
         }
@@ -114,9 +115,7 @@ impl Ensemble {
         for server in 0..self.hosts.len() {
             let host = &mut self.hosts[server];
             if host.replica().is_some_and(is_stuck) && host.correct_ports(&members) {
-                Rule::EveryServerServes.excused(
-                    "because a non-member has missed the new ports of every voter that it knows",
-                );
+                self.leave_fault_model(Void::PortsCorrected, env);
                 self.restart(server, env);
             }
         }
@@ -128,7 +127,7 @@ impl Ensemble {
     }
 
     /// Makes a lost name resolve again, but only in the two cases in which the ensemble cannot recover without it.
-    pub(crate) fn restore_name_if_needed(&mut self, env: &Environment) {
+    pub(crate) fn restore_name_if_needed(&mut self, env: &mut Environment) {
         let Some(lost) = self.deployment.lost_name else {
             return;
         };
@@ -172,14 +171,14 @@ impl Ensemble {
         let votes_in = |list: &Membership| list.voters().any(|(id, _)| id == own.me);
         let is_unaware =
             votes_in(members) && !votes_in(self.hosts[lost].replica().expect("it runs").members());
-        let reason = if is_fresh && (is_unaware || env.settings.deployment.layout == Layout::Nat) {
-            "because a server with an empty disk receives no votes"
+        let void = if is_fresh && (is_unaware || env.settings.deployment.layout == Layout::Nat) {
+            Void::NameRestoredForEmptyServer
         } else if must_lead(members) || pending.filter(is_binding).is_some_and(must_lead) {
-            "because every quorum needs an unreachable server that has the most recent log"
+            Void::NameRestoredForLatestLog
         } else {
             return;
         };
-        Rule::Recovery.excused(reason);
+        self.leave_fault_model(void, env);
         self.deployment.lost_name = None;
     }
 

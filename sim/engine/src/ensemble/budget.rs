@@ -6,8 +6,8 @@ use crate::environment::Environment;
 use sim_core::internal::{LieKind, SimDisk};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
+use sim_oracles::void::Void;
 use sim_script::names::server_name;
-use sim_script::scenario::Verdict;
 
 impl Ensemble {
     /// Whether every quorum that may decide still has its data if this server loses its own.
@@ -58,7 +58,9 @@ impl Ensemble {
     ) -> Result<(), Violation> {
         if env.settings.beyond && !self.oracles.may_lose(server, &self.hosts)? {
             env.count("beyond the budget");
-            self.has_undetectable_damage |= self.has_lying_disk;
+            if self.has_lying_disk {
+                self.leave_fault_model(Void::UndetectableDamage, env);
+            }
         }
         Ok(())
     }
@@ -77,7 +79,7 @@ impl Ensemble {
                 return Ok(false);
             }
             env.count("a lie that somebody relied on");
-            self.has_undetectable_damage = true;
+            self.leave_fault_model(Void::UndetectableDamage, env);
         }
         self.has_lying_disk = true;
         Ok(true)
@@ -116,31 +118,6 @@ impl Ensemble {
             return Err(Rule::JustifiedOutage.violated(seen));
         }
         env.count("a stop with a reason");
-        Ok(())
-    }
-
-    /// After undetectable damage, only panics and exceeded bounds count as violations.
-    pub(crate) fn excuse_undetectable_damage(
-        &self,
-        violation: Violation,
-        env: &mut Environment,
-    ) -> Result<(), Violation> {
-        let is_panic = matches!(violation.rule, Rule::NoServerPanic | Rule::NoClientPanic);
-        let depends_on_data = matches!(
-            violation.verdict,
-            Verdict::Safety | Verdict::History | Verdict::Liveness
-        );
-        if !self.has_undetectable_damage || is_panic || !depends_on_data {
-            return Err(violation);
-        }
-        violation
-            .rule
-            .excused("because a disk undetectably lost data that a quorum relied on");
-        env.note(
-            "all",
-            format!("the run ends after undetectable damage: {}", violation.rule),
-        );
-        env.count("ended by what no server can tell");
         Ok(())
     }
 }

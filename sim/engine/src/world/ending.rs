@@ -27,7 +27,7 @@ pub(super) struct Ending {
 impl World {
     /// Starts the next phase of the run as soon as the current one is complete.
     pub(super) fn check_phase(&mut self) -> Result<(), Violation> {
-        self.ensemble.restore_name_if_needed(&self.env);
+        self.ensemble.restore_name_if_needed(&mut self.env);
         match self.env.phase {
             Phase::Faults => self.end_faults(),
             Phase::Healed { until } => self.await_recovery(until)?,

@@ -52,6 +52,7 @@ impl Scenario {
         lines.push(format!("faults end at {}", Time(script.knobs.faults_end)));
         lines.push(match &self.expect {
             Expect::Pass => "expect pass".to_owned(),
+            Expect::Void => "expect void".to_owned(),
             Expect::Violation { verdict, rule } => {
                 let verdict = serde_json::to_value(verdict).expect("a verdict is a word");
                 format!("expect {} {rule:?}", verdict.as_str().unwrap_or_default())

@@ -212,6 +212,7 @@ impl Scenario {
         let verdict: Verdict = from_json(&format!("{verdict:?}"))?;
         self.expect = match verdict {
             Verdict::Pass => Expect::Pass,
+            Verdict::Void => Expect::Void,
             Verdict::Safety
             | Verdict::History
             | Verdict::Liveness

@@ -164,7 +164,7 @@ fn print_finding(arguments: &Arguments, finding: &Finding, milder: &[String]) ->
 
 fn exit(verdict: Verdict) -> ExitCode {
     ExitCode::from(match verdict {
-        Verdict::Pass => 0,
+        Verdict::Pass | Verdict::Void => 0,
         Verdict::Safety => 10,
         Verdict::History => 11,
         Verdict::Liveness => 12,

@@ -47,7 +47,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
             for (counter, count) in &report.faults {
                 *times.entry(counter).or_default() += count;
             }
-            if !report.passed() {
+            if report.failed() {
                 let rule = report.rule.unwrap_or_default();
                 failed.push(format!("seed {} of {profile} failed: {rule}", report.seed));
             }

@@ -8,7 +8,7 @@ mod rules;
 mod statistics;
 
 use self::findings::{Failure, Findings};
-use self::statistics::Statistics;
+use self::statistics::{Statistics, VOID_PERCENT_MAX};
 use crate::reports::attempt;
 use crate::run::{Mode, cores};
 use crate::schedule::{Schedule, Weight};
@@ -117,7 +117,7 @@ fn search_and_report(options: &Options) -> Result<Verdict, String> {
     }
     Ok(match findings.failures.first() {
         Some(failure) => failure.verdict,
-        None if statistics.misses_rules() => Verdict::Harness,
+        None if statistics.misses_rules() || statistics.has_too_many_voids() => Verdict::Harness,
         None => Verdict::Pass,
     })
 }
@@ -233,6 +233,7 @@ fn write_atomically(file: &Path, text: &str) -> Result<(), String> {
 
 fn print_json(findings: &Findings, statistics: &Statistics, page: &Path) {
     let tally = &statistics.totals.rules;
+    let voids = &statistics.totals.voids;
     let summary = json!({
         "rounds": [findings.first, findings.next],
         "worlds": statistics.runs(),
@@ -240,6 +241,13 @@ fn print_json(findings: &Findings, statistics: &Statistics, page: &Path) {
         "profiles": statistics.profiles,
         "rules": rules::rows(tally),
         "never_checked": rules::never_checked(tally),
+        "void": {
+            "runs": voids.count(),
+            "percent": voids.percent(),
+            "percent_max": VOID_PERCENT_MAX,
+            "exceeds_limit": statistics.has_too_many_voids(),
+            "reasons": voids.by_reason,
+        },
         "failures": findings.failures,
         "page": page,
     });
@@ -258,6 +266,7 @@ fn print_text(findings: &Findings, statistics: &Statistics, page: &Path) {
     println!("{}{}", totals.faults_text(), totals.recovery_text());
     let seeds = format!("seeds {}..{}", findings.first, findings.next);
     print!("{}", totals.headline(&seeds, statistics.cpu_ms() / 1_000.0));
+    print!("{}", statistics.void_limit_text());
     print!("{}", statistics.never_checked_text());
     println!("see {}", page.display());
     for failure in &findings.failures {

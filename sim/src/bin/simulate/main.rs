@@ -15,6 +15,7 @@ mod schedule;
 mod seeds;
 mod sweep;
 mod totals;
+mod voids;
 mod weights;
 
 use self::seeds::now;
@@ -59,14 +60,14 @@ When a run fails, the output ends with a command that reproduces it.
 See docs/testing.md.
 
 Exit codes:
-  0   passed
+  0   passed, or void: the run left the fault model
   2   invalid options
   10  a server violated an invariant or panicked
   11  a client saw an inconsistent result
   12  the ensemble did not recover after the faults ended
   13  a resource limit was exceeded
   14  two runs of one seed differed
-  15  the simulator itself failed";
+  15  the simulator itself failed, or too many runs of a search were void";
 
 const NO_MUTANTS: &str =
     "this build has no mutants: run the command through `cargo xtask simulate`";
@@ -140,7 +141,7 @@ fn exit(verdict: Verdict) -> ExitCode {
 
 fn code(verdict: Verdict) -> u8 {
     match verdict {
-        Verdict::Pass => 0,
+        Verdict::Pass | Verdict::Void => 0,
         Verdict::Safety => 10,
         Verdict::History => 11,
         Verdict::Liveness => 12,

@@ -80,7 +80,7 @@ fn seeds(options: &Options, mode: Mode) -> ExitCode {
         } else if is_one {
             print_one(&report, options);
         }
-        if !report.passed() {
+        if report.failed() {
             failures.push(report);
         }
     }
@@ -120,9 +120,13 @@ pub(crate) fn cores() -> usize {
 /// The verdict of a single run, and what the run was.
 fn print_one(report: &Report, options: &Options) {
     let (seed, profile) = (report.seed, report.profile);
-    let verdict = if report.passed() { "Passed" } else { "FAILED" };
-    println!("{verdict}: seed {seed}, profile {profile}");
-    if report.passed() {
+    let run = format!("seed {seed}, profile {profile}");
+    match report.void_reason {
+        _ if report.failed() => println!("FAILED: {run}"),
+        Some(reason) => println!("Void: {run} left the fault model: {reason}"),
+        None => println!("Passed: {run}"),
+    }
+    if !report.failed() {
         let settings = sim::drawn(&options.selection.first());
         print!("{}", wrapped("Setup: ", &settings));
     }

@@ -43,9 +43,12 @@ fn run_file(file: &Path, mutant: Option<&str>, views: &Views) -> Result<Verdict,
     let text = fs::read_to_string(file).map_err(|error| format!("{name}: {error}"))?;
     let scenario = Scenario::read(&text).map_err(|error| format!("{name}: {error}"))?;
     let outcome = sim::run_scenario(&scenario);
-    match &outcome.surprise {
-        None => println!("Passed: {name} ran as expected"),
-        Some(surprise) => println!("FAILED: {name}: {surprise}"),
+    match (&outcome.surprise, outcome.report.void_reason) {
+        (None, None) => println!("Passed: {name} ran as expected"),
+        (None, Some(reason)) => {
+            println!("Void: {name} ran as expected, and left the fault model: {reason}")
+        }
+        (Some(surprise), _) => println!("FAILED: {name}: {surprise}"),
     }
     for line in &outcome.transcript {
         println!("{line}");
@@ -70,11 +73,10 @@ fn run_file(file: &Path, mutant: Option<&str>, views: &Views) -> Result<Verdict,
     print!("{}", failure::details(&story));
     println!("{command}");
     let verdict = outcome.report.verdict;
-    let has_passed = verdict == Verdict::Pass;
-    Ok(if has_passed {
-        Verdict::Harness
-    } else {
+    Ok(if verdict.is_failure() {
         verdict
+    } else {
+        Verdict::Harness
     })
 }
 
@@ -88,12 +90,12 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
         Some(mutant) => sim::shrink_with_mutant(mutant, &options, has_time_left),
         None => sim::shrink(sim::record(&options).1, has_time_left, &mut |_| true),
     };
-    if shrunk.is_none() && !sim::run(&options).passed() {
+    if shrunk.is_none() && sim::run(&options).failed() {
         return Err("the seed fails, but its requests and faults pass as a scenario; examine it with `simulate replay`".to_owned());
     }
     let shrunk = shrunk.ok_or_else(|| {
         format!(
-            "seed {} passes, so there is nothing to reduce",
+            "seed {} does not fail, so there is nothing to reduce",
             options.seed
         )
     })?;

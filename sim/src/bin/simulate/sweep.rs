@@ -71,7 +71,7 @@ pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
         if options.json {
             println!("{}", json_line(&crash));
         }
-        if crash.report.passed() {
+        if !crash.report.failed() {
             return true;
         }
         failures.push(crash);

@@ -1,5 +1,6 @@
 //! Sums up the reports of one or more runs, and formats the summary that the command line prints.
 
+use crate::voids::Voids;
 use sim::{FaultKind, Recoveries, Report};
 use sim_oracles::rule::{Family, Rule, Tally};
 use std::collections::BTreeMap;
@@ -16,7 +17,8 @@ const COLUMNS: usize = 100;
 #[derive(Default)]
 pub(crate) struct Totals {
     runs: u64,
-    passed: u64,
+    failed: u64,
+    pub(crate) voids: Voids,
     events: u64,
     sim_ms: u64,
     client_ops: u64,
@@ -32,7 +34,8 @@ pub(crate) struct Totals {
 impl Totals {
     pub(crate) fn add(&mut self, report: &Report) {
         self.runs += 1;
-        self.passed += u64::from(report.passed());
+        self.failed += u64::from(report.failed());
+        self.voids.add(report);
         self.events += report.events;
         self.sim_ms += report.sim_ms;
         self.client_ops += report.client_ops;
@@ -47,14 +50,18 @@ impl Totals {
     }
 
     pub(crate) fn headline(&self, how: &str, seconds: f64) -> String {
-        let verdict = match self.runs - self.passed {
-            0 => format!("Passed: all {} runs", self.runs),
-            failed => format!("FAILED: {failed} of {} runs", self.runs),
+        let runs = self.runs;
+        let verdict = match (self.failed, self.voids.count()) {
+            (0, 0) => format!("Passed: all {runs} runs"),
+            (0, void) => format!("Passed: {} of {runs} runs", runs - void),
+            (failed, _) => format!("FAILED: {failed} of {runs} runs"),
         };
         format!(
             "{verdict} ({how}) in {seconds:.1} s\n\
+             {}\
              Ran {} operations and {} transactions in {} s of simulated time ({} events).\n\
              Combined trace hash: {:032x}\n",
+            self.voids.text(),
             self.client_ops,
             self.txns,
             self.sim_ms / 1000,

@@ -72,7 +72,7 @@ impl Findings {
 
     /// Returns whether the run failed.
     pub(crate) fn add(&mut self, report: &Report) -> bool {
-        if report.passed() {
+        if !report.failed() {
             return false;
         }
         let fresh = Failure::of(report);

@@ -49,6 +49,7 @@ pub(super) fn page(found: &Findings, statistics: &Statistics, elapsed: Duration)
 fn verdict(found: &Findings, statistics: &Statistics) -> String {
     match found.failures.len() {
         0 if statistics.misses_rules() => "some rules were never checked".to_owned(),
+        0 if statistics.has_too_many_voids() => "too many runs were void".to_owned(),
         0 => "nothing failed".to_owned(),
         1 => "one failure".to_owned(),
         kinds => format!("{kinds} failures"),
@@ -56,19 +57,22 @@ fn verdict(found: &Findings, statistics: &Statistics) -> String {
 }
 
 fn heading(page: &mut String, found: &Findings, statistics: &Statistics, elapsed: Duration) {
-    let has_passed = found.failures.is_empty() && !statistics.misses_rules();
+    let has_passed =
+        found.failures.is_empty() && !statistics.misses_rules() && !statistics.has_too_many_voids();
     append(
         page,
         format_args!(
             "<h1 class=\"{}\">{}</h1>\n<p class=\"pale\">{} runs in {} s. The failures cover seeds {}..{}.</p>\n\
-             <pre>{}</pre>\n",
+             <pre>{}{}{}</pre>\n",
             if has_passed { "ok" } else { "missed" },
             verdict(found, statistics),
             statistics.runs(),
             elapsed.as_secs(),
             found.first,
             found.next,
-            statistics.profile_table()
+            statistics.profile_table(),
+            escaped(&statistics.totals.voids.text()),
+            statistics.void_limit_text()
         ),
     );
 }

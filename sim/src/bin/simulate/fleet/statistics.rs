@@ -3,13 +3,18 @@
 use super::rules::never_checked;
 use crate::totals::{Totals, wrapped};
 use serde::Serialize;
-use sim::{Profile, Report};
+use sim::{Profile, Report, Verdict};
 use sim_script::fault::InProgress;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A search of all profiles that takes this much CPU time must check every rule.
 const LONG_SEARCH_MS: f64 = 300_000.0;
+
+/// The share of void runs above which a search of all profiles fails. Single profiles have more.
+pub(super) const VOID_PERCENT_MAX: f64 = 2.0;
+/// In fewer runs, chance alone could exceed that share.
+const VOID_SAMPLE_MIN: u64 = 1_000;
 
 #[derive(Default)]
 pub(super) struct Statistics {
@@ -23,6 +28,7 @@ pub(super) struct Statistics {
 #[derive(Default, Serialize)]
 pub(super) struct Usage {
     runs: u64,
+    void: u64,
     cpu_ms: f64,
 }
 
@@ -38,6 +44,7 @@ impl Statistics {
         self.totals.add(report);
         let usage = self.profiles.entry(report.profile).or_default();
         usage.runs += 1;
+        usage.void += u64::from(report.verdict == Verdict::Void);
         usage.cpu_ms += cpu_ms;
         for (name, times) in &report.faults {
             let counter = self.counters.entry(name).or_default();
@@ -66,6 +73,20 @@ impl Statistics {
             && !never_checked(&self.totals.rules).is_empty()
     }
 
+    pub(super) fn has_too_many_voids(&self) -> bool {
+        self.runs() >= VOID_SAMPLE_MIN
+            && self.profiles.len() > 1
+            && self.totals.voids.percent() > VOID_PERCENT_MAX
+    }
+
+    pub(super) fn void_limit_text(&self) -> String {
+        if self.has_too_many_voids() {
+            format!("FAILED: more than {VOID_PERCENT_MAX} % of the runs were void.\n")
+        } else {
+            String::new()
+        }
+    }
+
     pub(super) fn never_checked_text(&self) -> String {
         let rules = never_checked(&self.totals.rules).join(", ");
         if rules.is_empty() {
@@ -92,15 +113,16 @@ impl Statistics {
 
     pub(super) fn profile_table(&self) -> String {
         let mut lines = vec![format!(
-            "{:<10} {:>9} {:>12}\n",
-            "Profile", "runs", "CPU seconds"
+            "{:<10} {:>9} {:>6} {:>12}\n",
+            "Profile", "runs", "void", "CPU seconds"
         )];
         for (profile, usage) in &self.profiles {
             let seconds = usage.cpu_ms / 1_000.0;
             lines.push(format!(
-                "{:<10} {:>9} {seconds:>12.1}\n",
+                "{:<10} {:>9} {:>6} {seconds:>12.1}\n",
                 profile.name(),
-                usage.runs
+                usage.runs,
+                usage.void
             ));
         }
         lines.concat()
@@ -126,5 +148,30 @@ mod tests {
         assert!(!search(&[Profile::Lite], LONG_SEARCH_MS).misses_rules());
         let text = search(&Profile::FLEET, LONG_SEARCH_MS).never_checked_text();
         assert!(text.starts_with("FAILED") && text.contains("S21"), "{text}");
+    }
+
+    #[test]
+    fn only_a_long_search_of_mixed_profiles_fails_for_void_runs() {
+        let search = |profiles: &[Profile], runs: u64, void: u64| {
+            let mut statistics = Statistics::default();
+            for (seed, profile) in (0..runs).zip(profiles.iter().cycle()) {
+                let mut report = Report::of_harness(&untraced(seed, *profile), "");
+                (report.verdict, report.void_reason) = if seed < void {
+                    (Verdict::Void, Some("a disk lied"))
+                } else {
+                    (Verdict::Pass, None)
+                };
+                statistics.add(&report, 1.0, Duration::ZERO);
+            }
+            statistics
+        };
+        assert!(!search(&Profile::FLEET, VOID_SAMPLE_MIN, 1).has_too_many_voids());
+        assert!(!search(&Profile::FLEET, 100, 100).has_too_many_voids());
+        assert!(!search(&[Profile::Beyond], VOID_SAMPLE_MIN, 100).has_too_many_voids());
+        let statistics = search(&Profile::FLEET, VOID_SAMPLE_MIN, 100);
+        assert!(statistics.void_limit_text().starts_with("FAILED"));
+        let text = statistics.totals.headline("seeds", 1.0);
+        assert!(text.starts_with("Passed: 900 of 1000 runs"), "{text}");
+        assert!(text.contains("100 because a disk lied"), "{text}");
     }
 }
