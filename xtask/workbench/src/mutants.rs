@@ -271,7 +271,12 @@ fn scenario_file(name: &str) -> Result<PathBuf> {
 fn search_scenario(simulator: &Path, name: &str, scenario: &str) -> Result<Search> {
     let mut command = program(simulator);
     command.arg("--scenario").arg(scenario_file(scenario)?);
-    output(&mut command).with_context(|| format!("{scenario} fails without a mutant"))?;
+    let baseline =
+        output(&mut command).with_context(|| format!("{scenario} fails without a mutant"))?;
+    ensure!(
+        baseline.starts_with("Passed"),
+        "{scenario} is void without a mutant, so it cannot detect {name}"
+    );
     let mutated = command.args(["--mutant", name]).output();
     let status = mutated.context("cannot start the simulator")?.status;
     // These exit codes stand for a violated rule.
