@@ -76,6 +76,11 @@ impl<R> ReadinessChecks<R> {
         self.0.get_mut(&from).map(|check| &mut check.later)
     }
 
+    /// The servers whose requests have to wait.
+    pub fn senders(&self) -> impl Iterator<Item = ServerId> {
+        self.0.keys().copied()
+    }
+
     pub fn members(&self) -> impl Iterator<Item = &Membership> {
         self.0.values().map(|check| &check.members)
     }

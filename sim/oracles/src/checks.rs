@@ -260,9 +260,19 @@ impl Oracles {
         host: &impl Server,
         applied: &[Record],
     ) -> Result<(), Violation> {
+        self.load.on_step(now);
+        self.note_free_space(server, host.disk());
         let outcome = self.check_server_state(server, now, host, applied);
         self.end_link_step(server, order);
         outcome.map_err(|violation| self.with_roles(violation))
+    }
+
+    /// Checks a server of a healthy ensemble that has been idle for a while.
+    pub fn check_idle_server(&self, server: usize, host: &impl Server) -> Result<(), Violation> {
+        if let Some(observed) = host.observe() {
+            self.links(server).check_idle_window(&observed.zab)?;
+        }
+        self.check_idle_snapshots(server, host)
     }
 
     fn check_server_state(
@@ -341,6 +351,10 @@ impl Oracles {
         }
         self.check_commit(server, led.or(previous_role), role, committed)?;
         self.check_links(server, previous_role, &observed.zab)?;
+        let snapshot_bytes = observed.newest_snapshot.map_or(0, |id| id.bytes);
+        let snapshot_bytes = usize::try_from(snapshot_bytes).expect("a small snapshot");
+        self.links_at(server, now)
+            .check_window(&observed.zab, snapshot_bytes)?;
         let committed = self.durability.last_committed();
         self.peers.check_observer_stream(server, committed)
     }

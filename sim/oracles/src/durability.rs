@@ -44,6 +44,8 @@ pub(crate) struct Durability {
     lost: Vec<bool>,
     /// By server: the corrupt files that still exist.
     corrupt: Vec<SortedSet<File>>,
+    /// Servers that have started with a corrupt file, and do not serve yet. They may cut their logs.
+    repairing: Servers,
     /// By server: a record whose loss recovery must notice, because a later record states that it was durable. `None`
     /// if nothing corrupted, or too much.
     detectable_upto: Vec<Option<u64>>,
@@ -100,6 +102,7 @@ impl Durability {
             promised: vec![(None, 0); servers],
             lost: vec![false; servers],
             corrupt: vec![SortedSet::new(); servers],
+            repairing: 0,
             detectable_upto: vec![None; servers],
             damage: vec![Damage::None; servers],
             lost_promise: vec![false; servers],
@@ -149,7 +152,6 @@ impl Durability {
         let stated = self.images[server].stated_durable();
         self.expect_detection(server, file.name.starts_with("log.").then_some(stated));
         self.corrupt[server].insert(file.clone());
-        self.logs[server] = LogState::unknown();
     }
 
     /// A disk was damaged without leaving a corrupt file. With `is_provable`, recovery must notice the loss of any
@@ -185,6 +187,7 @@ impl Durability {
 
     /// A server serves, so it has repaired any damage that its disk had at the start.
     pub(crate) fn on_serving(&mut self, server: usize) {
+        self.repairing &= !bit(server);
         if self.damage[server] == Damage::Started {
             self.damage[server] = Damage::None;
         }
@@ -261,6 +264,11 @@ impl Durability {
         self.lost[server] || self.is_corrupt(server) || self.exchanged[server]
     }
 
+    /// Whether a log may change in any way, because its server has yet to recover from damage.
+    fn awaits_repair(&self, server: usize) -> bool {
+        self.repairing & bit(server) != 0 || self.damage[server] != Damage::None
+    }
+
     /// A disk's contents as of the last [`Durability::check_disk`].
     pub(crate) fn disk(&self, server: usize) -> DiskState<'_> {
         DiskState {
@@ -329,7 +337,9 @@ impl Durability {
         if self.images[server].is_of(disk) {
             return Ok(());
         }
-        let is_unknown = self.is_corrupt(server) || self.images[server].was_changed_by_fault(disk);
+        let is_fault = self.images[server].was_changed_by_fault(disk);
+        // A corrupt file gives a server no reason to cut its log before its next start.
+        let is_unknown = self.awaits_repair(server) || is_fault && self.corrupt[server].is_empty();
         self.corrupt[server].retain(|file| disk.durable_file(file).is_some());
         let before = self.images[server].promise;
         let Some(change) = self.images[server].refresh(disk) else {
@@ -338,8 +348,10 @@ impl Durability {
         self.import_cutover(server)?;
         self.check_records(server)?;
         if is_unknown {
-            excuse_log_rules();
             self.logs[server] = LogState::unknown();
+        }
+        if is_unknown || is_fault {
+            excuse_log_rules();
         } else {
             self.check_log_change(server, &change)?;
         }

@@ -60,8 +60,8 @@ pub(crate) struct Links {
     stall: Option<Stall>,
     /// Since when disk writes have been pending without a break.
     writing_since: Option<Micros>,
-    /// Whether the server has had a learner in its present role.
-    has_fed_learners: bool,
+    /// The log that the server may keep in memory for learners; 0 until it has one in this role.
+    pinned_bytes_max: usize,
     /// The commit point and the voter state after the previous step.
     committed: u64,
     standing: Option<Standing>,
@@ -105,7 +105,7 @@ impl Links {
             synchronising_since: None,
             stall: None,
             writing_since: None,
-            has_fed_learners: false,
+            pinned_bytes_max: 0,
             committed: 0,
             standing: None,
             dials: SortedMap::new(),
@@ -251,7 +251,7 @@ impl Links {
                 (self.role, self.role_since) = (role, self.now);
                 (self.no_quorum_since, self.no_joint_quorum_since) = (None, None);
                 (self.synchronising_since, self.stall) = (None, None);
-                self.has_fed_learners = false;
+                self.pinned_bytes_max = 0;
                 self.dials = SortedMap::new();
             }
             Notice::Protocol(Note::LockedOut { learner }) if self.leads() => {
@@ -310,7 +310,6 @@ impl Links {
             self.check_counted(zab, quorums)?;
             self.check_progress(zab, quorums)?;
             self.check_stability(zab, quorums)?;
-            self.check_window(zab)?;
         }
         (self.committed, self.standing) = (zab.committed.0, Some(zab.standing));
         self.writing_since = (!zab.settled).then(|| self.writing_since.unwrap_or(self.now));

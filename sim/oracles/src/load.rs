@@ -2,6 +2,7 @@
 
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_core::internal::Micros;
 use sim_script::fault::Fault;
 use sim_script::names::{Machine, client_name};
 use sim_script::settings::Settings;
@@ -68,14 +69,19 @@ enum Stage {
     /// Not all servers have served yet, or the bystander has not connected.
     Starting,
     Checking,
-    /// A fault other than load was injected, which may cause an election or disconnect the bystander.
-    Faulty,
+    /// A fault other than load may cause an election or disconnect the bystander until this time.
+    Disturbed(Micros),
+    /// That time has passed. The checks resume once all servers serve and the bystander gets a reply.
+    Recovering,
 }
 
 #[derive(Clone)]
 pub struct Load {
     stage: Stage,
     voters: usize,
+    faults_end: Micros,
+    /// How long after its end a fault can still cause a timeout.
+    timeout_max: Micros,
     /// By server; `None` unless it leads or follows.
     roles: Vec<Option<Role>>,
     /// By server: whether its role has changed in the current turn.
@@ -86,9 +92,12 @@ pub struct Load {
 
 impl Load {
     pub(crate) fn new(settings: &Settings) -> Load {
+        let sync_timeout = settings.tick * u64::from(settings.sync_limit);
         Load {
             stage: Stage::Starting,
             voters: settings.voters(),
+            faults_end: settings.faults_end,
+            timeout_max: settings.tick + sync_timeout.max(settings.session_timeout.1),
             roles: vec![None; settings.servers],
             has_new_role: vec![false; settings.servers],
             bystander_server: None,
@@ -108,7 +117,7 @@ impl Load {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other fault is load")]
-    pub fn on_fault(&mut self, fault: &Fault) {
+    pub fn on_fault(&mut self, fault: &Fault, now: Micros) {
         let is_load = match *fault {
             Fault::Load { first: client, .. }
             | Fault::Disconnect { first: client, .. }
@@ -124,9 +133,20 @@ impl Load {
             _ => false,
         };
         if !is_load {
-            self.stage = Stage::Faulty;
+            let end = duration(fault).map_or(self.faults_end, |duration| now + duration);
+            let until = end + self.timeout_max;
+            self.stage = match self.stage {
+                Stage::Disturbed(earlier) => Stage::Disturbed(earlier.max(until)),
+                Stage::Starting | Stage::Checking | Stage::Recovering => Stage::Disturbed(until),
+            };
         } else if self.stage == Stage::Checking {
             Rule::NoLoadElection.checked();
+        }
+    }
+
+    pub(crate) fn on_step(&mut self, now: Micros) {
+        if matches!(self.stage, Stage::Disturbed(until) if until <= now) {
+            self.stage = Stage::Recovering;
         }
     }
 
@@ -180,7 +200,10 @@ impl Load {
     }
 
     /// A request of the bystander has completed, or its connection has ended.
-    pub fn check_bystander(&self, error: Option<&str>) -> Result<(), Violation> {
+    pub fn check_bystander(&mut self, error: Option<&str>) -> Result<(), Violation> {
+        if self.stage == Stage::Recovering && error.is_none() && !self.roles.contains(&None) {
+            self.stage = Stage::Checking;
+        }
         if self.applies(Rule::BystanderServed)
             && let (Some(error), Some(server)) = (error, self.bystander_server)
         {
@@ -201,11 +224,62 @@ impl Load {
     fn applies(&self, rule: Rule) -> bool {
         match self.stage {
             Stage::Checking => rule.checked(),
-            Stage::Faulty if self.bystander_server.is_some() => {
-                rule.excused("because a fault other than load was injected");
+            Stage::Disturbed(_) | Stage::Recovering if self.bystander_server.is_some() => {
+                rule.excused("because a fault other than load was recent");
             }
-            Stage::Starting | Stage::Faulty => {}
+            Stage::Starting | Stage::Disturbed(_) | Stage::Recovering => {}
         }
         self.stage == Stage::Checking
+    }
+}
+
+/// `None` if the fault may take effect at any time until all faults end.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "`None` is safe for any fault"
+)]
+fn duration(fault: &Fault) -> Option<Micros> {
+    match *fault {
+        Fault::Crash { crash, .. } => crash.restart_after,
+        Fault::Reset { .. } | Fault::Close { .. } => Some(0),
+        Fault::Pause { duration, .. }
+        | Fault::Partition { duration, .. }
+        | Fault::StallReader { duration, .. }
+        | Fault::StallDisk { duration, .. }
+        | Fault::PauseClient { duration, .. }
+        | Fault::Disconnect { duration, .. } => Some(duration),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_core::internal::SECOND;
+    use zk_types::Epoch;
+
+    #[test]
+    fn the_checks_resume_after_a_fault() {
+        let mut load = Load::new(&Settings {
+            servers: 1,
+            ..Settings::default()
+        });
+        load.on_role(0, Role::Leading { epoch: Epoch(1) }).unwrap();
+        load.on_bystander_connected(0);
+        load.on_fault(
+            &Fault::Pause {
+                server: 0,
+                duration: SECOND,
+            },
+            0,
+        );
+        load.on_step(SECOND);
+        load.check_bystander(None).unwrap();
+        load.check_bystander(Some("lost")).unwrap();
+
+        load.on_step(SECOND + load.timeout_max);
+        load.check_bystander(None).unwrap();
+        assert!(load.check_bystander(Some("lost")).is_err());
+        assert!(load.on_role(0, Role::Looking).is_err());
     }
 }

@@ -107,9 +107,7 @@ pub enum Notice<'s> {
     DigestMismatch,
     /// A diverged server has moved its log and snapshots away, to resynchronise from the leader.
     FilesSetAside,
-    SnapshotTaken {
-        has_space_limit: bool,
-    },
+    SnapshotTaken,
     FileCorrupt(&'s File),
 }
 

@@ -16,6 +16,7 @@ use self::connection::Connection;
 use self::expiry::Session;
 use self::idle::IdleMoment;
 use self::limits::Attempt;
+pub use self::limits::Eviction;
 use self::locks::Outage;
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -41,8 +42,8 @@ pub trait Process {
     /// False after a lost disk, until the server has caught up.
     fn has_its_data(&self) -> bool;
 
-    /// Whether it leads, and a reconfiguration waits for its voters to answer a ping.
-    fn awaits_new_voters(&self) -> bool;
+    /// Whether it leads, and a reconfiguration from `sender` waits for its voters to answer a ping.
+    fn delays_reconfiguration_of(&self, sender: usize) -> bool;
     fn peer_conns(&self) -> impl Iterator<Item = ConnNumber>;
     /// The global sessions, with their timeouts in milliseconds.
     fn sessions(&self) -> impl Iterator<Item = (i64, i32)>;
@@ -77,8 +78,8 @@ pub enum Traffic<'b> {
     Flushed(usize),
     Paused,
     Resumed,
-    /// The server is about to cut the connection, to free this many bytes.
-    Evicted(usize),
+    /// The server is about to cut the connection, to free memory.
+    Evicted(Eviction),
     ClosedByServer,
     ClosedByClient,
 }
@@ -305,8 +306,8 @@ impl Service {
             connection.is_migrating = port.status.is_migrating;
             port.accept(settings, connection);
         }
-        if let Traffic::Evicted(bytes) = traffic {
-            port.check_eviction(settings, conn, bytes)?;
+        if let Traffic::Evicted(eviction) = traffic {
+            port.check_eviction(settings, conn, eviction, now)?;
         }
         if let Traffic::Resumed | Traffic::Sent(_) = traffic {
             port.check_admission(settings, conn, now)?;
@@ -334,6 +335,7 @@ impl Service {
             }
             Traffic::Flushed(bytes) => {
                 connection.unflushed_bytes = connection.unflushed_bytes.saturating_sub(bytes);
+                connection.flushed_at = now;
             }
             Traffic::Evicted(_) => connection.is_over_byte_limit = true,
             Traffic::Paused => connection.is_paused = true,

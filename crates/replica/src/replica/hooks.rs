@@ -21,6 +21,12 @@ impl Replica {
         self.readiness.members()
     }
 
+    /// The servers that sent those lists. Their later requests wait for the ping too.
+    #[doc(hidden)]
+    pub fn reconfiguring_servers(&self) -> impl Iterator<Item = ServerId> {
+        self.readiness.senders()
+    }
+
     /// The last record after which a comparison of digests verified the tree.
     #[doc(hidden)]
     pub fn verified_at(&self) -> Zxid {

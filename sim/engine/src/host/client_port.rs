@@ -4,8 +4,9 @@ use super::{Context, Host};
 use replica::io::{Input, Output};
 use replica::{ConnId, HoldFailure, MemoryPressure, Notice, Reading};
 use sim_core::internal::{ConnNumber, Micros, Port, Side};
-use sim_oracles::service::{Process, RoleChange, Status, Traffic};
+use sim_oracles::service::{Eviction, Process, RoleChange, Status, Traffic};
 use sim_oracles::violation::Violation;
+use sim_script::members::id;
 use zab_core::io::Note;
 use zk_types::Standing;
 
@@ -43,9 +44,9 @@ impl Process for Host {
             .is_some_and(|replica| replica.summary().standing == Standing::Member)
     }
 
-    fn awaits_new_voters(&self) -> bool {
+    fn delays_reconfiguration_of(&self, sender: usize) -> bool {
         self.replica()
-            .is_some_and(|replica| replica.requested_members().next().is_some())
+            .is_some_and(|replica| replica.reconfiguring_servers().any(|it| it == id(sender)))
     }
 
     fn peer_conns(&self) -> impl Iterator<Item = ConnNumber> {
@@ -125,9 +126,22 @@ impl Host {
                 }
             }
             Output::Notice(Notice::Memory(MemoryPressure::Disconnected {
-                conn, bytes, ..
+                conn,
+                bytes,
+                watch_bytes,
+                ..
             })) => {
-                self.observe_traffic(*conn, Traffic::Evicted(*bytes), cx)?;
+                let pool = self
+                    .replica()
+                    .expect("only a running server reports")
+                    .client_memory();
+                let eviction = Eviction {
+                    bytes: *bytes,
+                    has_watches: *watch_bytes > 0,
+                    pool_used: pool.used + bytes,
+                    pool_capacity: pool.capacity,
+                };
+                self.observe_traffic(*conn, Traffic::Evicted(eviction), cx)?;
             }
             Output::Notice(Notice::Role(role)) => {
                 let now = cx.queue.now();

@@ -140,9 +140,7 @@ impl Host {
             Notice::LearnerDiverged { server, .. } => Observed::LearnerDiverged(*server),
             Notice::DigestMismatch { .. } => Observed::DigestMismatch,
             Notice::FilesSetAside { .. } => Observed::FilesSetAside,
-            Notice::SnapshotTaken { .. } => Observed::SnapshotTaken {
-                has_space_limit: self.disk.free_bytes().is_some(),
-            },
+            Notice::SnapshotTaken { .. } => Observed::SnapshotTaken,
             Notice::FileCorrupt(file) => Observed::FileCorrupt(file),
             _ => return Ok(()),
         };

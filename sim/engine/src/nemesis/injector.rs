@@ -43,7 +43,10 @@ impl Injector {
             return Ok(false);
         }
         record(&fault, kind, cx.env);
-        cx.ensemble.oracles.load.on_fault(&fault);
+        cx.ensemble
+            .oracles
+            .load
+            .on_fault(&fault, cx.env.queue.now());
         let conn = fault.conn().and_then(|name| cx.env.net.open_by_name(name));
         let heal_after = match fault.family() {
             Family::Processes => processes::apply(&fault, cx),

@@ -48,7 +48,7 @@ impl Oracles {
         notice: Notice<'_>,
     ) -> Result<(), Violation> {
         let scrub = &mut self.scrubs[server];
-        if let Notice::SnapshotTaken { .. } | Notice::FilesSetAside = notice {
+        if let Notice::SnapshotTaken | Notice::FilesSetAside = notice {
             scrub.reported.clear();
         } else if let Notice::FileCorrupt(file) = notice {
             if !scrub.had_disk_fault {

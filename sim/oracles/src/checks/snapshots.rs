@@ -5,10 +5,14 @@ use crate::durability::DAMAGED;
 use crate::observation::{Limits, Notice, Observation, Server};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::Micros;
+use sim_core::internal::{Micros, SimDisk};
 use sim_model::image::is_snapshot;
 use sim_script::names::{server_name, zxid_name};
 use zk_types::Zxid;
+
+/// Free space is ample at this multiple of the server's files: the next snapshot and the log may
+/// each be as large as all of them, and some writes are not durable yet.
+const AMPLE_SPACE_FACTOR: u64 = 3;
 
 /// The snapshots that one server has taken in its current role. The count restarts with each role, because a snapshot
 /// from the leader replaces all others.
@@ -38,7 +42,28 @@ impl Oracles {
 
     /// Restarts the count, because a server that runs out of space deletes its older snapshots.
     pub fn on_out_of_space(&mut self, server: usize) {
-        self.snapshots_taken[server] = SnapshotsTaken::default();
+        if !std::mem::take(&mut self.snapshots_taken[server])
+            .list
+            .is_empty()
+        {
+            Rule::SnapshotRetention.excused("because this server's volume was short of space");
+        }
+    }
+
+    /// A server reserves room for a snapshot and for the log after it, so it deletes before it must.
+    pub(super) fn note_free_space(&mut self, server: usize, disk: &SimDisk) {
+        let used = || {
+            disk.durable_files()
+                .map(|(_, bytes)| bytes.len() as u64)
+                .sum::<u64>()
+        };
+        if !self.snapshots_taken[server].list.is_empty()
+            && disk
+                .free_bytes()
+                .is_some_and(|free| free < AMPLE_SPACE_FACTOR * used())
+        {
+            self.on_out_of_space(server);
+        }
     }
 
     /// After each new snapshot, checks that the server has kept all that it took, up to the configured number, and a base
@@ -53,9 +78,9 @@ impl Oracles {
         if let Notice::Role { .. } | Notice::FileCorrupt(_) | Notice::FilesSetAside = notice {
             self.snapshots_taken[server] = SnapshotsTaken::default();
         }
-        let Notice::SnapshotTaken { has_space_limit } = notice else {
+        if !matches!(notice, Notice::SnapshotTaken) {
             return Ok(());
-        };
+        }
         self.snapshots_without_manifest[server] = 0;
         let limits = self.links(server).limits;
         let taken = &mut self.snapshots_taken[server].list;
@@ -76,10 +101,6 @@ impl Oracles {
         let kept = disk.image.snapshot_count();
         let kept_min = limit.min(count);
         let lost_base = base.filter(|base| disk.image.oldest_snapshot() > Some(base.0));
-        if (kept < kept_min || lost_base.is_some()) && has_space_limit {
-            Rule::SnapshotRetention.excused("because this server's volume is small, or was filled");
-            return Ok(());
-        }
         if !disk.can_verify(Rule::SnapshotRetention) {
             return Ok(());
         }
@@ -98,7 +119,11 @@ impl Oracles {
     }
 
     /// Checks a server that has been idle long enough to finish its snapshots.
-    pub fn check_idle_snapshots(&self, server: usize, host: &impl Server) -> Result<(), Violation> {
+    pub(super) fn check_idle_snapshots(
+        &self,
+        server: usize,
+        host: &impl Server,
+    ) -> Result<(), Violation> {
         let Some(observed) = host.observe() else {
             return Ok(());
         };

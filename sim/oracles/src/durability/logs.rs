@@ -1,7 +1,7 @@
 //! Checks that a log grows without gaps, and is truncated only on a leader's order. A log's *base* is the snapshot that
 //! it starts from. A *plan* is the truncation, snapshot and records with which a leader synchronises a learner.
 
-use super::{DAMAGED, Durability};
+use super::Durability;
 use crate::log_matching::follows;
 use crate::quorum_model::bit;
 use crate::rule::Rule;
@@ -45,7 +45,7 @@ pub(super) fn excuse_log_rules() {
         Rule::LogRetention,
         Rule::NoUnderclaim,
     ] {
-        rule.excused(DAMAGED);
+        rule.excused("because a fault changed this disk, or its server is recovering from that");
     }
 }
 
@@ -55,7 +55,7 @@ impl Durability {
         server: usize,
         change: &Change,
     ) -> Result<(), Violation> {
-        if self.is_excused(server) {
+        if self.lost[server] || self.exchanged[server] {
             excuse_log_rules();
             return Ok(());
         }
@@ -145,6 +145,13 @@ impl Durability {
         let Some(zxid) = change.left else {
             return Ok(());
         };
+        if self.corrupt[server]
+            .iter()
+            .any(|file| file.name.starts_with("log."))
+        {
+            Rule::LogRetention.excused("because a corrupt segment hides where this log begins");
+            return Ok(());
+        }
         let what = format!(
             "keeps a snapshot of {}, and its log begins after it",
             zxid_name(zxid)

@@ -1,7 +1,7 @@
 //! Checks that a starting server recovers exactly what is on its disk, and tells damage from the effects of a crash.
 //! Its *promise* is its `acceptedEpoch`; its *standing* records whether it has lost log records or that promise.
 
-use super::{DAMAGED, Damage, Durability, Expected, promise_of};
+use super::{DAMAGED, Damage, Durability, Expected, LogState, promise_of};
 use crate::quorum_model::bit;
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -25,6 +25,10 @@ impl Durability {
         self.emptying &= !bit(server);
         self.logged_commit[server] = 0;
         self.check_disk(server, disk)?;
+        if !self.corrupt[server].is_empty() {
+            self.repairing |= bit(server);
+            self.logs[server] = LogState::unknown();
+        }
         let mut image = Image::default();
         let _change = image.refresh(cached);
         let is_sound = !self.lost[server] && !self.is_corrupt(server);

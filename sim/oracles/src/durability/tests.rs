@@ -159,6 +159,19 @@ fn only_an_ordered_truncation_may_remove_records() {
 }
 
 #[test]
+fn a_corrupt_file_does_not_let_a_running_server_cut_its_log() {
+    let mut disks = three_members();
+    append(&mut disks, 0, E1).unwrap();
+    append(&mut disks, 0, E1 + 1).unwrap();
+    let snapshot = File {
+        directory: wal::Directory::Data,
+        name: "snapshot.1".to_owned(),
+    };
+    disks.on_corrupted(0, &snapshot);
+    assert_eq!(rule_of(truncate(&mut disks, 0, E1)), "S23 log durability");
+}
+
+#[test]
 fn a_truncated_record_may_return_when_it_is_sent_again() {
     let mut disks = three_members();
     append(&mut disks, 0, E1).unwrap();

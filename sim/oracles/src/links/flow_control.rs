@@ -13,6 +13,9 @@ use zab_core::{Phase, Summary};
 /// Pauses that double from 20 ms allow nine dials per second and address. Without the doubling there are fifty.
 const DIALS_PER_SECOND_MAX: u32 = 25;
 
+/// For a lagging learner, a server may keep this many windows, or the size of its snapshot.
+const PINNED_WINDOWS_MAX: usize = 16;
+
 /// The dials of one port within one second.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Dials {
@@ -57,15 +60,31 @@ impl Links {
         })
     }
 
-    pub(super) fn check_window(&mut self, zab: &Summary) -> Result<(), Violation> {
-        self.has_fed_learners = self.has_fed_learners || self.learners().any(|link| link.has_epoch);
-        let is_applied = zab.phase == Phase::Broadcast && zab.settled && zab.delivered == zab.last;
-        let (bytes, limit) = (zab.window_bytes, self.limits.window_bytes);
-        if bytes < limit / 2 || !is_applied {
+    /// `snapshot_bytes` is the size of the server's newest snapshot.
+    pub(crate) fn check_window(
+        &mut self,
+        zab: &Summary,
+        snapshot_bytes: usize,
+    ) -> Result<(), Violation> {
+        if self.pinned_bytes_max > 0 || self.learners().any(|link| link.has_epoch) {
+            let pinned = snapshot_bytes.max(PINNED_WINDOWS_MAX * self.limits.window_bytes);
+            self.pinned_bytes_max = self.pinned_bytes_max.max(pinned);
+        }
+        if !self.step.is_complete {
             return Ok(());
         }
-        if bytes > limit && self.has_fed_learners {
-            Rule::LogWindow.excused("because this server may keep records for a learner");
+        self.check_window_within(zab, self.limits.window_bytes.max(self.pinned_bytes_max))
+    }
+
+    /// Once every learner has caught up, a server keeps nothing for them.
+    pub(crate) fn check_idle_window(&self, zab: &Summary) -> Result<(), Violation> {
+        self.check_window_within(zab, self.limits.window_bytes)
+    }
+
+    fn check_window_within(&self, zab: &Summary, limit: usize) -> Result<(), Violation> {
+        let is_applied = zab.phase == Phase::Broadcast && zab.settled && zab.delivered == zab.last;
+        let bytes = zab.window_bytes;
+        if bytes < limit / 2 || !is_applied {
             return Ok(());
         }
         self.require(Rule::LogWindow, bytes <= limit, || {

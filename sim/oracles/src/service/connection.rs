@@ -43,6 +43,8 @@ pub(super) struct Connection {
     pub partial_frame_bytes: usize,
     /// The bytes that the server has sent and the socket has not taken yet.
     pub unflushed_bytes: usize,
+    /// When the socket last took any.
+    pub flushed_at: Micros,
     pub is_paused: bool,
     /// The leaders lost since the connection was last served.
     pub leader_losses: Vec<LeaderLoss>,
@@ -138,6 +140,7 @@ impl Connection {
             other_input: None,
             partial_frame_bytes: 0,
             unflushed_bytes: 0,
+            flushed_at: accepted,
             is_paused: false,
             leader_losses: Vec::new(),
             is_over_byte_limit: false,

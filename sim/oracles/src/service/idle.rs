@@ -71,15 +71,17 @@ impl Service {
         let Some(moment) = (0..processes.len()).find_map(find) else {
             return Ok(());
         };
-        if processes[moment.leader].awaits_new_voters() {
-            Rule::NoHang.excused("because the leader is pinging the voters of a reconfiguration");
-            return Ok(());
-        }
+        let is_delayed = |server| processes[moment.leader].delays_reconfiguration_of(server);
         for server in (0..processes.len()).filter(|server| moment.servers & bit(*server) != 0) {
-            self.check_nothing_waits(server)?;
-            self.ports[server].idle_at = now;
+            if is_delayed(server) {
+                Rule::NoHang.excused("because this server's requests wait for its reconfiguration");
+            } else {
+                self.check_nothing_waits(server)?;
+                self.ports[server].idle_at = now;
+            }
         }
-        if is_sampled {
+        // The rules for sessions assume that no server has a request left.
+        if is_sampled && !(0..processes.len()).any(is_delayed) {
             self.check_dead_holders(moment, &processes[moment.leader], quorums)?;
             self.idle_moments.push(moment);
             let leader = &mut self.ports[moment.leader];

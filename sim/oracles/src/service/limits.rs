@@ -24,6 +24,16 @@ pub(super) struct Attempt {
     is_answered: bool,
 }
 
+/// A server's own account of a connection that it cuts to free memory.
+#[derive(Clone, Copy)]
+pub struct Eviction {
+    pub bytes: usize,
+    pub has_watches: bool,
+    /// Includes `bytes`, but not the other connections that are cut at the same time.
+    pub pool_used: usize,
+    pub pool_capacity: usize,
+}
+
 /// A write between its proposal and its reply.
 struct Write {
     conn: ConnNumber,
@@ -244,29 +254,42 @@ impl ClientPort {
         }
     }
 
-    /// A connection that is cut to free `bytes` must have a backlog, or at least an average part of a full pool.
+    /// A client that is cut must have read nothing of its backlog for a tick, or hold at least an
+    /// average part of a full pool.
     pub(super) fn check_eviction(
         &self,
         settings: &Settings,
         conn: ConnNumber,
-        bytes: usize,
+        eviction: Eviction,
+        now: Micros,
     ) -> Result<(), Violation> {
         let Some(connection) = self.open.get(&conn) else {
             return Ok(());
         };
         Rule::MemoryShare.checked();
-        let limit = settings.client_memory_limit(connection.server);
-        // Watches may fill half of the smallest pool, and established ones count for an eighth.
-        if limit.is_some_and(|limit| {
-            connection.unflushed_bytes > small_output(limit)
-                || bytes * self.open.len() >= limit / 16 / 8
-        }) {
+        let limit = settings
+            .client_memory_limit(connection.server)
+            .unwrap_or(usize::MAX);
+        let has_backlog = connection.unflushed_bytes > small_output(limit);
+        if has_backlog
+            && self
+                .clock
+                .may_have_passed(settings.tick, connection.flushed_at, now)
+        {
             return Ok(());
         }
-        Err(connection.violation(
-            Rule::MemoryShare,
-            &format!("cut a connection to free only {bytes} bytes"),
-        ))
+        // Replies can wait for a slow reader. Watch events cannot, and the pool counts them late.
+        let has_room = eviction.pool_used < eviction.pool_capacity / 4 * 3;
+        if has_backlog && has_room && !eviction.has_watches {
+            let what = "cut a client that reads its replies, although the pool has room";
+            return Err(connection.violation(Rule::MemoryShare, what));
+        }
+        // Watches may fill half of the smallest pool, and established ones count for an eighth.
+        if eviction.bytes * self.open.len() >= limit / 16 / 8 {
+            return Ok(());
+        }
+        let what = format!("cut a connection to free only {} bytes", eviction.bytes);
+        Err(connection.violation(Rule::MemoryShare, &what))
     }
 
     pub(super) fn check_input_share(
@@ -397,5 +420,39 @@ impl Service {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_core::internal::SECOND;
+
+    #[test]
+    fn a_client_that_reads_is_cut_only_if_the_pool_is_full() {
+        let settings = Settings {
+            memory_limits: vec![1 << 20],
+            frame_bytes_max: 1 << 10,
+            ..Settings::default()
+        };
+        let mut connection = Connection::new(0, 1, [10, 0, 0, 1].into(), 0);
+        connection.unflushed_bytes = 20_000;
+        let mut port = ClientPort {
+            clock: Clock(SECOND),
+            ..ClientPort::default()
+        };
+        port.accept(&settings, connection);
+        let may_cut = |pool_used, now| {
+            let eviction = Eviction {
+                bytes: 20_000,
+                has_watches: false,
+                pool_used,
+                pool_capacity: 400_000,
+            };
+            port.check_eviction(&settings, 1, eviction, now).is_ok()
+        };
+        assert!(!may_cut(200_000, settings.tick / 2));
+        assert!(may_cut(200_000, settings.tick));
+        assert!(may_cut(400_000, settings.tick / 2));
     }
 }
