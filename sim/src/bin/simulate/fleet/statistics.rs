@@ -14,7 +14,7 @@ const LONG_SEARCH_MS: f64 = 300_000.0;
 /// The share of void runs above which a search of all profiles fails. Single profiles have more.
 pub(super) const VOID_PERCENT_MAX: f64 = 2.0;
 /// In fewer runs, chance alone could exceed that share.
-const VOID_SAMPLE_MIN: u64 = 1_000;
+const VOID_SAMPLE_MIN: u64 = 2_000;
 
 #[derive(Default)]
 pub(super) struct Statistics {
@@ -171,7 +171,7 @@ mod tests {
         let statistics = search(&Profile::FLEET, VOID_SAMPLE_MIN, 100);
         assert!(statistics.void_limit_text().starts_with("FAILED"));
         let text = statistics.totals.headline("seeds", 1.0);
-        assert!(text.starts_with("Passed: 900 of 1000 runs"), "{text}");
+        assert!(text.starts_with("Passed: 1900 of 2000 runs"), "{text}");
         assert!(text.contains("100 because a disk lied"), "{text}");
     }
 }
