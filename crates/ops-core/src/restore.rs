@@ -296,7 +296,17 @@ impl Restore {
             // Every batch repeats the marker, because another restore may have completed and deleted it.
             self.batch.extend(self.restoration.marking());
         }
+        assert!(
+            self.changes == 0 || self.continues_after.is_none(),
+            "the ensemble passes the backup's zxid before the first change"
+        );
         if self.batch.is_empty() {
+            assert!(
+                self.restoration.is_over()
+                    && self.marker_deletions.is_empty()
+                    && !self.is_uncertain,
+                "a restore succeeds only once everything is applied"
+            );
             let result = Ok((self.progress, self.restoration.counts()));
             self.enter(State::Finished, Output::Finished(result));
         } else {

@@ -19,6 +19,7 @@ impl Leader {
         scope: Scope,
         context: &Context<'_>,
     ) {
+        let owner = self.term().owners.owner(session);
         let verdict = match scope {
             Scope::Global => self.move_session(origin.server, session, timeout_ms, context),
             Scope::Local => Verdict::Valid,
@@ -27,6 +28,13 @@ impl Leader {
             Verdict::Valid => self.last_change_of(session).unwrap_or(context.applied),
             Verdict::Expired => context.last,
         };
+        if scope == Scope::Global && verdict == Verdict::Valid && owner != Some(origin.server) {
+            let logs_moves = self.term().logged_since.is_some() && !context.members.is_empty();
+            assert!(
+                !logs_moves || after == context.next,
+                "a session's new server waits for the record of its move"
+            );
+        }
         let answer = FromLeader::Revalidated {
             tag: origin.tag,
             verdict,

@@ -96,6 +96,11 @@ fn recover<D: Disk>(
     };
     let (base, scanned) = load_base_and_log(&mut access, &loaded, state, log)?;
 
+    let mut older = base.usable.iter().rev().skip(1);
+    assert!(
+        older.all(|id| access.length(&names::snapshot(*id)) == Some(id.bytes)),
+        "a fallback snapshot is complete"
+    );
     let damaged = scanned.damaged || loaded.lost;
     if !ownership.is_linked {
         // Repairing the log discards records, so first make sure that the snapshots' disk is mounted.
@@ -175,7 +180,36 @@ fn recover<D: Disk>(
         room: access.room,
         copies: Copies::among(access.files.into_keys()),
     };
+    check_outcome(&opened, &recovered);
     Ok((opened, recovered))
+}
+
+/// Whatever the disk held, the caller and the log must start from the same records.
+fn check_outcome(opened: &Opened, recovered: &Recovered) {
+    let base = recovered
+        .base
+        .as_ref()
+        .map_or(Zxid::ZERO, |(_, meta)| meta.zxid);
+    let last = recovered.records.last().map_or(base, |record| record.zxid);
+    let indexed = (opened.history.floor().zxid, opened.history.tail().zxid);
+    assert_eq!(indexed, (base, last), "the reported records are indexed");
+    assert!(
+        (base..=last).contains(&recovered.committed),
+        "the commit point is in the log"
+    );
+    assert!(
+        last.epoch() <= recovered.promise.accepted,
+        "the log's epoch is promised"
+    );
+    let is_loss = |it: &Finding| matches!(it, Finding::PromiseLost | Finding::ManifestLost);
+    let may_vote = matches!(
+        recovered.promise.standing,
+        Standing::Fresh | Standing::Member
+    );
+    assert!(
+        !may_vote || !recovered.findings.iter().any(is_loss),
+        "a reported loss costs the vote"
+    );
 }
 
 /// Loads the base and reads the log in parallel, starting at the zxid in the newest snapshot's header. If that snapshot

@@ -331,6 +331,14 @@ impl Wal {
 
     pub(super) fn issue_log(&mut self, ops: Vec<DiskOp>, step: InFlight) {
         assert!(self.in_flight.is_none(), "one request at a time");
+        let ends_with_sync = matches!(
+            ops.last(),
+            Some(DiskOp::Sync { .. } | DiskOp::SyncDirectory { .. })
+        );
+        assert!(
+            ends_with_sync || matches!(step, InFlight::Append { .. }),
+            "the promise, the history and the manifest are durable before they settle"
+        );
         let id = self.issue(Lane::Log, ops);
         self.in_flight = Some((id, step));
     }
