@@ -13,6 +13,7 @@ mod fencing;
 mod holding;
 mod hooks;
 mod inspect;
+mod invariants;
 mod leasing;
 mod listeners;
 mod members;

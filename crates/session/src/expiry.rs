@@ -4,6 +4,8 @@
 //! doubly linked list in a slab. Only buckets with sessions exist. So a tick takes time for expired
 //! sessions only, and a touch takes constant time.
 
+mod invariants;
+
 use crate::Sessions;
 use crate::id_hash::IdMap;
 use alloc::collections::BTreeMap;

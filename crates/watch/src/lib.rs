@@ -8,6 +8,7 @@ extern crate std;
 
 mod chunks;
 mod footprint;
+mod invariants;
 mod kinds;
 mod modes;
 mod names;

@@ -4,6 +4,8 @@
 //! The store outlives every role. It is ahead of the disk only by writes that are queued in order. Only a crash can lose those,
 //! and a crash discards the store too. Source: `zab.md` §3.
 
+mod invariants;
+
 use crate::batch::Batch;
 use crate::configs::Configs;
 use crate::history::History;

@@ -9,6 +9,7 @@ mod first_members;
 mod handshake;
 mod hints;
 mod history;
+mod invariants;
 mod mesh;
 mod processes;
 mod receiving;

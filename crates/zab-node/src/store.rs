@@ -7,6 +7,7 @@ mod backoff;
 mod copies;
 mod history;
 mod installing;
+mod invariants;
 mod reloading;
 mod scrubbing;
 mod set_aside;

@@ -11,6 +11,7 @@ pub mod blob;
 mod bytes;
 mod error_code;
 mod ids;
+mod invariants;
 mod keeper;
 mod member;
 mod membership;
@@ -31,6 +32,7 @@ pub use acl::{Acl, Identity, Perms};
 pub use bytes::{Bytes, NullableBytes};
 pub use error_code::ErrorCode;
 pub use ids::{Epoch, ServerId, SessionId, Zxid};
+pub use invariants::Violated;
 pub use keeper::{KeeperOp, KeeperTxn};
 pub use member::{
     ClientAddress, Member, MemberAddress, PeerRole, ServerLineError, is_wildcard_host,

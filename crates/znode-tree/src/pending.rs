@@ -4,6 +4,7 @@
 //! removed from the front. A failed multi is undone from the back.
 
 mod ephemerals;
+mod invariants;
 mod memory;
 
 pub(crate) use ephemerals::Ephemerals;

@@ -11,12 +11,12 @@ use zk_types::{Instant, SessionId};
 #[derive(Clone)]
 pub(super) struct Connections {
     all: ByConn<Connection>,
-    by_session: BTreeMap<SessionId, ConnId>,
+    pub(super) by_session: BTreeMap<SessionId, ConnId>,
     per_ip: BTreeMap<IpAddr, u32>,
     /// Connections without a handshake, by the time at which they are closed.
-    handshakes: BTreeSet<(Instant, ConnId)>,
+    pub(super) handshakes: BTreeSet<(Instant, ConnId)>,
     /// Connections that are not read until their requests have room again.
-    paused: BTreeSet<ConnId>,
+    pub(super) paused: BTreeSet<ConnId>,
 }
 
 impl Connections {

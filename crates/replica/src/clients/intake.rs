@@ -15,8 +15,8 @@ pub(super) struct Intake {
     /// The bytes of arriving frames and of requests in progress at which further frames wait.
     bytes_max: usize,
     /// Connections with the lengths of their frames and the ends of their reservations, oldest first.
-    reserved: VecDeque<(ConnId, usize, Instant)>,
-    waiting: VecDeque<(ConnId, usize)>,
+    pub(super) reserved: VecDeque<(ConnId, usize, Instant)>,
+    pub(super) waiting: VecDeque<(ConnId, usize)>,
     checked_at: Instant,
 }
 

@@ -12,6 +12,7 @@ mod frames;
 mod handshake;
 mod identities;
 mod intake;
+mod invariants;
 mod kerberos;
 mod load;
 mod memory;

@@ -23,7 +23,7 @@ const SESSIONS_MAX: usize = 32;
 pub(super) struct SpareConnections {
     is_enabled: bool,
     /// The connections that have yet to be checked, oldest first.
-    deadlines: VecDeque<(Instant, ConnId)>,
+    pub(super) deadlines: VecDeque<(Instant, ConnId)>,
 }
 
 impl SpareConnections {

@@ -78,6 +78,15 @@ impl Files {
         file.failures = file.failures.saturating_add(1);
     }
 
+    /// Whether an update is neither behind a write nor due for a retry.
+    pub(super) fn has_stalled(&self) -> bool {
+        let is_idle = |file: &&File| file.in_flight.is_none() && file.retry_at.is_none();
+        self.files
+            .iter()
+            .filter(is_idle)
+            .any(|file| file.waiting.is_some())
+    }
+
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.files.iter().filter_map(|file| file.retry_at).min()
     }

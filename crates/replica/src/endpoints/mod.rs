@@ -155,6 +155,14 @@ impl Endpoints {
         }
     }
 
+    pub(crate) fn check_invariants(&self, violated: &mut zk_types::Violated) {
+        zk_types::invariants! { violated;
+            "every file update is written or retried" => !self.files.has_stalled(),
+            "the initialize file is removed once the server serves" =>
+                !self.has_served || !self.has_initialize_file,
+        }
+    }
+
     pub(crate) fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }

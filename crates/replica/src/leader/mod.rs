@@ -5,6 +5,7 @@
 
 mod deadlines;
 mod eviction;
+mod invariants;
 mod leases;
 mod reaper;
 mod reconfig;

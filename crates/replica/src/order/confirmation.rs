@@ -16,9 +16,9 @@ pub(super) const CONFIRMATION_TAG: SyncTag = SyncTag(0);
 #[derive(Clone, Default)]
 pub(super) struct Unconfirmed {
     /// Each with the leader's last zxid when it decided the outcome.
-    waiting: VecDeque<(Zxid, Deferred)>,
+    pub(super) waiting: VecDeque<(Zxid, Deferred)>,
     /// The number of outcomes that the sync in flight will confirm.
-    in_flight: Option<usize>,
+    pub(super) in_flight: Option<usize>,
 }
 
 impl Unconfirmed {

@@ -24,11 +24,11 @@ const MEASURED_MAX: usize = 256;
 pub(super) struct TurnCost {
     turn: u64,
     meter: Meter,
-    postponed: BTreeSet<ConnId>,
+    pub(super) postponed: BTreeSet<ConnId>,
     /// The connections that were postponed in earlier turns, by virtual finish time.
-    queue: BTreeSet<(u64, ConnId)>,
+    pub(super) queue: BTreeSet<(u64, ConnId)>,
     /// Those that were postponed in this turn.
-    arrivals: Vec<(u64, ConnId)>,
+    pub(super) arrivals: Vec<(u64, ConnId)>,
     /// The work that each waiting connection would have had with equal shares.
     virtual_time: u64,
     /// The queue's greatest length since it was empty.

@@ -20,7 +20,7 @@ use znode_tree::Refusal;
 
 #[derive(Clone, Default)]
 pub(super) struct Hold {
-    conns: BTreeSet<ConnId>,
+    pub(super) conns: BTreeSet<ConnId>,
     since: Instant,
     /// How many were closed for each reason. They are reported together, when none is held any more.
     closed: BTreeMap<HoldFailure, usize>,

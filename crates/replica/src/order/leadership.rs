@@ -17,7 +17,7 @@ pub(super) struct Leadership {
     /// Whether the leader of the applied epoch has said that it logs moves.
     logs_moves: bool,
     /// The rejoin, until it is answered and confirmed.
-    pending: Option<RequestTag>,
+    pub(super) pending: Option<RequestTag>,
 }
 
 impl Leadership {

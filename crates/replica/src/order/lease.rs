@@ -22,7 +22,7 @@ pub(super) struct Lease {
     is_required: bool,
     /// When the last confirmed report was sent.
     confirmed_at: Instant,
-    unconfirmed: VecDeque<Report>,
+    pub(super) unconfirmed: VecDeque<Report>,
     /// Whether the last report said that this server has clients.
     had_clients: bool,
     pub(super) withheld: BTreeSet<ConnId>,

@@ -21,7 +21,7 @@ pub(super) struct ReplyMemory {
     pool: usize,
     /// The output above which large replies wait.
     output_max: usize,
-    waiting: VecDeque<ConnId>,
+    pub(super) waiting: VecDeque<ConnId>,
     next_check: Instant,
     /// The connection with the largest unread reply, as far as is known.
     largest: Option<ConnId>,

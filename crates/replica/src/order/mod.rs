@@ -9,6 +9,7 @@ mod confirmation;
 mod cost;
 mod descendants;
 mod hold;
+mod invariants;
 mod leadership;
 mod lease;
 mod memory;

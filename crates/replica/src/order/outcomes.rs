@@ -12,7 +12,7 @@ use znode_tree::Refusal;
 pub(super) struct Outcomes {
     next: RequestTag,
     /// Tags are sequential from a random start, so clients cannot cause hash collisions.
-    awaited: HashTable<Awaited>,
+    pub(super) awaited: HashTable<Awaited>,
     /// The number of pending writes whose connection has closed.
     abandoned: usize,
     pub(super) bytes: usize,
@@ -34,10 +34,10 @@ pub(super) enum Deferred {
 }
 
 #[derive(Clone, Copy)]
-struct Awaited {
+pub(super) struct Awaited {
     tag: RequestTag,
-    conn: Option<ConnId>,
-    bytes: usize,
+    pub(super) conn: Option<ConnId>,
+    pub(super) bytes: usize,
 }
 
 /// Fibonacci hashing, which spreads sequential tags.

@@ -8,7 +8,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 /// A queued read besides its body.
-const READ_BYTES: usize = 128;
+pub(super) const READ_BYTES: usize = 128;
 
 #[derive(Clone)]
 pub(super) struct Pipelines {

@@ -17,12 +17,12 @@ use znode_tree::{Applied, Progress};
 pub(super) struct Commits {
     pub(super) meter: Meter,
     partial: Option<Partial>,
-    backlog: VecDeque<Commit>,
-    backlog_bytes: usize,
+    pub(super) backlog: VecDeque<Commit>,
+    pub(super) backlog_bytes: usize,
 }
 
 #[derive(Clone)]
-enum Commit {
+pub(super) enum Commit {
     Record(Record),
     Sync(SyncTag),
 }
@@ -50,7 +50,7 @@ impl Commits {
     }
 }
 
-fn size_of_record(record: &Record) -> usize {
+pub(super) fn size_of_record(record: &Record) -> usize {
     match &record.body {
         RecordBody::Txn(payload) => payload.len() + 64,
         RecordBody::Config(_) | RecordBody::Marker => 0,

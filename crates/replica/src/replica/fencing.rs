@@ -37,6 +37,12 @@ enum LearnerMessage {
     Digest(digests::Message),
 }
 
+impl Fence {
+    pub(super) fn is_empty(&self) -> bool {
+        self.own.is_none() && self.confirmed.is_empty() && self.candidates.is_empty()
+    }
+}
+
 impl LearnerMessage {
     fn decode(bytes: &Bytes) -> Option<(Self, Option<RouteId>)> {
         if let Ok((request, rest)) = ToLeader::decode(bytes) {

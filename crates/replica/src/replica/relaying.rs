@@ -98,6 +98,10 @@ impl Routes {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.masters.is_empty() && self.relayed.is_empty() && self.reported.is_empty()
+    }
+
     pub(super) fn clear(&mut self) {
         *self = Routes::default();
     }

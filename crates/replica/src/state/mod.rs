@@ -223,6 +223,16 @@ impl State {
         self.counts = StateCounts::default();
     }
 
+    pub(crate) fn check_invariants(&self, violated: &mut zk_types::Violated) {
+        let is_own = self.migration == Migration::No && !self.is_loading();
+        zk_types::invariants! { violated;
+            "the tree and its store are at the applied record" =>
+                !is_own || [self.tree().last_zxid(), self.store.applied()] == [self.applied(); 2],
+            "watch events are sent with their transaction" => self.events.is_empty(),
+        }
+        self.store.check_invariants(violated);
+    }
+
     /// Leak check: names the state that an idle server should not have.
     pub(crate) fn left_over(&self) -> impl Iterator<Item = &'static str> {
         let measured = self.store.is_syncing().then_some("syncs of the disk");

@@ -15,6 +15,7 @@
 
 mod copies;
 pub(crate) mod history;
+mod invariants;
 mod log_lane;
 mod retention;
 mod room;

@@ -29,7 +29,7 @@ pub(super) struct Snapshots {
     newest: Option<(SnapshotId, SnapshotMeta)>,
     local: Option<LocalSnapshot>,
     /// The length of a finished snapshot that waits for its final sync and rename.
-    completing: Option<u64>,
+    pub(super) completing: Option<u64>,
     /// The last record in the newest finished local snapshot.
     finished: Zxid,
     incoming: Option<Incoming>,
@@ -92,6 +92,10 @@ impl Snapshots {
         self.local
             .as_ref()
             .map_or(self.finished, |local| local.meta.zxid)
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.local.is_some()
     }
 
     /// Whether an unfinished snapshot will shorten the log.

@@ -1,10 +1,12 @@
 //! Invariants checked after every input, in release builds too: continuing after a violation could silently lose data.
 
+use crate::interface::Role;
 use crate::leader::{Leader, Stage};
 use crate::learners::Learners;
 use crate::summary::Phase;
+use crate::timers::Timer;
 use crate::zab::{RoleState, Zab};
-use zk_types::{Standing, Zxid};
+use zk_types::{Standing, Violated, Zxid, invariants};
 
 pub(crate) fn check(zab: &Zab) {
     assert!(delivered_records_are_committed_and_durable(zab));
@@ -91,4 +93,57 @@ pub(crate) fn one_server_has_one_link(learners: &Learners) -> bool {
         }
     }
     true
+}
+
+impl Zab {
+    /// Further invariants, for the simulator.
+    #[doc(hidden)]
+    pub fn check_invariants(&self, violated: &mut Violated) {
+        use Timer::{Connect, Feed, Finalize, Heartbeat, Prepare, Pulse, Renew, Resend, Silence};
+        let (store, role) = (&self.cx.store, self.cx.role());
+        let (foreign_timers, is_reported): (&[Timer], bool) = match self.role {
+            RoleState::Looking(_) | RoleState::Seeking(_) => (
+                &[Silence, Prepare, Pulse, Renew, Feed, Heartbeat],
+                role == Role::Looking,
+            ),
+            RoleState::Leading(_) => (
+                &[Resend, Finalize, Connect, Silence, Feed],
+                matches!(role, Role::LeadingPrepare { .. } | Role::Leading { .. }),
+            ),
+            RoleState::Following(_) => (
+                &[Resend, Finalize, Prepare, Renew],
+                matches!(role, Role::FollowingPrepare { .. } | Role::Following { .. }),
+            ),
+        };
+        invariants! { violated;
+            "the current role is reported" => is_reported,
+            "timers end with their role" =>
+                !foreign_timers.iter().any(|it| self.cx.timers.is_set(*it)),
+            "every role has a deadline" => self.next_deadline().is_some() || store.is_installing(),
+            "records are pinned only for learners" =>
+                self.role.learners().is_some() || !store.is_pinned(),
+        }
+        if let Role::Leading { epoch } | Role::Following { epoch, .. } = role {
+            invariants! { violated;
+                "a server serves only in the epoch of its durable promise" =>
+                    store.promise_durable().accepted == epoch,
+                "the timers of an election end with it" =>
+                    ![Connect, Prepare].iter().any(|it| self.cx.timers.is_set(*it)),
+                "a serving server's log is not being replaced" => !store.is_installing(),
+            }
+        }
+        if let RoleState::Following(follower) = &self.role {
+            invariants! { violated;
+                "a follower serves in the broadcast phase" =>
+                    (follower.phase() == Phase::Broadcast) == matches!(role, Role::Following { .. }),
+            }
+        }
+        store.check_invariants(violated);
+    }
+
+    /// Recounts the log window, for the simulator. Takes linear time.
+    #[doc(hidden)]
+    pub fn recount(&self, violated: &mut Violated) {
+        self.cx.store.recount(violated);
+    }
 }

@@ -12,7 +12,7 @@ pub(super) struct Memory {
     reserve: u64,
     pub(super) growth: i64,
     /// For each ACL, the change in the number of nodes that use it. Zero entries are removed.
-    acl_nodes: BTreeMap<AccessList, i64>,
+    pub(super) acl_nodes: BTreeMap<AccessList, i64>,
     refusals: u64,
 }
 

@@ -21,7 +21,7 @@ pub struct ReapLimits {
 }
 
 /// The childless container and TTL nodes.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Reapable(BTreeSet<(Due, NodeIndex)>);
 
 /// When a childless node may be deleted.

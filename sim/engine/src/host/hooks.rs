@@ -1,4 +1,5 @@
-//! Inputs that only tests can give a server: a suggested leader, and reconfigurations without a client.
+//! What only tests can do to a server: suggest a leader, reconfigure without a client, and check
+//! its invariants.
 
 use super::{Context, Host, Step, catch_panic};
 use sim_oracles::violation::Violation;
@@ -6,6 +7,17 @@ use sim_script::names::server_name;
 use zk_types::ServerId;
 
 impl Host {
+    /// Runs the assertions that are too costly for production, after a batch.
+    pub(super) fn check_invariants(&self) -> Result<(), Violation> {
+        let Some(replica) = &self.replica else {
+            return Ok(());
+        };
+        catch_panic(self.index, || {
+            let violated = replica.violated_invariants(self.batches);
+            assert!(violated.is_empty(), "violated: {}", violated.join("; "));
+        })
+    }
+
     /// Forces an election result on a looking server.
     pub(crate) fn suggest(
         &mut self,

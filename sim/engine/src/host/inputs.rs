@@ -231,6 +231,7 @@ impl Host {
         if step == Step::Alive {
             self.charge_work(cx)?;
             self.check_memory(cx)?;
+            self.check_invariants()?;
             cx.oracles.on_batch_end(self.index, cx.queue.now());
             self.answer_kerberos_tokens();
             self.set_timer(cx);

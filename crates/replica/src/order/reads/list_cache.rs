@@ -40,6 +40,13 @@ impl ListCache {
         self.bytes
     }
 
+    pub(crate) fn recount(&self) -> usize {
+        let lists = self.lists.iter();
+        lists
+            .map(|(path, list)| ENTRY_BYTES + path.len() + list.names.len())
+            .sum()
+    }
+
     pub(crate) fn set_capacity(&mut self, bytes: usize) {
         self.capacity = bytes.min(BYTES_MAX);
     }
