@@ -3,6 +3,7 @@
 use crate::helpers::options;
 use sim::{Checkpoint, Options, Profile, Report, Tracing};
 use sim_oracles::rule::{Family, Rule};
+use sim_script::fault::InProgress;
 
 #[test]
 fn the_same_seed_is_the_same_run() {
@@ -72,6 +73,31 @@ fn crowd_runs_check_all_load_rules() {
     let mut rules = Rule::ALL.to_vec();
     rules.retain(|rule| rule.family() == Family::Load);
     search(Profile::Crowd, &rules);
+}
+
+#[test]
+fn degraded_runs_check_all_availability_rules() {
+    let mut unchecked = Rule::ALL.to_vec();
+    unchecked.retain(|rule| rule.family() == Family::Availability);
+    let is_covered = (0..100).any(|seed| {
+        let report = sim::run(&options(seed, Profile::Degraded));
+        unchecked.retain(|rule| report.rules.checked(*rule) == 0);
+        // Only a connection that is closed during a stall gives this one something to judge.
+        unchecked.iter().all(|rule| *rule == Rule::StallOutlasted)
+    });
+    assert!(is_covered, "no run checks {unchecked:?}");
+}
+
+#[test]
+fn faults_hit_everything_that_they_are_aimed_at() {
+    let mut missed = Vec::from(InProgress::ALL.map(|state| state.counters().1));
+    let is_covered = (0..1_000).any(|seed| {
+        let profile = [Profile::Lite, Profile::Operator][usize::from(seed % 2 == 1)];
+        let report = sim::run(&options(seed, profile));
+        missed.retain(|counter| !report.faults.contains_key(counter));
+        missed.is_empty()
+    });
+    assert!(is_covered, "no run had a {missed:?}");
 }
 
 #[test]

@@ -153,8 +153,8 @@ rules! {
             "an observer receives only committed records"
             "every record sent to an observer";
         NoServerPanic S46 Safety "no server panic"
-            "a server never panics"
-            "every input";
+            "a server never panics, and its own invariants hold"
+            "every input; the invariants after every batch, and the costly ones after some";
         Termination S47 Resource "termination"
             "a run ends within 20 million events"
             "every run";
@@ -233,7 +233,7 @@ rules! {
             "a server starts from any state that a crash leaves"
             "every start";
         SnapshotRetention D17 Resource "snapshot retention"
-            "a server keeps the configured snapshots and those that undo needs, and fewer only if space is limited"
+            "a server keeps the configured snapshots and those that undo needs, and fewer only after its free space fell below three times its files"
             "every snapshot of an undamaged server; the files of idle servers";
         SnapshotInterval D18 Resource "snapshot interval"
             "a snapshot follows after at most `snapCount` records"
@@ -330,8 +330,8 @@ rules! {
             "no more observers than configured receive a snapshot at once"
             "every SNAP to an observer";
         LogWindow L32 Resource "log window"
-            "a server keeps no more applied records in memory than its window holds"
-            "every step with a half-full window and no write pending";
+            "a server keeps no more applied records in memory than its window holds; with learners, 16 windows or the size of its snapshot"
+            "every step with a half-full window and no write pending; at the end, one window";
         DialBackOff L33 Resource "dial back-off"
             "a server backs off before it dials a peer again"
             "every repeated dial within one second and one role";
@@ -535,7 +535,7 @@ rules! {
             "the writes in progress stay within the request throttle, `globalOutstandingLimit` and `largeRequestMaxBytes`"
             "at the end: writes between their proposal and their reply";
         MemoryShare C8 History "memory share"
-            "watches and incomplete requests stay within the memory pool, no read fails for memory, and only large consumers are disconnected"
+            "watches and incomplete requests stay within the memory pool, no read fails for memory, and a client that reads its replies is disconnected only if it is a large consumer and the pool is nearly full"
             "runs in which misbehaving clients fill the pool";
         ReadOnlyMode C9 History "read-only mode"
             "read-only mode begins after its delay, serves only clients that ask for it, and rejects writes and syncs"

@@ -31,6 +31,29 @@ fn a_bandwidth_limit_delays_bytes() {
 }
 
 #[test]
+fn a_long_message_trickles_in_and_its_socket_takes_more_by_thirds() {
+    let (mut pair, conn) = Pair::connected(knobs());
+    pair.net.cap(0, 1, Port::Client, 10_000);
+    pair.net.send(conn, Side::Dialler, vec![1; 200_000]);
+    pair.settle();
+    let (mut arrived, mut taken) = (Vec::new(), Vec::new());
+    for event in &pair.events {
+        if let SocketIo::Bytes(bytes) = &event.io {
+            arrived.push(bytes.len());
+        } else if let SocketIo::Sent(bytes) = event.io
+            && !arrived.is_empty()
+        {
+            taken.push(bytes);
+        }
+    }
+    assert_eq!(arrived.iter().sum::<usize>(), 200_000);
+    assert_eq!(arrived.iter().max(), Some(&1_460));
+    taken.pop();
+    let least = taken.iter().min().unwrap();
+    assert!(*least >= knobs().socket_bytes / 3, "{taken:?}");
+}
+
+#[test]
 fn a_one_way_cut_leaves_the_other_direction_open() {
     let (mut pair, conn) = Pair::connected(knobs());
     pair.net.lose_after(conn, Side::Dialler, 3);
