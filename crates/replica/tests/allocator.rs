@@ -76,7 +76,6 @@ fn compare(
 
     let (counted, allocated) = (full.0 - before.0, full.1 - before.1);
     let (factor, retained) = (allocated / counted, (after.1 - before.1) / allocated);
-    println!("{name}: {counted} counted, {allocated} allocated, {factor:.2}; {retained:.2} stay");
     assert!(bounds.factor.contains(&factor), "{name}: factor {factor}");
     assert_eq!(after.0, before.0, "{name}: the count returns");
     assert!(retained <= bounds.retained_max, "{name}: {retained} stay");
@@ -107,7 +106,7 @@ fn counted_memory_is_close_to_allocated_memory_and_both_return() {
             name,
             &USUAL,
             |server, client, path| {
-                server.assert_ok(client, &create(&format!("{path}{suffix}"), &data, 0))
+                server.assert_ok(client, &create(&format!("{path}{suffix}"), &data, 0));
             },
             |server, client, path| server.assert_ok(client, &delete(&format!("{path}{suffix}"))),
         );

@@ -64,7 +64,7 @@ fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Resu
 fn perform(world: &mut World, what: &What) -> Result<(), Violation> {
     match what {
         What::Ask { client, ask } => world.submit(*client, ask.clone()),
-        What::Do(fault) => world.inject(fault.clone(), None).map(drop),
+        What::Do(fault) => world.inject(fault, None).map(drop),
     }
 }
 

@@ -262,8 +262,12 @@ impl Stage {
     }
 
     /// Returns false if the fault has no target now, or exceeds the fault budget.
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "tests build the fault in the call"
+    )]
     pub fn inject(&mut self, fault: Fault) -> bool {
-        let injected = self.world.inject(fault, None);
+        let injected = self.world.inject(&fault, None);
         self.or_panic(injected)
     }
 

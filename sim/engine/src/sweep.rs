@@ -369,7 +369,7 @@ fn plan_crash(
             crash,
         },
     };
-    let possible = world.inject(fault, None)?;
+    let possible = world.inject(&fault, None)?;
     assert!(possible, "a server is crashed where it is");
     Ok(())
 }

@@ -235,7 +235,7 @@ impl World {
             Event::ScriptedFault => self.play_scripted_fault()?,
             Event::DrawFault => self.draw_fault()?,
             Event::FollowUp(ref fault) => {
-                self.inject(Fault::clone(fault), None)?;
+                self.inject(fault, None)?;
             }
             Event::Holder(index) => {
                 self.workload.holders[index].on_timer(&mut self.env.taps, context!(self));
@@ -324,7 +324,7 @@ impl World {
         for effect in std::mem::take(&mut self.env.effects) {
             match effect {
                 Effect::Inject(fault) => {
-                    self.inject(fault, None)?;
+                    self.inject(&fault, None)?;
                 }
                 Effect::Submit { client, ask } => self.submit(client, ask)?,
                 Effect::Disconnect { client } => self.disconnect(client),
@@ -343,7 +343,7 @@ impl World {
     /// Returns false if the fault has no target now, or exceeds the fault budget.
     pub(crate) fn inject(
         &mut self,
-        fault: Fault,
+        fault: &Fault,
         kind: Option<FaultKind>,
     ) -> Result<bool, Violation> {
         let workload = &mut self.workload;
@@ -351,8 +351,8 @@ impl World {
             .injector
             .inject(fault.clone(), kind, workload, lend!(self))?;
         if is_injected {
-            self.availability.on_fault(self.env.queue.now(), &fault);
-            self.count_hits(&fault);
+            self.availability.on_fault(self.env.queue.now(), fault);
+            self.count_hits(fault);
             self.flush()?;
         }
         Ok(is_injected)

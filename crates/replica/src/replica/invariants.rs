@@ -28,7 +28,8 @@ impl Replica {
         if is_due(16 + 2 * (connections + state.sessions().len() + self.order.awaited())) {
             self.recount(&mut violated);
         }
-        let bytes = self.data_bytes() as usize + state.watches().memory_bytes();
+        let data_bytes = usize::try_from(self.data_bytes()).unwrap_or(usize::MAX);
+        let bytes = data_bytes.saturating_add(state.watches().memory_bytes());
         if is_due(128 + bytes / 32) {
             self.zab.recount(&mut violated);
             state.tree().recount(&mut violated);

@@ -51,7 +51,7 @@ impl Wal {
                 Background::Removed(_) => removals += 1,
                 Background::Segment(id) => next = Some(Next::Preparing(*id)),
                 Background::SnapshotComplete { .. } | Background::StagedComplete(_) => {
-                    is_completing = true
+                    is_completing = true;
                 }
                 Background::Read(_) | Background::Scrub(_) => {}
             }

@@ -118,7 +118,7 @@ fn a_standalone_run_never_displaces_a_members_records() {
 #[test]
 fn a_standalone_run_that_has_outlasted_its_nonces_conflicts() {
     let epochs: Vec<_> = (5..)
-        .take(NONCES_MAX)
+        .take(zk_types::Sizes::SHIPPED.kept_epochs)
         .map(|epoch| [epoch, 3, epoch])
         .collect();
     let mut run = member(&epochs);

@@ -297,10 +297,10 @@ pub(super) fn heal(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) {
                 match fault {
                     Fault::Partition { .. } => net.unblock(from, to, port),
                     Fault::Clog { .. } | Fault::Delay { .. } | Fault::DelayLinks { .. } => {
-                        net.clog(from, to, port, 0)
+                        net.clog(from, to, port, 0);
                     }
                     Fault::Throttle { .. } | Fault::ThrottleLinks { .. } => {
-                        net.cap(from, to, port, 0)
+                        net.cap(from, to, port, 0);
                     }
                     Fault::FailDials { .. } => net.dials(from, to, port, Dials::Accepted),
                     _ => unreachable!("no arm heals `{fault}`"),

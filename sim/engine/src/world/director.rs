@@ -111,7 +111,7 @@ impl World {
     pub(crate) fn inject_kind(&mut self, kind: FaultKind) -> Result<bool, Violation> {
         let mut uncounted = Some(kind);
         for fault in self.nemesis.draw(kind, &self.workload, lend!(self))? {
-            if self.inject(fault, uncounted)? {
+            if self.inject(&fault, uncounted)? {
                 uncounted = None;
             }
         }
@@ -170,7 +170,7 @@ impl World {
         let injection = script.faults[*faults].clone();
         *faults += 1;
         self.schedule_scripted_fault();
-        self.inject(injection.fault, injection.kind)?;
+        self.inject(&injection.fault, injection.kind)?;
         Ok(())
     }
 

@@ -37,6 +37,8 @@ pub(super) struct ClientRecord {
     pub(super) is_trickling: bool,
     /// The global session that it has used ever since its servers have owed it service.
     kept_session: Option<i64>,
+    /// Its last session that was global. It may have expired since.
+    global_session: Option<i64>,
     /// Its last session from before the round trips became long.
     early_session: Option<i64>,
     /// When it last ran, or its server owed it nothing.
@@ -64,6 +66,10 @@ impl Availability {
             rule.violated(seen).client(client).server(state.server)
         };
         let (record, round_trip) = (&mut self.clients[client], self.slowness.round_trip());
+        if state.has_global_session {
+            record.global_session = state.session;
+        }
+        let is_global = record.global_session == state.session;
         if round_trip == 0 {
             record.early_session = state.session;
         }
@@ -91,7 +97,8 @@ impl Availability {
                 };
                 return Err(blame((Rule::LiveClientKept, what.to_owned())));
             } else if incident == Incident::ClosedByServer {
-                self.check_early_close(time, server, state).map_err(blame)?;
+                let lease = is_global.then_some(state.timeout * 2 / 3);
+                self.check_early_close(time, server, lease).map_err(blame)?;
             }
         }
         self.check_waits(now, settings, client, state)
@@ -103,7 +110,7 @@ impl Availability {
         &self,
         time: Micros,
         (server, timing): (&ServerRecord, Timing),
-        state: &ClientState,
+        lease: Option<Micros>,
     ) -> Checked {
         let Some(isolation) = &server.isolation else {
             return Ok(());
@@ -112,8 +119,8 @@ impl Availability {
             return Ok(());
         }
         let mut limit = timing.sync_timeout().saturating_sub(timing.tick);
-        if state.has_global_session {
-            limit = limit.min((state.timeout * 2 / 3).saturating_sub(2 * timing.tick));
+        if let Some(lease) = lease {
+            limit = limit.min(lease.saturating_sub(2 * timing.tick));
         }
         // The last word from the leader may be that much older than the isolation.
         let limit = limit.saturating_sub(self.slowness.commit_time());

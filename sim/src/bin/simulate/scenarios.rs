@@ -46,7 +46,7 @@ fn run_file(file: &Path, mutant: Option<&str>, views: &Views) -> Result<Verdict,
     match (&outcome.surprise, outcome.report.void_reason) {
         (None, None) => println!("Passed: {name} ran as expected"),
         (None, Some(reason)) => {
-            println!("Void: {name} ran as expected, and left the fault model: {reason}")
+            println!("Void: {name} ran as expected, and left the fault model: {reason}");
         }
         (Some(surprise), _) => println!("FAILED: {name}: {surprise}"),
     }
