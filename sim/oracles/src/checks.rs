@@ -41,7 +41,7 @@ use sim_script::settings::Settings;
 use sim_script::settings::security::PeerAuth;
 use wal::{File, Finding};
 use zab_core::Role;
-use zk_types::{Membership, Record, Standing};
+use zk_types::{Membership, Record, Standing, Zxid};
 
 #[derive(Clone)]
 pub struct Oracles {
@@ -62,6 +62,8 @@ pub struct Oracles {
     /// The leaders of epochs, past and present.
     leaders: SortedMap<u32, Term>,
     roles: Vec<Option<Role>>,
+    /// What each server had delivered after its last step.
+    delivered: Vec<Zxid>,
     /// `None` if peers need not authenticate.
     unauthenticated: Option<Unauthenticated>,
     /// When each server started.
@@ -97,6 +99,7 @@ impl Oracles {
             scrubs: vec![Scrub::default(); servers],
             leaders: SortedMap::new(),
             roles: vec![None; servers],
+            delivered: vec![Zxid::ZERO; servers],
             unauthenticated: (settings.peer_auth != PeerAuth::Off).then(Unauthenticated::default),
             starts: vec![Vec::new(); servers],
             service: Service::new(settings),
@@ -316,7 +319,7 @@ impl Oracles {
             self.ledger
                 .check_state(server, observed.applied, observed.state)?;
         }
-        self.check_apply_ahead(server, &observed.zab, applied)?;
+        self.check_apply_ahead(server, &observed.zab)?;
         let applied = observed.applied.0;
         self.durability
             .check_step(server, disk, &observed.zab, applied)?;

@@ -8,7 +8,7 @@ use sim_core::internal::Micros;
 use sim_model::peer_frames::RECORD_OVERHEAD_BYTES;
 use sim_script::names::zxid_name;
 use zab_core::{Role, Summary};
-use zk_types::{Record, Standing, Zxid};
+use zk_types::{Standing, Zxid};
 
 impl Oracles {
     pub(super) fn check_failover(
@@ -50,23 +50,24 @@ impl Oracles {
             .sum()
     }
 
-    /// One step may apply any number of records, provided that it starts within the limit.
+    /// One step may deliver any number of records, provided that it starts within the limit. They may be applied over
+    /// several turns.
     pub(super) fn check_apply_ahead(
-        &self,
+        &mut self,
         server: usize,
         zab: &Summary,
-        applied: &[Record],
     ) -> Result<(), Violation> {
-        let mut ahead = applied
-            .iter()
-            .filter(|record| record.zxid > zab.durable)
-            .peekable();
-        let Some(first) = ahead.peek().map(|record| record.zxid) else {
+        let before = std::mem::replace(&mut self.delivered[server], zab.delivered).max(zab.durable);
+        if zab.delivered <= before {
             return Ok(());
-        };
+        }
         Rule::ApplyAheadLimit.checked();
-        let bytes = self.bytes_between(zab.durable, Zxid(first.0 - 1));
-        let what = if ahead.any(|record| self.durability.quorums.is_version(record.zxid.0)) {
+        let bytes = self.bytes_between(zab.durable, before);
+        let mut configs = self
+            .peers
+            .config_records
+            .range(before.0 + 1..=zab.delivered.0);
+        let what = if configs.any(|zxid| self.durability.quorums.is_version(*zxid)) {
             "a reconfiguration".to_owned()
         } else if bytes >= self.links(server).limits.backlog_bytes {
             format!("more than {bytes} bytes")
@@ -74,7 +75,9 @@ impl Oracles {
             return Ok(());
         };
         let what = format!("applies {what} ahead of its disk");
-        Err(Rule::ApplyAheadLimit.violated_by(server, &what).at(first.0))
+        Err(Rule::ApplyAheadLimit
+            .violated_by(server, &what)
+            .at(zab.delivered.0))
     }
 
     /// A serving server applies what it knows to be committed, whatever its disk does. It may wait only with a full
