@@ -60,6 +60,11 @@ impl MemoryBudget {
         (self.bytes / 256).min(32 << 10)
     }
 
+    /// A paused connection is read until this much waits, so that its pings are noticed.
+    pub(crate) fn paused_input(self) -> usize {
+        self.small_output()
+    }
+
     /// Requests of at least this size wait for memory.
     pub(crate) fn large_request(self) -> usize {
         self.small_output() / 8

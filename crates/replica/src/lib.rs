@@ -6,7 +6,6 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod activity;
 mod addresses;
 mod api;
 mod audit;

@@ -1,11 +1,11 @@
 //! Application messages between a server and its leader: forwarded writes, their errors, and session tracking. `zab-core` carries them as opaque
 //! bytes.
 
-use crate::activity::ActivityTable;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use server_metrics::status::{SESSIONS_PATH, parse_session};
+use session::lease::{ActivityTable, Terms};
 use zk_proto::OpCode;
 use zk_types::{Bytes, Epoch, ErrorCode, Identity, Op, SessionId, Zxid};
 use znode_tree::Refusal;
@@ -131,6 +131,14 @@ pub(crate) enum ToLeader {
 }
 
 impl ToLeader {
+    /// Whether it only reports session activity, and may overtake requests.
+    pub(crate) fn is_report(&self) -> bool {
+        matches!(
+            self,
+            ToLeader::Touched { .. } | ToLeader::Request(ForwardedRequest { opcode: RENEW, .. })
+        )
+    }
+
     /// Also returns the bytes after the message. The body of a large request refers to `bytes`.
     pub(crate) fn decode(bytes: &Bytes) -> Result<(ToLeader, &[u8]), postcard::Error> {
         const REQUEST_VARIANT: u8 = 0;
@@ -181,11 +189,20 @@ pub(crate) enum FromLeader {
         after: Zxid,
     },
     /// The answer to [`RENEW`]: a quorum knows of the reported activity.
-    Renewed { tag: RequestTag },
-    /// The whole table, once per link. Older servers skip this message and the next.
+    Renewed {
+        tag: RequestTag,
+        /// An older leader's message ends before this field.
+        #[serde(deserialize_with = "if_present")]
+        terms: Option<Terms>,
+    },
+    /// The whole table, once per voter's link. Older servers skip this message and the next.
     Activity(ActivityTable),
     /// The table with only the sessions whose entries have changed.
     ActivityChanges(ActivityTable),
+}
+
+fn if_present<'de, D: serde::Deserializer<'de>>(rest: D) -> Result<Option<Terms>, D::Error> {
+    Ok(Option::deserialize(rest).unwrap_or_default())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -254,4 +271,24 @@ pub(crate) fn encode<T: Serialize>(message: &T) -> Bytes {
 
 pub(crate) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, postcard::Error> {
     postcard::from_bytes(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lease_messages_of_a51200a_have_no_terms() {
+        let renewed = decode(&[4, 7]).unwrap();
+        assert!(matches!(
+            renewed,
+            FromLeader::Renewed {
+                tag: RequestTag(7),
+                terms: None
+            }
+        ));
+        let table = [0, 0, 0, 0];
+        let Renewal { table, .. } = decode(&[&[1, 1][..], &table].concat()).unwrap();
+        assert_eq!(encode(&table.unwrap())[..], [0, 0, 0, 0, 0]);
+    }
 }

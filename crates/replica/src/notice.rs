@@ -103,6 +103,15 @@ pub enum Notice {
         /// Why.
         why: HoldFailure,
     },
+    /// A new session got a longer timeout than its client asked for, because the leader is too far
+    /// away to keep a shorter one confirmed. Reported once.
+    #[non_exhaustive]
+    TimeoutLengthened {
+        /// What the client asked for.
+        requested_ms: i32,
+        /// What it got.
+        granted_ms: i32,
+    },
     /// A change for the audit log; only with [`crate::Settings::audits`].
     Audit(AuditEntry),
     /// Entries of the audit log were lost, because the shell did not take them.
@@ -289,7 +298,7 @@ pub enum MemoryPressure {
 pub enum HoldFailure {
     /// No leader confirmed the session lease in time.
     #[error(
-        "this server was out of contact with a leader and its quorum for too much of the session timeout"
+        "this server was out of contact with a leader and its quorum for `syncLimit`, or for most of the session timeout"
     )]
     Timeout,
     /// A snapshot does not show what became of requests.

@@ -30,6 +30,7 @@ mod restoring;
 mod start;
 mod status;
 mod turns;
+mod uplink;
 mod words;
 
 pub use hooks::Hooks;
@@ -91,6 +92,7 @@ pub struct Replica {
     zab_settings: zab_core::Settings,
     routes: Routes,
     fence: fencing::Fence,
+    uplink: uplink::Uplink,
     listeners: listeners::Listeners,
     readiness: ReadinessChecks<Submission>,
     links: Links,
@@ -253,6 +255,7 @@ impl Replica {
             self.readiness.next_deadline(),
             has_work.then_some(self.now),
             self.order.lease_deadline(),
+            self.order.ping_deadline(),
             self.order.memory_deadline(self.now),
             self.stop_serving_at,
             self.status_deadline(),
@@ -311,6 +314,7 @@ impl Replica {
         self.compare_digests_if_due();
         self.clients.on_timeout(now);
         self.close_unconfirmed_if_due();
+        self.answer_overdue_pings();
         self.route_effects();
         self.begin_turn();
         self.report_sessions_if_due();
@@ -550,7 +554,7 @@ impl Replica {
             }
             leader::Effect::Submit(submission) => self.work.push_back(Work::Submit(submission)),
             leader::Effect::Notice(notice) => self.notify(notice),
-            leader::Effect::PingLearners => self.work.push_back(Work::Zab(ZabInput::PingLearners)),
+            leader::Effect::PingVoters => self.work.push_back(Work::Zab(ZabInput::PingVoters)),
             leader::Effect::SendDirectly(to, message) => {
                 let bytes = encode(&message);
                 self.work

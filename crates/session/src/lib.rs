@@ -9,6 +9,7 @@ extern crate std;
 mod expiry;
 mod id;
 mod id_hash;
+pub mod lease;
 mod local;
 mod owners;
 mod password;

@@ -2,6 +2,7 @@
 
 mod counts;
 mod deadlines;
+mod lease;
 #[path = "support/model.rs"]
 mod model;
 #[path = "support/steps.rs"]

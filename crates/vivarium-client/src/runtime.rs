@@ -6,6 +6,7 @@
 
 mod handle;
 mod on_tokio;
+mod suspend;
 
 pub(crate) use self::handle::Handle;
 use self::handle::Scoped;
@@ -34,6 +35,12 @@ pub trait Runtime: Send + Sync + 'static {
     #[expect(clippy::disallowed_methods, reason = "this is the client's clock")]
     fn now(&self) -> Instant {
         Instant::now()
+    }
+
+    /// The time that [`Runtime::now`] has missed because the machine was suspended. It never
+    /// decreases, and may count from any moment.
+    fn time_suspended(&self) -> Duration {
+        suspend::total()
     }
 
     /// The wall clock.

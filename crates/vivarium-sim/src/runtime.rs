@@ -190,6 +190,10 @@ impl Runtime for SimRuntime {
         self.clock.now()
     }
 
+    fn time_suspended(&self) -> Duration {
+        Duration::ZERO
+    }
+
     fn system_time(&self) -> SystemTime {
         self.wall_start + self.clock.elapsed()
     }

@@ -145,6 +145,17 @@ impl EventFormatter {
                 let text = format!("closed {connections} after losing its leader: {why}");
                 (Level::Warn, text)
             }
+            Notice::TimeoutLengthened {
+                requested_ms,
+                granted_ms,
+                ..
+            } => {
+                let text = format!(
+                    "granted a session timeout of {granted_ms} ms instead of {requested_ms} ms, because a round trip \
+                     to the leader and its quorum takes too long for a shorter one; later cases are not logged"
+                );
+                (Level::Warn, text)
+            }
             // Both go to the audit log, if `audit.enable=true`.
             Notice::Audit(_) | Notice::AuditLost { .. } => {
                 (Level::Debug, "produced an audit log entry".to_owned())

@@ -175,6 +175,8 @@ pub enum Input {
     BatchEnd,
     /// Begins the ping round [`crate::Zab::next_ping_round`] now, on a leader or an observer master.
     PingLearners,
+    /// The same, but only voters are pinged.
+    PingVoters,
 }
 
 /// An action from [`crate::Zab::poll`]. Carry them out in order.

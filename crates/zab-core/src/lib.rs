@@ -22,6 +22,7 @@ mod learners;
 mod log;
 mod looking;
 mod message;
+mod pacer;
 mod plan;
 mod quorum;
 mod seeking;
@@ -42,6 +43,8 @@ pub use config_record::ConfigRecord;
 pub use history::{Conflict, History, HistoryId, Outline};
 pub use interface::*;
 pub use message::{Notification, PeerState, Vote};
+#[doc(hidden)]
+pub use pacer::Pacer;
 pub use quorum::{Majority, Quorum, QuorumRule};
 pub use server_set::ServerSet;
 pub use settings::{Ensemble, Settings};

@@ -12,6 +12,8 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use xxhash_rust::xxh3::xxh3_64;
 
+pub(crate) const PING_XID: i32 = -2;
+
 /// A frame in either direction, and its place in the order of events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frame {
@@ -85,6 +87,8 @@ pub struct Tap {
     pub logins: Logins,
     /// The indices in `frames` of the requests that await a reply.
     in_flight: VecDeque<usize>,
+    /// Replies to pings that have overtaken others. They enter `frames` in their turn.
+    early_replies: VecDeque<FrameKind>,
     up: Stream,
     down: Stream,
 }
@@ -192,36 +196,62 @@ impl Tap {
             } else {
                 reply_frame(frame)?
             };
-            match &what {
-                FrameKind::Connected {
-                    session, read_only, ..
-                } => {
-                    self.read_only = *read_only;
-                    self.session = (*session != 0).then_some(*session);
-                }
+            let is_early = matches!(
+                what,
                 FrameKind::Reply {
-                    zxid, error, body, ..
-                } => {
-                    // The request may be missing, because a tap that only feeds a trace discards its frames.
-                    let sent = self.in_flight.pop_front();
-                    let sent = sent.and_then(|at| self.frames.get(at));
-                    if let Some((_, request)) = sent.and_then(|frame| frame.what.request()) {
-                        if request.is_from_application() {
-                            self.unclaimed.push_back(*zxid);
-                        }
-                        if *error == 0 {
-                            self.logins.answered(self.frames.len(), request, body);
-                        }
-                    }
+                    xid: PING_XID,
+                    zxid: 0,
+                    ..
                 }
-                FrameKind::Connect { .. } | FrameKind::Request { .. } | FrameKind::Event { .. } => {
-                }
+            );
+            if is_early && !self.is_idle() && !self.awaits_ping() {
+                self.early_replies.push_back(what);
+                return Ok(());
             }
-            self.frames.push(Frame { order, time, what });
+            self.receive(order, time, what);
+            while self.awaits_ping()
+                && let Some(what) = self.early_replies.pop_front()
+            {
+                self.receive(order, time, what);
+            }
             Ok(())
         });
         self.down = stream;
         read
+    }
+
+    fn awaits_ping(&self) -> bool {
+        let next = self.in_flight.front().and_then(|at| self.frames.get(*at));
+        next.and_then(|frame| frame.what.request())
+            .is_some_and(|(xid, _)| xid == PING_XID)
+    }
+
+    fn receive(&mut self, order: u64, time: Micros, what: FrameKind) {
+        match &what {
+            FrameKind::Connected {
+                session, read_only, ..
+            } => {
+                self.read_only = *read_only;
+                self.session = (*session != 0).then_some(*session);
+            }
+            FrameKind::Reply {
+                zxid, error, body, ..
+            } => {
+                // The request may be missing, because a tap that only feeds a trace discards its frames.
+                let sent = self.in_flight.pop_front();
+                let sent = sent.and_then(|at| self.frames.get(at));
+                if let Some((_, request)) = sent.and_then(|frame| frame.what.request()) {
+                    if request.is_from_application() {
+                        self.unclaimed.push_back(*zxid);
+                    }
+                    if *error == 0 {
+                        self.logins.answered(self.frames.len(), request, body);
+                    }
+                }
+            }
+            FrameKind::Connect { .. } | FrameKind::Request { .. } | FrameKind::Event { .. } => {}
+        }
+        self.frames.push(Frame { order, time, what });
     }
 }
 

@@ -341,6 +341,8 @@ impl<'t> Replies<'t> {
             || is_page
                 && !earlier.any(|it| reads_features(it.request) && it.error == 0 && it.time < sent);
         self.tap.logins.expected(waiting.frame).is_some()
+            // An overdue ping is answered out of turn.
+            || *waiting.request == Request::Ping
             || error == code::UNIMPLEMENTED && is_unknown
     }
 

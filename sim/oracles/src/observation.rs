@@ -66,6 +66,8 @@ pub struct Limits {
     pub failover_timeout: Option<Micros>,
     /// The limit on records that a learner has not acknowledged, and on records applied before they are durable.
     pub backlog_bytes: usize,
+    /// With more than this in transit, a leader may wait for a pong.
+    pub link_window_bytes: usize,
     /// The limit on recent log records kept in memory.
     pub window_bytes: usize,
     /// The highest zxid counter of an epoch.

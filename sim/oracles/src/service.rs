@@ -92,6 +92,7 @@ pub struct RoleChange {
     pub unconfirmed: Micros,
     pub voters: usize,
     pub outstanding_max: u32,
+    pub sync_timeout: Micros,
 }
 
 /// The client ports of all servers.
@@ -125,6 +126,7 @@ struct ClientPort {
     status: Status,
     role: Option<Role>,
     role_since: Micros,
+    sync_timeout: Micros,
     /// The last epoch whose leader answered a rejoin, or was this server. The answer shows that it logs session moves.
     rejoined_epoch: Option<u32>,
     /// When the server started or lost its leader.
@@ -244,6 +246,7 @@ impl Service {
         let was_read_only = port.may_be_read_only(&self.settings, now);
         port.role = Some(change.role);
         port.role_since = now;
+        port.sync_timeout = change.sync_timeout;
         port.read_only_since = None;
         port.must_serve_readers = false;
         port.may_close_all |= was_read_only;

@@ -1,5 +1,6 @@
-//! Decodes a client's bytes into requests. While the server cannot accept more, the connection is *paused*: its socket is not read,
-//! and the bytes already received are kept. Large frames must also be admitted by `intake.rs`.
+//! Decodes a client's bytes into requests. While the server cannot accept more, the connection is
+//! *paused*: its bytes are kept, and its socket is read only until they fill a small buffer. Large
+//! frames must also be admitted by `intake.rs`.
 
 use super::connection::{Connection, Phase};
 use super::throttle::Throttled;
@@ -128,10 +129,20 @@ impl Clients {
             "bytes stay in their order"
         );
         connection.paused_input.extend_from_slice(rest);
-        if connection.reading == Reading::Resumed {
-            self.set_reading(conn, Reading::Paused);
-        }
+        self.connections.set_paused(conn);
         self.restore_decoder(conn, decoder);
+    }
+
+    /// Bytes have arrived. If they have to wait, they still show that their client is alive.
+    #[inline]
+    pub(crate) fn on_arrival(&mut self, now: Instant, conn: ConnId) {
+        let connection = self.connections.get(conn);
+        if let Some(connection) = connection.filter(|it| !it.paused_input.is_empty()) {
+            if let Some(session) = connection.session() {
+                self.touch(session, now);
+            }
+            self.update_reading(conn);
+        }
     }
 
     /// Finishes a consumed stream. Its decoder may still contain a partial frame.
@@ -201,14 +212,13 @@ impl Clients {
         connection.map(|connection| connection.stream(paused_input))
     }
 
-    /// Resumes reading, unless bytes are still buffered.
+    /// Ends the pause, unless bytes are still buffered.
     pub(crate) fn resume(&mut self, conn: ConnId) {
-        if let Some(connection) = self.connections.get(conn)
-            && connection.paused_input.is_empty()
-            && connection.reading == Reading::Paused
-        {
-            self.set_reading(conn, Reading::Resumed);
+        let connection = self.connections.get(conn);
+        if connection.is_some_and(|it| it.paused_input.is_empty()) {
+            self.connections.set_resumed(conn);
         }
+        self.update_reading(conn);
     }
 
     /// Raises a connection's frame limit, starting with its next input.
@@ -333,16 +343,20 @@ impl Clients {
         None
     }
 
-    fn set_reading(&mut self, conn: ConnId, reading: Reading) {
-        match reading {
-            Reading::Paused => self.connections.set_paused(conn),
-            Reading::Resumed => self.connections.set_resumed(conn),
+    /// Reads a socket while its buffer has room.
+    fn update_reading(&mut self, conn: ConnId) {
+        let Some(connection) = self.connections.get_mut(conn) else {
+            return;
+        };
+        let room = zk_types::mutant!("paused-pings-unnoticed", self.budget.paused_input(), 1);
+        let reading = match connection.paused_input.len() < room {
+            true => Reading::Resumed,
+            false => Reading::Paused,
+        };
+        if mem::replace(&mut connection.reading, reading) != reading {
+            let output = Output::ClientReading { conn, reading };
+            self.effects.push_back(Effect::Output(output));
         }
-        if let Some(connection) = self.connections.get_mut(conn) {
-            connection.reading = reading;
-        }
-        let output = Output::ClientReading { conn, reading };
-        self.effects.push_back(Effect::Output(output));
     }
 }
 

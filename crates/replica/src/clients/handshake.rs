@@ -24,6 +24,8 @@ pub(crate) struct HandshakeState<'k> {
     pub(crate) sessions: &'k Sessions,
     /// Whether there is room for more writes. Creating a session is a write.
     pub(crate) accepts_writes: bool,
+    /// The shortest timeout that the lease can keep confirmed.
+    pub(crate) timeout_min: core::time::Duration,
 }
 
 impl Clients {
@@ -65,15 +67,27 @@ impl Clients {
             negotiate(request.timeout_ms, min, max),
             request.timeout_ms
         );
+        let confirmable_ms = negotiate(0, state.timeout_min.clamp(min, max.max(min)), max);
         if reads_only {
             self.accept_read_only(now, conn, &request, timeout_ms, state.sessions);
         } else if request.session != SessionId::NONE {
+            // Clients ask for their own timeout again, not for the one that they were granted. A
+            // later leader may know only the one that the session was created with.
+            let created_ms = state.sessions.timeout_ms(request.session).unwrap_or(0);
+            let timeout_ms = timeout_ms.max(confirmable_ms.min(created_ms));
             self.resume_session(now, conn, &request, timeout_ms);
         } else if state.accepts_writes {
             let session = self.ids.next(state.sessions);
+            if timeout_ms < confirmable_ms && !core::mem::replace(&mut self.has_lengthened, true) {
+                let notice = Notice::TimeoutLengthened {
+                    requested_ms: request.timeout_ms,
+                    granted_ms: confirmable_ms,
+                };
+                self.effects.push_back(Effect::Notice(notice));
+            }
             let opening = Opening {
                 session,
-                timeout_ms,
+                timeout_ms: timeout_ms.max(confirmable_ms),
                 is_new: true,
                 read_only: request.read_only.map(|_| false),
             };

@@ -26,13 +26,14 @@ impl Clients {
             let session = connection.session();
             sessions += usize::from(session.is_some());
             handshakes += usize::from(matches!(connection.phase, Phase::Handshake { .. }));
-            paused += usize::from(connection.reading == Reading::Paused);
+            paused += usize::from(!connection.paused_input.is_empty());
             large += usize::from(connection.awaits_intake);
             invariants! { violated;
                 "a session has one connection" =>
                     session.is_none_or(|it| all.of_session(it) == Some(connection.conn)),
-                "a connection with buffered requests is paused" =>
-                    connection.paused_input.is_empty() || connection.reading == Reading::Paused,
+                "a socket is read while its buffer has room" =>
+                    (connection.reading == Reading::Resumed)
+                        == (connection.paused_input.len() < self.budget.paused_input()),
             }
         }
         let mut reserved = self

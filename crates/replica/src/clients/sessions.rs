@@ -61,22 +61,9 @@ impl Clients {
         self.locals.len()
     }
 
-    /// The global sessions that were active since the last call. A paused connection cannot deliver pings, so it counts as active while its client
-    /// reads replies.
-    pub(crate) fn take_touched(
-        &mut self,
-        now: Instant,
-        is_reading: impl Fn(ConnId) -> bool,
-    ) -> Vec<SessionId> {
+    /// The global sessions that were active since the last call.
+    pub(crate) fn take_touched(&mut self, now: Instant) -> Vec<SessionId> {
         self.next_touch_report = now + self.config.tick / 2;
-        for conn in self.connections.paused() {
-            let connection = self.connections.get(conn);
-            if let Some(session) = connection.and_then(|connection| connection.session())
-                && is_reading(conn)
-            {
-                self.touch(session, now);
-            }
-        }
         self.touches.take()
     }
 
@@ -95,7 +82,8 @@ impl Clients {
         matches!(self.service, Service::Open) && self.next_touch_report <= now
     }
 
-    /// Counts bytes that a socket has accepted. A paused connection cannot deliver pings, so this renews its session.
+    /// Counts bytes that a socket has accepted. A socket that is not read delivers no pings, so a
+    /// client that takes its replies renews its session with that.
     pub(crate) fn on_sent(&mut self, now: Instant, conn: ConnId, bytes: usize) {
         let Some(connection) = self.connections.get_mut(conn) else {
             return;

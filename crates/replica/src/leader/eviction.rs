@@ -51,7 +51,7 @@ impl Leader {
             return Err(ErrorCode::NoAuth);
         }
         let me = self.config.me;
-        let exists = match self.term().expiry.liveness(session) {
+        let exists = match self.term().lessor.expiry().liveness(session) {
             Liveness::Live => true,
             // Only its own server knows a local session, and ends it when it applies the transaction.
             Liveness::Unknown if context.local_sessions != LocalSessions::Never => {
@@ -65,7 +65,7 @@ impl Leader {
 
     fn evict(&mut self, origin: Origin, session: SessionId, context: &Context<'_>) {
         let term = self.term();
-        if !term.expiry.mark_closing(session) {
+        if !term.lessor.mark_closing(session) {
             term.evicted.truncate(EVICTED_MAX - 1);
             term.evicted.push_front(session);
         }

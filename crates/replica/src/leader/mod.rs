@@ -1,9 +1,8 @@
 //! The leader's work: it turns requests into transactions, expires sessions and deletes empty containers.
 //!
-//! `submit.rs` prepares transactions, `sessions.rs` resumes sessions, `deadlines.rs` expires them, `leases.rs` confirms their renewals,
+//! `submit.rs` prepares transactions, `sessions.rs` resumes sessions, `leases.rs` confirms their renewals,
 //! `reconfig.rs` validates reconfigurations, and `reaper.rs` paces the deletion of containers and TTL nodes.
 
-mod deadlines;
 mod eviction;
 mod invariants;
 mod leases;
@@ -15,18 +14,18 @@ mod submit;
 
 pub(crate) use submit::{Context, Submission};
 
-use crate::activity::{ActivityTable, leader_time};
 use crate::api::Config;
 use crate::envelope::{self, Origin};
-use crate::messages::{FromLeader, RENEW, ToLeader, decode};
+use crate::messages::{FromLeader, RENEW, Renewal, ToLeader, decode};
 use crate::notice::Notice;
 use crate::report::{LeaderCounts, LeaderShown, SessionSet};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use leases::Leases;
+use leases::Rounds;
 use reaper::Reaper;
-use session::{Expiry, Owners, Sessions};
+use session::lease::{ActivityTable, Lessor};
+use session::{Owners, Sessions};
 use zk_types::{
     Bytes, Epoch, Instant, Membership, ServerId, SessionId, Txn, TxnHeader, WallTime, Zxid,
 };
@@ -58,12 +57,8 @@ struct Term {
     proposed: VecDeque<Proposed>,
     /// Their approximate size in memory.
     proposed_bytes: usize,
-    activity: ActivityTable,
-    /// The deadlines that follow from `activity`.
-    expiry: Expiry,
-    /// Added to every timeout, so that servers can answer a ping before it is confirmed.
-    grace_micros: i64,
-    leases: Leases,
+    lessor: Lessor<Origin>,
+    rounds: Rounds,
     owners: Owners,
     /// The local sessions that were evicted last. Their servers send requests until they have applied the eviction.
     evicted: VecDeque<SessionId>,
@@ -101,8 +96,8 @@ pub(crate) enum Effect {
     Send(ServerId, FromLeader),
     /// A message for a learner's own link, never through an observer master.
     SendDirectly(ServerId, FromLeader),
-    /// Begin a ping round, after the earlier messages.
-    PingLearners,
+    /// Ping the voters, after the earlier messages.
+    PingVoters,
     /// Call [`Leader::submit`] once ZAB's outputs are drained.
     Submit(Submission),
     Notice(Notice),
@@ -144,19 +139,16 @@ impl Leader {
         logged_since: Option<Epoch>,
     ) {
         let tick = self.config.tick;
-        // Finer rounding makes up for most of the extra tick.
-        let (grace, rounding) = match self.has_peers {
-            true => (tick.as_micros(), tick / 4),
-            false => (0, tick),
+        let lessor = match self.has_peers {
+            true => Lessor::new(epoch, tick, sessions, now),
+            false => Lessor::standalone(epoch, tick, sessions, &self.last_activity, now),
         };
         self.term = Some(Term {
             pending: Pending::new(),
             proposed: VecDeque::new(),
             proposed_bytes: 0,
-            activity: ActivityTable::default(),
-            expiry: Expiry::new(rounding, now),
-            grace_micros: i64::try_from(grace).expect("a tick fits"),
-            leases: Leases::new(epoch, now),
+            lessor,
+            rounds: Rounds::default(),
             owners: Owners::new(),
             evicted: VecDeque::new(),
             logged_since,
@@ -165,26 +157,18 @@ impl Leader {
             renew_effort_at: now,
             scratch: Vec::new(),
         });
-        self.term().restart_timeouts(sessions, now);
-        // A standalone server is its own quorum.
-        if !self.has_peers {
-            let earlier = core::mem::take(&mut self.last_activity);
-            self.term().activity.inherit(&earlier, leader_time(now));
-            self.term().activity.as_of = leader_time(now);
-            self.term().reschedule_all();
-        }
     }
 
     pub(crate) fn end_term(&mut self, now: Instant) {
-        let Some(term) = self.term.take() else { return };
-        if !self.has_peers {
-            self.last_activity = term.activity;
-            // Just after a pause, pings may still be unread, so only the silence before it counts.
-            if term.expire_from <= now {
-                self.last_activity.as_of = leader_time(now);
-            }
-        } else if term.activity.version.is_some() {
-            self.last_activity = term.activity;
+        let Some(mut term) = self.term.take() else {
+            return;
+        };
+        // Just after a pause, pings may still be unread, so only the silence before it counts.
+        if !self.has_peers && term.expire_from <= now {
+            term.lessor.note_quorum(now);
+        }
+        if let Some(table) = term.lessor.into_table() {
+            self.last_activity = table;
         }
     }
 
@@ -198,7 +182,7 @@ impl Leader {
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let term = self.term.as_ref()?;
-        let expiry = term.expiry.next_deadline();
+        let expiry = term.lessor.expiry().next_deadline();
         let expiry = expiry.map(|at| at.max(term.expire_from));
         let reap = term.reaper.next_deadline();
         Some(expiry.map_or(reap, |at| at.min(reap)))
@@ -218,9 +202,9 @@ impl Leader {
         };
         if term.expire_from <= now {
             if !self.has_peers {
-                term.activity.as_of = leader_time(now);
+                term.lessor.note_quorum(now);
             }
-            let expired = term.expire(now);
+            let expired = term.lessor.expire(now);
             let notice = Notice::of_expired(&expired).map(Effect::Notice);
             self.effects.extend(notice);
             for session in expired {
@@ -252,8 +236,10 @@ impl Leader {
                     server: from,
                     tag: request.tag,
                 };
-                let renewal = decode(&request.body).ok()?;
-                self.term.as_mut()?.on_renewal(origin, renewal, now);
+                let Renewal { has_clients, table } = decode(&request.body).ok()?;
+                let term = self.term.as_mut()?;
+                term.lessor.on_report(from, origin, has_clients, now);
+                term.rounds.tables.extend(table.map(|table| (from, table)));
                 None
             }
             ToLeader::Request(request) => Some(Submission::Request { from, request }),
@@ -265,7 +251,7 @@ impl Leader {
             } => {
                 // The submission may wait behind a reconfiguration, and the session must not expire meanwhile.
                 if let Some(term) = &mut self.term {
-                    term.renew(session, from, now);
+                    term.lessor.renew(session, from, now);
                 }
                 Some(Submission::Revalidate {
                     from,
@@ -278,7 +264,7 @@ impl Leader {
             ToLeader::Touched { sessions } => {
                 if let Some(term) = &mut self.term {
                     for session in sessions {
-                        term.renew(session, from, now);
+                        term.lessor.renew(session, from, now);
                     }
                 }
                 None
@@ -325,7 +311,7 @@ impl Leader {
     /// A transaction is applied: its changes are not pending any more.
     pub(crate) fn on_applied(&mut self, header: &TxnHeader, txn: &Txn) {
         if let Txn::CloseSession { .. } = txn {
-            self.last_activity.sessions.remove(&header.session);
+            self.last_activity.forget(header.session);
         }
         let Some(term) = &mut self.term else {
             return;
@@ -333,9 +319,7 @@ impl Leader {
         let done = zk_types::mutant!("applied-changes-stay-pending", header.zxid, Zxid::ZERO);
         term.pending.settle(done);
         if let Txn::CloseSession { .. } = txn {
-            term.expiry.forget(header.session);
-            term.activity.sessions.remove(&header.session);
-            term.leases.changed.forget(header.session);
+            term.lessor.forget(header.session);
             term.owners.forget(header.session);
         }
     }
@@ -351,7 +335,7 @@ impl Leader {
     /// The global sessions, grouped by deadline; `None` on a follower.
     pub(crate) fn session_set(&self) -> Option<SessionSet> {
         let term = self.term.as_ref();
-        term.map(|term| SessionSet(term.expiry.buckets().collect()))
+        term.map(|term| SessionSet(term.lessor.expiry().buckets().collect()))
     }
 
     /// Resets the statistics, for `srst`.
@@ -371,7 +355,7 @@ impl Leader {
                 ),
                 (
                     "deadlines of sessions that have ended",
-                    term.expiry.len() != sessions || term.activity.sessions.len() != sessions,
+                    term.lessor.expiry().len() != sessions,
                 ),
                 (
                     "owners of sessions that have ended",

@@ -53,9 +53,9 @@ impl Leader {
         let reports_activity =
             matches!(decode::<(Vec<(SessionId, i32)>, bool)>(body), Ok((_, true)));
         for (session, timeout_ms) in sessions {
-            term.raise_timeout(session, timeout_ms);
+            term.lessor.raise_timeout(session, timeout_ms);
             if !reports_activity {
-                term.renew(session, origin.server, context.now);
+                term.lessor.renew(session, origin.server, context.now);
             }
         }
         let answer = FromLeader::Rejoined {
@@ -76,11 +76,12 @@ impl Leader {
     ) -> Verdict {
         self.counts.sessions_judged += 1;
         let term = self.term();
-        let is_live = term.expiry.liveness(session) == Liveness::Live;
+        let is_live = term.lessor.expiry().liveness(session) == Liveness::Live;
         if mutant!("open-session-refused", !is_live, true) {
             return Verdict::Expired;
         }
-        term.start_timeout(session, timeout_ms, Some(to), context.now);
+        term.lessor
+            .start(session, timeout_ms, Some(to), context.now);
         let before = term.owners.owner(session);
         mutant!(
             "move-does-not-change-the-owner",

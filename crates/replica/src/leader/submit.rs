@@ -175,7 +175,8 @@ impl Leader {
             return;
         };
         let sessions = term
-            .expiry
+            .lessor
+            .expiry()
             .len()
             .saturating_sub(term.pending.closing_sessions());
         limit_memory(&mut term.pending, context.data_limit, sessions);
@@ -251,11 +252,12 @@ impl Leader {
         let session_check = match op {
             Op::CreateSession { timeout_ms } => {
                 let term = self.term();
-                if term.expiry.liveness(request.session) != Liveness::Unknown {
+                if term.lessor.expiry().liveness(request.session) != Liveness::Unknown {
                     // A duplicate: the session's upgrade was sent again after a link failed.
                     return;
                 }
-                term.start_timeout(request.session, timeout_ms, Some(from), context.now);
+                term.lessor
+                    .start(request.session, timeout_ms, Some(from), context.now);
                 term.owners.set(request.session, from);
                 Ok(())
             }
@@ -273,7 +275,7 @@ impl Leader {
             return self.refuse(origin, context, &Refusal::Error(ErrorCode::SessionMoved));
         }
         if let Op::CloseSession = op {
-            self.term().expiry.mark_closing(request.session);
+            self.term().lessor.mark_closing(request.session);
         }
         let header = TxnHeader {
             session: request.session,
@@ -296,10 +298,12 @@ impl Leader {
         let session = request.session;
         let me = self.config.me;
         let term = self.term();
-        if request.scope == Scope::Global || term.expiry.liveness(session) != Liveness::Unknown {
+        if request.scope == Scope::Global
+            || term.lessor.expiry().liveness(session) != Liveness::Unknown
+        {
             return term
                 .owners
-                .check(&term.expiry, session, from)
+                .check(term.lessor.expiry(), session, from)
                 .map_err(session::Refusal::code);
         }
         let is_known = if from == me {

@@ -53,6 +53,7 @@ impl Order {
             self.hold.since = now;
         }
         self.start_lease_clock(now);
+        self.leasing.check_by(now);
         for conn in conns {
             let Some(pipeline) = self
                 .pipelines
@@ -133,7 +134,7 @@ impl Order {
 
     /// The output that waits for a leader or for the lease.
     pub(super) fn held_bytes(&self) -> usize {
-        let held = self.hold.conns.union(&self.lease.withheld);
+        let held = self.hold.conns.union(&self.leasing.withheld);
         let pipelines = held.filter_map(|conn| self.pipelines.get(*conn));
         pipelines.map(|pipeline| pipeline.out.len()).sum()
     }

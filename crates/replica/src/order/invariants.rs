@@ -16,7 +16,7 @@ impl Order {
         invariants! { violated;
             "a rejoin and lease reports end with their leader" =>
                 has_leader
-                    || self.leadership.pending.is_none() && self.lease.unconfirmed.is_empty(),
+                    || self.leadership.pending.is_none() && self.lease().unconfirmed().next().is_none(),
             "held connections wait for a leader or for its reply" =>
                 !self.is_holding() || !has_leader || self.leadership.pending.is_some(),
             "an outcome is deferred only until its zxid is applied" =>
@@ -42,7 +42,7 @@ impl Order {
                 .saturating_sub(self.budget.small_output());
             read_bytes += pipeline.memory.read_bytes;
             restored_bytes += pipeline.memory.restored_bytes;
-            let is_withheld = self.lease.withheld.contains(&pipeline.conn);
+            let is_withheld = self.leasing.withheld.contains(&pipeline.conn);
             withheld += usize::from(is_withheld);
             let is_kept = is_withheld || pipeline.held.is_some();
             backlog_bytes += if is_kept { pipeline.out.len() } else { 0 };
@@ -51,7 +51,7 @@ impl Order {
                 "output is flushed, or waits for a leader or a lease" =>
                     pipeline.out.is_empty() || is_kept || pipeline.flush == Flush::Scheduled,
                 "output stays within a confirmed lease" => send_until.is_none_or(|until| {
-                    sent_at < until || sent_at < self.confirmed_at() + self.config.tick
+                    sent_at < until || sent_at < self.lease().confirmed_at() + self.config.tick
                 }),
             }
         }
@@ -63,7 +63,7 @@ impl Order {
             "the size of pending requests equals a recount" =>
                 self.outcomes.bytes == outcomes().map(|it| it.bytes).sum::<usize>(),
             "waiting connections equal a recount" => [held, withheld, waiting]
-                == [self.hold.conns.len(), self.lease.withheld.len(), self.memory.waiting.len()],
+                == [self.hold.conns.len(), self.leasing.withheld.len(), self.memory.waiting.len()],
             "unread output equals a recount" => self.backlog_bytes() == backlog_bytes,
             "queued reads and restored watches equal a recount" =>
                 (self.queued_read_bytes(), self.restored_watch_bytes())

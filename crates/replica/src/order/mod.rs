@@ -15,6 +15,7 @@ mod lease;
 mod memory;
 mod namespaces;
 mod outcomes;
+mod pings;
 mod pipeline;
 mod pipelines;
 mod reads;
@@ -38,7 +39,7 @@ use cost::TurnCost;
 use descendants::Descendants;
 use hold::Hold;
 use leadership::Leadership;
-use lease::Lease;
+use lease::Leasing;
 use memory::ReplyMemory;
 use outcomes::Outcomes;
 use pipeline::Pipeline;
@@ -70,7 +71,8 @@ pub(crate) struct Order {
     unconfirmed: Unconfirmed,
     leadership: Leadership,
     hold: Hold,
-    lease: Lease,
+    leasing: Leasing,
+    pings: pings::QueuedPings,
     cost: TurnCost,
     /// The recursive listing in progress. There is only one at a time, to bound memory.
     descendants: Option<Descendants>,
@@ -127,6 +129,8 @@ impl Order {
         first: RequestTag,
     ) -> Self {
         let mut order = Order {
+            leasing: Leasing::new(&config),
+            pings: pings::QueuedPings::default(),
             config,
             has_peers,
             now: Instant::ZERO,
@@ -138,7 +142,6 @@ impl Order {
             unconfirmed: Unconfirmed::default(),
             leadership: Leadership::UNKNOWN,
             hold: Hold::default(),
-            lease: Lease::default(),
             cost: TurnCost::new(turn_budget),
             descendants: None,
             top: VirtualNode(Vec::new().into()),
@@ -221,12 +224,6 @@ impl Order {
     pub(crate) fn has_unsent_output(&self, conn: ConnId) -> bool {
         let pipeline = self.pipelines.get(conn);
         pipeline.is_some_and(|pipeline| pipeline.socket_bytes > 0)
-    }
-
-    /// Whether a client keeps up with its replies.
-    pub(crate) fn is_client_reading(&self, conn: ConnId) -> bool {
-        let pipeline = self.pipelines.get(conn);
-        pipeline.is_some_and(|pipeline| pipeline.output_bytes() < pipeline::PAUSE_THRESHOLD_BYTES)
     }
 
     pub(crate) fn open_session(

@@ -256,6 +256,9 @@ impl Order {
         }
         self.pipelines
             .on_read_queued(conn, request.body.len(), is_large);
+        if header.opcode == OpCode::Ping.code() {
+            self.on_ping_queued(conn);
+        }
         let state = RequestState::Read {
             session: request.session,
             identities: Arc::clone(request.identities),

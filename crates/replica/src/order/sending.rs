@@ -78,9 +78,9 @@ impl Order {
                 pipeline.flush = Flush::Done;
                 continue;
             }
-            if !self.lease.covers(pipeline, now, self.config.tick) {
+            if !self.leasing.covers(pipeline, now) {
                 pipeline.flush = Flush::Done;
-                self.lease.withheld.insert(conn);
+                self.leasing.withheld.insert(conn);
                 continue;
             }
             pipeline.lease.flushed_at = now;
@@ -129,7 +129,7 @@ impl Order {
     /// miss the close.
     pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
-            let is_covered = self.lease.covers(pipeline, self.now, self.config.tick);
+            let is_covered = self.leasing.covers(pipeline, self.now);
             let bytes = pipeline.take_out();
             if !bytes.is_empty() && pipeline.held.is_none() {
                 self.pipelines.remove_buffered(bytes.len());
@@ -156,7 +156,7 @@ impl Order {
             self.counts.stale_replies += pipeline.writes().count() as u64;
             self.forget_descendants(conn);
             self.forget_waiting(&pipeline);
-            self.lease.withheld.remove(&conn);
+            self.leasing.withheld.remove(&conn);
             self.outcomes.abandon(&pipeline);
             self.effects.push_back(Effect::Closed(conn));
             self.forget_held(&pipeline);

@@ -31,7 +31,8 @@ impl Replica {
             Mode::Closed => {}
         }
         self.order.on_role_changed();
-        self.clients.report_again(self.order.abandon_reports(None));
+        self.uplink.reset();
+        self.clients.report_again(self.order.abandon_reports());
     }
 
     /// Starts the leader's term. Only a leader that holds connections itself logs session moves.

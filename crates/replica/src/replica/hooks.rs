@@ -77,7 +77,7 @@ impl Hooks<'_> {
 
     /// When a quorum last confirmed the server's leader, which limits how long it holds connections.
     pub fn confirmed_at(self) -> Instant {
-        self.0.order.confirmed_at()
+        self.0.order.lease().confirmed_at()
     }
 
     /// Makes the server apply its next transaction wrongly: it also sets the `mtime` of `/zookeeper`.

@@ -2,10 +2,10 @@
 //! side, and `leader/leases.rs` for the leader's.
 
 use super::Replica;
-use crate::activity::ActivityTable;
 use crate::api::ConnId;
 use crate::messages::{ForwardedRequest, RENEW, Renewal, RequestTag, ToLeader};
 use crate::report::Mode;
+use session::lease::{ActivityTable, Terms};
 use zab_core::SyncTag;
 use zk_types::mutant;
 
@@ -14,10 +14,11 @@ impl Replica {
     pub(super) fn begin_lease(&mut self) {
         if !self.is_zab_paused && !self.intercepts_requests() {
             self.order.require_lease(self.now);
-            self.report_sessions(Some(self.leader.last_activity().clone()));
-            // Behind a master it would get no updates, and would be outdated when this server is promoted.
+            let table = self.leader.last_activity().clone();
+            self.report_sessions(Some(table));
+            // An observer gets no updates, so its table would be outdated when it is promoted.
             if !self.zab.quorum().voters().contains(self.config.me) {
-                *self.leader.last_activity_mut() = ActivityTable::default();
+                *self.leader.last_activity() = ActivityTable::default();
             }
         }
     }
@@ -30,16 +31,14 @@ impl Replica {
         }
     }
 
-    fn report_sessions(&mut self, table: Option<ActivityTable>) {
+    pub(super) fn report_sessions(&mut self, table: Option<ActivityTable>) {
         let (now, order) = (self.now, &self.order);
         for conn in order.awaiting_renewal() {
             if let Some(session) = self.clients.session_of(conn) {
                 self.clients.report_again([session]);
             }
         }
-        let sessions = self
-            .clients
-            .take_touched(now, |conn| order.is_client_reading(conn));
+        let sessions = self.clients.take_touched(now);
         if mutant!("touches-kept-back", true, self.leader.leads()) && !sessions.is_empty() {
             let sessions = sessions.clone();
             self.send_to_leader(ToLeader::Touched { sessions });
@@ -51,9 +50,11 @@ impl Replica {
             || self.order.has_reported_clients()
             || !sessions.is_empty()
             || table.is_some()
+            || self.uplink.is_waiting()
             || self.leader.leads() && !global.is_empty();
         if is_needed && self.order.requires_lease() {
             let tag = self.order.begin_report(now, sessions, has_clients);
+            self.uplink.pacer.on_probe(tag.0, now);
             let request = ForwardedRequest::of_server(tag, RENEW, &Renewal { has_clients, table });
             self.send_to_leader(ToLeader::Request(request));
         }
@@ -74,17 +75,20 @@ impl Replica {
     fn confirm_renewals(&mut self) {
         if self.leader.has_renewals() {
             self.settle();
+            self.leader.end_lease_round(self.now, &self.zab);
             self.leader.begin_lease_round(self.now, &self.zab);
-            self.leader.finish_lease_rounds(&self.zab);
+            // The leader may be a quorum by itself.
+            self.leader.end_lease_round(self.now, &self.zab);
             self.settle();
         }
     }
 
-    pub(super) fn on_renewed(&mut self, tag: RequestTag) {
-        let Some(report) = self.order.confirm_report(tag) else {
+    /// A leader of an older release states no terms, and is assumed to have this server's tick.
+    pub(super) fn on_renewed(&mut self, tag: RequestTag, terms: Option<Terms>) {
+        let terms = terms.unwrap_or(Terms::new(self.config.tick));
+        let Some((report, lost)) = self.order.confirm_report(tag, terms) else {
             return;
         };
-        let lost = self.order.abandon_reports(Some(report.sent_at));
         self.clients.report_again(lost);
         for session in report.sessions {
             if let Some(conn) = self.clients.of_session(session)
@@ -93,11 +97,13 @@ impl Replica {
                 self.order.extend_lease(conn, report.sent_at, timeout_ms);
             }
         }
+        self.uplink.pacer.on_answer(tag.0, self.now);
+        self.send_waiting_requests();
     }
 
     /// The leader is of an older release. A sync confirms it instead, and this server's table no longer gets updates.
     pub(super) fn on_renewal_refused(&mut self, tag: RequestTag) {
-        *self.leader.last_activity_mut() = ActivityTable::default();
+        *self.leader.last_activity() = ActivityTable::default();
         self.sync(SyncTag(tag.0));
     }
 
@@ -109,6 +115,17 @@ impl Replica {
         let session = self.clients.session_of(conn);
         if let Some(timeout_ms) = session.and_then(|session| self.clients.timeout_of(session)) {
             self.order.extend_lease(conn, self.now, timeout_ms);
+        }
+    }
+
+    pub(super) fn answer_overdue_pings(&mut self) {
+        if self.order.ping_deadline().is_some_and(|at| at <= self.now) {
+            let clients = &self.clients;
+            self.order.answer_overdue_pings(self.now, |conn| {
+                let session = clients.session_of(conn)?;
+                let timeout_ms = u64::try_from(clients.timeout_of(session)?).ok()?;
+                Some(core::time::Duration::from_millis(timeout_ms))
+            });
         }
     }
 

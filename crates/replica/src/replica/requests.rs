@@ -22,6 +22,7 @@ impl Replica {
             self.state.fetch(stream.paths());
             self.read_requests(stream);
         }
+        self.clients.on_arrival(self.now, conn);
         self.enforce_pool(Some(conn));
     }
 
@@ -113,7 +114,7 @@ impl Replica {
 
     pub(super) fn on_sync_done(&mut self, tag: SyncTag) {
         if self.order.is_report(RequestTag(tag.0)) {
-            self.on_renewed(RequestTag(tag.0));
+            self.on_renewed(RequestTag(tag.0), None);
         } else if !self.clients.end_read_round(self.now, tag) {
             let (order, mut view) = self.order();
             order.on_sync_done(tag, &mut view);
@@ -156,6 +157,7 @@ impl Replica {
                 let state = HandshakeState {
                     applied: self.state.visible(),
                     sessions: self.state.sessions(),
+                    timeout_min: self.order.lease().timeout_min(),
                     accepts_writes: accepts_writes && self.order.accepts_write(0),
                 };
                 self.clients.on_handshake(now, conn, frame, &state);
@@ -178,7 +180,8 @@ impl Replica {
         }
         match self.role {
             Role::Leading { .. } => self.on_learner_request(self.config.me, message),
-            Role::Following { .. } => self.send_on_route(encode(&message)),
+            Role::Following { .. } if message.is_report() => self.send_on_route(encode(&message)),
+            Role::Following { .. } => self.send_paced(encode(&message)),
             Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => {}
         }
     }
@@ -191,9 +194,9 @@ impl Replica {
 
     pub(super) fn on_leader_reply(&mut self, answer: FromLeader) {
         match answer {
-            FromLeader::Renewed { tag } => self.on_renewed(tag),
-            FromLeader::Activity(table) => *self.leader.last_activity_mut() = table,
-            FromLeader::ActivityChanges(changes) => self.leader.last_activity_mut().update(changes),
+            FromLeader::Renewed { tag, terms } => self.on_renewed(tag, terms),
+            FromLeader::Activity(table) => *self.leader.last_activity() = table,
+            FromLeader::ActivityChanges(changes) => self.leader.last_activity().update(changes),
             FromLeader::Refused { tag, .. } if self.order.is_report(tag) => {
                 self.on_renewal_refused(tag);
             }

@@ -86,6 +86,7 @@ impl Replica {
         D::Error: core::fmt::Debug + core::fmt::Display,
     {
         let settings = settings.into();
+        let uplink = super::uplink::Uplink::new(&settings);
         let Settings {
             mut config,
             mut members,
@@ -268,6 +269,7 @@ impl Replica {
             zab_settings: base_settings,
             routes: Routes::default(),
             fence: Fence::default(),
+            uplink,
             listeners: Listeners::default(),
             readiness: ReadinessChecks::default(),
             config,

@@ -257,7 +257,7 @@ impl Replica {
             zab: &zab,
             members: &self.members,
         };
-        let messages = self.roster.share(local);
+        let messages = self.roster.share(self.now, local);
         for (server, status) in self.roster.statuses() {
             self.memory.on_peer_limit(server, status.memory_limit);
         }

@@ -13,6 +13,7 @@ pub(crate) use subtrees::Subtrees;
 use crate::migration::is_old_server;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
+use core::time::Duration;
 use message::Message;
 use server_metrics::status::{Election, MemberRole, MemberStatus, ServerLoad};
 use server_metrics::whole_ms;
@@ -20,6 +21,10 @@ use zab_core::{LearnerState, LearnerSummary, Role, Summary};
 use zk_types::{Bytes, Instant, Membership, ServerId, WallTime, mutant};
 
 const ELECTIONS_MAX: usize = 16;
+
+/// Each further row delays the observers' next table by a second, so that what one observer costs
+/// does not grow with their number. New members and roles are not delayed.
+const PROMPT_ROWS: usize = 7;
 
 /// One server's part in the exchange.
 #[derive(Clone)]
@@ -36,6 +41,8 @@ pub(crate) struct Roster {
     /// The client ports that members have reported, so that one that is down keeps its address.
     ports: BTreeMap<ServerId, u16>,
     elections: VecDeque<Election>,
+    /// Until then, observers get no table that differs only in its measurements.
+    observers_wait_until: Instant,
     /// Whether something has changed that should not wait for the next interval.
     is_urgent: bool,
 }
@@ -70,6 +77,7 @@ impl Roster {
             sent: None,
             ports: BTreeMap::new(),
             elections: VecDeque::new(),
+            observers_wait_until: now,
             is_urgent: false,
         }
     }
@@ -162,7 +170,11 @@ impl Roster {
     }
 
     /// Returns the messages to send, each with the learner that it is for, or `None` for the leader.
-    pub(crate) fn share(&mut self, local: LocalStatus<'_>) -> Vec<(Option<ServerId>, Bytes)> {
+    pub(crate) fn share(
+        &mut self,
+        now: Instant,
+        local: LocalStatus<'_>,
+    ) -> Vec<(Option<ServerId>, Bytes)> {
         self.is_urgent = false;
         let is_synced = |id: &ServerId| {
             let mut learners = local.zab.learners.iter();
@@ -170,7 +182,7 @@ impl Roster {
         };
         self.reports.retain(|id, _| is_synced(id));
         self.ports.retain(|id, _| local.members.get(*id).is_some());
-        let runs_top = local.runs_top;
+        let (runs_top, members) = (local.runs_top, local.members);
         let mut report = self.gather(local);
         let mut messages = Vec::new();
         if self.upstream().is_some() {
@@ -188,7 +200,17 @@ impl Roster {
         // An observer master that knows of a `top` does not wait for the leader's table to report it.
         let wants_load = runs_top || self.wants_load();
         let mut tables = [None, None];
+        let observers_wait = now < self.observers_wait_until && !wants_load;
+        if !observers_wait {
+            let rows = self.table.rows.len().saturating_sub(PROMPT_ROWS);
+            let seconds = if wants_load { 0 } else { rows as u64 };
+            self.observers_wait_until = now + Duration::from_secs(seconds);
+        }
         for (learner, report) in &mut self.reports {
+            let is_observer = || view::learner_role(members, *learner) == MemberRole::Observer;
+            if observers_wait && report.sent.is_some() && is_observer() {
+                continue;
+            }
             let with_loads = report.message.wants_load;
             let bytes = tables[usize::from(with_loads)]
                 .get_or_insert_with(|| self.table.for_learner(wants_load, with_loads).encode());
@@ -256,6 +278,9 @@ impl Roster {
             if let (MemberRole::Leader, Some(election)) = (row.role, self.elections.front_mut()) {
                 election.leader = Some(row.id);
             }
+        }
+        if !self.table.has_same_structure(&table) {
+            self.observers_wait_until = Instant::ZERO;
         }
         self.table = table;
     }

@@ -325,12 +325,13 @@ fn a_connection_survives_two_elections_of_which_its_server_misses_the_first() {
 }
 
 #[test]
-fn nothing_is_answered_without_a_leader_and_the_lease_limits_the_hold() {
+fn nothing_is_answered_without_a_leader_and_the_sync_limit_ends_the_hold() {
     let mut fixture = Fixture::of_three();
     fixture.ensemble.stop_server(fixture.other_follower());
     stop_leader(&mut fixture.ensemble);
     fixture.send(&[Request::Ping, get("/", false)]);
-    fixture.ensemble.advance(TIMEOUT / 3 + TICK - MARGIN);
+    // `syncLimit` ends before two thirds of the timeout.
+    fixture.ensemble.advance(TICK * 5 - MARGIN);
     assert!(fixture.is_open());
     fixture.ensemble.advance(MARGIN * 2);
     fixture.assert_closed(HoldFailure::Timeout);

@@ -43,6 +43,24 @@ fn only_a_late_ping_waits_for_the_leader() {
 }
 
 #[test]
+fn a_ping_overtakes_a_write_only_when_its_client_would_time_out() {
+    let (mut ensemble, follower, mut client) = client_at_follower();
+    assert!(answers_at_once(&mut ensemble, follower, &mut client));
+    ensemble.set_hung(Some(follower));
+    ensemble.stop_server(3 - follower - ensemble.leader());
+    for request in [set("/", b"", -1), Request::Ping] {
+        let bytes = client.encode(&request);
+        ensemble.send(follower, client.conn, &bytes);
+    }
+    ensemble.advance(TIMEOUT / 3);
+    assert!(ensemble.sent(follower, client.conn).is_empty());
+    ensemble.send(follower, client.conn, &client.encode(&Request::Ping));
+    ensemble.advance(TIMEOUT / 4);
+    let pongs = [3, 4].map(|xid| [int(16), int(xid), long(0), int(0)].concat());
+    assert_eq!(ensemble.sent(follower, client.conn), pongs.concat());
+}
+
+#[test]
 fn a_silent_client_gets_its_events_and_expires_on_time() {
     let (mut ensemble, follower, mut client) = client_at_follower();
     ensemble.ask(follower, &mut client, &get("/", true));
@@ -55,17 +73,19 @@ fn a_silent_client_gets_its_events_and_expires_on_time() {
 }
 
 #[test]
-pub(crate) fn a_server_that_is_cut_off_just_before_a_ping_leaves_two_thirds_of_the_timeout() {
+pub(crate) fn a_server_that_is_cut_off_just_before_a_ping_leaves_time_to_move() {
     let (mut ensemble, follower, client) = client_at_follower();
     ensemble.advance(TIMEOUT / 4);
     ensemble.set_partitioned(Some(follower));
+    let mut waited = Duration::ZERO;
     while ensemble.is_open(follower, client.conn) {
-        assert!(is_live(&mut ensemble, &client));
         ensemble.advance(MARGIN);
+        waited += MARGIN;
     }
-    ensemble.advance(TIMEOUT * 2 / 3 - MARGIN);
+    assert!(waited <= TIMEOUT * 2 / 3 + MARGIN, "{waited:?}");
+    ensemble.advance(TIMEOUT + TICK / 2 - MARGIN - waited);
     assert!(is_live(&mut ensemble, &client));
-    ensemble.advance(TICK / 2);
+    ensemble.advance(TICK);
     assert!(!is_live(&mut ensemble, &client));
 }
 

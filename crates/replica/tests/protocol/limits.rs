@@ -46,20 +46,24 @@ fn replies_after_a_write_wait_for_a_slow_reader() {
 }
 
 #[test]
-fn a_slow_reader_keeps_its_session() {
+fn a_slow_reader_keeps_its_session_while_it_pings() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     let data = vec![7; 1_000_000];
     server.ask(&mut client, &create("/big", &data, 0));
     let requests: Vec<Request<'_>> = (0..10).map(|_| get("/big", false)).collect();
     send(&mut server, &mut client, &requests);
-    // The connection is paused, so pings could not keep the session alive.
+    for _ in 0..20 {
+        server.advance(Duration::from_secs(2));
+        send(&mut server, &mut client, &[Request::Ping]);
+    }
+    assert_eq!(server.closed, []);
     for _ in 0..20 {
         server.advance(Duration::from_secs(2));
         server.report_sent(client.conn, 10_000);
         server.run();
     }
-    assert_eq!(server.closed, []);
+    assert_eq!(server.closed, [client.conn]);
 }
 
 /// Creates `/p` with `count` children.

@@ -69,7 +69,7 @@ const KILLERS: &[(&str, fn())] = &[
     ),
     (
         "no-time-to-move",
-        leases::a_server_that_is_cut_off_just_before_a_ping_leaves_two_thirds_of_the_timeout,
+        leases::a_server_that_is_cut_off_just_before_a_ping_leaves_time_to_move,
     ),
     (
         "observer-asks-only-voters",

@@ -53,6 +53,25 @@ fn evict(ensemble: &mut Ensemble, index: usize, by: &mut Client, session: Sessio
 }
 
 #[test]
+fn in_a_large_ensemble_observers_get_measurements_less_often() {
+    let mut ensemble = Ensemble::start_with_observers(3, 9, NO_SNAPSHOTS, 1);
+    let (follower, observer) = ((ensemble.leader() + 1) % 3, 11);
+    let mut changes = [(follower, None, 0), (observer, None, 0)];
+    for second in 0..20 {
+        let mut writer = connect(&mut ensemble, 3);
+        ensemble.ask(3, &mut writer, &create(&format!("/{second}"), b"", 0));
+        ensemble.advance(SECOND);
+        for (server, seen, count) in &mut changes {
+            let status = view(&mut ensemble, *server).members.remove(3).status;
+            let znodes = status.map(|status| status.znodes);
+            *count += usize::from(std::mem::replace(seen, znodes) != znodes);
+        }
+    }
+    assert!(changes[0].2 >= 10, "{changes:?}");
+    assert!((3..=6).contains(&changes[1].2), "{changes:?}");
+}
+
+#[test]
 fn every_server_knows_every_member_even_behind_an_observer_master() {
     let mut ensemble = Ensemble::start_with_observers(3, 2, NO_SNAPSHOTS, 1);
     (0..5).for_each(|index| ensemble.stop_server(index));

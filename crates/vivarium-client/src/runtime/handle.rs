@@ -25,7 +25,7 @@ impl UnwindSafe for Handle {}
 impl RefUnwindSafe for Handle {}
 
 impl Handle {
-    pub(super) fn new(runtime: Arc<dyn Runtime>) -> Handle {
+    pub(crate) fn new(runtime: Arc<dyn Runtime>) -> Handle {
         Handle(runtime)
     }
 

@@ -285,7 +285,7 @@ impl Follower {
         }
         let learners = &mut self.master.learners;
         learners.forget_interrupted(cx, now);
-        learners.begin_round(cx);
+        learners.begin_timed_round(cx, now);
         for learner in learners.by_link.values_mut() {
             let needs_offer =
                 learner.stream().map(|stream| stream.readmission) != Some(Readmission::Offered);

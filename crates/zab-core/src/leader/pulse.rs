@@ -41,7 +41,7 @@ impl Leader {
             if cx.settings.observer_masters {
                 self.send_epoch_to_all(cx, now);
             }
-            self.learners.begin_round(cx);
+            self.learners.begin_timed_round(cx, now);
             self.readmit(cx);
             self.answer_syncs(cx);
             return self.maintain_members(cx, now);

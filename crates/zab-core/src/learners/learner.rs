@@ -7,6 +7,7 @@ use crate::interface::{CloseReason, LinkId};
 use crate::learners::upload::Upload;
 use crate::log;
 use crate::message::Message;
+use crate::pacer::Pacer;
 use crate::plan::Position;
 use crate::summary::{LearnerState, LearnerSummary};
 use alloc::collections::VecDeque;
@@ -68,6 +69,10 @@ pub(crate) struct Stream {
     pub(crate) commit_sent: Zxid,
     in_flight: VecDeque<InFlight>,
     in_flight_bytes: usize,
+    /// Its probes are pings.
+    pacer: Pacer,
+    /// A committed record that the pacer holds back, and since when.
+    held_back: Option<(Zxid, Instant)>,
     /// Flow control before `NEWLEADER`: a ping's round, and the last record sent before it, whose receipt the pong confirms.
     awaited_pong: Option<(u64, Zxid)>,
     pub(crate) readmission: Readmission,
@@ -110,6 +115,8 @@ pub(crate) enum SendStatus {
     Idle,
     /// The backlog is full, but the learner cannot acknowledge before `NEWLEADER`. A ping must confirm receipt instead.
     NeedsPing,
+    /// The pacer needs a ping before the next record.
+    NeedsProbe,
     /// The next record is no longer in memory.
     BehindWindow,
 }
@@ -190,7 +197,7 @@ impl Learner {
     pub(crate) fn is_backlogged(&self, cx: &Context) -> bool {
         let limit = cx.settings.learner_backlog_bytes_max;
         self.stream()
-            .is_some_and(|stream| stream.in_flight_bytes >= limit)
+            .is_some_and(|stream| stream.in_flight_bytes >= limit || stream.pacer.is_full())
     }
 
     /// The last record that the learner may be sent now.
@@ -213,6 +220,8 @@ impl Learner {
             commit_sent: Zxid::ZERO,
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
+            pacer: Pacer::new(cx.settings.tick, cx.settings.sizes.link_window_bytes),
+            held_back: None,
             awaited_pong: None,
             readmission: Readmission::After(u64::MAX),
         });
@@ -228,6 +237,7 @@ impl Learner {
         };
         loop {
             stream.send_newleader(cx, link, epoch);
+            stream.held_back.take_if(|(zxid, _)| *zxid <= stream.sent);
             if stream.sent >= send_limit {
                 return SendStatus::Idle;
             }
@@ -245,6 +255,14 @@ impl Learner {
             }
             let upto = match stream.handshake {
                 Handshake::Unsent => send_limit.min(stream.target),
+                _ if stream.pacer.needs_probe() => return SendStatus::NeedsProbe,
+                _ if stream.pacer.is_full() => {
+                    let committed = cx.store.committed();
+                    if stream.sent < committed {
+                        stream.held_back.get_or_insert((committed, now));
+                    }
+                    return SendStatus::Idle;
+                }
                 Handshake::Sent | Handshake::Acked | Handshake::Serving => send_limit,
             };
             let message = stream.next_proposals(cx, now, upto);
@@ -302,6 +320,14 @@ impl Learner {
         cx.send(link, Message::Ping { round, committed });
     }
 
+    /// Sends a ping that the pacer times.
+    pub(crate) fn probe(&mut self, cx: &mut Context, now: Instant, round: u64) {
+        self.ping(cx, round);
+        if let Some(stream) = self.stream_mut() {
+            stream.pacer.on_probe(round, now);
+        }
+    }
+
     /// Sends the history's id and nonces, if the learner can read them.
     pub(crate) fn send_history(&self, cx: &mut Context) {
         if self.history.is_supported && cx.history.is_well_formed() {
@@ -327,15 +353,17 @@ impl Learner {
     /// Records a pong. Returns whether more records may be sent now.
     pub(crate) fn on_pong(&mut self, now: Instant, round: u64) -> bool {
         self.pong = self.pong.max(round);
-        if let Some(stream) = self.stream_mut()
-            && let Some((_, zxid)) = stream.awaited_pong.filter(|(asked, _)| *asked <= round)
-        {
-            stream.awaited_pong = None;
-            stream.on_received(zxid);
-            self.progress_at = now;
-            return true;
-        }
-        false
+        let Some(stream) = self.stream_mut() else {
+            return false;
+        };
+        let was_full = stream.pacer.is_full();
+        stream.pacer.on_answer(round, now);
+        let Some((_, zxid)) = stream.awaited_pong.take_if(|(asked, _)| *asked <= round) else {
+            return was_full;
+        };
+        stream.on_received(zxid);
+        self.progress_at = now;
+        true
     }
 
     /// Records an acknowledgement. Fails if it violates the protocol.
@@ -365,10 +393,14 @@ impl Learner {
         }
     }
 
-    /// When the oldest unacknowledged record was sent, if the learner is synchronised.
+    /// When the oldest unacknowledged record was sent or held back, if the learner is synchronised.
     pub(crate) fn unacked_since(&self) -> Option<Instant> {
         let stream = self.stream().filter(|s| s.handshake >= Handshake::Acked)?;
-        stream.in_flight.front().map(|flight| flight.sent_at)
+        let sent_at = stream.in_flight.front().map(|flight| flight.sent_at);
+        sent_at
+            .into_iter()
+            .chain(stream.held_back.map(|(_, since)| since))
+            .min()
     }
 
     /// The reason to drop this learner, if it has timed out.
@@ -458,7 +490,9 @@ impl Stream {
         let room = if cx.settings.uses_batches { room } else { 0 };
         records.truncate(log::count_reaching(&records, room).max(1));
         self.sent = records.last_record().zxid;
-        self.in_flight_bytes += log::total_cost(&records);
+        let bytes = log::total_cost(&records);
+        self.in_flight_bytes += bytes;
+        self.pacer.on_sent(bytes);
         self.in_flight.extend(records.iter().map(|record| InFlight {
             zxid: record.zxid,
             bytes: log::cost(record),
@@ -490,6 +524,7 @@ impl Stream {
         while let Some(flight) = self.in_flight.pop_front_if(|it| it.zxid <= upto) {
             self.in_flight_bytes -= flight.bytes;
         }
+        self.pacer.bound(self.in_flight_bytes);
     }
 }
 

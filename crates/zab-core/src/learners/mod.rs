@@ -142,15 +142,29 @@ impl Learners {
         let Some(learner) = self.by_link.get_mut(&link) else {
             return Ok(());
         };
-        match learner.replicate(cx, now, epoch) {
-            SendStatus::Idle => {}
-            SendStatus::NeedsPing => {
-                learner.await_pong(self.ping_round + 1);
-                self.begin_round(cx);
+        loop {
+            match learner.replicate(cx, now, epoch) {
+                SendStatus::Idle => return Ok(()),
+                SendStatus::NeedsProbe => {
+                    self.ping_round += 1;
+                    learner.probe(cx, now, self.ping_round);
+                }
+                SendStatus::NeedsPing => {
+                    learner.await_pong(self.ping_round + 1);
+                    self.begin_round(cx);
+                    return Ok(());
+                }
+                SendStatus::BehindWindow => return Err(CloseReason::Slow),
             }
-            SendStatus::BehindWindow => return Err(CloseReason::Slow),
         }
-        Ok(())
+    }
+
+    /// The periodic round, which also times idle links.
+    pub(crate) fn begin_timed_round(&mut self, cx: &mut Context, now: Instant) {
+        self.ping_round += 1;
+        for learner in self.by_link.values_mut() {
+            learner.probe(cx, now, self.ping_round);
+        }
     }
 
     /// Pings all learners.
@@ -158,6 +172,15 @@ impl Learners {
         self.ping_round += 1;
         for learner in self.by_link.values_mut() {
             learner.ping(cx, self.ping_round);
+        }
+    }
+
+    pub(crate) fn ping_voters(&mut self, cx: &mut Context) {
+        self.ping_round += 1;
+        for learner in self.by_link.values_mut() {
+            if cx.votes(learner.server) {
+                learner.ping(cx, self.ping_round);
+            }
         }
     }
 

@@ -149,6 +149,12 @@ impl Zab {
                 }
                 Next::Stay
             }
+            Input::PingVoters => {
+                if let Some(learners) = self.role.learners_mut() {
+                    learners.ping_voters(cx);
+                }
+                Next::Stay
+            }
             Input::FeedObservers => {
                 if let RoleState::Following(follower) = &mut self.role {
                     follower.feed_observers(cx, now);

@@ -156,8 +156,8 @@ pub const TOPICS: &[Topic] = &[
                 "vivarium.holdConnections",
                 Reads::Strictly,
                 "true",
-                "Keep client connections open [through an election](compatibility.md#elections), for up to a third \
-                 of their session timeout and a tick. It takes effect only under leaders that have it on too.",
+                "Keep client connections open [through an election](compatibility.md#elections), for up to `syncLimit` \
+                 or two thirds of their session timeout. It takes effect only under leaders that have it on too.",
             ),
             property(
                 "vivarium.linearizableReads",

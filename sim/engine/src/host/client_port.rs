@@ -162,6 +162,8 @@ impl Host {
                         unconfirmed
                     },
                     voters: replica.members().voters().count(),
+                    sync_timeout: cx.settings.timing(self.index).tick
+                        * u64::from(replica.config().sync_limit),
                     outstanding_max: replica.config().outstanding_max,
                 };
                 cx.oracles.service.role_changed(self.index, now, change);

@@ -115,7 +115,10 @@ impl Oracles {
             self.first_proposed_at(zxid)
         })?;
         lifetimes.check_replies(taps)?;
-        handshakes::check_grants(taps, &bounds_ms)?;
+        let settings = &self.service.settings;
+        let has_delays =
+            settings.servers > 1 && (!settings.is_fault_free() || settings.net.late > 0);
+        handshakes::check_grants(taps, &bounds_ms, has_delays)?;
         handshakes::check_rejections(&lifetimes, taps, |zxid| self.first_applied_at(zxid))?;
         sessions::check_expiry(&lifetimes, taps, &self.leaders, &bounds_ms)?;
         self.service.check_holders(&lifetimes)?;

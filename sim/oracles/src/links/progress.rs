@@ -77,8 +77,11 @@ impl Links {
             .rule(quorums.known(self.server).current)
             .votes(link.peer);
         let must_send_upto = if votes { zab.last.0 } else { zab.committed.0 };
-        let has_records =
-            link.sent >= must_send_upto || link.unacked_bytes >= self.limits.backlog_bytes;
+        let is_paced = link.unacked_bytes >= self.limits.link_window_bytes
+            && link.answered_ping.round < link.last_ping.round;
+        let has_records = link.sent >= must_send_upto
+            || is_paced
+            || link.unacked_bytes >= self.limits.backlog_bytes;
         let has_commit = link.committed >= zab.committed.0.min(link.sent);
         self.require(Rule::PromptBroadcast, has_records && has_commit, || {
             format!(

@@ -394,13 +394,13 @@ rules! {
             "a write that finished before another was sent has a smaller zxid"
             "every write";
         SessionOrder H3 History "session order"
-            "in a session, replies keep the order of requests and zxids never decrease"
+            "in a session, replies keep the order of requests, except to overdue pings, and zxids never decrease"
             "every reply";
         ReadResult H4 History "read result"
             "a read matches the model at its reply's zxid"
             "every read, also of ACLs, many nodes, subtrees and pages";
         ReadCommitted H5 History "read committed"
-            "a reply carries a committed zxid, unless it is about authentication or an unknown opcode"
+            "a reply carries a committed zxid, unless it is about authentication, an unknown opcode or an overdue ping"
             "every reply";
         SyncBarrier H6 History "sync barrier"
             "a read after a sync sees every write finished before"
@@ -476,7 +476,7 @@ rules! {
             "a client is never served by a server that is behind it"
             "every reply";
         SessionTimeout E9 History "session timeout"
-            "a session gets the requested timeout, clamped to the limits"
+            "a session gets the requested timeout, clamped to the limits; only delays between servers lengthen it, and only when it is created"
             "every new session; misbehaving clients request any value";
         SessionPassword E10 History "session password"
             "resuming a session requires its password"
@@ -491,7 +491,7 @@ rules! {
             "a server without a leader answers nothing, except to read-only sessions"
             "everything sent to a client";
         BoundedHold E14 History "bounded hold"
-            "a connection is held for at most a third of its timeout and a tick after the last confirmed report"
+            "a connection is held for at most `syncLimit`, and for at most two thirds of its timeout (at least a third and a tick) after the last confirmed report"
             "every step of a server without a leader; a handshake may wait for 0.5 s";
         ConnectionSurvives E15 History "connection survives"
             "a short election closes no connection whose outcome can be known"
@@ -509,7 +509,7 @@ rules! {
             "a silent session expires within 4/3 of its timeout and two ticks, however often the leader changes"
             "every idle moment; only time under a working leader counts, less half a tick per interruption";
         TimeToMove E20 History "time to move"
-            "a server without a leader leaves a pinging client two thirds of its timeout to reach another"
+            "a server without a leader leaves a pinging client a third of its timeout to reach another"
             "every expiry before that server has a leader again";
     }
     Connections {

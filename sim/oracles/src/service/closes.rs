@@ -60,11 +60,17 @@ impl ClientPort {
     fn may_have_lost_lease(
         &self,
         settings: &Settings,
-        handshake_at: Micros,
+        connection: &Connection,
         timeout: Micros,
         now: Micros,
     ) -> bool {
-        let limit = unconfirmed_max(settings.shortest_tick(), timeout);
+        let Some(handshake_at) = connection.handshake.map(|it| it.arrived) else {
+            return false;
+        };
+        let mut limit = unconfirmed_max(settings.shortest_tick(), timeout);
+        if !connection.leader_losses.is_empty() {
+            limit = limit.min(self.sync_timeout);
+        }
         self.clock.may_have_passed(limit, handshake_at, now)
             && self.clock.may_have_passed(
                 limit.saturating_sub(settings.tick / 2),
@@ -120,9 +126,7 @@ impl Service {
             let session = connection.session().and_then(|id| self.sessions.get(&id));
             let timeout = session.map_or(connection.timeout(), |it| it.shortest_timeout);
             let has_lost_lease = !connection.is_read_only()
-                && connection.handshake.is_some_and(|it| {
-                    port.may_have_lost_lease(&self.settings, it.arrived, timeout, now)
-                });
+                && port.may_have_lost_lease(&self.settings, &connection, timeout, now);
             if has_lost_lease || port.explains_close(&self.settings, &connection, now) {
                 Rule::CloseCause.checked();
             } else if connection.is_migrating {

@@ -336,10 +336,12 @@ impl Connection {
                     session,
                     password,
                     read_only,
-                    ..
+                    timeout_ms,
                 } = connected(frame)?
             {
-                self.handshake.ok_or(Malformed)?;
+                let handshake = self.handshake.as_mut().ok_or(Malformed)?;
+                let granted = u64::try_from(timeout_ms).unwrap_or(0) * 1_000;
+                handshake.timeout = handshake.timeout.max(granted);
                 self.grant = Some(Grant {
                     time: now,
                     session,
@@ -349,9 +351,23 @@ impl Connection {
                 continue;
             }
             let mut header = Bytes(frame);
-            if header.int()? != EVENT_XID {
-                let request = self.pending.pop_front().ok_or(Malformed)?;
+            let xid = header.int()?;
+            if xid != EVENT_XID {
                 let (zxid, error) = (header.long()?, header.int()?);
+                let is_ping = |it: &Request| it.xid == xid && it.opcode == opcode::PING;
+                let ping = self
+                    .pending
+                    .iter()
+                    .take_while(|_| (zxid, error) == (0, 0))
+                    .position(is_ping);
+                // Only an overdue ping may be answered out of turn, or without a zxid.
+                let is_new = self
+                    .handshake
+                    .is_some_and(|it| now < it.arrived + it.timeout / 3);
+                if ping.is_some() && is_new && self.grant.is_some_and(|it| !it.is_read_only) {
+                    return Err(Malformed);
+                }
+                let request = self.pending.remove(ping.unwrap_or(0)).ok_or(Malformed)?;
                 self.knows_keeper |= request.reads_keeper_features && error == 0;
                 self.exchanges.push(Exchange {
                     request,

@@ -6,7 +6,7 @@ use super::{ClientPort, Process, RoleChange};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{ConnNumber, Micros, SECOND};
-use sim_script::settings::{ReadOnly, Settings};
+use sim_script::settings::{Locality, ReadOnly, Settings};
 use zab_core::Role;
 
 /// How long a connection over a limit waits for a free slot.
@@ -25,7 +25,7 @@ pub(super) struct LeaderLoss {
 
 /// For how long a connection with this session timeout stays open without a confirmed report.
 pub(super) fn unconfirmed_max(tick: Micros, timeout: Micros) -> Micros {
-    timeout / 3 + tick
+    (timeout * 2 / 3).max(timeout / 3 + tick)
 }
 
 fn read_only_delay(settings: &Settings) -> Micros {
@@ -161,8 +161,16 @@ impl ClientPort {
             let age = connection
                 .grant
                 .map_or(0, |grant| self.clock.elapsed(grant.time, loss.time));
-            unconfirmed_max(settings.tick, handshake.timeout)
-                .saturating_sub(loss.unconfirmed.min(age))
+            // A new session's timeout may have been lengthened, and a local session has no lease.
+            let timeout = connection
+                .grant
+                .map_or(settings.session_timeout.1, |_| handshake.timeout);
+            let lease =
+                unconfirmed_max(settings.tick, timeout).saturating_sub(loss.unconfirmed.min(age));
+            match settings.locality {
+                Locality::Global => lease.min(self.sync_timeout),
+                Locality::Local | Locality::UntilEphemeral => self.sync_timeout,
+            }
         });
         if connection.grant.is_none() {
             let since = self.leaderless_since.max(handshake.arrived).max(admitted);

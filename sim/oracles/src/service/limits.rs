@@ -338,7 +338,7 @@ impl ClientPort {
             return Some("because large replies take turns under a memory limit");
         }
         let input: usize = self.open.values().map(Connection::input_bytes).sum();
-        (input >= limit / 128 && connection.is_paused && connection.input_bytes() >= small / 8)
+        (input >= limit / 128 && connection.input_bytes() >= small / 8)
             .then_some("because large requests take turns under a memory limit")
     }
 }

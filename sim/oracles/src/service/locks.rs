@@ -2,6 +2,7 @@
 //! server, and does not keep the lock for long after its death. Every session is treated as if it held a lock.
 
 use super::connection::Connection;
+use super::deadlines::unconfirmed_max;
 use super::idle::IdleMoment;
 use super::{Process, ROUNDING, Service};
 use crate::quorum_model::{QuorumModel, Servers, all_agree, bit};
@@ -135,8 +136,8 @@ impl Service {
         }
         Rule::TimeToMove.checked();
         // A paused server closes late. `Rule::BoundedHold` checks that any other does not.
-        let given_up = closed.min(outage.start + timeout / 3 + self.settings.tick);
-        if given_up + timeout * 2 / 3 <= expired + self.drift_within(timeout) {
+        let given_up = closed.min(outage.start + unconfirmed_max(self.settings.tick, timeout));
+        if given_up + timeout / 3 <= expired + self.drift_within(timeout) {
             return Ok(());
         }
         // Unconfirmed reports may still have reached the leader, and shown it that the ping was overdue.
@@ -170,9 +171,10 @@ impl Service {
             if moment.servers & bit(server) == 0 {
                 continue;
             }
-            // An observer master does not pass the activity table on.
-            if matches!(port.role, Some(Role::Following { leader, .. }) if leader != id(moment.leader))
-            {
+            // Only voters are sent the activity table.
+            let rule = quorums.rule(quorums.known(moment.leader).current);
+            let is_relayed = matches!(port.role, Some(Role::Following { leader, .. }) if leader != id(moment.leader));
+            if is_relayed || !rule.votes(server) {
                 port.first_idle_epoch = None;
             } else if *port.first_idle_epoch.get_or_insert(moment.epoch) < moment.epoch {
                 with_tables |= bit(server);

@@ -58,7 +58,16 @@ fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
 }
 
 /// A session gets the requested timeout, clamped to the limits, and can be resumed only with its password.
-pub(crate) fn check_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Result<(), Violation> {
+/// With `has_delays` between the servers, a new session may get more, and keep that when it is resumed.
+pub(crate) fn check_grants(
+    taps: &[Tap],
+    bounds_ms: &RangeInclusive<i32>,
+    has_delays: bool,
+) -> Result<(), Violation> {
+    let created = handshakes(taps).filter(|it| it.session == 0);
+    let created_ms: SortedMap<i64, i32> = created
+        .map(|it| (it.granted_session, it.granted_ms))
+        .collect();
     let passwords = passwords(taps);
     for handshake in handshakes(taps) {
         let (session, timeout_ms) = (handshake.granted_session, handshake.granted_ms);
@@ -76,7 +85,14 @@ pub(crate) fn check_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Res
             .requested_ms
             .clamp(*bounds_ms.start(), *bounds_ms.end());
         Rule::SessionTimeout.checked();
-        if timeout_ms != expected_ms {
+        let longest_ms = match handshake.session {
+            0 if has_delays => *bounds_ms.end(),
+            resumed => created_ms
+                .get(&resumed)
+                .filter(|_| resumed != 0)
+                .map_or(expected_ms, |ms| expected_ms.max(*ms)),
+        };
+        if !(expected_ms..=longest_ms).contains(&timeout_ms) {
             let seen = format!(
                 "{name} granted {timeout_ms} ms to a client that asked for {}",
                 handshake.requested_ms

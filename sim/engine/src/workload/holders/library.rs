@@ -32,7 +32,9 @@ impl Library {
     /// How long a client waits for a server to accept its session.
     pub(super) fn connect_timeout(self, timeout: Micros, servers: u64) -> Micros {
         match self {
-            Library::Java | Library::Kazoo => timeout / servers,
+            Library::Java => timeout / servers,
+            // It waits that long for one TCP connection, whatever the number of servers.
+            Library::Kazoo => timeout,
             Library::C => timeout * 2 / 3,
         }
     }

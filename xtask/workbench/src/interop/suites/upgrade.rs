@@ -16,7 +16,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const RELEASES: [&str; 3] = ["04d516c", "7a031db", "9446534"];
+const RELEASES: [&str; 4] = ["04d516c", "7a031db", "9446534", "a51200a"];
 
 const SERVERS: usize = 3;
 const CLIENTS: usize = 30;

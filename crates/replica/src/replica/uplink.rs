@@ -1,0 +1,61 @@
+//! Paces a learner's requests to the leader, so that its reports and pongs do not wait behind them.
+//! The reports are the probes.
+
+use super::Replica;
+use crate::settings::Settings;
+use alloc::collections::VecDeque;
+use zab_core::Pacer;
+use zk_types::Bytes;
+
+#[derive(Clone)]
+pub(super) struct Uplink {
+    pub(super) pacer: Pacer,
+    unused: Pacer,
+    waiting: VecDeque<Bytes>,
+}
+
+impl Uplink {
+    pub(super) fn new(settings: &Settings) -> Uplink {
+        let pacer = Pacer::new(settings.config.tick, settings.sizes.link_window_bytes);
+        Uplink {
+            unused: pacer.clone(),
+            pacer,
+            waiting: VecDeque::new(),
+        }
+    }
+
+    /// The link is gone, and what waited for it is lost like what was on it.
+    pub(super) fn reset(&mut self) {
+        self.pacer = self.unused.clone();
+        self.waiting = VecDeque::new();
+    }
+
+    pub(super) fn is_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+}
+
+impl Replica {
+    /// Sends a request after those that wait.
+    pub(super) fn send_paced(&mut self, request: Bytes) {
+        self.uplink.waiting.push_back(request);
+        self.send_waiting_requests();
+    }
+
+    pub(super) fn send_waiting_requests(&mut self) {
+        while self.uplink.is_waiting() {
+            if self.order.requires_lease() {
+                self.uplink.pacer.bound(self.order.awaited_bytes());
+                if self.uplink.pacer.needs_probe() {
+                    self.report_sessions(None);
+                }
+                if self.uplink.pacer.is_full() {
+                    return;
+                }
+            }
+            let request = self.uplink.waiting.pop_front().expect("one waits");
+            self.uplink.pacer.on_sent(request.len());
+            self.send_on_route(request);
+        }
+    }
+}

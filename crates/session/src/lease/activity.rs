@@ -1,0 +1,100 @@
+//! When each session was last active. The leader copies this to the voters, so that its successor
+//! can continue the timeouts.
+
+use super::Terms;
+use alloc::collections::BTreeMap;
+use serde::{Deserialize, Deserializer, Serialize};
+use zk_types::{Epoch, Instant, ServerId, SessionId};
+
+/// Microseconds on the clock of the table's leader. Inherited times can be negative.
+pub(super) type LeaderTime = i64;
+
+pub(super) fn leader_time(now: Instant) -> LeaderTime {
+    now.as_micros().cast_signed()
+}
+
+/// A leader's knowledge of session activity, or its latest changes. The default is no table.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ActivityTable {
+    /// A later version includes every confirmed report of an earlier one.
+    pub(super) version: Option<(Epoch, u64)>,
+    /// When the leader's last confirmed round began. Later silence does not count.
+    pub(super) as_of: LeaderTime,
+    /// When each server last reported; `None` if it had no clients.
+    pub(super) reports: BTreeMap<ServerId, Option<LeaderTime>>,
+    pub(super) sessions: BTreeMap<SessionId, Activity>,
+    /// The tables of earlier releases end before this field.
+    #[serde(deserialize_with = "if_present")]
+    pub(super) terms: Option<Terms>,
+}
+
+fn if_present<'de, D: Deserializer<'de>>(rest: D) -> Result<Option<Terms>, D::Error> {
+    Ok(Option::deserialize(rest).unwrap_or_default())
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Activity {
+    pub(super) at: LeaderTime,
+    pub(super) timeout_ms: i32,
+    /// The server that reported the activity; `None` if the leader only assumes it.
+    pub(super) server: Option<ServerId>,
+}
+
+impl Activity {
+    pub(super) fn timeout_micros(&self) -> i64 {
+        i64::from(self.timeout_ms) * 1_000
+    }
+}
+
+impl ActivityTable {
+    /// Applies the changes from [`super::Lessor::begin_round`]. None may be skipped.
+    pub fn update(&mut self, changes: ActivityTable) {
+        (self.version, self.as_of, self.terms) = (changes.version, changes.as_of, changes.terms);
+        self.reports.extend(changes.reports);
+        self.sessions.extend(changes.sessions);
+    }
+
+    /// Drops a session whose close was applied.
+    pub fn forget(&mut self, session: SessionId) {
+        self.sessions.remove(&session);
+    }
+
+    /// Takes the time from `as_of` to `end` out of every session's silence.
+    pub(super) fn discount_outage(&mut self, end: LeaderTime) {
+        let outage = end - self.as_of;
+        let sessions = self.sessions.values_mut().map(|activity| &mut activity.at);
+        let times = sessions.chain(self.reports.values_mut().flatten());
+        for at in times.filter(|at| **at < end) {
+            *at = end.min(*at + outage);
+        }
+    }
+
+    /// By how many milliseconds this table's grace exceeds that of `terms`.
+    pub(super) fn surplus_ms(&self, terms: Terms) -> i32 {
+        let ms = |terms: Terms| i32::try_from(terms.grace().as_millis()).unwrap_or(i32::MAX);
+        self.terms.map_or(0, |own| ms(own) - ms(terms))
+    }
+
+    /// Continues the timeouts of an earlier leader's table at `term_start`. Reports from this term
+    /// take precedence.
+    ///
+    /// No time moves back: a quorum answered the earlier leader after `as_of`, and one of its
+    /// members joined this term only later, so `as_of` was before `term_start`.
+    pub(super) fn inherit(&mut self, earlier: &ActivityTable, term_start: LeaderTime) {
+        let convert = |at: LeaderTime| term_start - earlier.as_of.saturating_sub(at).max(0);
+        let surplus_ms = earlier.surplus_ms(self.terms.unwrap_or_default());
+        for (server, at) in &earlier.reports {
+            self.reports.entry(*server).or_insert(at.map(convert));
+        }
+        for (id, inherited) in &earlier.sessions {
+            if let Some(own) = self.sessions.get_mut(id) {
+                let promised_ms = inherited.timeout_ms.saturating_add(surplus_ms);
+                own.timeout_ms = own.timeout_ms.max(promised_ms);
+                if own.server.is_none() {
+                    own.at = convert(inherited.at);
+                    own.server = inherited.server;
+                }
+            }
+        }
+    }
+}

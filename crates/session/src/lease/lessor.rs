@@ -1,0 +1,220 @@
+//! The leader's side of the lease: it confirms reports in rounds, and inherits the activity table.
+
+mod deadlines;
+
+use super::Terms;
+use super::activity::{ActivityTable, LeaderTime, leader_time};
+use super::latency::Latency;
+use crate::{Expiry, Liveness, Sessions, Touches};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+use zk_types::{Epoch, Instant, ServerId, mutant};
+
+/// The sessions' deadlines during one term of a leader. `R` identifies a report.
+///
+/// A *round* confirms the reports that arrived before it began. The caller sends the table's
+/// changes to the voters, and ends the round when a quorum has received them. That proves that
+/// this server still leads, and that every later quorum includes a server with the changes.
+#[derive(Clone, Debug)]
+pub struct Lessor<R> {
+    epoch: Epoch,
+    term_start: LeaderTime,
+    terms: Terms,
+    table: ActivityTable,
+    /// The deadlines that follow from `table`.
+    expiry: Expiry,
+    changed_sessions: Touches,
+    changed_reports: BTreeMap<ServerId, Option<LeaderTime>>,
+    /// The reports that have arrived since the last round began.
+    waiting: Vec<R>,
+    /// When the round in flight began, and its reports.
+    round: Option<(Instant, Vec<R>)>,
+    round_time: Latency,
+    /// `None` once a table has been inherited.
+    handover: Option<Handover>,
+}
+
+/// The tables of earlier leaders that the servers have sent.
+#[derive(Clone, Debug)]
+struct Handover {
+    senders: BTreeSet<ServerId>,
+    newest: ActivityTable,
+    /// The longest grace that the timeouts allow for.
+    honoured: Terms,
+}
+
+impl<R> Lessor<R> {
+    /// Begins a term, with a grace of one `tick`. Every session gets its full timeout.
+    pub fn new(epoch: Epoch, tick: Duration, sessions: &Sessions, now: Instant) -> Self {
+        // Finer rounding makes up for most of the grace.
+        Lessor::with(
+            epoch,
+            Terms::new(tick),
+            Expiry::new(tick / 4, now),
+            sessions,
+            now,
+        )
+    }
+
+    /// Begins a term of a server without peers, which needs neither rounds nor a grace. It
+    /// continues the timeouts of its own `earlier` table.
+    pub fn standalone(
+        epoch: Epoch,
+        tick: Duration,
+        sessions: &Sessions,
+        earlier: &ActivityTable,
+        now: Instant,
+    ) -> Self {
+        let expiry = Expiry::new(tick, now);
+        let mut lessor = Lessor::with(epoch, Terms::default(), expiry, sessions, now);
+        lessor.table.inherit(earlier, lessor.term_start);
+        lessor.table.version = Some((epoch, 0));
+        lessor.reschedule_all();
+        lessor
+    }
+
+    fn with(epoch: Epoch, terms: Terms, expiry: Expiry, sessions: &Sessions, now: Instant) -> Self {
+        let mut lessor = Lessor {
+            epoch,
+            term_start: leader_time(now),
+            terms,
+            table: ActivityTable {
+                as_of: leader_time(now),
+                terms: Some(terms),
+                ..ActivityTable::default()
+            },
+            expiry,
+            changed_sessions: Touches::new(),
+            changed_reports: BTreeMap::new(),
+            waiting: Vec::new(),
+            round: None,
+            round_time: Latency::default(),
+            handover: Some(Handover {
+                senders: BTreeSet::new(),
+                newest: ActivityTable::default(),
+                honoured: terms,
+            }),
+        };
+        let skipped = mutant!("new-leader-forgets-a-session", 0, 1);
+        for (session, timeout_ms) in sessions.iter().skip(skipped) {
+            let timeout_ms = mutant!("new-leader-in-a-hurry", timeout_ms, timeout_ms / 4);
+            lessor.start(session, timeout_ms, None, now);
+        }
+        lessor
+    }
+
+    /// What to send with each confirmation.
+    pub fn terms(&self) -> Terms {
+        self.terms
+    }
+
+    /// The whole table, for a voter that has missed changes.
+    pub fn table(&self) -> &ActivityTable {
+        &self.table
+    }
+
+    /// Ends the term. Returns the table, unless no round has shared it.
+    pub fn into_table(self) -> Option<ActivityTable> {
+        self.table.version.map(|_| self.table)
+    }
+
+    /// Queues a server's report for the next round. Call [`Lessor::renew`] for its sessions first.
+    pub fn on_report(&mut self, server: ServerId, report: R, has_clients: bool, now: Instant) {
+        let at = has_clients.then_some(leader_time(now));
+        self.table.reports.insert(server, at);
+        self.changed_reports.insert(server, at);
+        self.waiting.push(report);
+    }
+
+    /// Takes the table that a server, including this one, has from before this term. Once the
+    /// senders are a quorum, the timeouts of the newest table continue.
+    pub fn on_table(
+        &mut self,
+        server: ServerId,
+        table: ActivityTable,
+        is_quorum: impl FnOnce(&BTreeSet<ServerId>) -> bool,
+    ) {
+        let is_earlier = table.version.is_some_and(|(epoch, _)| epoch < self.epoch);
+        let Some(handover) = self.handover.as_mut().filter(|_| is_earlier) else {
+            return;
+        };
+        // A cut-off server may still rely on the longer grace of an earlier leader. Without this,
+        // its client would be connected when the session expires.
+        let surplus_ms = table.surplus_ms(handover.honoured);
+        let is_raised = mutant!("successor-shortens-the-grace", surplus_ms > 0, false);
+        if is_raised {
+            handover.honoured = table.terms.unwrap_or_default();
+            for activity in self.table.sessions.values_mut() {
+                activity.timeout_ms = activity.timeout_ms.saturating_add(surplus_ms);
+            }
+        }
+        handover.senders.insert(server);
+        if table.version > handover.newest.version {
+            handover.newest = table;
+        }
+        // Quorums intersect, so the newest table of a quorum has every confirmed report.
+        if let Some(handover) = self.handover.take_if(|it| is_quorum(&it.senders)) {
+            mutant!(
+                "election-restarts-timeouts",
+                self.table.inherit(&handover.newest, self.term_start),
+                ()
+            );
+            self.changed_reports.clone_from(&self.table.reports);
+        } else if !is_raised {
+            return;
+        }
+        self.reschedule_all();
+    }
+
+    /// Whether reports wait, and no round is in flight.
+    pub fn needs_round(&self) -> bool {
+        self.round.is_none() && !self.waiting.is_empty()
+    }
+
+    /// Whether a round is in flight.
+    pub fn has_round(&self) -> bool {
+        self.round.is_some()
+    }
+
+    /// Begins a round, and returns the table's changes since the last one. A round that is still in
+    /// flight becomes part of it.
+    pub fn begin_round(&mut self, now: Instant) -> ActivityTable {
+        let mut reports = self.round.take().map_or_else(Vec::new, |(_, it)| it);
+        reports.append(&mut self.waiting);
+        self.round = Some((now, reports));
+        let table = &mut self.table;
+        table.version = Some((self.epoch, table.version.map_or(0, |(_, round)| round + 1)));
+        let changed = self.changed_sessions.take().into_iter();
+        let live = changed.filter(|id| self.expiry.liveness(*id) == Liveness::Live);
+        ActivityTable {
+            reports: mem::take(&mut self.changed_reports),
+            sessions: live.map(|id| (id, table.sessions[&id])).collect(),
+            ..*table
+        }
+    }
+
+    /// A quorum has received the changes of the round in flight. Returns the reports to confirm.
+    pub fn end_round(&mut self, now: Instant) -> Vec<R> {
+        let Some((began, reports)) = self.round.take() else {
+            return Vec::new();
+        };
+        // Rounds begin twice per tick, or as soon as they can. After a longer gap this leader was
+        // paused or cut off, and could not have heard of any activity.
+        let gap_max = self.terms.grace() + self.round_time.usual();
+        if leader_time(began) - self.table.as_of > leader_time(Instant::ZERO + gap_max) {
+            self.table.discount_outage(leader_time(began));
+            self.changed_reports.clone_from(&self.table.reports);
+            self.reschedule_all();
+        }
+        self.round_time.record(now.since(began));
+        self.note_quorum(began);
+        reports
+    }
+
+    /// This server had a quorum at that time. A standalone server calls this in place of rounds.
+    pub fn note_quorum(&mut self, at: Instant) {
+        self.table.as_of = self.table.as_of.max(leader_time(at));
+    }
+}
