@@ -53,6 +53,8 @@ struct Server {
     /// The voters that have this leader's whole table.
     has_table: [bool; SERVERS],
     is_first_report: bool,
+    /// The last epoch in which another server reported to this one.
+    heard_in: u32,
     next_report_ms: u64,
     is_cut: bool,
     is_paused: bool,
@@ -99,6 +101,7 @@ impl Model {
                 round: 0,
                 has_table: [false; SERVERS],
                 is_first_report: true,
+                heard_in: 0,
                 next_report_ms: 0,
                 is_cut: false,
                 is_paused: false,
@@ -147,7 +150,7 @@ impl Model {
                 self.apply(Event::Heal, server);
                 let it = &mut self.servers[server];
                 if let Some(table) = it.lessor.take().and_then(Lessor::into_table) {
-                    it.table = table;
+                    it.table.replace(table);
                 }
                 it.lease.abandon();
                 (it.epoch, it.leader) = self.newest;
@@ -186,6 +189,9 @@ impl Model {
         let it = &mut self.servers[to];
         match message {
             Message::Report(tag, is_active, table) => {
+                if from != to {
+                    it.heard_in = it.epoch;
+                }
                 let lessor = it.lessor.as_mut().expect("it leads");
                 if is_active {
                     lessor.renew(session(from), id(from), now);
@@ -196,7 +202,7 @@ impl Model {
                 lessor.on_report(id(from), (from, tag), true, now);
             }
             Message::Table(round, table) => {
-                it.table = table;
+                it.table.replace(table);
                 self.send(to, from, Message::Received(round));
             }
             Message::Changes(round, changes) => {
@@ -229,8 +235,8 @@ impl Model {
         let joined: Vec<bool> = self.servers.iter().map(has_joined).collect();
         let it = &mut self.servers[leader];
         let Some(lessor) = &mut it.lessor else { return };
-        // A deposed leader cannot commit an expiry.
-        let expired = match it.epoch == self.newest.0 {
+        // A deposed leader cannot commit an expiry, and a new one must have heard from a quorum.
+        let expired = match it.epoch == self.newest.0 && it.heard_in == it.epoch {
             true => lessor.expire(now),
             false => Vec::new(),
         };
@@ -297,7 +303,7 @@ fn setups() -> impl Strategy<Value = Setup> {
     use Event::{Cut, Elect, Heal, Pause, Rejoin};
     use proptest::sample::select;
     let event = select(&[Cut, Cut, Pause, Heal, Elect, Elect, Rejoin][..]);
-    let steps = prop_oneof![0..10_u64, 0..100_u64];
+    let steps = prop_oneof![0..4_u64, 0..10_u64, 0..100_u64];
     (
         prop::array::uniform3(select(&[500_u64, 2_000, 6_000][..])),
         prop::array::uniform3(2_000..12_000_u64),
@@ -334,6 +340,29 @@ fn shorter_tick_after_a_cut(tick_ms: [u64; SERVERS]) -> usize {
 #[test]
 fn a_successor_keeps_the_longer_grace_that_was_promised() {
     assert_eq!(shorter_tick_after_a_cut([6_000, 6_000, 500]), 1);
+}
+
+#[test]
+fn a_longer_grace_is_remembered_through_short_terms() {
+    use Event::{Cut, Elect};
+    for events in [
+        vec![(5, Elect, 2), (1, Elect, 1), (1, Elect, 2)],
+        vec![
+            (2, Cut, 1),
+            (1, Elect, 1),
+            (8, Cut, 0),
+            (0, Elect, 2),
+            (1, Elect, 1),
+        ],
+    ] {
+        let expiries = run(Setup {
+            tick_ms: [6_000, 500, 500],
+            timeout_ms: [2_000; SERVERS],
+            drift: [0; SERVERS],
+            events,
+        });
+        assert!(expiries > 0);
+    }
 }
 
 #[test]

@@ -168,7 +168,7 @@ impl Leader {
             term.lessor.note_quorum(now);
         }
         if let Some(table) = term.lessor.into_table() {
-            self.last_activity = table;
+            self.last_activity.replace(table);
         }
     }
 

@@ -195,7 +195,7 @@ impl Replica {
     pub(super) fn on_leader_reply(&mut self, answer: FromLeader) {
         match answer {
             FromLeader::Renewed { tag, terms } => self.on_renewed(tag, terms),
-            FromLeader::Activity(table) => *self.leader.last_activity() = table,
+            FromLeader::Activity(table) => self.leader.last_activity().replace(table),
             FromLeader::ActivityChanges(changes) => self.leader.last_activity().update(changes),
             FromLeader::Refused { tag, .. } if self.order.is_report(tag) => {
                 self.on_renewal_refused(tag);

@@ -23,7 +23,8 @@ pub struct ActivityTable {
     /// When each server last reported; `None` if it had no clients.
     pub(super) reports: BTreeMap<ServerId, Option<LeaderTime>>,
     pub(super) sessions: BTreeMap<SessionId, Activity>,
-    /// The tables of earlier releases end before this field.
+    /// The longest grace that a server may still rely on. The tables of earlier releases end before
+    /// this field.
     #[serde(deserialize_with = "if_present")]
     pub(super) terms: Option<Terms>,
 }
@@ -47,6 +48,16 @@ impl Activity {
 }
 
 impl ActivityTable {
+    /// Takes a whole table in place of this one.
+    ///
+    /// Its leader may have sent it before it heard of this table's longer grace, and may fail before
+    /// it does. So that grace is remembered until the leader's next changes.
+    pub fn replace(&mut self, table: ActivityTable) {
+        let is_longer = table.terms.is_some_and(|terms| self.surplus_ms(terms) > 0);
+        let terms = if is_longer { self.terms } else { table.terms };
+        *self = ActivityTable { terms, ..table };
+    }
+
     /// Applies the changes from [`super::Lessor::begin_round`]. None may be skipped.
     pub fn update(&mut self, changes: ActivityTable) {
         (self.version, self.as_of, self.terms) = (changes.version, changes.as_of, changes.terms);
@@ -80,9 +91,14 @@ impl ActivityTable {
     ///
     /// No time moves back: a quorum answered the earlier leader after `as_of`, and one of its
     /// members joined this term only later, so `as_of` was before `term_start`.
-    pub(super) fn inherit(&mut self, earlier: &ActivityTable, term_start: LeaderTime) {
+    pub(super) fn inherit(
+        &mut self,
+        earlier: &ActivityTable,
+        term_start: LeaderTime,
+        terms: Terms,
+    ) {
         let convert = |at: LeaderTime| term_start - earlier.as_of.saturating_sub(at).max(0);
-        let surplus_ms = earlier.surplus_ms(self.terms.unwrap_or_default());
+        let surplus_ms = earlier.surplus_ms(terms);
         for (server, at) in &earlier.reports {
             self.reports.entry(*server).or_insert(at.map(convert));
         }

@@ -69,7 +69,9 @@ impl<R> Lessor<R> {
     ) -> Self {
         let expiry = Expiry::new(tick, now);
         let mut lessor = Lessor::with(epoch, Terms::default(), expiry, sessions, now);
-        lessor.table.inherit(earlier, lessor.term_start);
+        lessor
+            .table
+            .inherit(earlier, lessor.term_start, lessor.terms);
         lessor.table.version = Some((epoch, 0));
         lessor.reschedule_all();
         lessor
@@ -146,6 +148,7 @@ impl<R> Lessor<R> {
         let is_raised = mutant!("successor-shortens-the-grace", surplus_ms > 0, false);
         if is_raised {
             handover.honoured = table.terms.unwrap_or_default();
+            self.table.terms = table.terms;
             for activity in self.table.sessions.values_mut() {
                 activity.timeout_ms = activity.timeout_ms.saturating_add(surplus_ms);
             }
@@ -158,7 +161,8 @@ impl<R> Lessor<R> {
         if let Some(handover) = self.handover.take_if(|it| is_quorum(&it.senders)) {
             mutant!(
                 "election-restarts-timeouts",
-                self.table.inherit(&handover.newest, self.term_start),
+                self.table
+                    .inherit(&handover.newest, self.term_start, self.terms),
                 ()
             );
             self.changed_reports.clone_from(&self.table.reports);
@@ -207,6 +211,11 @@ impl<R> Lessor<R> {
             self.table.discount_outage(leader_time(began));
             self.changed_reports.clone_from(&self.table.reports);
             self.reschedule_all();
+        }
+        // An earlier leader's grace is passed on until a successor's full timeouts would cover it.
+        let grace = self.table.terms.unwrap_or_default().grace();
+        if leader_time(began) - self.term_start > leader_time(Instant::ZERO + grace) {
+            self.table.terms = Some(self.terms);
         }
         self.round_time.record(now.since(began));
         self.note_quorum(began);

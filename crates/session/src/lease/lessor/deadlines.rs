@@ -63,6 +63,9 @@ impl<R> Lessor<R> {
     }
 
     /// Marks the sessions that expire now as closing, and returns them.
+    ///
+    /// Call it only after hearing from a quorum in this term. Until their tables have arrived, this
+    /// leader may not know that its predecessor promised a longer grace.
     pub fn expire(&mut self, now: Instant) -> Vec<SessionId> {
         let mut expired = self.expiry.expire(now);
         expired
