@@ -28,9 +28,23 @@ fn hash(name: &str) -> u64 {
     })
 }
 
-/// `correct`, or `wrong` in a build with `--cfg mutants` while the named mutant is on.
+/// Puts a deliberate bug into builds with `--cfg mutants`. It is active only while the named mutant is on.
+///
+/// Prefer the first two forms: they are statements of their own, which a reader can skip.
+///
+/// - `mutant!("name", variable = wrong);` shadows a variable with a wrong value.
+/// - `mutant!("name", wrong);` runs a wrong statement, such as an early `return`.
+/// - `mutant!("name", correct, wrong)` is an expression with either value.
 #[macro_export]
 macro_rules! mutant {
+    ($name:literal, $variable:ident = $wrong:expr) => {
+        let $variable = $crate::mutant!($name, $variable, $wrong);
+    };
+    ($name:literal, $wrong:expr) => {
+        $crate::mutant!($name, (), {
+            $wrong;
+        })
+    };
     ($name:literal, $correct:expr, $wrong:expr) => {{
         #[cfg(mutants)]
         let value = if $crate::mutant_is_active($name) {
