@@ -372,7 +372,6 @@ impl Replica {
         loop {
             self.route_and_resume();
             self.links.update_history(&self.zab);
-            self.links.update_first_members(&mut self.zab);
             while let Some(output) = self.zab.poll() {
                 if !self.is_zab_paused {
                     self.on_zab_output(output);

@@ -113,7 +113,7 @@ impl Pipeline {
             self.on_ack(now, *link, *zxid);
         } else if let Input::Persisted { ticket } = input {
             self.on_persisted(now, wall, *ticket);
-        } else if let Input::Connected { link, peer } = input {
+        } else if let Input::Connected { link, peer } | Input::Accepted { link, peer, .. } = input {
             self.learners.insert(*link, (*peer, None));
         } else if let Input::Disconnected { link } = input {
             self.on_link_closed(*link);

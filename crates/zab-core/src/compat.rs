@@ -6,6 +6,8 @@
     reason = "superseded items are documented at their successors"
 )]
 
+use crate::context::Next;
+use crate::history::History;
 use crate::interface::{CloseReason, DiskMark, LinkId, Recovered, Role, SyncTag, Ticket};
 use crate::io;
 use crate::message::Notification;
@@ -362,6 +364,17 @@ impl Output {
     }
 }
 
+impl Settings {
+    #[deprecated(note = "use `Settings::recommended`, which has a history id and batches")]
+    pub fn new(me: ServerId, ensemble: Ensemble) -> Settings {
+        Settings {
+            history: None,
+            uses_batches: false,
+            ..Settings::recommended(me, ensemble, History::default())
+        }
+    }
+}
+
 impl Config {
     fn settings(&self, ensemble: Ensemble) -> Settings {
         Settings {
@@ -501,7 +514,7 @@ impl Zab {
         self.step(now, NewInput::HurryObserver { observer });
     }
 
-    #[deprecated(note = "use `io::Input::DiskMarked`")]
+    #[deprecated(note = "use `io::Input::Accepted`")]
     pub fn note_mark(&mut self, server: ServerId, mark: DiskMark) {
         self.cx.note_mark(server, mark);
     }
@@ -509,6 +522,27 @@ impl Zab {
     #[deprecated(note = "use `io::Input::Installed`")]
     pub fn expect_members(&mut self, members: Option<Membership>) {
         self.expected_members = members;
+    }
+
+    #[deprecated(note = "use `io::Input::LogSpace`")]
+    pub fn set_log_space_short(&mut self, is_short: bool) {
+        self.cx.store.is_space_short = is_short;
+    }
+
+    #[deprecated(note = "use `io::Input::FirstMembers`")]
+    pub fn set_first_members(&mut self, members: Option<Membership>) {
+        self.cx.first_members = members;
+    }
+
+    pub(crate) fn on_handshake_part(&mut self, part: &NewInput) -> Next {
+        if let NewInput::DiskMarked { server, mark } = part {
+            self.cx.note_mark(*server, *mark);
+        } else if let NewInput::ReadsHeartbeats { link } = part {
+            self.note_reads_heartbeats(*link);
+        } else if let NewInput::LearnerHistory { link, outline } = part {
+            self.note_history(*link, outline);
+        }
+        Next::Stay
     }
 
     #[doc(hidden)]

@@ -28,7 +28,7 @@ pub(crate) struct Context {
     pub(crate) outbox: Outbox,
     pub(crate) rng: ChaCha8Rng,
     pub(crate) history: History,
-    /// See [`crate::Zab::set_first_members`].
+    /// See [`crate::io::Input::FirstMembers`].
     pub(crate) first_members: Option<Membership>,
     /// The role in the last [`Output::Role`].
     role: Role,

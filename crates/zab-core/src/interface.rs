@@ -1,7 +1,8 @@
 //! The values that inputs and outputs carry.
 
 use alloc::vec::Vec;
-use zk_types::{Epoch, Promise, Record, ServerId, SnapshotId, SnapshotMeta, Zxid};
+use serde::{Deserialize, Serialize};
+use zk_types::{Epoch, Promise, Record, ServerId, SnapshotId, SnapshotMeta, Standing, Zxid};
 
 /// Identifies one connection between two servers, and is never reused. Dialled links are numbered from 1; the caller must number
 /// accepted links from a disjoint range.
@@ -29,8 +30,23 @@ pub struct Recovered {
     pub committed: Zxid,
 }
 
+impl Default for Recovered {
+    /// An empty disk.
+    fn default() -> Recovered {
+        Recovered {
+            promise: Promise {
+                accepted: Epoch(0),
+                standing: Standing::Fresh,
+            },
+            base: None,
+            records: Vec::new(),
+            committed: Zxid::ZERO,
+        }
+    }
+}
+
 /// Whether the operator declared a disk new, with an `initialize` file.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DiskMark {
     /// Unmarked: an empty disk may be new, or wiped.
     #[default]

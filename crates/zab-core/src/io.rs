@@ -2,7 +2,8 @@
 //! its completion, and the *promise* is ZooKeeper's `acceptedEpoch`.
 
 use crate::batch::Batch;
-use crate::history::{History, Outline};
+use crate::handshake::Handshake;
+use crate::history::{Conflict, History, Outline};
 use crate::interface::{CloseReason, DiskMark, LinkId, Role, SyncTag, Ticket};
 use crate::message::Notification;
 use alloc::collections::BTreeSet;
@@ -14,22 +15,23 @@ pub use crate::message::Message;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Input {
-    /// A peer's handshake reported whether its disk is marked as new. Pass this before [`Input::Connected`].
+    /// [`Handshake::mark`], before [`Input::Connected`].
+    #[deprecated(note = "use `Input::Accepted`")]
     DiskMarked {
         /// The other server.
         server: ServerId,
         /// Its mark.
         mark: DiskMark,
     },
-    /// A quorum link is up: this server dialled it to its leader, or a learner dialled it.
+    /// The link of an [`Output::Dial`] is up. Send [`crate::Zab::handshake`] before its messages.
     Connected {
         /// The link.
         link: LinkId,
         /// The server at the other end.
         peer: ServerId,
     },
-    /// The learner that dialled this link understands [`Message::Heartbeat`]. Directly follows [`Input::Connected`].
-    /// As long as any learner lacks this ability, only [`crate::Settings::sync_limit`] detects a silent leader.
+    /// [`Handshake::reads_heartbeats`], directly after [`Input::Connected`].
+    #[deprecated(note = "use `Input::Accepted`")]
     ReadsHeartbeats {
         /// The link.
         link: LinkId,
@@ -154,17 +156,18 @@ pub enum Input {
         /// A voter.
         leader: ServerId,
     },
-    /// The learner that dialled this link understands [`Message::History`], and the caller found no
-    /// [conflict](Outline::conflict_with) with it. Precedes the link's messages.
+    /// [`Handshake::outline`], if the caller found no [conflict](Outline::conflict_with) with it.
+    #[deprecated(note = "use `Input::Accepted`")]
     LearnerHistory {
         /// The link.
         link: LinkId,
         /// The outline in its handshake.
         outline: Outline,
     },
-    /// The next proposal is a client's write. Needed only while [`History::is_replaceable`].
+    /// The next proposal is a client's write. Needed only after [`History::begin_standalone`].
     ClientWrite,
     /// [`Outline::is_superseded_by`] holds for a peer. The server sets its log aside, and takes part in the bootstrap as if it were new.
+    /// Needed only after [`History::begin_standalone`].
     Superseded,
     /// Makes a leader accept a later epoch and step down, so that the ensemble continues above it. Other roles ignore this.
     SkipEpochs {
@@ -177,6 +180,27 @@ pub enum Input {
     PingLearners,
     /// The same, but only voters are pinged.
     PingVoters,
+    /// Another server has dialled this one. The link is closed if it has another history.
+    Accepted {
+        /// The link, with a number that no dialled link has.
+        link: LinkId,
+        /// The server at the other end. Access control is the caller's job.
+        peer: ServerId,
+        /// What it sent first.
+        handshake: Handshake,
+    },
+    /// The log has become short of disk space, or is no longer. While it is, no further record is
+    /// delivered ahead of the disk: only a snapshot can shorten the log, and none can begin while
+    /// the state is ahead of it.
+    LogSpace {
+        /// Initially false.
+        is_short: bool,
+    },
+    /// The list to log in place of the configured members. Only its addresses may differ.
+    FirstMembers {
+        /// `None` for the configured members.
+        members: Option<Membership>,
+    },
 }
 
 /// An action from [`crate::Zab::poll`]. Carry them out in order.
@@ -255,7 +279,7 @@ pub enum Output {
         bytes_max: u32,
     },
     /// Part of a snapshot came from the leader: keep the chunk at its offset; answered by `Staged`.
-    /// Offset 0 starts again.
+    /// Offset 0 starts again. An empty snapshot has one empty chunk.
     StageSnapshot {
         /// The file.
         id: SnapshotId,
@@ -376,5 +400,12 @@ pub enum Note {
     EpochsSkipped {
         /// The last epoch that is skipped.
         last: zk_types::Epoch,
+    },
+    /// A server with another history has dialled this one, and was refused.
+    Conflict {
+        /// The other server.
+        with: ServerId,
+        /// How the histories differ.
+        conflict: Conflict,
     },
 }

@@ -14,6 +14,7 @@ mod context;
 mod disk_watch;
 mod election;
 mod follower;
+mod handshake;
 mod history;
 mod interface;
 pub mod io;
@@ -40,6 +41,7 @@ pub use batch::Batch;
 #[expect(deprecated, reason = "the released paths stay")]
 pub use compat::{Config, Input, Message, Note, Output};
 pub use config_record::ConfigRecord;
+pub use handshake::Handshake;
 pub use history::{Conflict, History, HistoryId, Outline};
 pub use interface::*;
 pub use message::{Notification, PeerState, Vote};

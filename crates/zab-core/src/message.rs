@@ -172,14 +172,14 @@ pub enum Message {
         #[serde(with = "zk_types::blob")]
         bytes: Bytes,
     },
-    /// Leader: I am alive. Sent only after [`crate::io::Input::ReadsHeartbeats`].
+    /// Leader: I am alive. Sent only with [`crate::Handshake::reads_heartbeats`].
     Heartbeat {
         /// The silence after which the learner should suspect the leader; 0 if only `sync_limit` applies.
         timeout_ms: u32,
     },
     /// Voter: acknowledges heartbeats.
     HeartbeatAck,
-    /// Leader: store this before any further record. Sent only after [`crate::io::Input::LearnerHistory`].
+    /// Leader: store this before any further record. Sent only with [`crate::Handshake::outline`].
     History {
         /// The id and the nonces.
         history: History,

@@ -23,7 +23,7 @@ pub enum Ensemble {
     Voters(QuorumRule),
 }
 
-/// The settings of a server. Start from [`Settings::new`] and assign the fields that differ.
+/// The settings of a server. Start from [`Settings::recommended`] and assign the fields that differ.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Settings {
@@ -89,8 +89,11 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Apache ZooKeeper's usual timeouts, a fixed set of members, and no observer masters.
-    pub fn new(me: ServerId, ensemble: Ensemble) -> Settings {
+    /// The protocol as the server and `zab-node` run it, with a history id and batches. The timeouts
+    /// are Apache ZooKeeper's usual ones, and the members are fixed.
+    ///
+    /// `history` is the last [`crate::io::Output::WriteHistory`], or the default on an empty disk.
+    pub fn recommended(me: ServerId, ensemble: Ensemble, history: History) -> Settings {
         Settings {
             me,
             ensemble,
@@ -98,7 +101,7 @@ impl Settings {
             mark: DiskMark::None,
             ran_standalone: false,
             runs_standalone: false,
-            history: None,
+            history: Some(history),
             reconfigurable: false,
             observer_masters: false,
             observer_snapshots_max: NonZeroUsize::MAX,
@@ -107,7 +110,7 @@ impl Settings {
             sync_limit: 5,
             failover_timeout: Some(Duration::from_secs(1)),
             delivers_ahead_of_disk: false,
-            uses_batches: false,
+            uses_batches: true,
             finalize_wait: Duration::from_millis(200),
             notification_interval: (Duration::from_millis(200), Duration::from_secs(2)),
             window_bytes_max: 16 << 20,

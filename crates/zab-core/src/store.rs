@@ -59,7 +59,7 @@ pub(crate) struct Store {
     /// Bytes of the records that are delivered and not durable, and the amount at which delivery waits for the disk.
     ahead_bytes: usize,
     pub(crate) ahead_bytes_max: usize,
-    /// See [`crate::Zab::set_log_space_short`].
+    /// See [`crate::io::Input::LogSpace`].
     pub(crate) is_space_short: bool,
     /// Whether space was short at the last delivery.
     pub(crate) waits_for_space: bool,

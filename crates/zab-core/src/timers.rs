@@ -70,6 +70,12 @@ impl Timers {
         self.due.iter().flatten().min().copied()
     }
 
+    #[cfg(test)]
+    pub(crate) fn armed(&self) -> impl Iterator<Item = (Timer, Instant)> {
+        let due = ALL.into_iter().zip(self.due);
+        due.filter_map(|(timer, at)| Some((timer, at?)))
+    }
+
     /// Takes one timer that is due at `now` off the table.
     pub(crate) fn take_due(&mut self, now: Instant) -> Option<Timer> {
         let timer = ALL.into_iter().find(|timer| self.is_due_by(*timer, now))?;

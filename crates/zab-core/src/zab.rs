@@ -2,10 +2,12 @@
 
 mod inputs;
 mod invariants;
+mod links;
 mod start;
 
 use crate::context::{Context, Next};
 use crate::follower::Follower;
+use crate::handshake::Handshake;
 use crate::history::{History, Outline};
 use crate::interface::LinkId;
 use crate::io::{Input, Message, Note, Output};
@@ -82,6 +84,8 @@ impl Zab {
             input,
             Input::Propose { .. }
                 | Input::ToLearner { .. }
+                | Input::LogSpace { .. }
+                | Input::FirstMembers { .. }
                 | Input::Message {
                     message: Message::App { .. },
                     ..
@@ -122,10 +126,25 @@ impl Zab {
         }
     }
 
-    /// Reports whether the log is short of disk space. While it is, no further record is delivered ahead of the disk:
-    /// only a snapshot can shorten the log, and none can begin while the state is ahead of it.
-    pub fn set_log_space_short(&mut self, is_short: bool) {
-        self.cx.store.is_space_short = is_short;
+    /// What to send first over a link that this server has dialled.
+    pub fn handshake(&self) -> Handshake {
+        Handshake {
+            mark: self.cx.settings.mark,
+            reads_heartbeats: true,
+            outline: self.outline().map(|outline| outline.abridged()),
+        }
+    }
+
+    fn outline(&self) -> Option<Outline> {
+        self.cx.settings.history.as_ref()?;
+        let mut outline = Outline::default();
+        self.update_outline(&mut outline);
+        Some(outline)
+    }
+
+    /// The last [`Input::LogSpace`].
+    pub fn is_log_space_short(&self) -> bool {
+        self.cx.store.is_space_short
     }
 
     /// Whether the last delivery could not run ahead of the disk because the log was short of space.
@@ -162,12 +181,7 @@ impl Zab {
         &self.cx.history
     }
 
-    /// Sets the list to log in place of the configured members. Only its addresses may differ from theirs.
-    pub fn set_first_members(&mut self, members: Option<Membership>) {
-        self.cx.first_members = members;
-    }
-
-    /// The list that a reconfiguration starts from: the members, or [`Zab::set_first_members`] while the log has none.
+    /// The list that a reconfiguration starts from: the members, or [`Input::FirstMembers`] while the log has none.
     pub fn members_to_change(&self) -> &Membership {
         self.cx.members_to_change()
     }

@@ -4,6 +4,7 @@
 
 extern crate alloc;
 
+mod compat;
 pub mod links;
 mod node;
 pub mod reconfiguration;

@@ -275,7 +275,8 @@ impl Links {
 
     /// As [`Links::poll_effect`], without copying large records.
     pub fn poll_vectored(&mut self) -> Option<Effect> {
-        self.effects.pop_front()
+        let first_members = self.poll_first_members().map(Effect::Zab);
+        first_members.or_else(|| self.effects.pop_front())
     }
 
     /// When an election link is to be dialled again, or a handshake times out.

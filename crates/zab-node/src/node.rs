@@ -313,8 +313,10 @@ impl<M: StateMachine> Node<M> {
     }
 
     fn step_zab(&mut self, input: ZabInput) {
-        self.zab
-            .set_log_space_short(self.store.wal().is_log_space_short());
+        let is_short = self.store.wal().is_log_space_short();
+        if is_short != self.zab.is_log_space_short() {
+            self.zab.step(self.now, ZabInput::LogSpace { is_short });
+        }
         self.zab.step(self.now, input);
         self.drain_zab();
     }
@@ -325,7 +327,6 @@ impl<M: StateMachine> Node<M> {
     )]
     fn drain_zab(&mut self) {
         self.links.update_history(&self.zab);
-        self.links.update_first_members(&mut self.zab);
         while !self.is_stopped
             && let Some(output) = self.zab.poll()
         {

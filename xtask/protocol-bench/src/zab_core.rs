@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 use zab_core::io::{Input, Output};
 use zab_core::{
-    ChaCha8Rng, Ensemble, Epoch, Instant, LinkId, Promise, QuorumRule, RecordBody, Recovered,
-    SeedableRng, ServerId, Settings, Standing, Ticket, Zab, Zxid,
+    ChaCha8Rng, Ensemble, History, Instant, LinkId, QuorumRule, RecordBody, Recovered, SeedableRng,
+    ServerId, Settings, Ticket, Zab,
 };
 
 /// Accepted links are numbered from here, above all dialled ones.
@@ -43,21 +43,11 @@ struct Node {
 impl Node {
     fn start(index: usize) -> Node {
         let voters = QuorumRule::majority((0..NODES).map(server));
-        let mut settings = Settings::new(server(index), Ensemble::Voters(voters));
+        let mut settings = Settings::recommended(server(index), Ensemble::Voters(voters), History::default());
         settings.window_bytes_max = LOG_BYTES;
-        settings.uses_batches = true;
-        let disk = Recovered {
-            promise: Promise {
-                accepted: Epoch(0),
-                standing: Standing::Fresh,
-            },
-            base: None,
-            records: Vec::new(),
-            committed: Zxid::ZERO,
-        };
         let rng = ChaCha8Rng::seed_from_u64(index as u64);
         Node {
-            zab: Zab::start(settings, disk, rng, Instant::ZERO),
+            zab: Zab::start(settings, Recovered::default(), rng, Instant::ZERO),
             inbox: VecDeque::new(),
             links: Vec::new(),
             appended: None,
@@ -121,7 +111,9 @@ impl Cluster {
                     let commands = records.iter().filter(|it| it.body != RecordBody::Marker);
                     node.applied += commands.count();
                 }
-                Output::WritePromise { ticket, .. } => self.send(at, Input::Persisted { ticket }),
+                Output::WritePromise { ticket, .. } | Output::WriteHistory { ticket, .. } => {
+ self.send(at, Input::Persisted { ticket });
+}
                 Output::Notify { to, notification } => {
                     let from = server(at);
                     self.send(to.0 as usize, Input::Notification { from, notification });
@@ -129,8 +121,15 @@ impl Cluster {
                 Output::Dial { link, peer } => {
                     let to = peer.0 as usize;
                     let accepted = LinkId(FIRST_ACCEPTED_LINK + self.nodes[to].links.len() as u64);
-                    self.connect((at, link), (to, accepted));
-                    self.connect((to, accepted), (at, link));
+                    self.nodes[at].links.push((link, to, accepted));
+                    self.nodes[to].links.push((accepted, at, link));
+                    self.send(at, Input::Connected { link, peer });
+                    let input = Input::Accepted {
+                        link: accepted,
+                        peer: server(at),
+                        handshake: self.nodes[at].zab.handshake(),
+                    };
+                    self.send(to, input);
                 }
                 Output::Close { link, .. } => {
                     let (to, link) = node.other_end(link);
@@ -140,12 +139,6 @@ impl Cluster {
                 other => panic!("unexpected output: {other:?}"),
             }
         }
-    }
-
-    fn connect(&mut self, (at, link): (usize, LinkId), (to, other): (usize, LinkId)) {
-        self.nodes[at].links.push((link, to, other));
-        let peer = server(to);
-        self.send(at, Input::Connected { link, peer });
     }
 
     fn send(&mut self, to: usize, input: Input) {

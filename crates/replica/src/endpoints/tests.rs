@@ -44,9 +44,10 @@ impl Server {
     fn with(settings: Settings, file: &Membership, log: &Membership) -> Server {
         let endpoints = Endpoints::new(&settings, file, settled(log));
         let outputs = Vec::new();
-        let protocol = zab_core::Settings::new(
+        let protocol = zab_core::Settings::recommended(
             settings.config.me,
             zab_core::Ensemble::Members(file.clone()),
+            zab_core::History::default(),
         );
         let auth = (PeerAuthRules::default(), ChaCha8Rng::seed_from_u64(0));
         let mut server = Server {
@@ -551,9 +552,11 @@ fn a_moved_server_states_its_former_address_for_release_9446534() {
 fn a_link_that_was_admitted_without_a_history_id_is_checked_again() {
     let members = list(&["a", "b", "c"], 0);
     let with_id = |id| {
-        let mut settings =
-            zab_core::Settings::new(ME, zab_core::Ensemble::Members(members.clone()));
-        settings.history = Some(zab_core::History::with_id(zab_core::HistoryId(id)));
+        let settings = zab_core::Settings::recommended(
+            ME,
+            zab_core::Ensemble::Members(members.clone()),
+            zab_core::History::with_id(zab_core::HistoryId(id)),
+        );
         let recovered = zab_core::Recovered {
             promise: zk_types::Promise {
                 accepted: zk_types::Epoch(0),

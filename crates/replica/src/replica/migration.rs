@@ -65,15 +65,17 @@ impl Replica {
             self.report
                 .pipeline
                 .on_zab_input((self.now, self.wall), &input);
-            self.zab
-                .set_log_space_short(self.state.is_log_space_short());
+            let is_short = self.state.is_log_space_short();
+            if is_short != self.zab.is_log_space_short() {
+                self.zab.step(self.now, ZabInput::LogSpace { is_short });
+            }
             return self.zab.step(self.now, input);
         }
         let needs_data_from_members = self
             .migrator
             .as_ref()
             .is_some_and(Migrator::needs_data_from_members);
-        if let ZabInput::Connected { link, .. } = input {
+        if let ZabInput::Connected { link, .. } | ZabInput::Accepted { link, .. } = input {
             if !self.links.asks_on(link) {
                 return self.links.close_quorum(link);
             }

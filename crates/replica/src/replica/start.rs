@@ -399,8 +399,8 @@ fn wal_config(config: &Config, batch_bytes_max: usize) -> WalConfig {
 const STANDALONE_WINDOW_BYTES: usize = 128 << 10;
 
 fn zab_settings(config: &Config, ensemble: Ensemble, has_peers: bool) -> zab_core::Settings {
-    let mut settings = zab_core::Settings::new(config.me, ensemble);
-    settings.uses_batches = true;
+    let mut settings =
+        zab_core::Settings::recommended(config.me, ensemble, zab_core::History::default());
     settings.tick = config.tick;
     settings.init_limit = config.init_limit;
     settings.sync_limit = config.sync_limit;

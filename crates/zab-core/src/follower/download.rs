@@ -35,7 +35,6 @@ impl Follower {
     ) -> Result<(), Refusal> {
         let is_valid = matches!(self.stage, Stage::AwaitingSync)
             && self.late_chunks == 0
-            && id.bytes > 0
             && is_well_formed(&meta.segments)
             && meta.segments.last() == meta.zxid
             && meta.zxid == id.zxid
@@ -49,6 +48,10 @@ impl Follower {
         // The log already contains the snapshot's last record, so installing it would discard any later records.
         if cx.store.log.holds(meta.zxid) {
             return Err(Refusal::Illegal);
+        }
+        if id.bytes == 0 {
+            // It has no chunk to ask for, but the caller installs only what it has staged.
+            cx.store.stage(&mut cx.outbox, id, 0, Bytes::from([]));
         }
         let staged = cx.store.staged.filter(|staged| staged.id == id);
         let received = staged.map_or(0, |staged| staged.bytes);

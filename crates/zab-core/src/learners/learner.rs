@@ -22,7 +22,7 @@ pub(crate) struct Learner {
     /// The highest epoch that it has promised.
     pub(crate) accepted: Epoch,
     pub(crate) heard_at: Instant,
-    /// See [`crate::io::Input::ReadsHeartbeats`].
+    /// See [`crate::Handshake::reads_heartbeats`].
     pub(crate) reads_heartbeats: bool,
     pub(crate) history: LearnerHistory,
     /// When its synchronisation last made progress.

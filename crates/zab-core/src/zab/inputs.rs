@@ -2,8 +2,6 @@
 
 use super::{RoleState, Zab};
 use crate::context::Next;
-use crate::history::LearnerHistory;
-use crate::interface::{CloseReason, LinkId};
 use crate::io::{Input, Note};
 use crate::message::{Notification, Vote};
 use crate::timers::Timer;
@@ -13,29 +11,22 @@ impl Zab {
     pub(super) fn dispatch(&mut self, now: Instant, input: Input) -> Next {
         let cx = &mut self.cx;
         match input {
-            Input::DiskMarked { server, mark } => {
-                cx.note_mark(server, mark);
-                Next::Stay
-            }
             Input::Connected { link, peer } => self.on_connected(now, link, peer),
-            Input::ReadsHeartbeats { link } => {
-                if let RoleState::Looking(looking) = &mut self.role {
-                    looking.on_reads_heartbeats(link);
-                } else if let Some(learner) = self.role.learner_mut(link) {
-                    learner.reads_heartbeats = true;
-                }
+            Input::Accepted {
+                link,
+                peer,
+                handshake,
+            } => self.on_accepted(now, link, peer, &handshake),
+            #[expect(deprecated, reason = "released inputs keep working")]
+            Input::DiskMarked { .. }
+            | Input::ReadsHeartbeats { .. }
+            | Input::LearnerHistory { .. } => self.on_handshake_part(&input),
+            Input::LogSpace { is_short } => {
+                cx.store.is_space_short = is_short;
                 Next::Stay
             }
-            Input::LearnerHistory { link, outline } => {
-                let history = LearnerHistory {
-                    is_supported: true,
-                    label: outline.label,
-                };
-                if let RoleState::Looking(looking) = &mut self.role {
-                    looking.on_learner_history(link, history);
-                } else if let Some(learner) = self.role.learner_mut(link) {
-                    learner.history = history;
-                }
+            Input::FirstMembers { members } => {
+                cx.first_members = members;
                 Next::Stay
             }
             Input::ClientWrite => {
@@ -263,25 +254,6 @@ impl Zab {
         } else {
             Next::Stay
         }
-    }
-
-    /// Accepts any peer as a learner, voter or not. Access control is the caller's job.
-    fn on_connected(&mut self, now: Instant, link: LinkId, peer: ServerId) -> Next {
-        let cx = &mut self.cx;
-        match &mut self.role {
-            RoleState::Following(follower) if follower.dialled(link) => {
-                follower.on_connected(cx, now, link);
-            }
-            RoleState::Seeking(seeking) if seeking.dialled(link) => seeking.on_connected(cx, link),
-            RoleState::Following(follower) => follower.on_observer_connected(cx, now, link, peer),
-            RoleState::Seeking(_) => cx.close(link, CloseReason::RoleEnded),
-            RoleState::Looking(_) | RoleState::Leading(_) if peer == cx.me => {
-                cx.close(link, CloseReason::Illegal);
-            }
-            RoleState::Looking(looking) => looking.on_connected(cx, link, peer),
-            RoleState::Leading(leader) => leader.on_connected(cx, now, link, peer),
-        }
-        Next::Stay
     }
 
     fn on_notification(&mut self, now: Instant, from: ServerId, received: &Notification) -> Next {

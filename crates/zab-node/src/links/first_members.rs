@@ -4,19 +4,18 @@ use super::Links;
 use super::routes::{CHECKSUMS_MAX, Entry, erase, stated_addresses, update};
 use alloc::string::ToString;
 use quorum_proto::Process;
-use zab_core::Zab;
+use zab_core::io::Input as ZabInput;
 use zk_types::{Membership, ServerId, mutant};
 
 impl Links {
-    /// Keeps [`Zab::set_first_members`] up to date. Call it after each step.
-    pub fn update_first_members(&mut self, zab: &mut Zab) {
-        if core::mem::take(&mut self.are_first_members_stale) {
-            zab.set_first_members(mutant!(
-                "first-list-has-the-leaders-typo",
-                self.first_members(),
-                None
-            ));
+    /// The input that brings the protocol's list up to date, if it may have changed.
+    pub(super) fn poll_first_members(&mut self) -> Option<ZabInput> {
+        if !core::mem::take(&mut self.are_first_members_stale) {
+            return None;
         }
+        let members = self.first_members();
+        mutant!("first-list-has-the-leaders-typo", members = None);
+        Some(ZabInput::FirstMembers { members })
     }
 
     /// The configured members, with each disputed address replaced by the one that its server states, or else erased.

@@ -157,7 +157,7 @@ impl Links {
     }
 
     fn accept_learner(&mut self, id: LinkId, protocol: LinkId, handshake: &Handshake) {
-        let (server, mark) = (handshake.hello.sender, handshake.mark);
+        let server = handshake.hello.sender;
         let link = self.links.get_mut(&id).expect("the link is open");
         link.purpose = Purpose::QuorumIn {
             from: Some(server),
@@ -166,23 +166,15 @@ impl Links {
         link.reads_batches = handshake.reads_batches;
         link.decoder.set_frame_bytes_max(LEARNER_FRAME_BYTES_MAX);
         self.by_protocol.insert(protocol, id);
-        self.effects
-            .push_back(Effect::Zab(ZabInput::DiskMarked { server, mark }));
-        self.effects.push_back(Effect::Zab(ZabInput::Connected {
+        let mut stated = zab_core::Handshake::default();
+        stated.mark = handshake.mark;
+        stated.reads_heartbeats = handshake.reads_heartbeats;
+        stated.outline = super::history::outline_in(handshake);
+        self.effects.push_back(Effect::Zab(ZabInput::Accepted {
             link: protocol,
             peer: server,
+            handshake: stated,
         }));
-        if let Some(outline) = super::history::outline_in(handshake) {
-            let input = ZabInput::LearnerHistory {
-                link: protocol,
-                outline,
-            };
-            self.effects.push_back(Effect::Zab(input));
-        }
-        if handshake.reads_heartbeats {
-            let input = ZabInput::ReadsHeartbeats { link: protocol };
-            self.effects.push_back(Effect::Zab(input));
-        }
     }
 
     /// Tells a dialling server which server it has reached.

@@ -4,7 +4,7 @@ use super::members;
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 use wal::{RecoveryError, Repair, WalConfig};
-use zab_core::{DiskMark, Ensemble};
+use zab_core::{DiskMark, Ensemble, History};
 use zk_types::{MemberAddress, Membership, ServerId};
 
 /// The protocol counts its timeouts in ticks.
@@ -139,7 +139,11 @@ impl Settings {
     }
 
     pub(super) fn protocol(&self, members: Membership) -> zab_core::Settings {
-        let mut protocol = zab_core::Settings::new(self.me, Ensemble::Members(members));
+        let mut protocol = zab_core::Settings::recommended(
+            self.me,
+            Ensemble::Members(members),
+            History::default(),
+        );
         let tick = self.tick();
         let init_limit = self.catch_up_timeout.as_micros().div_ceil(tick.as_micros());
         protocol.tick = tick;
@@ -150,7 +154,6 @@ impl Settings {
         protocol.notification_interval = (first.min(tick), self.peer_timeout);
         protocol.failover_timeout = self.failover_timeout;
         protocol.reconfigurable = true;
-        protocol.uses_batches = true;
         protocol.window_bytes_max = self.window_bytes;
         protocol.chunk_bytes = self.chunk_bytes;
         if self.is_new {

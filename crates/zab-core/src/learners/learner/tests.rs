@@ -23,7 +23,11 @@ fn setup(last: u32, backlog: usize) -> (Context, Learner) {
     let quorum = QuorumRule::majority((1..=3).map(ServerId));
     let config = Settings {
         learner_backlog_bytes_max: backlog,
-        ..Settings::new(ServerId(1), Ensemble::Voters(quorum.clone()))
+        ..Settings::recommended(
+            ServerId(1),
+            Ensemble::Voters(quorum.clone()),
+            crate::History::default(),
+        )
     };
     let promise = Promise {
         accepted: E,

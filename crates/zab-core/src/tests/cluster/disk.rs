@@ -1,7 +1,9 @@
 //! A simulated disk. Writes complete later and in order, and a crash may lose pending ones.
 
 use super::random::Random;
+use crate::history::History;
 use crate::interface::{DiskMark, Recovered, Ticket};
+use crate::io::Output;
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
 use zk_types::{
@@ -10,26 +12,44 @@ use zk_types::{
 };
 
 #[derive(Clone, Debug)]
-pub(super) enum LogOp {
+pub(super) enum Write {
     Append(Record),
     Truncate(Zxid),
+    Promise(Promise),
+    History(History),
+}
+
+/// Writes of one kind complete in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Log,
+    Promise,
+}
+
+impl Write {
+    fn kind(&self) -> Kind {
+        match self {
+            Write::Append(_) | Write::Truncate(_) => Kind::Log,
+            Write::Promise(_) | Write::History(_) => Kind::Promise,
+        }
+    }
 }
 
 /// The durable contents of a disk.
 #[derive(Clone, Debug)]
 pub(super) struct Image {
     pub(super) promise: Promise,
+    pub(super) history: History,
     pub(super) mark: DiskMark,
     pub(super) base: Option<(SnapshotId, SnapshotMeta)>,
     pub(super) records: Vec<Record>,
     pub(super) snapshots: BTreeMap<SnapshotId, Vec<u8>>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Disk {
     pub(super) image: Image,
-    pub(super) log_queue: VecDeque<(Ticket, LogOp)>,
-    pub(super) promise_queue: VecDeque<(Ticket, Promise)>,
+    writes: VecDeque<(Ticket, Write)>,
     pub(super) staged: Option<(SnapshotId, Vec<u8>)>,
     /// Staged chunks whose completion has not been reported yet.
     pub(super) pending_chunks: usize,
@@ -51,6 +71,7 @@ impl Image {
                 accepted: Epoch(0),
                 standing: Standing::Fresh,
             },
+            history: History::default(),
             mark: DiskMark::None,
             base: None,
             records: Vec::new(),
@@ -130,18 +151,26 @@ impl Image {
         segments
     }
 
-    fn run(&mut self, op: LogOp) {
-        match op {
-            LogOp::Append(record) => {
+    fn run(&mut self, write: Write) {
+        match write {
+            Write::Append(record) => {
                 assert!(self.last().is_followed_by(record.zxid), "a log has no gaps");
                 assert!(record.continues(self.last_chain()), "a log is one history");
                 self.records.push(record);
             }
-            LogOp::Truncate(to) => {
+            Write::Truncate(to) => {
                 assert!(to >= self.base_zxid(), "nothing below the base is cut");
                 self.records.retain(|record| record.zxid <= to);
                 assert_eq!(self.last(), to, "a log is cut at a record it has");
             }
+            Write::Promise(promise) => {
+                assert!(
+                    promise.accepted >= self.promise.accepted,
+                    "promises only rise"
+                );
+                self.promise = promise;
+            }
+            Write::History(history) => self.history = history,
         }
     }
 
@@ -166,8 +195,7 @@ impl Disk {
     pub(super) fn new(image: Image) -> Self {
         Disk {
             image,
-            log_queue: VecDeque::new(),
-            promise_queue: VecDeque::new(),
+            writes: VecDeque::new(),
             staged: None,
             pending_chunks: 0,
             install: None,
@@ -175,29 +203,58 @@ impl Disk {
         }
     }
 
-    /// Makes the oldest `count` log writes durable and returns their tickets.
-    pub(super) fn complete_log(&mut self, count: usize) -> Vec<Ticket> {
-        let done: Vec<_> = self.log_queue.drain(..count).collect();
-        done.into_iter()
-            .map(|(ticket, op)| {
-                self.image.run(op);
-                ticket
-            })
-            .collect()
+    /// Queues an output that writes to the log, the promise or the history. Returns any other.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "they are not writes")]
+    pub(super) fn queue(&mut self, output: Output) -> Option<Output> {
+        let writes = &mut self.writes;
+        match output {
+            Output::AppendBatch { ticket, records } => {
+                let records = records.with_tickets(ticket);
+                writes.extend(records.map(|(ticket, it)| (ticket, Write::Append(it.clone()))));
+            }
+            Output::Append { ticket, record } => writes.push_back((ticket, Write::Append(record))),
+            Output::Truncate { ticket, to } => writes.push_back((ticket, Write::Truncate(to))),
+            Output::WritePromise { ticket, promise } => {
+                writes.push_back((ticket, Write::Promise(promise)));
+            }
+            Output::WriteHistory { ticket, history } => {
+                writes.push_back((ticket, Write::History(history)));
+            }
+            other => return Some(other),
+        }
+        None
     }
 
-    pub(super) fn complete_promise(&mut self, count: usize) -> Vec<Ticket> {
-        let done: Vec<_> = self.promise_queue.drain(..count).collect();
-        done.into_iter()
-            .map(|(ticket, promise)| {
-                assert!(
-                    promise.accepted >= self.image.promise.accepted,
-                    "promises only rise"
-                );
-                self.image.promise = promise;
-                ticket
-            })
-            .collect()
+    /// The write of this kind that may complete now. A history overtakes nothing, and nothing
+    /// overtakes it.
+    pub(super) fn next(&self, kind: Kind) -> Option<(usize, &Write)> {
+        let is_history = |write: &Write| matches!(write, Write::History(_));
+        let mut writes = self.writes.iter().map(|(_, write)| write).enumerate();
+        let (at, write) = writes.find(|(_, write)| write.kind() == kind || is_history(write))?;
+        (write.kind() == kind && (at == 0 || !is_history(write))).then_some((at, write))
+    }
+
+    /// Makes up to `count` writes of this kind durable, and returns their tickets.
+    pub(super) fn complete(&mut self, kind: Kind, count: usize) -> Vec<Ticket> {
+        let mut tickets = Vec::new();
+        while tickets.len() < count
+            && let Some((at, _)) = self.next(kind)
+        {
+            let (ticket, write) = self.writes.remove(at).unwrap();
+            self.image.run(write);
+            tickets.push(ticket);
+        }
+        tickets
+    }
+
+    pub(super) fn pending_writes(&self) -> usize {
+        self.writes.len()
+    }
+
+    /// An install waits for the history that precedes it.
+    pub(super) fn can_install(&self) -> bool {
+        let mut writes = self.writes.iter();
+        self.install.is_some() && !writes.any(|(_, write)| matches!(write, Write::History(_)))
     }
 
     pub(super) fn stage(&mut self, id: SnapshotId, offset: u64, bytes: &[u8]) {
@@ -216,8 +273,11 @@ impl Disk {
     }
 
     pub(super) fn complete_install(&mut self) -> Option<(Ticket, InstallEnd, SnapshotMeta)> {
-        assert!(self.log_queue.is_empty(), "an install waits for the log");
         let (ticket, id, meta) = self.install.take()?;
+        assert!(
+            self.next(Kind::Log).is_none(),
+            "an install waits for the log"
+        );
         let (staged, bytes) = self.staged.take().expect("the snapshot was staged");
         assert_eq!(staged, id, "the snapshot was staged");
         if super::snapshot_id(meta.zxid, &bytes) != id {
@@ -229,13 +289,12 @@ impl Disk {
 
     /// Simulates power loss: a random prefix of the pending writes survives.
     pub(super) fn crash(mut self, random: &mut Random) -> Image {
-        if self.install.is_some() && random.one_in(2) {
+        if self.can_install() && random.one_in(2) {
             self.complete_install();
         }
-        let kept = random.below(self.log_queue.len() + 1) * random.below(2);
-        self.complete_log(kept);
-        let kept = random.below(self.promise_queue.len() + 1);
-        self.complete_promise(kept);
+        for _ in 0..random.below(self.writes.len() + 1) {
+            self.complete(random.pick(&[Kind::Log, Kind::Promise]), 1);
+        }
         self.image
     }
 }

@@ -1,9 +1,10 @@
 //! Fuzzes one server with arbitrary, often almost legal, peer messages. It must neither panic nor violate its invariants.
 
 use super::disk::Disk;
-use super::disk::{Image, InstallEnd, LogOp};
+use super::disk::{Image, InstallEnd, Kind};
 use super::random::Random;
 use super::{snapshot_bytes, snapshot_id};
+use crate::history::History;
 use crate::interface::{LinkId, Role, SyncTag};
 use crate::io::{Input, Output};
 use crate::message::{Message, Notification, PeerState, Vote};
@@ -50,7 +51,7 @@ impl Fuzzer {
             chunk_bytes: 16,
             learner_backlog_bytes_max: random.pick(&[100, 1 << 20]),
             counter_max: random.pick(&[2, 1000]),
-            ..Settings::new(ServerId(1), Ensemble::Voters(voters))
+            ..Settings::recommended(ServerId(1), Ensemble::Voters(voters), History::default())
         };
         let mut image = Image::empty();
         image.promise.standing = random.pick(&[
@@ -86,24 +87,18 @@ impl Fuzzer {
 
     fn drain(&mut self) {
         while let Some(output) = self.zab.poll() {
+            if matches!(output, Output::Truncate { .. }) {
+                *self.coverage.entry("truncate").or_default() += 1;
+            }
+            let Some(output) = self.disk.queue(output) else {
+                continue;
+            };
             match output {
                 Output::Dial { link, peer } => {
                     self.links.insert(link, peer);
                 }
                 Output::Close { link, .. } => {
                     self.links.remove(&link);
-                }
-                Output::WritePromise { ticket, promise } => {
-                    self.disk.promise_queue.push_back((ticket, promise));
-                }
-                Output::Append { ticket, record } => {
-                    self.disk
-                        .log_queue
-                        .push_back((ticket, LogOp::Append(record)));
-                }
-                Output::Truncate { ticket, to } => {
-                    *self.coverage.entry("truncate").or_default() += 1;
-                    self.disk.log_queue.push_back((ticket, LogOp::Truncate(to)));
                 }
                 Output::StageSnapshot { id, offset, bytes } => {
                     self.disk.stage(id, offset, &bytes);
@@ -131,15 +126,17 @@ impl Fuzzer {
                     };
                     *self.coverage.entry(name).or_default() += 1;
                 }
-                Output::AppendBatch { .. } | Output::DeliverBatch(_) => {
-                    unreachable!("batches are off")
-                }
                 Output::Notify { .. }
                 | Output::Send { .. }
                 | Output::TakeSnapshot
                 | Output::KeepReplacedFiles
                 | Output::SetAside { .. }
                 | Output::WriteHistory { .. }
+                | Output::WritePromise { .. }
+                | Output::Append { .. }
+                | Output::AppendBatch { .. }
+                | Output::Truncate { .. }
+                | Output::DeliverBatch(_)
                 | Output::Deliver(_)
                 | Output::SyncDone { .. }
                 | Output::App { .. }
@@ -203,12 +200,14 @@ impl Fuzzer {
     }
 
     fn complete_disk_op(&mut self) {
-        if !self.disk.promise_queue.is_empty() {
-            for ticket in self.disk.complete_promise(1) {
-                self.handle(Input::Persisted { ticket });
-            }
-        } else if !self.disk.log_queue.is_empty() {
-            for ticket in self.disk.complete_log(1) {
+        if self.disk.pending_writes() > 0 {
+            let has_promise = self.disk.next(Kind::Promise).is_some();
+            let kind = if has_promise {
+                Kind::Promise
+            } else {
+                Kind::Log
+            };
+            for ticket in self.disk.complete(kind, 1) {
                 self.handle(Input::Persisted { ticket });
             }
         } else if self.disk.pending_chunks > 0 {

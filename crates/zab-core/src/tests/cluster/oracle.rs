@@ -13,7 +13,10 @@ use zk_types::{Chain, Epoch, Membership, Record, RecordBody, ServerId, Standing,
 /// One run of a server's process: the server and its start count.
 pub(super) type Incarnation = (ServerId, u32);
 
-#[derive(Debug, Default)]
+/// One disk of a server: the server and how often it was wiped.
+type DiskId = (ServerId, u32);
+
+#[derive(Clone, Debug, Default)]
 pub(super) struct Oracle {
     /// Everything that any server applied, in order.
     pub(super) ledger: Vec<(Zxid, Chain)>,
@@ -22,8 +25,8 @@ pub(super) struct Oracle {
     configs: BTreeMap<Zxid, Membership>,
     /// The leader of each epoch.
     leaders: BTreeMap<Epoch, Incarnation>,
-    /// The leader to which each server gave its counted promise for an epoch.
-    promises: BTreeMap<(ServerId, Epoch), Incarnation>,
+    /// The leader to which each disk gave its counted promise for an epoch.
+    promises: BTreeMap<(DiskId, Epoch), Incarnation>,
 }
 
 impl Oracle {
@@ -31,7 +34,9 @@ impl Oracle {
     pub(super) fn on_append(&mut self, record: &Record) {
         let known = *self.chains.entry(record.zxid).or_insert(record.chain);
         assert_eq!(known, record.chain, "{:?} names two histories", record.zxid);
-        if let RecordBody::Config(body) = &record.body {
+        if let RecordBody::Config(body) = &record.body
+            && !body.is_empty()
+        {
             let members = ConfigRecord::decode(body).unwrap().members;
             self.configs.insert(record.zxid, members);
         }
@@ -51,10 +56,10 @@ impl Oracle {
         assert_eq!(known, incarnation, "two leaders of {epoch:?}");
     }
 
-    /// S3: a server supports one incarnation in an epoch, even if its disk was wiped meanwhile.
-    pub(super) fn on_counted(&mut self, server: ServerId, epoch: Epoch, leader: Incarnation) {
-        let known = *self.promises.entry((server, epoch)).or_insert(leader);
-        assert_eq!(known, leader, "{server:?} promised {epoch:?} twice");
+    /// S3: a disk supports one incarnation in an epoch.
+    pub(super) fn on_counted(&mut self, disk: DiskId, epoch: Epoch, leader: Incarnation) {
+        let known = *self.promises.entry((disk, epoch)).or_insert(leader);
+        assert_eq!(known, leader, "{:?} promised {epoch:?} twice", disk.0);
     }
 
     /// S25 to S28: applied sequences are prefixes of one ledger. Returns the new length of this

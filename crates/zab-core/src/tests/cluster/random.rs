@@ -2,22 +2,33 @@
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
+use std::boxed::Box;
 
-#[derive(Debug)]
-pub(super) struct Random(ChaCha8Rng);
+#[derive(Clone, Debug)]
+pub(super) struct Random(Option<Box<ChaCha8Rng>>);
 
 impl Random {
+    /// Leaves nothing to chance: every number is 0, and nothing rare happens.
+    pub(super) const NONE: Random = Random(None);
+
     pub(super) fn new(seed: u64) -> Self {
-        Random(ChaCha8Rng::seed_from_u64(seed))
+        Random(Some(Box::new(ChaCha8Rng::seed_from_u64(seed))))
+    }
+
+    pub(super) fn is_none(&self) -> bool {
+        self.0.is_none()
+    }
+
+    fn next(&mut self) -> u64 {
+        self.0.as_mut().map_or(0, |rng| rng.next_u64())
     }
 
     pub(super) fn below(&mut self, bound: usize) -> usize {
-        let bound = u64::try_from(bound).unwrap();
-        usize::try_from(self.0.next_u64() % bound).unwrap()
+        usize::try_from(self.next() % u64::try_from(bound).unwrap()).unwrap()
     }
 
     pub(super) fn one_in(&mut self, n: usize) -> bool {
-        self.below(n) == 0
+        self.below(n) == n - 1
     }
 
     pub(super) fn pick<T: Copy>(&mut self, items: &[T]) -> T {
@@ -25,6 +36,6 @@ impl Random {
     }
 
     pub(super) fn fork(&mut self) -> ChaCha8Rng {
-        ChaCha8Rng::seed_from_u64(self.0.next_u64())
+        ChaCha8Rng::seed_from_u64(self.next())
     }
 }

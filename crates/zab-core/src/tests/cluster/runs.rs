@@ -30,7 +30,8 @@ fn setup(seed: u64) -> Setup {
         counter_max: random.pick(&[3, 12, 1000, 1000]),
         window_bytes_max: random.pick(&[0, 300, 2_000, 1 << 20]),
         backlog_bytes_max: random.pick(&[100, 400, 1 << 20]),
-        snapshot_bytes: random.pick(&[1, 16, 50, 300]),
+        snapshot_bytes: random.pick(&[0, 1, 16, 50, 300]),
+        delivers_ahead_of_disk: random.one_in(2),
         elections,
         fault_every: random.pick(&[0, 3, 6, 12, 25, 50, 100]),
         loss_every: random.pick(&[0, 0, 2, 5]),
@@ -39,7 +40,7 @@ fn setup(seed: u64) -> Setup {
     }
 }
 
-fn fault_free(size: u64) -> Setup {
+pub(super) fn fault_free(size: u64) -> Setup {
     Setup {
         size,
         observers: 0,
@@ -48,6 +49,7 @@ fn fault_free(size: u64) -> Setup {
         reconfigures: false,
         marked: 0,
         late: 0,
+        delivers_ahead_of_disk: true,
         counter_max: 1_000_000,
         window_bytes_max: 1 << 20,
         backlog_bytes_max: 1 << 20,

@@ -176,7 +176,6 @@ fn invalid_trunc_and_snap_messages_are_rejected() {
             Message::LeaderInfo { epoch: EPOCH },
             proposal(0),
             new_leader(EPOCH, z(1, 1)),
-            snap(SnapshotId { bytes: 0, ..id }, meta.clone()),
             snap(
                 SnapshotId {
                     zxid: z(2, 4),

@@ -13,9 +13,15 @@ pub(super) fn link(peer: u64) -> LinkId {
 }
 
 pub(super) fn connect(machine: &mut Machine, peer: u64) {
-    let link = link(peer);
-    let peer = ServerId(peer);
-    machine.step(Input::Connected { link, peer });
+    accept(machine, peer, Handshake::default());
+}
+
+pub(super) fn accept(machine: &mut Machine, peer: u64, handshake: Handshake) {
+    machine.step(Input::Accepted {
+        link: link(peer),
+        peer: ServerId(peer),
+        handshake,
+    });
 }
 
 pub(super) fn send_info(machine: &mut Machine, peer: u64, promise: Promise) {
@@ -419,8 +425,7 @@ fn a_snapshot_that_a_learner_could_not_install_is_offered_no_more() {
 fn records_after_a_snapshot_in_transfer_are_pinned_until_the_term_ends() {
     let mut machine = offering_snapshot();
     for counter in 1..=3 {
-        let payload = Bytes::from([1]);
-        machine.step(Input::Propose { payload });
+        machine.propose(&[1]);
         let zxid = z(2, counter);
         machine.recv(link(2), Message::Ack { zxid });
     }

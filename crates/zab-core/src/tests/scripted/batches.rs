@@ -8,8 +8,6 @@ use crate::batch::Batch;
 /// A leader with three proposals in an open batch.
 fn with_open_batch() -> Machine {
     let mut machine = leading();
-    let cx = &mut machine.zab.cx;
-    (cx.settings.uses_batches, cx.store.uses_batches) = (true, true);
     for counter in 1..=3 {
         assert_eq!(machine.zab.next_zxid(), Some(z(2, counter)));
         let payload = Bytes::from([1]);
@@ -31,6 +29,7 @@ fn proposals(counters: &[u32]) -> Message {
 #[test]
 fn only_the_durable_part_of_a_batch_is_committed() {
     let mut machine = with_open_batch();
+    machine.disk = Disk::Hangs;
     machine.step(Input::BatchEnd);
     let [
         Output::AppendBatch { ticket, records },

@@ -1,7 +1,7 @@
 //! Failure detection: followers leave a silent leader, and a leader steps down if it is isolated or its disk stalls.
 
 use super::at_follower::{following, proposal};
-use super::at_leader::{EPOCH, connect, link, send_ack_epoch};
+use super::at_leader::{EPOCH, accept, link, send_ack_epoch};
 use super::*;
 use crate::interface::Role;
 use crate::io::Note;
@@ -124,10 +124,11 @@ fn a_leader_without_heartbeats_is_never_suspected() {
 }
 
 fn join(machine: &mut Machine, peer: u64, reads_heartbeats: bool) {
-    connect(machine, peer);
-    if reads_heartbeats {
-        machine.step(Input::ReadsHeartbeats { link: link(peer) });
-    }
+    let handshake = Handshake {
+        reads_heartbeats,
+        ..Handshake::default()
+    };
+    accept(machine, peer, handshake);
     let (accepted, standing) = (Epoch(1), Standing::Member);
     machine.recv(link(peer), Message::FollowerInfo { accepted, standing });
     send_ack_epoch(machine, peer);
@@ -209,8 +210,7 @@ fn a_leader_delivers_ahead_of_its_disk_up_to_a_bound_and_then_steps_down() {
     join(&mut machine, 3, true);
     machine.disk = Disk::Hangs;
     let write = |machine: &mut Machine, counter, followers: &[u64]| {
-        let payload = Bytes::from([1; 600]);
-        machine.step(Input::Propose { payload });
+        machine.propose(&[1; 600]);
         for peer in followers {
             let zxid = z(2, counter);
             machine.recv(link(*peer), Message::Ack { zxid });

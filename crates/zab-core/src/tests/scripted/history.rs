@@ -1,13 +1,12 @@
 //! Agreement on the history's id, with learners of this release and of earlier ones.
 
-use super::at_leader::{connect, link, send_ack_epoch};
+use super::at_leader::{accept, link, send_ack_epoch};
 use super::*;
 use crate::history::{Agreement, History, HistoryId, Label, Outline, StandaloneRun};
 
 /// Server 1 of three, which has data without an id, and has been elected.
 fn elected() -> Machine {
-    let mut settings = config(1, 3);
-    settings.history = Some(History::default());
+    let settings = config(1, 3);
     let disk = recovered(&[z(1, 0), z(1, 1)], promise(1, Standing::Member));
     let mut machine = Machine::new(settings, disk);
     machine.suggest(1);
@@ -16,11 +15,12 @@ fn elected() -> Machine {
 
 /// Synchronises a follower. One of an earlier release has no outline.
 fn join(machine: &mut Machine, peer: u64, outline: Option<Outline>) {
-    connect(machine, peer);
+    let handshake = Handshake {
+        outline,
+        ..Handshake::default()
+    };
+    accept(machine, peer, handshake);
     let link = link(peer);
-    if let Some(outline) = outline {
-        machine.step(Input::LearnerHistory { link, outline });
-    }
     let (accepted, standing) = (Epoch(1), Standing::Member);
     machine.recv(link, Message::FollowerInfo { accepted, standing });
     send_ack_epoch(machine, peer);

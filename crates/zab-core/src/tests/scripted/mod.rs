@@ -12,6 +12,8 @@ mod startup;
 mod timeouts;
 mod voter_states;
 
+use crate::handshake::Handshake;
+use crate::history::History;
 use crate::interface::{CloseReason, LinkId, Recovered, Ticket};
 use crate::io::{Input, Output};
 use crate::message::Message;
@@ -46,7 +48,7 @@ fn config(me: u64, voters: u64) -> Settings {
         chunk_bytes: 16,
         learner_backlog_bytes_max: 1 << 20,
         counter_max: 1000,
-        ..Settings::new(ServerId(me), Ensemble::Voters(voters))
+        ..Settings::recommended(ServerId(me), Ensemble::Voters(voters), History::default())
     }
 }
 
@@ -138,6 +140,13 @@ impl Machine {
         self.drain();
     }
 
+    /// Proposes a transaction in a batch of its own.
+    fn propose(&mut self, payload: &[u8]) {
+        let payload = payload.into();
+        self.step(Input::Propose { payload });
+        self.step(Input::BatchEnd);
+    }
+
     fn recv(&mut self, link: LinkId, message: Message) {
         self.step(Input::Message { link, message });
     }
@@ -179,6 +188,7 @@ impl Machine {
         let write = |output: &Output| {
             if let Output::WritePromise { ticket, .. }
             | Output::WriteHistory { ticket, .. }
+            | Output::AppendBatch { ticket, .. }
             | Output::Append { ticket, .. }
             | Output::Truncate { ticket, .. } = output
             {

@@ -93,8 +93,21 @@ fn any_number_of_observers_may_have_large_ids() {
             });
             assert_eq!(later, [0, 0, 0, 11], "another observer may lead by now");
         }
-        for server in ids().map(ServerId) {
-            zab.step(now, Input::DiskMarked { server, mark });
+        for peer in ids().map(ServerId) {
+            let link = LinkId(1 << 32 | peer.0);
+            let handshake = Handshake {
+                mark,
+                ..Handshake::default()
+            };
+            zab.step(
+                now,
+                Input::Accepted {
+                    link,
+                    peer,
+                    handshake,
+                },
+            );
+            dialled(&mut zab);
         }
     }
 }
@@ -110,7 +123,12 @@ fn ack_epoch() -> Message {
 }
 
 fn zxids(messages: &[Message]) -> Vec<Zxid> {
-    select!(messages, Message::Proposal { record } => record.zxid)
+    let single = select!(messages, Message::Proposal { record } => record.zxid);
+    let batches = select!(messages, Message::Proposals { records } => records);
+    let batched = batches
+        .iter()
+        .flat_map(|it| it.iter().map(|record| record.zxid));
+    batched.chain(single).collect()
 }
 
 #[test]
@@ -126,8 +144,7 @@ fn an_observer_is_sent_what_is_committed_and_commits_nothing() {
     assert_eq!(zxids(&sent(&mut machine, link(4))), plan);
     machine.recv(link(4), Message::Ack { zxid: z(2, 0) });
     machine.take_outputs();
-    let payload = Bytes::from([1]);
-    machine.step(Input::Propose { payload });
+    machine.propose(&[1]);
     assert_eq!(sent(&mut machine, link(4)), [], "it is not committed");
     assert_eq!(machine.zab.summary().committed, z(2, 0));
     machine.recv(link(2), Message::Ack { zxid: z(2, 1) });

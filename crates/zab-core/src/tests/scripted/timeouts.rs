@@ -61,8 +61,7 @@ fn a_silent_learner_is_dropped_after_sync_limit() {
 fn a_learner_that_does_not_acknowledge_is_dropped_after_sync_limit() {
     let mut machine = leading_two();
     machine.wait(MILLI * 30);
-    let payload = Bytes::from([1]);
-    machine.step(Input::Propose { payload });
+    machine.propose(&[1]);
     machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
     // The leader checks its learners every half tick. Make one check fall exactly on the limit.
     let end = machine.now + TICK * 5;
@@ -104,8 +103,7 @@ fn a_leader_steps_down_if_its_own_write_exceeds_sync_limit() {
     machine.disk = Disk::Hangs;
     let mut writes = Vec::new();
     for counter in 1..=2 {
-        let payload = Bytes::from([1]);
-        machine.step(Input::Propose { payload });
+        machine.propose(&[1]);
         writes.push(machine.pop_write().expect("a record"));
         let zxid = z(2, counter);
         for peer in [2, 3] {
@@ -137,8 +135,7 @@ fn records_stay_pinned_for_a_while_after_a_transfer_is_interrupted() {
     machine.step(Input::Disconnected { link: link(3) });
     let writes = |machine: &mut Machine, counters: core::ops::RangeInclusive<u32>| {
         for counter in counters {
-            let payload = Bytes::from([1]);
-            machine.step(Input::Propose { payload });
+            machine.propose(&[1]);
             let zxid = z(2, counter);
             machine.recv(link(2), Message::Ack { zxid });
         }

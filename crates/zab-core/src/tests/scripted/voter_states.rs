@@ -100,8 +100,7 @@ fn a_learner_is_counted_once_it_acknowledged_newleader_and_no_sooner() {
     machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
     assert_eq!(seen(&machine), (Synced, true));
     machine.take_outputs();
-    let payload = Bytes::from([1]);
-    machine.step(Input::Propose { payload });
+    machine.propose(&[1]);
     machine.recv(link(3), Message::Ack { zxid: z(2, 1) });
     assert_eq!(pings(&mut machine), [], "later acks cause no ping");
 }
@@ -145,8 +144,7 @@ fn a_full_epoch_ends_when_all_of_it_is_delivered() {
     machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
     machine.zab.cx.settings.counter_max = 1;
     machine.disk = Disk::Hangs;
-    let payload = Bytes::from([1]);
-    machine.step(Input::Propose { payload });
+    machine.propose(&[1]);
     for peer in [2, 3] {
         machine.recv(link(peer), Message::Ack { zxid: z(2, 1) });
     }

@@ -1,6 +1,6 @@
 //! The possible next events, and their effects.
 
-use super::super::disk::InstallEnd;
+use super::super::disk::{InstallEnd, Kind};
 use super::super::{snapshot_bytes, snapshot_id};
 use super::Elections;
 use super::{App, Connection, World};
@@ -16,8 +16,7 @@ pub(super) enum Event {
     Receive(usize, usize),
     Dial(usize),
     Notification(usize),
-    LogWritten(ServerId),
-    PromiseWritten(ServerId),
+    Written(ServerId, Kind),
     Staged(ServerId),
     Install(ServerId),
     Read(ServerId),
@@ -51,25 +50,28 @@ impl World {
             let Some(zab) = &node.zab else {
                 continue;
             };
-            if !node.disk.log_queue.is_empty() && !self.paused_disks.contains(id) {
-                events.push(Event::LogWritten(*id));
+            if node.disk.next(Kind::Log).is_some() && !self.paused_disks.contains(id) {
+                events.push(Event::Written(*id, Kind::Log));
             }
-            if !node.disk.promise_queue.is_empty() {
-                events.push(Event::PromiseWritten(*id));
+            if node.disk.next(Kind::Promise).is_some() {
+                events.push(Event::Written(*id, Kind::Promise));
             }
             if node.disk.pending_chunks > 0 {
                 events.push(Event::Staged(*id));
             }
-            if node.disk.install.is_some() {
+            if node.disk.can_install() {
                 events.push(Event::Install(*id));
             }
             if !node.disk.reads.is_empty() {
                 events.push(Event::Read(*id));
             }
-            if node.snapshot_wanted {
+            if node.snapshot_wanted && node.disk.image.holds(node.app.zxid, node.app.chain) {
                 events.push(Event::Snapshot(*id));
             }
-            if zab.next_deadline().is_some_and(|at| at <= self.now) {
+            if zab
+                .next_deadline()
+                .is_some_and(|at| at <= self.now + node.skew)
+            {
                 events.push(Event::Timeout(*id));
             }
             let follows = matches!(node.role, Role::Following { .. });
@@ -80,6 +82,24 @@ impl World {
         events
     }
 
+    /// The servers between which an event travels. A disk is the route from a server to itself.
+    pub(super) fn route(&self, event: Event) -> Option<(ServerId, ServerId)> {
+        Some(match event {
+            Event::Receive(index, side) => {
+                let connection = &self.connections[index];
+                (connection.ends[1 - side].0, connection.ends[side].0)
+            }
+            Event::Dial(index) => (self.dials[index].0, self.dials[index].2),
+            Event::Notification(index) => (self.mesh[index].0, self.mesh[index].1),
+            Event::Written(id, _)
+            | Event::Staged(id)
+            | Event::Install(id)
+            | Event::Read(id)
+            | Event::Snapshot(id) => (id, id),
+            Event::Timeout(_) | Event::Feed(_) => return None,
+        })
+    }
+
     pub(super) fn run(&mut self, event: Event) {
         match event {
             Event::Receive(index, side) => self.receive(index, side),
@@ -88,22 +108,15 @@ impl World {
                 let (from, to, notification) = self.mesh.swap_remove(index);
                 self.handle(to, Input::Notification { from, notification });
             }
-            Event::LogWritten(id) => {
-                let waiting = self.node(id).disk.log_queue.len();
+            Event::Written(id, kind) => {
+                let waiting = self.nodes[&id].disk.pending_writes();
                 let count = if self.healed {
                     waiting
                 } else {
                     1 + self.random.below(waiting)
                 };
-                let tickets = self.node(id).disk.complete_log(count);
-                self.check_disks();
-                self.persisted(id, &tickets);
-            }
-            Event::PromiseWritten(id) => {
-                let waiting = self.node(id).disk.promise_queue.len();
-                let count = 1 + self.random.below(waiting);
-                let tickets = self.node(id).disk.complete_promise(count);
                 let node = self.node(id);
+                let tickets = node.disk.complete(kind, count);
                 if node.disk.image.promise.standing == Standing::Member {
                     node.lost = false;
                 }
@@ -156,27 +169,25 @@ impl World {
             self.handle(from, Input::Disconnected { link });
             return;
         }
-        self.accepted += 1;
-        let accepted = LinkId(1 << 63 | self.accepted);
-        self.dialled.insert((from, link), self.incarnation(to));
+        // The number does not depend on the order of the dials, so that equal states look equal.
+        let starts = u64::from(self.nodes[&from].starts);
+        let accepted = LinkId(1 << 63 | from.0 << 56 | starts << 32 | link.0);
         self.connections
             .retain(|connection| connection.open != [false, false]);
         self.connections.push(Connection {
             ends: [(from, link), (to, accepted)],
+            acceptor: self.incarnation(to),
             queues: [VecDeque::new(), VecDeque::new()],
             open: [true, true],
             peer_closed: [false, false],
             slow_close: [self.random.one_in(2), self.random.one_in(2)],
         });
-        let mark = self.nodes[&from].disk.image.mark;
-        self.handle(to, Input::DiskMarked { server: from, mark });
-        self.handle(
-            to,
-            Input::Connected {
-                link: accepted,
-                peer: from,
-            },
-        );
+        let input = Input::Accepted {
+            link: accepted,
+            peer: from,
+            handshake: self.nodes[&from].zab.as_ref().unwrap().handshake(),
+        };
+        self.handle(to, input);
         self.handle(from, Input::Connected { link, peer: to });
     }
 
@@ -214,8 +225,10 @@ impl World {
         if is_deleted {
             disk.image.snapshots.remove(&file);
         }
-        if corrupts && let Some(bytes) = disk.image.snapshots.get_mut(&file) {
-            bytes[0] ^= 1;
+        if corrupts
+            && let Some([first, ..]) = disk.image.snapshots.get_mut(&file).map(Vec::as_mut_slice)
+        {
+            *first ^= 1;
         }
         let bytes = disk
             .image
@@ -234,7 +247,9 @@ impl World {
         let length = self.setup.snapshot_bytes;
         let node = self.node(id);
         node.snapshot_wanted = false;
-        if node.zab.is_none() || node.app.zxid == Zxid::ZERO || node.disk.install.is_some() {
+        let is_durable =
+            node.app.zxid > Zxid::ZERO && node.disk.image.holds(node.app.zxid, node.app.chain);
+        if node.zab.is_none() || !is_durable || node.disk.install.is_some() {
             return;
         }
         let meta = SnapshotMeta {

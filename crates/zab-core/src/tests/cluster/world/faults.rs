@@ -1,6 +1,5 @@
 //! Injects random faults into the simulated cluster: crashes, resets, partitions, slow routes, clock jumps and data loss.
 
-use super::super::disk::{Disk, Image};
 use super::{Node, World};
 use crate::interface::{DiskMark, Role};
 use crate::quorum::{Quorum, QuorumRule};
@@ -133,25 +132,30 @@ impl World {
             .filter(|(other, node)| **other != id && node.lost && voters.contains(**other))
             .count();
         let is_tolerated = lost < tolerated || !voters.contains(id);
-        let node = self.nodes.get_mut(&id).unwrap();
-        if !is_tolerated || node.disk.image.promise.standing == Standing::Fresh {
+        if !is_tolerated || self.standing(id) == Standing::Fresh {
             return;
         }
-        node.lost = true;
         if self.random.one_in(2) {
-            node.wipes += 1;
-            node.disk = Disk::new(Image::empty());
+            self.wipe(id);
             self.mark_by_mistake(id);
         } else {
-            let kept = self.random.below(node.disk.image.records.len() + 1);
-            node.disk.image.records.truncate(kept);
-            if node.disk.image.promise.standing == Standing::Member {
-                node.disk.image.promise.standing = Standing::Damaged;
-            }
+            let kept = self
+                .random
+                .below(self.nodes[&id].disk.image.records.len() + 1);
+            self.damage(id, kept);
         }
-        let wipes = self.nodes[&id].wipes;
         self.check_disks();
-        self.log(|| format!("{id:?} lost data, wipes {wipes}"));
+        self.log(|| format!("{id:?} lost data"));
+    }
+
+    /// Drops all but the first records of a log, as recovery does after corruption.
+    pub(super) fn damage(&mut self, id: ServerId, kept: usize) {
+        let node = self.node(id);
+        node.lost = true;
+        node.disk.image.records.truncate(kept);
+        if node.disk.image.promise.standing == Standing::Member {
+            node.disk.image.promise.standing = Standing::Damaged;
+        }
     }
 
     /// The operator wrongly marks a wiped disk as new. Never marks a quorum, which would legitimately bootstrap a second
@@ -165,7 +169,7 @@ impl World {
             .iter()
             .filter(|(_, node)| node.disk.image.may_bootstrap());
         let marked = marked.map(|(other, _)| *other).chain([id]).collect();
-        if !QuorumRule::from(&self.listed).is_quorum(marked) {
+        if !QuorumRule::from(&*self.listed).is_quorum(marked) {
             self.node(id).disk.image.mark = DiskMark::New;
         }
     }

@@ -1,20 +1,25 @@
 //! The simulated environment: quorum links, election mesh, disks and clock.
 
 mod events;
+mod explore;
 mod faults;
 mod script;
 mod walk;
 
-use super::disk::{Disk, Image, LogOp};
+use super::disk::{Disk, Image};
 use super::oracle::{Incarnation, Oracle};
 use super::random::Random;
+use crate::history::Conflict;
 use crate::interface::{LinkId, Role, SyncTag};
 use crate::io::{Input, Note, Output};
 use crate::message::{Message, Notification};
 use crate::settings::{Ensemble, Settings};
 use crate::zab::Zab;
 use core::time::Duration;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::SeedableRng;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
 use std::vec::Vec;
 use std::{eprintln, format};
 use zk_types::{Chain, EpochSegments, Instant, Membership, ServerId, Zxid};
@@ -35,6 +40,7 @@ pub(crate) struct Setup {
     pub(crate) marked: u64,
     /// How many servers, counted from the last, start late.
     pub(crate) late: u64,
+    pub(crate) delivers_ahead_of_disk: bool,
     pub(crate) counter_max: u32,
     pub(crate) window_bytes_max: usize,
     pub(crate) backlog_bytes_max: usize,
@@ -54,7 +60,7 @@ pub(crate) enum Elections {
     Adversarial,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct App {
     /// How much of the ledger is applied.
     applied: usize,
@@ -63,7 +69,7 @@ struct App {
     segments: EpochSegments,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Node {
     zab: Option<Zab>,
     disk: Disk,
@@ -79,14 +85,19 @@ struct Node {
     /// For each pending sync, the number of applied records that it must see.
     syncs: BTreeMap<SyncTag, usize>,
     down_until: Option<usize>,
+    /// How far its clock is ahead of the others.
+    skew: Duration,
 }
 
 /// One end of a connection.
 type End = (ServerId, LinkId);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Connection {
+    /// The end that dialled is the first.
     ends: [End; 2],
+    /// The process that accepted it, to attribute promises.
+    acceptor: Incarnation,
     /// The messages on their way to both ends.
     queues: [VecDeque<Message>; 2],
     /// Whether each end still receives.
@@ -97,12 +108,13 @@ struct Connection {
     slow_close: [bool; 2],
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct World {
     pub(crate) setup: Setup,
     pub(crate) random: Random,
     pub(crate) now: Instant,
-    nodes: BTreeMap<ServerId, Node>,
+    /// Copies of the world share the servers that have not changed.
+    nodes: BTreeMap<ServerId, Rc<Node>>,
     connections: Vec<Connection>,
     dials: Vec<(ServerId, LinkId, ServerId)>,
     /// Election notifications in flight, as (from, to, notification).
@@ -113,13 +125,10 @@ pub(crate) struct World {
     /// Slow routes, as (from, to). A route from a server to itself stands for its disk.
     slow: BTreeSet<(ServerId, ServerId)>,
     pub(crate) oracle: Oracle,
-    accepted: u64,
     last_sync_tag: u64,
     pub(crate) steps: usize,
     /// The members in the servers' configuration files.
-    listed: Membership,
-    /// The process at the other end of each dialled link, to attribute promises.
-    dialled: BTreeMap<End, Incarnation>,
+    listed: Rc<Membership>,
     trace: bool,
     /// Whether fault injection has ended.
     healed: bool,
@@ -160,8 +169,12 @@ impl World {
     }
 
     pub(crate) fn of_images(setup: Setup, seed: u64, images: &[Image]) -> Self {
+        World::with_random(setup, Random::new(seed), images)
+    }
+
+    fn with_random(setup: Setup, random: Random, images: &[Image]) -> Self {
         let mut world = World {
-            random: Random::new(seed),
+            random,
             now: Instant::from_millis(1),
             nodes: BTreeMap::new(),
             connections: Vec::new(),
@@ -171,11 +184,9 @@ impl World {
             closed: BTreeSet::new(),
             slow: BTreeSet::new(),
             oracle: Oracle::default(),
-            accepted: 0,
             last_sync_tag: 0,
             steps: 0,
-            listed: members(&setup),
-            dialled: BTreeMap::new(),
+            listed: Rc::new(members(&setup)),
             trace: std::env::var("ZAB_TRACE").is_ok(),
             healed: false,
             paused_disks: BTreeSet::new(),
@@ -199,8 +210,9 @@ impl World {
                 snapshot_wanted: false,
                 syncs: BTreeMap::new(),
                 down_until: None,
+                skew: Duration::ZERO,
             };
-            world.nodes.insert(id, node);
+            world.nodes.insert(id, Rc::new(node));
             if id.0 + world.setup.late > world.setup.size {
                 let steps = world.random.below(2_000);
                 world.node(id).down_until = Some(steps);
@@ -213,7 +225,9 @@ impl World {
 
     fn config(&self, me: ServerId) -> Settings {
         let image = &self.nodes[&me].disk.image;
+        let ensemble = Ensemble::Members(Membership::clone(&self.listed));
         Settings {
+            delivers_ahead_of_disk: self.setup.delivers_ahead_of_disk,
             snapshot_members: self.oracle.members_at(image.base_zxid()),
             mark: image.mark,
             reconfigurable: self.setup.reconfigures,
@@ -227,7 +241,7 @@ impl World {
             chunk_bytes: 16,
             learner_backlog_bytes_max: self.setup.backlog_bytes_max,
             counter_max: self.setup.counter_max,
-            ..Settings::new(me, Ensemble::Members(self.listed.clone()))
+            ..Settings::recommended(me, ensemble, image.history.clone())
         }
     }
 
@@ -238,8 +252,8 @@ impl World {
     pub(crate) fn start(&mut self, id: ServerId) {
         let config = self.config(id);
         let rng = self.random.fork();
-        let now = self.now;
-        let node = self.nodes.get_mut(&id).unwrap();
+        let node = Rc::make_mut(self.nodes.get_mut(&id).unwrap());
+        let now = self.now + node.skew;
         assert!(node.zab.is_none());
         self.oracle.check_image(&node.disk.image);
         node.starts += 1;
@@ -263,7 +277,7 @@ impl World {
     /// Ends a process; the disk keeps what is durable and some of the rest.
     pub(crate) fn crash(&mut self, id: ServerId) {
         self.log(|| format!("crash {id:?}"));
-        let node = self.nodes.get_mut(&id).unwrap();
+        let node = Rc::make_mut(self.nodes.get_mut(&id).unwrap());
         node.zab = None;
         let disk = core::mem::replace(&mut node.disk, Disk::new(Image::empty()));
         node.disk = Disk::new(disk.crash(&mut self.random));
@@ -286,16 +300,16 @@ impl World {
         connection.queues[side].clear();
         connection.peer_closed[1 - side] = true;
         let left = &mut connection.queues[1 - side];
-        let kept = self.random.below(left.len() + 1);
-        left.truncate(kept);
+        let lost = self.random.below(left.len() + 1);
+        left.truncate(left.len() - lost);
     }
 
     pub(crate) fn handle(&mut self, id: ServerId, input: Input) {
-        let now = self.now;
+        let now = self.now + self.nodes[&id].skew;
         if self.trace {
             eprintln!("{} {now:?} {id:?} <- {input:?}", self.steps);
         }
-        let Some(zab) = self.nodes.get_mut(&id).unwrap().zab.as_mut() else {
+        let Some(zab) = self.node(id).zab.as_mut() else {
             return;
         };
         zab.step(now, input);
@@ -313,10 +327,24 @@ impl World {
             self.log(|| format!("{id:?} -> {output:?}"));
             self.execute(id, output);
         }
+        if self.random.is_none()
+            && let Some(zab) = &mut self.node(id).zab
+        {
+            // Nonces and jitter must not depend on the order of earlier events.
+            let accepted = u64::from(zab.cx.store.promise().accepted.0);
+            zab.cx.rng = ChaCha8Rng::seed_from_u64(id.0 << 32 | accepted);
+        }
     }
 
     fn node(&mut self, id: ServerId) -> &mut Node {
-        self.nodes.get_mut(&id).unwrap()
+        Rc::make_mut(self.nodes.get_mut(&id).unwrap())
+    }
+
+    fn count(&mut self, name: impl FnOnce() -> std::string::String) {
+        // A search would copy the counts with every state.
+        if !self.random.is_none() {
+            *self.counts.entry(name()).or_default() += 1;
+        }
     }
 
     fn incarnation(&self, id: ServerId) -> Incarnation {
@@ -324,9 +352,13 @@ impl World {
     }
 
     fn execute(&mut self, id: ServerId, output: Output) {
-        let kind = format!("{output:?}");
-        let kind: std::string::String = kind.chars().take_while(|c| c.is_alphanumeric()).collect();
-        *self.counts.entry(kind).or_default() += 1;
+        self.count(|| name_of(&output));
+        if let Output::AppendBatch { records, .. } = &output {
+            records.iter().for_each(|record| self.on_append(id, record));
+        }
+        let Some(output) = self.node(id).disk.queue(output) else {
+            return;
+        };
         match output {
             Output::Notify { to, notification } => {
                 assert_ne!(to, id);
@@ -342,7 +374,7 @@ impl World {
             }
             Output::Dial { link, peer } => self.dials.push((id, link, peer)),
             Output::Close { link, why } => {
-                *self.counts.entry(format!("Close {why:?}")).or_default() += 1;
+                self.count(|| format!("Close {why:?}"));
                 if let Some((index, side)) = self.find((id, link)) {
                     let connection = &mut self.connections[index];
                     connection.open[side] = false;
@@ -352,7 +384,7 @@ impl World {
                 self.dials.retain(|dial| (dial.0, dial.1) != (id, link));
             }
             Output::Send { link, message } => {
-                *self.counts.entry(message.name().into()).or_default() += 1;
+                self.count(|| message.name().into());
                 self.check_send(id, link, &message);
                 if let Some((index, side)) = self.find((id, link)) {
                     let connection = &mut self.connections[index];
@@ -361,32 +393,13 @@ impl World {
                     }
                 }
             }
-            Output::WritePromise { ticket, promise } => {
-                let queue = &mut self.node(id).disk.promise_queue;
-                queue.push_back((ticket, promise));
-            }
-            Output::Append { ticket, record } => {
-                self.oracle.on_append(&record);
-                assert!(
-                    record.zxid.counter() <= self.setup.counter_max,
-                    "the counter exceeds counter_max"
-                );
-                let leads = matches!(self.nodes[&id].role, Role::LeadingPrepare { .. });
-                if leads && record.zxid.is_marker() {
-                    self.oracle
-                        .on_marker(record.zxid.epoch(), self.incarnation(id));
-                }
-                let queue = &mut self.node(id).disk.log_queue;
-                queue.push_back((ticket, LogOp::Append(record)));
-            }
-            Output::Truncate { ticket, to } => {
-                let queue = &mut self.node(id).disk.log_queue;
-                queue.push_back((ticket, LogOp::Truncate(to)));
-            }
-            Output::AppendBatch { .. } | Output::DeliverBatch(_) => unreachable!("batches are off"),
-            Output::KeepReplacedFiles => unreachable!("these servers have no history id"),
+            Output::WritePromise { .. }
+            | Output::WriteHistory { .. }
+            | Output::AppendBatch { .. }
+            | Output::Truncate { .. } => unreachable!("the disk has taken it"),
+            Output::Append { .. } | Output::Deliver(_) => unreachable!("batches are on"),
             Output::SetAside { .. } => unreachable!("no state diverges here"),
-            Output::WriteHistory { .. } => unreachable!("these histories have no id"),
+            Output::KeepReplacedFiles => {}
             Output::TakeSnapshot => self.node(id).snapshot_wanted = true,
             Output::ReadSnapshot {
                 ticket,
@@ -412,7 +425,7 @@ impl World {
             } => {
                 self.node(id).disk.install = Some((ticket, file, meta));
             }
-            Output::Deliver(record) => self.deliver(id, &record),
+            Output::DeliverBatch(records) => records.iter().for_each(|it| self.deliver(id, it)),
             Output::Role(role) => {
                 let node = self.node(id);
                 node.role = role;
@@ -430,26 +443,36 @@ impl World {
                 );
             }
             Output::App { from, .. } => self.app_messages.push((from, id)),
-            Output::Note(note) => {
-                let name = match &note {
-                    Note::IllegalMessage { .. } | Note::Contradiction { .. } => {
-                        panic!("{id:?} notes {note:?}")
-                    }
-                    Note::Synchronising { plan, .. } => format!("Synchronising {plan}"),
-                    Note::Standing(standing) => format!("Standing {standing:?}"),
-                    Note::Elected { .. }
-                    | Note::QuorumLost
-                    | Note::LockedOut { .. }
-                    | Note::CounterExhausted
-                    | Note::EpochsSkipped { .. }
-                    | Note::DiskStalled
-                    | Note::LeaderSilent { .. }
-                    | Note::LeaderAbandoned { .. } => {
-                        format!("{note:?}").split(' ').next().unwrap().into()
-                    }
-                };
-                *self.counts.entry(name).or_default() += 1;
+            Output::Note(note @ (Note::IllegalMessage { .. } | Note::Contradiction { .. })) => {
+                panic!("{id:?} notes {note:?}")
             }
+            // A leader that has been replaced may not have noticed yet.
+            Output::Note(Note::Conflict { with, conflict })
+                if conflict != Conflict::AheadOfLeader =>
+            {
+                panic!("{id:?} and {with:?} have one history, and find {conflict:?}")
+            }
+            Output::Note(Note::Synchronising { plan, .. }) => {
+                self.count(|| format!("Synchronising {plan}"));
+            }
+            Output::Note(note) => self.count(|| name_of(&note)),
+        }
+    }
+
+    fn on_append(&mut self, id: ServerId, record: &zk_types::Record) {
+        self.oracle.on_append(record);
+        assert!(
+            record.zxid.counter() <= self.setup.counter_max,
+            "the counter exceeds counter_max"
+        );
+        let node = &self.nodes[&id];
+        if matches!(node.role, Role::LeadingPrepare { .. }) && record.zxid.is_marker() {
+            let epoch = record.zxid.epoch();
+            assert!(
+                node.disk.image.promise.accepted >= epoch,
+                "{id:?} begins {epoch:?} before its own promise is durable"
+            );
+            self.oracle.on_marker(epoch, self.incarnation(id));
         }
     }
 
@@ -478,7 +501,6 @@ impl World {
                     "{id:?} acks {zxid:?}"
                 );
             }
-            Message::LeaderInfo { epoch } => assert!(image.promise.accepted >= *epoch),
             Message::AckEpoch { counted, .. } => {
                 let accepted = image.promise.accepted;
                 let zab = self.nodes[&id].zab.as_ref().unwrap().summary();
@@ -486,16 +508,18 @@ impl World {
                     accepted >= zab.accepted,
                     "{id:?} sent a promise that is not durable"
                 );
-                if *counted {
-                    let leader = self.dialled[&(id, link)];
-                    self.oracle.on_counted(id, accepted, leader);
+                if *counted && let Some((index, _)) = self.find((id, link)) {
+                    let disk = (id, self.nodes[&id].wipes);
+                    let leader = self.connections[index].acceptor;
+                    self.oracle.on_counted(disk, accepted, leader);
                 }
             }
             Message::FollowerInfo { accepted, standing } => {
                 assert_eq!(image.promise.accepted, *accepted);
                 assert_eq!(image.promise.standing, *standing);
             }
-            Message::Diff
+            Message::LeaderInfo { .. }
+            | Message::Diff
             | Message::Trunc { .. }
             | Message::Snap { .. }
             | Message::SnapWant { .. }
@@ -519,9 +543,9 @@ impl World {
     }
 
     fn deliver(&mut self, id: ServerId, record: &zk_types::Record) {
-        let node = self.nodes.get_mut(&id).unwrap();
+        let node = Rc::make_mut(self.nodes.get_mut(&id).unwrap());
         assert!(
-            node.disk.image.holds(record.zxid, record.chain),
+            self.setup.delivers_ahead_of_disk || node.disk.image.holds(record.zxid, record.chain),
             "applied before durable"
         );
         assert!(
@@ -567,6 +591,12 @@ impl World {
     fn is_blocked(&self, a: ServerId, b: ServerId) -> bool {
         self.blocked.contains(&(a, b))
     }
+}
+
+/// The name of a variant.
+fn name_of(value: &impl core::fmt::Debug) -> std::string::String {
+    let text = format!("{value:?}");
+    text.chars().take_while(|c| c.is_alphanumeric()).collect()
 }
 
 impl App {

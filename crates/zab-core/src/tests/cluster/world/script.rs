@@ -9,6 +9,7 @@ use crate::zab::Zab;
 use core::time::Duration;
 use std::collections::VecDeque;
 use std::format;
+use std::rc::Rc;
 use std::vec::Vec;
 use zk_types::{Epoch, ServerId, SnapshotId, Standing, Zxid};
 
@@ -63,12 +64,12 @@ impl World {
             .clone()
             .max_by_key(|(_, node)| node.disk.image.last());
         let eligible = eligible.map(|(id, _)| *id).collect();
-        let listed = QuorumRule::from(&self.listed);
+        let listed = QuorumRule::from(&*self.listed);
         let rule = best.map_or(listed.clone(), |(_, node)| {
             self.oracle.rule_of(&node.disk.image, &self.listed)
         });
         let mut voters = listed.voters().iter().map(|id| &self.nodes[&id]);
-        voters.all(fresh) || rule.is_quorum(eligible)
+        voters.all(|node| fresh(node)) || rule.is_quorum(eligible)
     }
 
     /// Whether one server leads and its peers follow, all as members with the same applied records.
@@ -116,8 +117,7 @@ impl World {
     /// The number of servers that follow a follower.
     pub(crate) fn relayed_observers(&self) -> usize {
         let follows = |id| matches!(self.role(id), Role::Following { .. });
-        let is_relayed =
-            |node: &&Node| matches!(node.role, Role::Following { leader, .. } if follows(leader));
+        let is_relayed = |node: &&Rc<Node>| matches!(node.role, Role::Following { leader, .. } if follows(leader));
         self.nodes.values().filter(is_relayed).count()
     }
 
@@ -229,13 +229,7 @@ impl World {
     }
 
     pub(crate) fn suggest(&mut self, id: ServerId, leader: ServerId) {
-        let now = self.now;
-        self.node(id)
-            .zab
-            .as_mut()
-            .expect("it runs")
-            .step(now, Input::Suggest { leader });
-        self.drain(id);
+        self.handle(id, Input::Suggest { leader });
     }
 
     pub(crate) fn summary(&self, id: ServerId) -> Option<crate::summary::Summary> {

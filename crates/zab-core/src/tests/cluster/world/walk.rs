@@ -57,22 +57,8 @@ impl World {
     }
 
     fn is_slow(&self, event: Event) -> bool {
-        let route = match event {
-            Event::Receive(index, side) => {
-                let connection = &self.connections[index];
-                (connection.ends[1 - side].0, connection.ends[side].0)
-            }
-            Event::Dial(index) => (self.dials[index].0, self.dials[index].2),
-            Event::Notification(index) => (self.mesh[index].0, self.mesh[index].1),
-            Event::LogWritten(id)
-            | Event::PromiseWritten(id)
-            | Event::Staged(id)
-            | Event::Install(id)
-            | Event::Read(id)
-            | Event::Snapshot(id) => (id, id),
-            Event::Timeout(_) | Event::Feed(_) => return false,
-        };
-        self.slow.contains(&route)
+        self.route(event)
+            .is_some_and(|route| self.slow.contains(&route))
     }
 
     pub(super) fn random_server(&mut self) -> ServerId {
@@ -112,6 +98,10 @@ impl World {
                     payload: payload.into(),
                 },
             );
+            if self.random.one_in(4) {
+                self.propose(id, length);
+            }
+            self.handle(id, Input::BatchEnd);
         }
     }
 
@@ -126,22 +116,26 @@ impl World {
             _ => std::format!("server.{id}=h{id}:1:2\n"),
         });
         let lines: std::string::String = lines.collect();
-        let now = self.now;
-        let Some(zab) = self.node(leader).zab.as_mut() else {
-            return;
+        self.propose_members(leader, Membership::parse(&lines).unwrap());
+    }
+
+    /// Returns whether the leader has proposed them.
+    pub(super) fn propose_members(&mut self, leader: ServerId, members: Membership) -> bool {
+        let Some(zab) = &self.nodes[&leader].zab else {
+            return false;
         };
         let may_propose = zab.next_zxid().is_some() && zab.pending_members().is_none();
-        let members = Membership::parse(&lines).unwrap();
         if may_propose && members.voters().next().is_some() {
             let is_synced = |learner: &LearnerSummary| learner.state == LearnerState::Synced;
             let synced = zab.summary().learners.into_iter().filter(is_synced);
             let synced = synced.map(|learner| learner.server).chain([leader]);
             if QuorumRule::from(&members).is_quorum(synced.collect()) {
                 let payload = [].into();
-                zab.step(now, Input::ProposeMembers { members, payload });
-                self.drain(leader);
+                self.handle(leader, Input::ProposeMembers { members, payload });
+                return true;
             }
         }
+        false
     }
 
     fn sync_somewhere(&mut self) {

@@ -1,0 +1,250 @@
+//! The states of the search, and the moves between them.
+
+use super::super::events::Event;
+use super::super::{Node, World};
+use super::scopes::{Budget, Scope};
+use crate::interface::Role;
+use crate::io::Input;
+use crate::timers::Timer;
+use crate::zab::RoleState;
+use core::fmt::{Debug, Write};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::string::String;
+use std::vec::Vec;
+use xxhash_rust::xxh3::xxh3_64;
+use zk_types::{Instant, Membership, ServerId, Standing};
+
+/// From one server to another, or to itself for its disk.
+pub(super) type Route = (ServerId, ServerId);
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Move {
+    Run(Event),
+    /// An end (0 or 1) of a connection closes, and what was on its way there is lost.
+    Cut(usize, usize),
+    Delay(Route),
+    Resume(Route),
+    Stand(ServerId),
+    Follow(ServerId, ServerId),
+    /// A server without a vote dials the voters again.
+    Seek(ServerId, Instant),
+    /// A server pauses until one of its timers is due.
+    Timeout(ServerId, Timer, Instant),
+    Write(ServerId),
+    Sync(ServerId),
+    Reconfigure(ServerId),
+    Crash(ServerId),
+    /// A crash that loses the last record, but not the promise.
+    Damage(ServerId),
+    Wipe(ServerId),
+}
+
+#[derive(Clone)]
+pub(super) struct State {
+    pub(super) world: World,
+    budget: Budget,
+    delayed: BTreeSet<Route>,
+    /// A hash of each server, because a move seldom changes more than one.
+    hashes: Vec<u64>,
+}
+
+impl State {
+    pub(super) fn new(scope: &Scope) -> State {
+        let mut world = (scope.prepare)();
+        world.skip_elections();
+        State {
+            hashes: world.nodes.values().map(hash).collect(),
+            world,
+            budget: scope.budget,
+            delayed: BTreeSet::new(),
+        }
+    }
+
+    /// Covers everything that `Debug` shows, so a new field cannot be forgotten.
+    pub(super) fn fingerprint(&self) -> u64 {
+        let world = &self.world;
+        let open = world.connections.iter().filter(|it| it.open != [false; 2]);
+        // A sum, because their order means nothing.
+        let in_flight = (open.map(hash))
+            .chain(world.dials.iter().map(hash))
+            .chain(world.mesh.iter().map(hash))
+            .fold(0, u64::wrapping_add);
+        let budget = self.budget.counts().map(|(count, _)| count);
+        let rest = (budget, self.budget.delays, &self.delayed, &world.oracle);
+        hash((&self.hashes, in_flight, rest))
+    }
+
+    pub(super) fn moves(&self, scope: &Scope) -> Vec<Move> {
+        let world = &self.world;
+        let mut events = world.events();
+        // Noticing that a link is closed is a `Cut`, so that it can be late without a delay.
+        events.retain(|event| {
+            !matches!(*event, Event::Receive(index, side)
+                if world.connections[index].queues[side].is_empty())
+        });
+        let Some(delays) = self.budget.delays else {
+            let events = events.into_iter().map(Move::Run);
+            return events.chain(self.interventions(scope)).collect();
+        };
+        let routed = events.into_iter().map(|it| (world.route(it), it));
+        let ready = routed.filter(|(route, _)| route.is_none_or(|it| !self.delayed.contains(&it)));
+        match ready.min_by_key(|(route, _)| *route) {
+            Some((route, event)) => {
+                let delay = route.filter(|_| delays > 0).map(Move::Delay);
+                [Move::Run(event)].into_iter().chain(delay).collect()
+            }
+            None => {
+                let resumptions = self.delayed.iter().copied().map(Move::Resume);
+                resumptions.chain(self.interventions(scope)).collect()
+            }
+        }
+    }
+
+    /// The faults, requests and election results that the budget still allows.
+    fn interventions(&self, scope: &Scope) -> Vec<Move> {
+        let (world, budget) = (&self.world, self.budget);
+        let mut moves = Vec::new();
+        let mut allow = |is_possible: bool, left: u8, step: Move| {
+            if is_possible && left > 0 {
+                moves.push(step);
+            }
+        };
+        for (index, connection) in world.connections.iter().enumerate() {
+            for side in 0..2 {
+                let left = budget.lost_links + u8::from(connection.peer_closed[side]);
+                allow(connection.open[side], left, Move::Cut(index, side));
+            }
+        }
+        for (&id, node) in &world.nodes {
+            let zab = node
+                .zab
+                .as_ref()
+                .expect("a crashed server restarts at once");
+            let is_looking = matches!(zab.role, RoleState::Looking(_));
+            let may_stand = is_looking && zab.cx.may_vote();
+            allow(may_stand, budget.candidacies, Move::Stand(id));
+            for (&leader, other) in &world.nodes {
+                let may_follow = is_looking && leads(other) && zab.cx.votes(leader);
+                allow(may_follow, budget.joins, Move::Follow(id, leader));
+            }
+            for (timer, at) in zab.cx.timers.armed() {
+                if matches!(zab.role, RoleState::Seeking(_)) {
+                    allow(true, budget.joins, Move::Seek(id, at));
+                } else {
+                    // The timers of an election only lead to a choice that `Follow` makes anyway.
+                    allow(!is_looking, budget.timeouts, Move::Timeout(id, timer, at));
+                }
+            }
+            let may_propose = zab.next_zxid().is_some();
+            allow(may_propose, budget.writes, Move::Write(id));
+            let may_change = may_propose && !scope.new_members.is_empty();
+            allow(may_change, budget.reconfigurations, Move::Reconfigure(id));
+            let serves = matches!(node.role, Role::Leading { .. } | Role::Following { .. });
+            allow(serves, budget.syncs, Move::Sync(id));
+            let image = &node.disk.image;
+            let may_damage =
+                image.promise.standing == Standing::Member && !image.records.is_empty();
+            allow(true, budget.crashes, Move::Crash(id));
+            allow(may_damage, budget.damages, Move::Damage(id));
+            allow(image.promise.accepted.0 > 0, budget.wipes, Move::Wipe(id));
+        }
+        moves
+    }
+
+    /// # Panics
+    /// When the move violates an invariant.
+    pub(super) fn after(&self, step: Move, scope: &Scope) -> State {
+        let mut next = self.clone();
+        next.spend(step);
+        let world = &mut next.world;
+        match step {
+            Move::Run(event) => world.run(event),
+            Move::Cut(index, side) => world.disconnect(index, side),
+            Move::Delay(route) => assert!(next.delayed.insert(route)),
+            Move::Resume(route) => assert!(next.delayed.remove(&route)),
+            Move::Stand(id) => world.suggest(id, id),
+            Move::Follow(id, leader) => world.suggest(id, leader),
+            Move::Seek(id, at) | Move::Timeout(id, _, at) => {
+                world.node(id).skew = at.since(world.now);
+                world.handle(id, Input::Timeout);
+            }
+            Move::Write(id) => world.propose(id, 1),
+            Move::Sync(id) => world.sync(id),
+            Move::Reconfigure(id) => {
+                world.propose_members(id, Membership::parse(scope.new_members).unwrap());
+            }
+            Move::Crash(id) => world.restart(id, |_, _| {}),
+            Move::Damage(id) => world.restart(id, |world, id| {
+                world.damage(id, world.nodes[&id].disk.image.records.len() - 1);
+            }),
+            Move::Wipe(id) => world.restart(id, World::wipe),
+        }
+        world.skip_elections();
+        let nodes = world.nodes.values().zip(self.world.nodes.values());
+        for ((node, before), cached) in nodes.zip(&mut next.hashes) {
+            if !Rc::ptr_eq(node, before) {
+                *cached = hash(node);
+            }
+        }
+        next
+    }
+
+    fn spend(&mut self, step: Move) {
+        let budget = &mut self.budget;
+        let left = match step {
+            Move::Run(_) | Move::Resume(_) => return,
+            Move::Cut(index, side) if self.world.connections[index].peer_closed[side] => return,
+            Move::Cut(..) => &mut budget.lost_links,
+            Move::Delay(_) => budget.delays.as_mut().expect("reorderings are bounded"),
+            Move::Stand(_) => &mut budget.candidacies,
+            Move::Follow(..) | Move::Seek(..) => &mut budget.joins,
+            Move::Timeout(..) => &mut budget.timeouts,
+            Move::Write(_) => &mut budget.writes,
+            Move::Sync(_) => &mut budget.syncs,
+            Move::Reconfigure(_) => &mut budget.reconfigurations,
+            Move::Crash(_) => &mut budget.crashes,
+            Move::Damage(_) => &mut budget.damages,
+            Move::Wipe(_) => &mut budget.wipes,
+        };
+        *left -= 1;
+    }
+}
+
+impl World {
+    /// Drops all notifications but those that tell a fresh server about its ensemble.
+    pub(super) fn skip_elections(&mut self) {
+        let nodes = &self.nodes;
+        self.mesh.retain(|(_, to, notification)| {
+            let standing = nodes[to].zab.as_ref().map(|zab| zab.cx.standing());
+            standing == Some(Standing::Fresh) && notification.standing != Standing::Fresh
+        });
+    }
+
+    /// A server that stays down is like one that is slow, which the search tries anyway.
+    pub(super) fn restart(&mut self, id: ServerId, meanwhile: impl FnOnce(&mut World, ServerId)) {
+        self.crash(id);
+        meanwhile(self, id);
+        self.check_disks();
+        self.start(id);
+    }
+
+    pub(super) fn disconnect(&mut self, index: usize, side: usize) {
+        let (id, link) = self.connections[index].ends[side];
+        self.cut(index, side);
+        self.handle(id, Input::Disconnected { link });
+    }
+}
+
+fn leads(node: &Node) -> bool {
+    matches!(
+        node.role,
+        Role::LeadingPrepare { .. } | Role::Leading { .. }
+    )
+}
+
+fn hash(value: impl Debug) -> u64 {
+    let mut text = String::with_capacity(8 << 10);
+    write!(text, "{value:?}").unwrap();
+    xxh3_64(text.as_bytes())
+}

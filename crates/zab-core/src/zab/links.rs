@@ -1,0 +1,80 @@
+//! New quorum links, and their handshakes.
+
+use super::{RoleState, Zab};
+use crate::context::Next;
+use crate::handshake::Handshake;
+use crate::history::{LearnerHistory, Outline};
+use crate::interface::{CloseReason, LinkId};
+use crate::io::Note;
+use zk_types::{Instant, ServerId};
+
+impl Zab {
+    pub(super) fn on_accepted(
+        &mut self,
+        now: Instant,
+        link: LinkId,
+        peer: ServerId,
+        handshake: &Handshake,
+    ) -> Next {
+        // Every ensemble has an epoch 1, so zxids cannot tell a foreign disk from one that lags.
+        // Without this check, the leader would truncate or replace the other ensemble's log.
+        if let (Some(own), Some(theirs)) = (self.outline(), &handshake.outline)
+            && let Some(conflict) = own.conflict_with(theirs)
+        {
+            self.cx.note(Note::Conflict {
+                with: peer,
+                conflict,
+            });
+            self.cx.close(link, CloseReason::Contradiction);
+            return Next::Stay;
+        }
+        self.cx.note_mark(peer, handshake.mark);
+        let next = self.on_connected(now, link, peer);
+        if let Some(outline) = &handshake.outline {
+            self.note_history(link, outline);
+        }
+        if handshake.reads_heartbeats {
+            self.note_reads_heartbeats(link);
+        }
+        next
+    }
+
+    /// Accepts any peer as a learner, voter or not. Access control is the caller's job.
+    pub(super) fn on_connected(&mut self, now: Instant, link: LinkId, peer: ServerId) -> Next {
+        let cx = &mut self.cx;
+        match &mut self.role {
+            RoleState::Following(follower) if follower.dialled(link) => {
+                follower.on_connected(cx, now, link);
+            }
+            RoleState::Seeking(seeking) if seeking.dialled(link) => seeking.on_connected(cx, link),
+            RoleState::Following(follower) => follower.on_observer_connected(cx, now, link, peer),
+            RoleState::Seeking(_) => cx.close(link, CloseReason::RoleEnded),
+            RoleState::Looking(_) | RoleState::Leading(_) if peer == cx.me => {
+                cx.close(link, CloseReason::Illegal);
+            }
+            RoleState::Looking(looking) => looking.on_connected(cx, link, peer),
+            RoleState::Leading(leader) => leader.on_connected(cx, now, link, peer),
+        }
+        Next::Stay
+    }
+
+    pub(crate) fn note_history(&mut self, link: LinkId, outline: &Outline) {
+        let history = LearnerHistory {
+            is_supported: true,
+            label: outline.label,
+        };
+        if let RoleState::Looking(looking) = &mut self.role {
+            looking.on_learner_history(link, history);
+        } else if let Some(learner) = self.role.learner_mut(link) {
+            learner.history = history;
+        }
+    }
+
+    pub(crate) fn note_reads_heartbeats(&mut self, link: LinkId) {
+        if let RoleState::Looking(looking) = &mut self.role {
+            looking.on_reads_heartbeats(link);
+        } else if let Some(learner) = self.role.learner_mut(link) {
+            learner.reads_heartbeats = true;
+        }
+    }
+}
