@@ -149,6 +149,9 @@ fn print_record(record: &Record, out: &mut Printer<'_>) -> io::Result<()> {
         (Some((header, txn)), _) => out.transaction(&header, &txn),
         (None, RecordBody::Marker) => out.note(format_args!("zxid {} epoch begins", record.zxid)),
         (None, RecordBody::Txn(_)) => out.note(format_args!("zxid {} not understood", record.zxid)),
+        (None, RecordBody::Config(body)) if body.is_empty() => {
+            out.note(format_args!("zxid {} no-op", record.zxid))
+        }
         (None, RecordBody::Config(_)) => {
             out.note(format_args!("zxid {} configuration", record.zxid))
         }

@@ -4,6 +4,7 @@ use crate::interface::Ticket;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
+use core::hash::{Hash, Hasher};
 use core::ops::{Deref, Range};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use zk_types::{Record, Zxid};
@@ -79,6 +80,12 @@ impl PartialEq for Batch {
 }
 
 impl Eq for Batch {}
+
+impl Hash for Batch {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (**self).hash(state);
+    }
+}
 
 impl fmt::Debug for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

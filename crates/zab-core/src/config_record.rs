@@ -1,7 +1,7 @@
 //! Encodes a configuration record: the log record that changes the ensemble's members.
 //!
 //! Its body is a length (four bytes, big-endian), that many bytes of member list as text, and an application payload. See
-//! `docs/formats/record-payload.md`.
+//! `docs/formats/record-payload.md`. A record with an empty body names no members, and changes nothing.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -43,7 +43,7 @@ impl<'b> ConfigRecord<'b> {
         Bytes::from(body)
     }
 
-    /// Reads a body; `None` if the body is malformed or names no voter.
+    /// Reads a body; `None` if the body is empty or malformed, or names no voter.
     pub fn decode(body: &'b [u8]) -> Option<ConfigRecord<'b>> {
         let (length, rest) = body.split_first_chunk::<4>()?;
         let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;

@@ -10,7 +10,7 @@ use alloc::collections::BTreeSet;
 use zk_types::{Membership, Record, RecordBody, ServerId, Zxid, mutant};
 
 /// The members in force, and the proposed members.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Configs {
     current: Config,
     /// The proposed members. At most one change is uncommitted: a leader proposes the next change after the commit of
@@ -28,7 +28,7 @@ pub(crate) struct Configs {
 }
 
 /// One configuration: a member list and its quorum rule.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Config {
     /// The zxid of the record that introduced these members; zero if they come from the config file.
     at: Zxid,
@@ -74,6 +74,13 @@ impl Configs {
         let at = Zxid::ZERO;
         self.bootstrap = Some(Config { at, members, rule });
         self.update_rule();
+    }
+
+    /// For a server that is fresh again. Its log is empty, so its members are the config file's.
+    pub(crate) fn resume_bootstrap(&mut self) {
+        if !self.current.members.is_empty() {
+            self.begin_bootstrap(self.current.rule.clone(), self.current.members.clone());
+        }
     }
 
     /// Ends the bootstrap: the log determines the members from now on.

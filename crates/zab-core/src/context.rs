@@ -10,7 +10,7 @@ use crate::message::{Message, Notification, PeerState, Vote};
 use crate::quorum::QuorumRule;
 use crate::server_set::ServerSet;
 use crate::settings::Settings;
-use crate::standing::{self, Marks, may_propose};
+use crate::standing::{self, Electorate, Marks, may_propose};
 use crate::store::{Outbox, Store};
 use crate::timers::{Timer, Timers};
 use alloc::collections::BTreeSet;
@@ -42,6 +42,9 @@ pub(crate) struct Context {
     /// Voters that a peer reported from a newer configuration than this server's.
     pub(crate) hinted: BTreeSet<ServerId>,
     pub(crate) marks: Marks,
+    /// The voters that have said since this election began that they are no members.
+    pub(crate) lost: ServerSet,
+    origin: Origin,
     pub(crate) disk_watch: DiskWatch,
     /// The disk was too slow for the last role, and has not caught up.
     disk_is_stalled: bool,
@@ -60,6 +63,16 @@ pub(crate) struct Context {
     pub(crate) passed_over: Option<Instant>,
     /// This server received no votes from a quorum while looking. Until it does, it gives its own candidacy the lowest rank.
     pub(crate) is_remote: bool,
+}
+
+/// What this process found on its disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Origin {
+    /// Nothing, not even a mark.
+    Empty,
+    /// The same, and it met an existing ensemble before it had promised anything.
+    EmptyBesideEnsemble,
+    Other,
 }
 
 /// The lower bound of the dial timeout, which is otherwise one tick.
@@ -106,6 +119,11 @@ impl Context {
             settings.init_limit >= 1 && settings.sync_limit >= 1,
             "limits are whole ticks"
         );
+        let is_empty = recovered.base.is_none() && recovered.records.is_empty();
+        let origin = match (recovered.promise.standing, settings.mark) {
+            (Standing::Fresh, DiskMark::None) if is_empty => Origin::Empty,
+            _ => Origin::Other,
+        };
         let mut store = Store::new(recovered, configs, settings.window_bytes_max);
         store.pinned_bytes_max = settings.pinned_bytes_max;
         store.uses_batches = settings.uses_batches;
@@ -130,6 +148,8 @@ impl Context {
             links_dialled: 0,
             hinted: BTreeSet::new(),
             marks: Marks::default(),
+            lost: ServerSet::EMPTY,
+            origin,
             disk_watch: DiskWatch::default(),
             disk_is_stalled: false,
             failures: (None, 0),
@@ -160,9 +180,23 @@ impl Context {
         self.store.configs().rule()
     }
 
+    /// Who may elect a leader, if the voters that have lost data are still there.
+    pub(crate) fn electorate(&self) -> Electorate<'_> {
+        Electorate {
+            rule: self.quorum(),
+            lost: self.lost,
+        }
+    }
+
     /// Whether `server` is a voter. Other servers count in no quorum, and receive only committed records.
     pub(crate) fn votes(&self, server: ServerId) -> bool {
         self.voters().contains(server)
+    }
+
+    /// Whether another server could lead. This one need not be a voter any more.
+    pub(crate) fn has_other_voter(&self) -> bool {
+        zk_types::mutant!("removed-leader-counts-as-the-only-voter", return self.voters().len() > 1);
+        self.voters().iter().any(|voter| voter != self.me)
     }
 
     /// Whether the members may have changed without this server's knowledge.
@@ -378,6 +412,14 @@ impl Context {
         self.note(Note::Standing(standing));
     }
 
+    /// Makes a fresh server a member of the epoch that it has helped to establish.
+    pub(crate) fn join_bootstrap(&mut self) {
+        if self.origin == Origin::EmptyBesideEnsemble && self.votes(self.me) {
+            self.note(Note::StartedOver);
+        }
+        self.set_standing(Standing::Member);
+    }
+
     pub(crate) fn write_history(&mut self) {
         self.store
             .write_history(&mut self.outbox, self.history.clone());
@@ -396,9 +438,27 @@ impl Context {
     }
 
     /// Updates this server's voter state on contact with another voter. Returns the new state if it changed.
-    pub(crate) fn on_contact(&mut self, theirs: Standing) -> Option<Standing> {
+    pub(crate) fn on_contact(&mut self, from: ServerId, theirs: Standing, state: PeerState) -> Option<Standing> {
+        // Drop former voters: a `ServerSet` holds only a few ids above 255.
+        self.lost = self.lost.intersection(self.voters());
+        self.lost.remove(from);
+        if self.standing() != Standing::Fresh && theirs != Standing::Member && self.votes(from) {
+            self.lost.insert(from);
+        }
+        let has_promised = self.store.promise().accepted > Epoch(0);
+        if self.origin == Origin::Empty && theirs != Standing::Fresh && !has_promised {
+            self.origin = Origin::EmptyBesideEnsemble;
+        }
+        if self.has_missed_the_last_member() {
+            self.set_standing(Standing::Fresh);
+            self.lost = ServerSet::EMPTY;
+            return Some(Standing::Fresh);
+        }
         let log = if self.store.durable() == Zxid::ZERO {
-            standing::Log::Empty
+            match self.settings.mark {
+                DiskMark::None => standing::Log::Empty,
+                DiskMark::New => standing::Log::MarkedNew,
+            }
         } else if let Some(run) = self.history.standalone {
             // The handshake has shown that the peer has no record that this log lacks, so the writes can win the election.
             let keeps_vote = run.has_writes() && run.member == Some(self.me);
@@ -412,9 +472,20 @@ impl Context {
         } else {
             standing::Log::Ensemble
         };
-        let becomes = standing::after_contact(self.standing(), theirs, log)?;
+        let becomes = standing::after_contact(self.standing(), log, theirs, state)?;
         self.set_standing(becomes);
         Some(becomes)
+    }
+
+    /// Whether this server is amnesiac only because it saw the last leader of an ensemble that has
+    /// no member left. It is still empty, so it may be fresh again, as if it had started later.
+    fn has_missed_the_last_member(&self) -> bool {
+        let mut voters = self.voters().iter();
+        self.origin != Origin::Other
+            && self.standing() == Standing::Amnesiac
+            && self.store.log.last() == Zxid::ZERO
+            && !self.store.is_installing()
+            && voters.all(|voter| voter == self.me || self.lost.contains(voter))
     }
 
     pub(crate) fn notify(&mut self, to: ServerId, vote: Option<Vote>, state: PeerState) {
@@ -475,5 +546,24 @@ impl Context {
 
     pub(crate) fn set_timer(&mut self, timer: Timer, at: Instant) {
         self.timers.set(timer, at);
+    }
+}
+
+/// The state, for the model checker: all but the constant settings, the random source and the
+/// outputs, which it has drained.
+#[cfg(test)]
+impl core::hash::Hash for Context {
+    fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
+        macro_rules! hash {
+            ($($field:ident),*) => {
+                let Context { settings: _, rng: _, outbox: _, $($field),* } = self;
+                $($field.hash(state);)*
+            };
+        }
+        hash! {
+            me, store, timers, history, first_members, role, round, epoch_floor, to_notify,
+            links_dialled, hinted, marks, lost, origin, disk_watch, disk_is_stalled, failures,
+            dialled_at, terms_failed, out_of_reach, has_missed_a_leader, passed_over, is_remote
+        }
     }
 }

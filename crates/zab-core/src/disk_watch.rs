@@ -9,7 +9,7 @@ use zk_types::{Instant, Zxid};
 const LAG_MIN: Duration = Duration::from_secs(1);
 
 /// Measures disk latency by sampling, which adds no cost to each write.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct DiskWatch {
     /// The record being timed. Once it is durable, the next sample moves on to the log's last record.
     pub(crate) awaited: Zxid,

@@ -10,7 +10,7 @@ use alloc::collections::BTreeMap;
 use zk_types::{ServerId, Standing, mutant};
 
 /// The state of one election.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Election {
     me: ServerId,
     voters: ServerSet,
@@ -26,7 +26,7 @@ pub(crate) struct Election {
     settled: BTreeMap<ServerId, PeerDecision>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct PeerDecision {
     vote: Vote,
     round: u64,

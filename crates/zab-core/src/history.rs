@@ -26,7 +26,7 @@ impl fmt::Display for HistoryId {
 }
 
 /// Which voters are known to have stored an id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) enum Agreement {
     /// Perhaps no quorum, so a later leader may replace the id.
     Proposed,
@@ -37,7 +37,7 @@ pub(crate) enum Agreement {
 }
 
 /// An id, with the state of the agreement on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Label {
     pub(crate) id: HistoryId,
     pub(crate) agreement: Agreement,
@@ -66,14 +66,14 @@ impl Label {
 }
 
 /// The random number that the leader of an epoch drew.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Nonce {
     pub(crate) epoch: Epoch,
     pub(crate) value: u32,
 }
 
 /// A member's data was continued by a standalone server, and no quorum has adopted the result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct StandaloneRun {
     /// The member, if it had lost neither records nor promises.
     pub(crate) member: Option<ServerId>,
@@ -90,7 +90,7 @@ impl StandaloneRun {
 }
 
 /// The id of a server's history, and the nonces of its recent epochs. The default has neither.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct History {
     pub(crate) label: Option<Label>,
     /// Ascending. Epochs that an earlier release led have none.
@@ -150,7 +150,7 @@ impl History {
 }
 
 /// What a learner's handshake said about its history.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct LearnerHistory {
     /// Whether it understands `HISTORY`.
     pub(crate) is_supported: bool,

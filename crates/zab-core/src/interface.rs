@@ -46,7 +46,7 @@ impl Default for Recovered {
 }
 
 /// Whether the operator declared a disk new, with an `initialize` file.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum DiskMark {
     /// Unmarked: an empty disk may be new, or wiped.
     #[default]
@@ -56,7 +56,7 @@ pub enum DiskMark {
 }
 
 /// The role of a server, and whether it may serve clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
     /// Looking for a leader.
     Looking,

@@ -401,6 +401,9 @@ pub enum Note {
         /// The last epoch that is skipped.
         last: zk_types::Epoch,
     },
+    /// This server has met a member of an earlier ensemble. But now all voters are empty, so they
+    /// begin a new history.
+    StartedOver,
     /// A server with another history has dialled this one, and was refused.
     Conflict {
         /// The other server.

@@ -28,7 +28,7 @@ pub(crate) enum AppendError {
     Malformed,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Log {
     /// The record before the first one in memory, and the chain there.
     start: Zxid,

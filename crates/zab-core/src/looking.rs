@@ -10,14 +10,14 @@ use crate::message::{Message, Notification, PeerState, Vote};
 use crate::quorum::Quorum;
 use crate::seeking::Seeking;
 use crate::server_set::ServerSet;
-use crate::standing::counts_among;
+use crate::standing::{counts_among, may_propose};
 use crate::timers::Timer;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 use zk_types::{Instant, ServerId, Standing, Zxid, mutant};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Looking {
     election: Election,
     unreachable: ServerSet,
@@ -44,6 +44,7 @@ impl Looking {
         cx.begin_role();
         cx.report_role(Role::Looking);
         cx.round = cx.round.saturating_add(1);
+        cx.lost = ServerSet::EMPTY;
         let mut looking = Looking {
             election: election(cx),
             unreachable,
@@ -134,8 +135,9 @@ impl Looking {
         }
         let out_of_reach = cx.out_of_reach.0;
         if received.vote.is_some() && !out_of_reach.contains(from) {
-            self.mark_reachable(cx, from);
+            self.within_reach.insert(from);
         }
+        self.end_remoteness(cx);
         if received
             .vote
             .is_some_and(|vote| out_of_reach.contains(vote.leader))
@@ -161,9 +163,8 @@ impl Looking {
         self.evaluate(cx, now)
     }
 
-    fn mark_reachable(&mut self, cx: &mut Context, server: ServerId) {
-        self.within_reach.insert(server);
-        if cx.is_remote && cx.quorum().is_quorum(self.within_reach) {
+    fn end_remoteness(&mut self, cx: &mut Context) {
+        if cx.is_remote && cx.electorate().is_quorum(self.within_reach) {
             cx.is_remote = false;
             self.restore_rank(cx);
         }
@@ -182,7 +183,8 @@ impl Looking {
     /// not reach, never votes for this server but would follow it.
     fn count_waiting(&mut self, cx: &mut Context) {
         for server in self.waiting_voters(cx) {
-            self.mark_reachable(cx, server);
+            self.within_reach.insert(server);
+            self.end_remoteness(cx);
             self.election.join(server);
         }
     }
@@ -218,7 +220,7 @@ impl Looking {
     pub(crate) fn on_timer(&mut self, cx: &mut Context, now: Instant, timer: Timer) -> Next {
         match timer {
             Timer::Resend => {
-                if now >= cx.out_of_reach.1 || !cx.quorum().is_quorum(self.within_reach) {
+                if now >= cx.out_of_reach.1 || !cx.electorate().is_quorum(self.within_reach) {
                     cx.out_of_reach.0 = ServerSet::EMPTY;
                 }
                 // The others have had their chance, and this server may be the only one that can gather a quorum.
@@ -229,12 +231,12 @@ impl Looking {
                     if let Some(vote) = self.election.best_claimed_leader(cx.out_of_reach.0) {
                         return Next::Follow { vote };
                     }
-                    if !cx.is_remote && !cx.quorum().is_quorum(self.within_reach) {
+                    if !cx.is_remote && !cx.electorate().is_quorum(self.within_reach) {
                         cx.is_remote = true;
                         return Next::LOOK;
                     }
                 }
-                let is_alone = !cx.quorum().is_quorum(self.within_reach);
+                let is_alone = !cx.electorate().is_quorum(self.within_reach);
                 let asks_after = match (is_new(cx), is_alone) {
                     // Probe at once: an operator is waiting for this server to join.
                     (true, true) => Duration::ZERO,
@@ -330,7 +332,7 @@ impl Looking {
             && waiting.info.is_none()
         {
             waiting.info = Some((*accepted, *standing));
-            return if cx.votes(peer) && cx.on_contact(*standing).is_some() {
+            return if cx.votes(peer) && cx.on_contact(peer, *standing, PeerState::Looking).is_some() {
                 Next::LOOK
             } else if cx.store.is_installing() {
                 Next::Stay
@@ -358,7 +360,13 @@ impl Looking {
 
     fn evaluate(&mut self, cx: &mut Context, now: Instant) -> Next {
         self.count_waiting(cx);
-        match self.election.verdict(cx.quorum(), self.unreachable) {
+        // A server without a vote has nothing to decide, and the leader may need it in discovery.
+        if !may_propose(cx.standing())
+            && let Some(vote) = self.election.best_claimed_leader(cx.out_of_reach.0)
+        {
+            return Next::Follow { vote };
+        }
+        match self.election.verdict(&cx.electorate(), self.unreachable) {
             Verdict::Open => {
                 self.finalizing = None;
                 cx.timers.clear(Timer::Finalize);

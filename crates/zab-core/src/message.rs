@@ -9,7 +9,7 @@ use zk_types::{
 
 /// A vote: the proposed leader, and how recent its history is. The order of the fields is the order
 /// of votes: epoch, then zxid, then server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Vote {
     /// Epoch of the last record of the proposed leader (`currentEpoch`).
     pub epoch: Epoch,
@@ -20,7 +20,7 @@ pub struct Vote {
 }
 
 /// The state that a server reports in an election.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PeerState {
     /// Looking for a leader.
     Looking,
@@ -31,7 +31,7 @@ pub enum PeerState {
 }
 
 /// One message of an election.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Notification {
     /// The sender's vote; `None` if the sender may not propose a leader.
     pub vote: Option<Vote>,
@@ -45,7 +45,7 @@ pub struct Notification {
 
 /// A message on a quorum link between a learner and its leader. The order of the variants is part of the wire
 /// format: add new ones at the end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Message {
     /// Learner: the first message on a connection.

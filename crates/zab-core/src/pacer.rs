@@ -11,7 +11,7 @@ use zk_types::{Instant, mutant};
 const PROBES_PER_WINDOW: usize = 4;
 
 /// The window of one link: how many bytes may be in transit. Not a stable API.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Pacer {
     tick: Duration,
     window_min: usize,
@@ -22,7 +22,7 @@ pub struct Pacer {
     least_round_trip: Duration,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Probe {
     id: u64,
     at: Instant,

@@ -4,7 +4,7 @@ use crate::message::Message;
 use zk_types::{EpochSegments, Zxid, mutant};
 
 /// The history that a learner reported.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Position {
     pub(crate) segments: EpochSegments,
     pub(crate) base: Zxid,

@@ -15,7 +15,7 @@ pub trait Quorum {
 }
 
 /// More than half of the voters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Majority {
     voters: ServerSet,
 }
@@ -40,7 +40,7 @@ impl Quorum for Majority {
 }
 
 /// The rule of an ensemble, made from its members.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct QuorumRule {
     voters: ServerSet,
     /// The voters whose vote counts: all voters with a weight above 0.
@@ -48,7 +48,7 @@ pub struct QuorumRule {
     kind: RuleKind,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum RuleKind {
     Majority(Majority),
     /// More than half of the groups, each by more than half of its weight.
@@ -58,7 +58,7 @@ enum RuleKind {
 }
 
 /// Servers with a weight whose votes are counted together.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Group {
     weights: Vec<(ServerId, u32)>,
 }
@@ -95,6 +95,15 @@ impl QuorumRule {
     /// The voters that can be elected: those with a weight above 0.
     pub fn electors(&self) -> ServerSet {
         self.electors
+    }
+
+    /// Whether no quorum of any configuration can do without a server in `set`. Every quorum
+    /// qualifies, and so does half of an even number of voters.
+    pub fn meets_every_quorum(&self, set: ServerSet) -> bool {
+        if let RuleKind::Joint(rules) = &self.kind {
+            return rules.0.meets_every_quorum(set) && rules.1.meets_every_quorum(set);
+        }
+        !self.is_quorum(self.voters.iter().filter(|id| !set.contains(*id)).collect())
     }
 }
 

@@ -28,7 +28,7 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_s
 /// open ten thousand links to each other.
 const VOTERS_FIRST: u32 = 4;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Seeking {
     asked: BTreeMap<LinkId, Asked>,
     ask_after: Duration,
@@ -36,14 +36,14 @@ pub(crate) struct Seeking {
 }
 
 /// A voter that was dialled.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Asked {
     voter: ServerId,
     at: Instant,
     stage: Stage,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Stage {
     Dialling,
     /// Connected; waits for pending writes.

@@ -4,7 +4,7 @@ use core::fmt;
 use zk_types::ServerId;
 
 /// A set of servers: any with ids up to 255, and a few with larger ids.
-#[derive(Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Default, Hash)]
 pub struct ServerSet {
     /// A bit for each id up to 255.
     small: [u64; 4],

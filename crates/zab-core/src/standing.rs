@@ -12,8 +12,8 @@
 //!
 //! - Records of an ensemble: this disk took part in the bootstrap and has lost nothing, so the server becomes a member. Otherwise
 //!   a crash during bootstrap could leave fewer members than a quorum for good.
-//! - Empty: the disk may have been wiped. The server becomes [`Standing::Amnesiac`], and counts in no quorum until a leader
-//!   readmits it.
+//! - Empty: the disk may have been wiped. Once the ensemble has a leader, the server becomes [`Standing::Amnesiac`], and counts in
+//!   no quorum until it is readmitted. Until then it stays fresh, so that the voters can start over if all of them end up empty.
 //! - Written in standalone mode: also amnesiac, unless it is this member's own log, extended by clients' writes. (Among fresh
 //!   voters, such a server bootstraps an ensemble with its data.)
 //!
@@ -23,6 +23,7 @@
 //! Source: `zab.md` §17.
 
 use crate::interface::DiskMark;
+use crate::message::PeerState;
 use crate::quorum::{Quorum, QuorumRule};
 use crate::server_set::ServerSet;
 use zk_types::{ServerId, Standing, mutant};
@@ -47,9 +48,34 @@ pub(crate) fn may_propose(standing: Standing) -> bool {
     }
 }
 
+/// Who may begin an epoch among members: a quorum of them, or fewer if all voters are present.
+pub(crate) struct Electorate<'a> {
+    pub(crate) rule: &'a QuorumRule,
+    /// Voters that are present, but have lost records or promises.
+    pub(crate) lost: ServerSet,
+}
+
+impl Quorum for Electorate<'_> {
+    fn is_quorum(&self, members: ServerSet) -> bool {
+        if self.rule.is_quorum(members) {
+            return true;
+        }
+        // A committed record was on a quorum, and so is still on one of these members. If the lost
+        // disks were a quorum, it could have been on those alone.
+        let have_all_records = self.rule.meets_every_quorum(members);
+        mutant!("lost-quorum-outvoted", have_all_records = true);
+        // Two such sets of members need not overlap. If voters could be absent, both halves of a
+        // partitioned ensemble would begin the same epoch, and one zxid would name two records.
+        let (present, electors) = (members.union(self.lost), self.rule.electors());
+        let are_all_present = present.intersection(electors) == electors;
+        mutant!("absent-voters-ignored", are_all_present = true);
+        have_all_records && are_all_present
+    }
+}
+
 /// The servers whose disks are marked as new. A mark matters only for bootstrap: a marked server that contacts a member becomes
 /// amnesiac, like any other empty server.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct Marks(ServerSet);
 
 /// Whether the available servers can bootstrap an ensemble.
@@ -96,10 +122,19 @@ impl Marks {
 }
 
 /// A server's new voter state after contact with a peer in state `theirs`, if it changes.
-pub(crate) fn after_contact(mine: Standing, theirs: Standing, log: Log) -> Option<Standing> {
+pub(crate) fn after_contact(
+    mine: Standing,
+    log: Log,
+    theirs: Standing,
+    state: PeerState,
+) -> Option<Standing> {
     let ensemble_exists = theirs != Standing::Fresh;
+    let has_leader = state != PeerState::Looking;
+    mutant!("empty-servers-never-start-over", has_leader = true);
     match (mine, log) {
-        (Standing::Fresh, Log::Empty) if ensemble_exists => Some(Standing::Amnesiac),
+        (Standing::Fresh, Log::Empty) if ensemble_exists && has_leader => Some(Standing::Amnesiac),
+        // Marked servers need only a quorum, so they could bootstrap a second ensemble beside this.
+        (Standing::Fresh, Log::MarkedNew) if ensemble_exists => Some(Standing::Amnesiac),
         (Standing::Fresh, Log::Ensemble) if ensemble_exists => Some(Standing::Member),
         // Only a member can readmit this server. Without one, its data may be all that is left.
         (Standing::Fresh, Log::Standalone) if theirs == Standing::Member => {
@@ -113,6 +148,8 @@ pub(crate) fn after_contact(mine: Standing, theirs: Standing, log: Log) -> Optio
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Log {
     Empty,
+    /// Empty, on a disk with [`DiskMark::New`].
+    MarkedNew,
     /// Records of an ensemble.
     Ensemble,
     /// Records written in standalone mode.
@@ -178,24 +215,45 @@ mod tests {
 
     #[test]
     fn only_a_fresh_server_changes_state_on_contact_with_a_non_fresh_peer() {
-        for mine in ALL {
-            for theirs in ALL {
+        for (mine, theirs) in ALL.into_iter().flat_map(|mine| ALL.map(|theirs| (mine, theirs))) {
+            for log in [Log::Empty, Log::MarkedNew, Log::Ensemble] {
+                let becomes = after_contact(mine, log, theirs, PeerState::Following);
                 let changes = mine == Standing::Fresh && theirs != Standing::Fresh;
-                assert_eq!(after_contact(mine, theirs, Log::Empty).is_some(), changes);
-                assert_eq!(
-                    after_contact(mine, theirs, Log::Ensemble).is_some(),
-                    changes
-                );
+                assert_eq!(becomes.is_some(), changes);
             }
         }
-        let met = |log| after_contact(Standing::Fresh, Standing::Member, log);
-        assert_eq!(met(Log::Empty), Some(Standing::Amnesiac));
-        assert_eq!(met(Log::Ensemble), Some(Standing::Member));
+    }
+
+    #[test]
+    fn only_an_unmarked_empty_server_waits_for_a_leader_before_it_changes_state() {
+        let met = |log, state| after_contact(Standing::Fresh, log, Standing::Member, state);
+        assert_eq!(met(Log::Empty, PeerState::Looking), None);
+        assert_eq!(met(Log::Empty, PeerState::Leading), Some(Standing::Amnesiac));
+        assert_eq!(met(Log::MarkedNew, PeerState::Looking), Some(Standing::Amnesiac));
+        assert_eq!(met(Log::Ensemble, PeerState::Looking), Some(Standing::Member));
     }
 
     #[test]
     fn the_log_of_a_standalone_server_never_makes_it_a_member() {
-        let met = ALL.map(|theirs| after_contact(Standing::Fresh, theirs, Log::Standalone));
-        assert_eq!(met, [None, Some(Standing::Amnesiac), None, None]);
+        let met = |theirs| after_contact(Standing::Fresh, Log::Standalone, theirs, PeerState::Looking);
+        assert_eq!(ALL.map(met), [None, Some(Standing::Amnesiac), None, None]);
+    }
+
+    #[test]
+    fn half_of_the_voters_begin_an_epoch_only_if_the_others_are_present_and_have_lost_data() {
+        let servers = |ids: &[u64]| ids.iter().copied().map(ServerId).collect::<ServerSet>();
+        let majority = |ids| QuorumRule::majority(servers(ids).iter());
+        let may_begin = |rule: &QuorumRule, members, lost| {
+            let lost = servers(lost);
+            Electorate { rule, lost }.is_quorum(servers(members))
+        };
+        let (three, four) = (majority(&[1, 2, 3]), majority(&[1, 2, 3, 4]));
+        assert!(may_begin(&four, &[1, 2], &[3, 4]));
+        assert!(!may_begin(&four, &[1, 2], &[3]));
+        assert!(!may_begin(&four, &[1], &[2, 3, 4]));
+        assert!(!may_begin(&three, &[1], &[2, 3]));
+        let joint = QuorumRule::joint(three, four);
+        assert!(may_begin(&joint, &[1, 2], &[3, 4]));
+        assert!(!may_begin(&joint, &[1, 4], &[2, 3]));
     }
 }

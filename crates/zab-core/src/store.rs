@@ -31,21 +31,21 @@ const PINNED_BYTES_MAX: usize = 1 << 30;
 pub(crate) type Outbox = VecDeque<Output>;
 
 /// A write to the log that is not durable yet.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 enum LogWrite {
     Append(Batch),
     Truncate(Zxid),
 }
 
 /// A partly downloaded snapshot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Staged {
     pub(crate) id: SnapshotId,
     /// Bytes from the start that are staged.
     pub(crate) bytes: u64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Store {
     pub(crate) log: Log,
     configs: Configs,
@@ -245,6 +245,8 @@ impl Store {
         let ticket = self.next_ticket();
         if promise.standing != Standing::Fresh {
             self.configs.end_bootstrap();
+        } else if self.promise.standing != Standing::Fresh {
+            self.configs.resume_bootstrap();
         }
         self.promise = promise;
         self.promise_writes.push_back((ticket, promise));

@@ -3,7 +3,7 @@
 use zk_types::Instant;
 
 /// The events that timers wait for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Timer {
     /// Looking: resend the vote.
     Resend,
@@ -40,7 +40,7 @@ const ALL: [Timer; 10] = [
     Timer::Heartbeat,
 ];
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Timers {
     due: [Option<Instant>; ALL.len()],
 }

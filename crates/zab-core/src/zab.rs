@@ -37,7 +37,7 @@ pub struct Zab {
 }
 
 /// The role of a server, with all state that ends with the role.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) enum RoleState {
     Looking(Looking),
     /// A non-voter that asks the voters for their leader.

@@ -16,7 +16,7 @@ pub fn is_wildcard_host(host: &str) -> bool {
 }
 
 /// One server of an ensemble.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Member {
     /// Whether it votes.
@@ -34,7 +34,7 @@ pub struct Member {
 }
 
 /// Where the other servers reach a server.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MemberAddress {
     /// Name or address, without brackets.
     pub host: String,
@@ -45,7 +45,7 @@ pub struct MemberAddress {
 }
 
 /// Whether a server votes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PeerRole {
     /// A voter.
     Participant,
@@ -54,7 +54,7 @@ pub enum PeerRole {
 }
 
 /// The client address, after the `;`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ClientAddress {
     /// `0.0.0.0` when the line names none.
     pub host: String,

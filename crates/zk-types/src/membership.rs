@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 /// The members of an ensemble; empty for a standalone server.
 ///
 /// In an ensemble with groups, voters have a group, and at least one has a weight above 0.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Membership {
     version: u64,
     members: BTreeMap<ServerId, Member>,

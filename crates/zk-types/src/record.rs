@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 /// The content of a log record. Only the marker and the configuration mean something to ZAB.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum RecordBody {
     /// The first record of an epoch, counter 0.
     Marker,
@@ -17,7 +17,7 @@ pub enum RecordBody {
 }
 
 /// One record of the replicated log, the same bytes on every server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Record {
     /// Its position in the log.
     pub zxid: Zxid,
@@ -92,7 +92,7 @@ const SHORT_BYTES: usize = 512;
 /// A summary of a history: the last zxid of each epoch, ascending.
 ///
 /// This is enough to find where two histories diverge, which their last zxids alone are not. Source: `zab.md` §8.1.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Hash, Serialize, Deserialize)]
 pub struct EpochSegments(Vec<Zxid>);
 
 impl EpochSegments {
@@ -177,7 +177,7 @@ impl EpochSegments {
 }
 
 /// The history that a snapshot covers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct SnapshotMeta {
     /// The last transaction in it.
     pub zxid: Zxid,
@@ -199,7 +199,7 @@ pub struct SnapshotId {
 }
 
 /// A server's voter state: whether its disk can be trusted in elections and quorums.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Standing {
     /// Has never joined an ensemble. Its vote counts only among fresh servers, for bootstrap.
     Fresh,
@@ -212,7 +212,7 @@ pub enum Standing {
 }
 
 /// The state that a server must never lose, stored apart from the log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Promise {
     /// The server rejects lower epochs (`acceptedEpoch`).
     pub accepted: Epoch,

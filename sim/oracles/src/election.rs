@@ -39,6 +39,8 @@ struct Inbox {
     replaced: Vec<usize>,
     /// Whether the server belonged to an ensemble after its previous step. It then ignores fresh servers.
     has_joined: bool,
+    /// The servers that have said that they are no members, since this one last served.
+    lost: Servers,
 }
 
 impl Votes {
@@ -103,6 +105,9 @@ impl Votes {
         } else if has_decided {
             inbox.check_decision(zab, links, quorums)?;
         }
+        if matches!(zab.role, Role::Leading { .. } | Role::Following { .. }) {
+            inbox.lost = 0;
+        }
         inbox.has_joined = zab.standing != Standing::Fresh;
         inbox.end_step();
         Ok(())
@@ -111,6 +116,9 @@ impl Votes {
 
 impl Inbox {
     fn on_read(&mut self, from: usize, notification: &Notification) {
+        if notification.standing != VoterState::Member {
+            self.lost |= bit(from);
+        }
         let is_looking = notification.state == PeerState::Looking;
         let counts = notification.standing == VoterState::Member
             || notification.standing == VoterState::Fresh && !self.has_joined;
@@ -155,7 +163,8 @@ impl Inbox {
             agreeing |= links.waiting_voters();
         }
         Rule::ElectionQuorum.checked();
-        if !quorums.was_quorum(server, agreeing) && !self.reports_leading(vote) {
+        let lost = self.lost | links.waiting_without_vote();
+        if !quorums.could_begin_epoch(server, agreeing, lost) && !self.reports_leading(vote) {
             let what = format!(
                 "elects {} in round {} with the votes of [{}]",
                 server_name(leader),

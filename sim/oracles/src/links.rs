@@ -62,7 +62,8 @@ pub(crate) struct Links {
     writing_since: Option<Micros>,
     /// The log that the server may keep in memory for learners; 0 until it has one in this role.
     pinned_bytes_max: usize,
-    /// The commit point and the voter state after the previous step.
+    /// The last record, the commit point and the voter state after the previous step.
+    last: u64,
     committed: u64,
     standing: Option<Standing>,
     /// Recent connection attempts, by peer and by whether they went to the quorum port.
@@ -106,6 +107,7 @@ impl Links {
             stall: None,
             writing_since: None,
             pinned_bytes_max: 0,
+            last: 0,
             committed: 0,
             standing: None,
             dials: SortedMap::new(),
@@ -152,6 +154,7 @@ impl Links {
         for message in &messages {
             if let PeerMessage::FollowerInfo { .. } = message {
                 self.informed |= bit(peer);
+                link.last_before_info = self.last;
                 link.may_be_held = self.processes.may_hold(peer, self.now);
             } else if let PeerMessage::Ack { .. } = message {
                 self.locked_out.remove(&peer);
@@ -176,6 +179,7 @@ impl Links {
             return Ok(());
         };
         let index = self.find_or_add_link(link, peer);
+        self.find_witnesses(quorums);
         let link = &self.links[index];
         match message {
             PeerMessage::Proposal { .. } => self.check_backlog(link)?,
@@ -295,6 +299,7 @@ impl Links {
         zab: &Summary,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
+        self.find_witnesses(quorums);
         self.check_commit(zab, quorums)?;
         if zab.role == Role::Looking && zab.vote.is_some() {
             self.check_eligibility(zab, quorums)?;
@@ -311,6 +316,7 @@ impl Links {
             self.check_progress(zab, quorums)?;
             self.check_stability(zab, quorums)?;
         }
+        self.last = zab.last.0;
         (self.committed, self.standing) = (zab.committed.0, Some(zab.standing));
         self.writing_since = (!zab.settled).then(|| self.writing_since.unwrap_or(self.now));
         Ok(())
@@ -344,6 +350,11 @@ impl Links {
             return Servers::MAX;
         }
         self.waiting | self.with_learners(Link::may_promise) & !bit(self.server)
+    }
+
+    /// The peers that have asked to follow this server, and have lost data.
+    pub(crate) fn waiting_without_vote(&self) -> Servers {
+        self.with_learners(|link| link.has_sent_follower_info() && !link.may_promise()) & !bit(self.server)
     }
 
     /// Whether `leader` has answered a FOLLOWERINFO of this server with an epoch.

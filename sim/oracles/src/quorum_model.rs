@@ -260,6 +260,23 @@ impl QuorumModel {
             .any(|known| self.is_quorum(known, set))
     }
 
+    /// Whether, as `by` knew at any time in its current step, no quorum can do without `set`.
+    pub(crate) fn met_every_quorum(&self, by: usize, set: Servers) -> bool {
+        self.known_in_step(by).any(|known| {
+            let rules = self.rules_known(known);
+            rules.iter().all(|rule| !rule.is_quorum(!set))
+        })
+    }
+
+    /// Whether these members could begin an epoch, in the presence of voters that have `lost` data.
+    pub(crate) fn could_begin_epoch(&self, by: usize, members: Servers, lost: Servers) -> bool {
+        let are_all_present = self.known_in_step(by).any(|known| {
+            let rules = self.rules_known(known);
+            rules.iter().all(|rule| rule.weighted() & !(members | lost) == 0)
+        });
+        self.was_quorum(by, members) || are_all_present && self.met_every_quorum(by, members)
+    }
+
     /// Whether `set` is a quorum of the current configuration and of the pending one.
     pub(crate) fn is_quorum(&self, known: Known, set: Servers) -> bool {
         let agrees = |version| self.rule(version).is_quorum(set);

@@ -135,7 +135,7 @@ impl Peers {
                 let rules = disks.quorums.rules_of(sending.from);
                 let votes = rules.iter().any(|rule| rule.votes(sending.to));
                 link.is_of_master = !votes && self.leaders.is_led_by_another(epoch, sending.from);
-                check_promise(epoch, sending, &disk)
+                Ok(())
             }
             PeerMessage::AckEpoch {
                 ref segments,
@@ -149,6 +149,10 @@ impl Peers {
                 };
                 check_promise(epoch, sending, &disk)?;
                 check_reported_history(segments, sending, &disk)?;
+                let standing = disk.image.promise.map(|promise| promise.standing);
+                if matches!(standing, Some(VoterState::Damaged | VoterState::Amnesiac)) {
+                    self.leaders.on_lost_voter(sending.to, epoch, sending.from);
+                }
                 if counted {
                     self.leaders.on_promise(sending.to, epoch, sending.from);
                     self.check_counted_promise(epoch, sending, &disks.disk(sending.from))?;

@@ -231,6 +231,16 @@ pub(super) fn note_message(note: &Note) -> (Level, String) {
                  vivarium.failoverTimeout"
             ),
         ),
+        Note::StartedOver => (
+            Level::Warn,
+            "is starting a new, empty ensemble: it has met a server of an earlier one, but now the data directories of all \
+             voters are empty; if that is a mistake, stop all servers and mount their volumes"
+                .to_owned(),
+        ),
+        Note::Conflict { with, .. } => (
+            Level::Warn,
+            format!("has refused server {with}, whose history differs from its own"),
+        ),
         _ => (Level::Info, UNDESCRIBED.to_owned()),
     }
 }
@@ -247,8 +257,7 @@ fn voter_state_message(standing: Standing) -> (Level, String) {
         ),
         Standing::Amnesiac => (
             Level::Warn,
-            "has an empty disk, but the ensemble has data; it cannot vote until every other voter is connected to \
-             the leader"
+            "has an empty disk, but the ensemble has data; it cannot vote until it has synchronised with a leader"
                 .to_owned(),
         ),
     }

@@ -135,7 +135,7 @@ impl Follower {
         }
     }
 
-    /// Regains the vote. This is safe because all voters follow the leader, so no forgotten promise can exceed its epoch.
+    /// Regains the vote. The leader has made sure that no candidate can use a forgotten promise: see `leader/readmission.rs`.
     pub(super) fn on_readmitted(&mut self, cx: &mut Context) -> Result<(), Refusal> {
         let is_offer = matches!(self.stage, Stage::Broadcasting)
             && cx.standing() == Standing::Amnesiac
@@ -154,7 +154,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Reports to the leader that the readmission is durable. Acknowledgements count from then on.
+    /// Reports to the leader that the readmission is durable.
     pub(super) fn confirm_readmission(&mut self, cx: &mut Context) {
         if self.readmission == Readmission::Writing && cx.store.promise_is_settled() {
             self.readmission = Readmission::None;

@@ -14,7 +14,7 @@ use zk_types::{Bytes, SnapshotId, SnapshotMeta};
 /// Chunks that may wait for the disk before no more are asked for.
 const STAGING_MAX: usize = 32;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Download {
     id: SnapshotId,
     meta: SnapshotMeta,

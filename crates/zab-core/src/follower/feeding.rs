@@ -6,7 +6,7 @@
 use crate::context::Context;
 use crate::follower::Follower;
 use crate::interface::{CloseReason, LinkId};
-use crate::learners::learner::{Learner, LearnerStage};
+use crate::learners::learner::{Confirmation, Learner, LearnerStage};
 use crate::message::Message;
 use crate::timers::Timer;
 use alloc::collections::VecDeque;
@@ -20,7 +20,7 @@ const PAUSE_PER_OBSERVER: Duration = Duration::from_micros(400);
 /// The pause stays far below the limits that are counted in ticks.
 const PAUSES_PER_TICK_MIN: u32 = 8;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Feeding {
     /// The commit point and the count of membership changes at the last round.
     last_commit: Zxid,
@@ -33,14 +33,25 @@ pub(super) struct Feeding {
 }
 
 /// An observer's sync. It waits for the leader's confirmation, and then until the observer has been sent that commit point.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct ObserverSync {
     link: LinkId,
-    /// The serial on the observer's link.
-    serial: u64,
+    /// The serial on the observer's link; `None` if the sync is its [`Confirmation`].
+    serial: Option<u64>,
     /// The serial on the leader's link.
     leader_serial: u64,
     confirmed: Option<Zxid>,
+}
+
+impl Feeding {
+    pub(super) fn await_sync(&mut self, link: LinkId, serial: Option<u64>, leader_serial: u64) {
+        self.syncs.push_back(ObserverSync {
+            link,
+            serial,
+            leader_serial,
+            confirmed: None,
+        });
+    }
 }
 
 impl Follower {
@@ -136,12 +147,7 @@ impl Follower {
         }
         self.sync_serial += 1;
         let leader_serial = self.sync_serial;
-        self.master.feeding.syncs.push_back(ObserverSync {
-            link,
-            serial,
-            leader_serial,
-            confirmed: None,
-        });
+        self.master.feeding.await_sync(link, Some(serial), leader_serial);
         cx.send(
             self.link,
             Message::Sync {
@@ -165,6 +171,12 @@ impl Follower {
         };
         sync.confirmed = Some(cx.store.committed());
         let link = sync.link;
+        if let Some(learner) = self.master.learners.by_link.get_mut(&link)
+            && learner.confirmation == Confirmation::Asked(leader_serial)
+        {
+            learner.confirmation = Confirmation::Given;
+            self.admit_observers(cx);
+        }
         self.feed_observer(cx, now, link);
         true
     }
@@ -176,12 +188,11 @@ impl Follower {
                 return true;
             };
             let learner = learners.get(&sync.link);
-            let Some(stream) = learner.and_then(Learner::stream) else {
+            let (Some(stream), Some(serial)) = (learner.and_then(Learner::stream), sync.serial) else {
                 return false;
             };
             let waits = upto > stream.commit_sent;
             if !waits {
-                let serial = sync.serial;
                 cx.send(sync.link, Message::SyncDone { serial });
             }
             waits

@@ -16,7 +16,7 @@ use core::time::Duration;
 use zk_types::{Instant, ServerId, Standing, mutant};
 
 /// The state of the failure detector.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Heartbeats {
     /// The leader's failover timeout.
     timeout_ms: u32,

@@ -12,14 +12,14 @@ use crate::interface::{CloseReason, LinkId};
 use crate::io::{Note, Output};
 use crate::learners::Learners;
 use crate::learners::Waiting;
-use crate::learners::learner::{Learner, LearnerStage, Readmission};
+use crate::learners::learner::{Confirmation, Learner, LearnerStage};
 use crate::message::Message;
 use crate::plan::Position;
 use crate::timers::Timer;
 use alloc::vec::Vec;
 use zk_types::{Bytes, Epoch, Instant, ServerId, Standing, Zxid};
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Master {
     pub(crate) learners: Learners,
     admits: Admission,
@@ -27,7 +27,7 @@ pub(crate) struct Master {
 }
 
 /// Which observers this server feeds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 enum Admission {
     /// None: the leader has not agreed to accept forwarded requests.
     #[default]
@@ -199,9 +199,7 @@ impl Follower {
         if !matches!(learner.stage, LearnerStage::Connected) {
             return learner.on_readmitted(epoch, accepted, standing);
         }
-        learner.stage = LearnerStage::Informed;
-        (learner.accepted, learner.standing) = (accepted, standing);
-        learner.progress_at = now;
+        learner.on_info(now, accepted, standing, cx.store.log.last());
         self.admit_observers(cx);
         Ok(())
     }
@@ -216,9 +214,22 @@ impl Follower {
         };
         for learner in self.master.learners.by_link.values_mut() {
             let is_expected = matches!(learner.stage, LearnerStage::Informed);
-            if is_expected && learner.accepted <= epoch && admits(cx, learner.server) {
-                learner.stage = LearnerStage::EpochSent;
-                cx.send(learner.link, Message::LeaderInfo { epoch });
+            if !is_expected || learner.accepted > epoch || !admits(cx, learner.server) {
+                continue;
+            }
+            match learner.confirmation {
+                Confirmation::Needed => {
+                    self.sync_serial += 1;
+                    let serial = self.sync_serial;
+                    learner.confirmation = Confirmation::Asked(serial);
+                    self.master.feeding.await_sync(learner.link, None, serial);
+                    cx.send(self.link, Message::Sync { serial });
+                }
+                Confirmation::Asked(_) => {}
+                Confirmation::Given => {
+                    learner.stage = LearnerStage::EpochSent;
+                    cx.send(learner.link, Message::LeaderInfo { epoch });
+                }
             }
         }
     }
@@ -253,14 +264,17 @@ impl Follower {
         link: LinkId,
         zxid: Zxid,
     ) -> Result<(), ()> {
-        let ping_round = self.master.learners.ping_round;
         let learner = self.master.learners.by_link.get_mut(&link).ok_or(())?;
         let (was_synced, was_backlogged) = (learner.is_synced(), learner.is_backlogged(cx));
         learner.on_ack(cx, zxid)?;
         if !was_synced {
             learner.progress_at = now;
-            learner.await_readmission(ping_round);
             learner.send_uptodate(cx);
+            if learner.awaits_record_after().is_some() {
+                // It needs no witness: the leader has confirmed that it is an observer, and every
+                // candidate that could count its promise lacks a committed configuration.
+                learner.offer_readmission(cx);
+            }
         }
         // Otherwise the observer gets its records with the next round.
         if !was_synced || was_backlogged {
@@ -286,14 +300,6 @@ impl Follower {
         let learners = &mut self.master.learners;
         learners.forget_interrupted(cx, now);
         learners.begin_timed_round(cx, now);
-        for learner in learners.by_link.values_mut() {
-            let needs_offer =
-                learner.stream().map(|stream| stream.readmission) != Some(Readmission::Offered);
-            if learner.is_serving() && learner.standing == Standing::Amnesiac && needs_offer {
-                // The observer lost its disk. Its accepted epoch never counts in elections, so it can be readmitted at once.
-                learner.offer_readmission(cx);
-            }
-        }
     }
 
     pub(crate) fn on_snapshot_taken(&mut self, cx: &mut Context, now: Instant) {

@@ -38,7 +38,7 @@ use zk_types::{Epoch, Instant, ServerId, Zxid};
 /// Stands for "not connected". Real links are numbered from 1.
 const NO_LINK: LinkId = LinkId(0);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Follower {
     /// The elected vote; its epoch becomes the leader's.
     vote: Vote,
@@ -65,7 +65,7 @@ pub(crate) struct Follower {
     pub(crate) master: Master,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 enum Stage {
     /// No link yet.
     Dialling,
@@ -90,20 +90,20 @@ enum Stage {
 }
 
 /// Whether the leader may count this server's promise towards its quorum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Counted {
     Yes,
     No,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Readmission {
     None,
     Writing,
 }
 
 /// A sync that waits for the leader's confirmation, and then for delivery up to the confirmed zxid.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct PendingSync {
     tag: SyncTag,
     serial: u64,

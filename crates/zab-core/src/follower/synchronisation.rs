@@ -120,7 +120,7 @@ impl Follower {
             return Err(Refusal::Illegal);
         }
         if cx.standing() == Standing::Fresh {
-            cx.set_standing(Standing::Member);
+            cx.join_bootstrap();
         }
         self.stage = Stage::Broadcasting;
         self.vote.epoch = self.epoch;

@@ -20,7 +20,7 @@ enum LearnerKind {
 }
 
 /// The proposals that wait for the end of their batch.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct OpenBatch {
     /// The records that are not in the log yet, and their size.
     records: Vec<Record>,
@@ -41,7 +41,6 @@ impl Leader {
         let last = self.last_zxid(cx);
         match self.stage {
             Stage::Choosing
-            | Stage::Promising(_)
             | Stage::Collecting(_)
             | Stage::Synchronising(_) => None,
             Stage::Broadcasting(_) if !cx.may_lead() => None,
@@ -137,7 +136,6 @@ impl Leader {
         learner.on_ack(cx, zxid)?;
         if !was_synced {
             learner.progress_at = now;
-            learner.await_readmission(self.learners.ping_round);
             // If the learner had reported a later epoch, it no longer needs a new one: it lost its disk, or the report was false.
             self.locked_out.remove(&learner.server);
             if self.locked_out.is_empty() {
@@ -175,6 +173,10 @@ impl Leader {
     /// Commits the highest record of this epoch that a quorum has acknowledged. Records of earlier epochs are only committed
     /// together with the epoch marker.
     pub(super) fn advance_commit(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
+        let next = self.readmit(cx, now);
+        if next != Next::Stay {
+            return next;
+        }
         let own = mutant!(
             "leader-ack-before-durable",
             cx.store.durable(),

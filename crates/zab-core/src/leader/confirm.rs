@@ -5,13 +5,14 @@ use crate::context::{Context, Next};
 use crate::interface::{LinkId, SyncTag};
 use crate::io::Output;
 use crate::leader::{Leader, Stage, is_counted};
+use crate::learners::learner::Learner;
 use crate::message::Message;
 use crate::quorum::{Quorum, reached_by_quorum};
 use crate::server_set::ServerSet;
 use alloc::vec::Vec;
 use zk_types::{Instant, ServerId, Zxid, mutant};
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct PendingSync {
     from: SyncSource,
     /// The sync waits for the records up to this zxid.
@@ -20,7 +21,7 @@ pub(crate) struct PendingSync {
     round: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum SyncSource {
     Local(SyncTag),
     Learner { link: LinkId, serial: u64 },
@@ -39,7 +40,6 @@ impl Leader {
     pub(crate) fn on_sync(&mut self, cx: &mut Context, tag: SyncTag) {
         match self.stage {
             Stage::Choosing
-            | Stage::Promising(_)
             | Stage::Collecting(_)
             | Stage::Synchronising(_) => {}
             Stage::Broadcasting(_) => self.begin_sync(cx, SyncSource::Local(tag)),
@@ -87,7 +87,9 @@ impl Leader {
     ) -> Result<Next, ()> {
         let may_send = self.learners.on_pong(now, link, round)?;
         self.begin_round_for_syncs(cx);
-        self.readmit(cx);
+        if self.learners.by_link.values().any(Learner::awaits_confirmation) {
+            self.send_epoch_to_all(cx, now);
+        }
         if may_send {
             return Ok(self.catch_up(cx, now, link));
         }
@@ -130,7 +132,7 @@ impl Leader {
     }
 
     /// The highest round that a quorum has answered.
-    fn confirmed_round(&self, cx: &Context) -> u64 {
+    pub(super) fn confirmed_round(&self, cx: &Context) -> u64 {
         let mut answered: Vec<(u64, ServerId)> = self
             .learners
             .by_link

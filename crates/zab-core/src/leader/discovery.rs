@@ -12,7 +12,7 @@ use crate::message::{Message, PeerState};
 use crate::plan::Position;
 use crate::quorum::Quorum;
 use crate::server_set::ServerSet;
-use crate::standing::{Bootstrap, counts_among};
+use crate::standing::{Bootstrap, Electorate, counts_among, may_propose};
 use crate::timers::Timer;
 use alloc::vec::Vec;
 use zk_types::{Epoch, Instant, RecordBody, Standing, Zxid, mutant};
@@ -47,7 +47,7 @@ impl Leader {
         }
         let votes = cx.votes(server);
         // If meeting this voter changes the leader's own standing, the election is void.
-        if votes && cx.on_contact(standing).is_some() {
+        if votes && cx.on_contact(server, standing, PeerState::Looking).is_some() {
             return Next::LOOK;
         }
         let learner = self
@@ -62,10 +62,7 @@ impl Leader {
             self.drop_learner(cx, link, CloseReason::Standing);
             return self.check_support(cx);
         }
-        learner.stage = LearnerStage::Informed;
-        learner.standing = standing;
-        learner.accepted = accepted;
-        learner.progress_at = now;
+        learner.on_info(now, accepted, standing, cx.store.log.last());
         let own = cx.store.promise().accepted;
         let capped = accepted.min(Epoch(own.0.saturating_add(EPOCHS_AHEAD_MAX)));
         cx.epoch_floor = cx.epoch_floor.max(capped);
@@ -80,18 +77,17 @@ impl Leader {
                 }
                 self.advance(cx, now)
             }
-            Stage::Promising(_) | Stage::Collecting(_) | Stage::Synchronising(_) if !votes => {
+            Stage::Collecting(_) | Stage::Synchronising(_) if !votes => {
                 Next::Stay
             }
-            Stage::Promising(epoch)
-            | Stage::Collecting(epoch)
+            Stage::Collecting(epoch)
             | Stage::Synchronising(epoch)
             | Stage::Broadcasting(epoch) => {
                 if accepted > epoch {
                     return self.on_locked_out(cx, now, link);
                 }
                 self.send_epoch(cx, now, link);
-                Next::Stay
+                self.readmit(cx, now)
             }
         }
     }
@@ -115,7 +111,6 @@ impl Leader {
         }
         match self.stage {
             Stage::Choosing
-            | Stage::Promising(_)
             | Stage::Collecting(_)
             | Stage::Synchronising(_)
                 if counts =>
@@ -123,7 +118,6 @@ impl Leader {
                 Next::LOOK
             }
             Stage::Choosing
-            | Stage::Promising(_)
             | Stage::Collecting(_)
             | Stage::Synchronising(_) => self.check_support(cx),
             Stage::Broadcasting(_) => {
@@ -141,7 +135,6 @@ impl Leader {
     pub(crate) fn advance(&mut self, cx: &mut Context, now: Instant) -> Next {
         match self.stage {
             Stage::Choosing => self.choose_epoch(cx, now),
-            Stage::Promising(epoch) => self.announce_epoch(cx, now, epoch),
             Stage::Collecting(epoch) => self.finish_discovery(cx, now, epoch),
             Stage::Synchronising(epoch) => self.establish(cx, now, epoch),
             Stage::Broadcasting(epoch) => self.advance_commit(cx, now, epoch),
@@ -155,8 +148,9 @@ impl Leader {
             Some(Bootstrap::Marked) => now.since(began) < cx.ticks(cx.settings.init_limit) / 2,
             Some(Bootstrap::All | Bootstrap::TooFew) | None => false,
         };
-        if mutant!("bootstrap-without-waiting", waits, false) || !self.can_begin_epoch(cx, informed)
-        {
+        mutant!("bootstrap-without-waiting", waits = false);
+        let has_informed = |stage: &LearnerStage| matches!(stage, LearnerStage::Informed);
+        if waits || !self.can_begin_epoch(cx, informed, self.lost_voters(cx, has_informed)) {
             return Next::Stay;
         }
         let highest = self
@@ -174,40 +168,42 @@ impl Leader {
             return Next::Stay;
         };
         cx.promise_epoch(epoch);
-        self.stage = Stage::Promising(epoch);
+        self.stage = Stage::Collecting(epoch);
         cx.set_timer(Timer::Prepare, now + cx.ticks(cx.settings.init_limit));
-        self.announce_epoch(cx, now, epoch)
+        cx.report_role(Role::LeadingPrepare { epoch: Some(epoch) });
+        // All disks write their promises at the same time. If this server crashes first, it may
+        // choose the epoch again, like any other candidate: no voter's promise counts twice.
+        self.send_epoch_to_all(cx, now);
+        self.finish_discovery(cx, now, epoch)
     }
 
-    /// Whether these servers may begin an epoch: a quorum, or enough to bootstrap an ensemble.
-    fn can_begin_epoch(&self, cx: &Context, servers: ServerSet) -> bool {
-        match self.bootstrap_quorum(cx, servers) {
-            Some(bootstrap) => bootstrap != Bootstrap::TooFew,
-            None => mutant!(
-                "discovery-asks-only-the-committed-members",
-                cx.quorum().is_quorum(servers),
-                cx.store.configs().is_quorum_in_force(servers)
-            ),
+    /// Whether these servers may begin an epoch, or bootstrap an ensemble.
+    fn can_begin_epoch(&self, cx: &Context, servers: ServerSet, lost: ServerSet) -> bool {
+        if let Some(bootstrap) = self.bootstrap_quorum(cx, servers) {
+            return bootstrap != Bootstrap::TooFew;
         }
+        mutant!(
+            "discovery-asks-only-the-committed-members",
+            return cx.store.configs().is_quorum_in_force(servers)
+        );
+        let rule = cx.quorum();
+        Electorate { rule, lost }.is_quorum(servers)
+    }
+
+    /// The connected voters at a stage that have lost records or promises.
+    fn lost_voters(&self, cx: &Context, is_at: impl Fn(&LearnerStage) -> bool) -> ServerSet {
+        let learners = self.learners.by_link.values();
+        learners
+            .filter(|learner| is_at(&learner.stage) && !may_propose(learner.standing))
+            .map(|learner| learner.server)
+            .filter(|server| cx.votes(*server))
+            .collect()
     }
 
     /// Whether `servers` can bootstrap an ensemble. `None` if one already exists.
     fn bootstrap_quorum(&self, cx: &Context, servers: ServerSet) -> Option<Bootstrap> {
         let is_new = self.initial_standing == Standing::Fresh;
         is_new.then(|| cx.marks.bootstrap_quorum(cx.quorum(), servers, cx.me))
-    }
-
-    /// Announces the epoch and counts this server's own promise, but only once that is durable. Otherwise it could choose the
-    /// same epoch again after a crash.
-    fn announce_epoch(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
-        if !cx.store.promise_is_settled() {
-            return Next::Stay;
-        }
-        self.stage = Stage::Collecting(epoch);
-        self.promised.insert(cx.me);
-        cx.report_role(Role::LeadingPrepare { epoch: Some(epoch) });
-        self.send_epoch_to_all(cx, now);
-        self.finish_discovery(cx, now, epoch)
     }
 
     pub(super) fn send_epoch_to_all(&mut self, cx: &mut Context, now: Instant) {
@@ -221,22 +217,24 @@ impl Leader {
     /// committed records. Non-members wait until the log names the members, or they would use their own config file.
     fn send_epoch(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
         let epoch = match self.stage {
-            Stage::Choosing | Stage::Promising(_) => return,
+            Stage::Choosing => return,
             Stage::Collecting(epoch) | Stage::Synchronising(epoch) | Stage::Broadcasting(epoch) => {
                 epoch
             }
         };
         let is_established = matches!(self.stage, Stage::Broadcasting(_));
         let learner = &self.learners.by_link[&link];
-        let may_observe = is_established
-            && !self.lacks_members_for(cx, learner.server)
-            && !self.is_left_to_masters(cx, now, learner);
+        let may_send = cx.votes(learner.server)
+            || is_established
+                && matches!(learner.stage, LearnerStage::Informed)
+                && !self.lacks_members_for(cx, learner.server)
+                && !self.is_left_to_masters(cx, now, learner)
+                && self.confirm_term_for(cx, link);
         let learner = self
             .learners
             .by_link
             .get_mut(&link)
             .expect("the link has a learner");
-        let may_send = may_observe || cx.votes(learner.server);
         if may_send && matches!(learner.stage, LearnerStage::Informed) {
             learner.stage = LearnerStage::EpochSent;
             cx.send(link, Message::LeaderInfo { epoch });
@@ -266,7 +264,7 @@ impl Leader {
         }
         learner.progress_at = now;
         match self.stage {
-            Stage::Choosing | Stage::Promising(_) => Err(()),
+            Stage::Choosing => Err(()),
             Stage::Collecting(epoch) => {
                 let (last, committed) = (position.last(), position.committed);
                 let has_data = !position
@@ -315,7 +313,13 @@ impl Leader {
 
     /// Once a quorum has promised the epoch, appends the epoch marker and starts synchronising the learners to this log.
     fn finish_discovery(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
-        if !self.can_begin_epoch(cx, self.promised) {
+        // A quorum counts this server's promise. If a crash could undo it, the server could give it
+        // to a second candidate, and the epoch would have two leaders.
+        let has_promised = cx.store.promise_is_settled();
+        mutant!("own-promise-not-awaited", has_promised = true);
+        let has_answered = |stage: &LearnerStage| matches!(stage, LearnerStage::Positioned(_));
+        let lost = self.lost_voters(cx, has_answered);
+        if !has_promised || !self.can_begin_epoch(cx, self.promised, lost) {
             return Next::Stay;
         }
         self.begin_history(cx, epoch);

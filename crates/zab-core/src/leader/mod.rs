@@ -2,8 +2,8 @@
 //! persisting it as its `acceptedEpoch`. An epoch's first record is its *marker*.
 //!
 //! ```text
-//! Choosing --quorum of FOLLOWERINFO--> Promising --own promise durable--> Collecting
-//!     --quorum of ACKEPOCH, marker appended--> Synchronising
+//! Choosing --quorum of FOLLOWERINFO--> Collecting
+//!     --quorum of promises, marker appended--> Synchronising
 //!     --quorum of NEWLEADER acks--> Broadcasting
 //! ```
 
@@ -14,6 +14,7 @@ mod heartbeat;
 mod history;
 mod members;
 mod pulse;
+mod readmission;
 mod synchronisation;
 mod transfer;
 
@@ -35,7 +36,7 @@ use alloc::vec::Vec;
 use confirm::PendingSync;
 use zk_types::{Epoch, Instant, ServerId, Standing, Zxid, mutant};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Leader {
     /// The elected vote; its epoch becomes the epoch of the term.
     vote: Vote,
@@ -69,13 +70,11 @@ pub(crate) struct Leader {
 }
 
 /// How far the term has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Stage {
     /// Waits for a quorum's promises to choose an epoch above them.
     Choosing,
-    /// Writes its own promise.
-    Promising(Epoch),
-    /// Waits for a quorum to promise the epoch.
+    /// Waits for a quorum to promise the epoch, and for its own promise to be durable.
     Collecting(Epoch),
     /// Waits for a quorum to acknowledge `NEWLEADER`.
     Synchronising(Epoch),
@@ -101,7 +100,7 @@ impl Leader {
             stage: Stage::Choosing,
             initial_standing: cx.standing(),
             accepted_epochs: BTreeMap::new(),
-            promised: ServerSet::EMPTY,
+            promised: ServerSet::from_iter([cx.me]),
             reported_label: None,
             supporters: support,
             locked_out: BTreeSet::new(),
@@ -154,7 +153,7 @@ impl Leader {
 
     pub(crate) fn phase(&self) -> Phase {
         match self.stage {
-            Stage::Choosing | Stage::Promising(_) | Stage::Collecting(_) => Phase::Discovery,
+            Stage::Choosing | Stage::Collecting(_) => Phase::Discovery,
             Stage::Synchronising(_) => Phase::Synchronisation,
             Stage::Broadcasting(_) => Phase::Broadcast,
         }
@@ -202,7 +201,7 @@ impl Leader {
                     Ok(self.on_follower_info(cx, now, link, accepted, standing))
                 } else {
                     // A second `FOLLOWERINFO` confirms that a server which lost its disk has regained its vote.
-                    self.on_readmitted(cx, now, link, accepted, standing)
+                    self.on_readmitted(link, accepted, standing)
                 }
             }
             Message::AckEpoch {
@@ -290,7 +289,14 @@ impl Leader {
 
     pub(crate) fn on_timer(&mut self, cx: &mut Context, now: Instant, timer: Timer) -> Next {
         match timer {
-            Timer::Prepare => Next::LOOK,
+            Timer::Prepare => {
+                // Otherwise a server with a dead disk would win, and fail, every later election.
+                let is_settled = cx.store.promise_is_settled() && cx.store.log_is_settled();
+                if !is_settled && self.stage != Stage::Choosing && cx.has_other_voter() {
+                    cx.on_disk_stalled();
+                }
+                Next::LOOK
+            }
             Timer::Heartbeat | Timer::Pulse if cx.disk_watch.holds_up_delivery(&cx.store, now) => {
                 Next::LOOK
             }
@@ -340,15 +346,13 @@ impl Leader {
 
     /// Ends the term at once unless a quorum is following or may still follow.
     fn check_support(&mut self, cx: &mut Context) -> Next {
-        let set = match self.stage {
-            Stage::Choosing
-            | Stage::Promising(_)
-            | Stage::Collecting(_)
-            | Stage::Synchronising(_) => self.supporters,
-            Stage::Broadcasting(_) => self.synced(cx),
+        let is_supported = if matches!(self.stage, Stage::Broadcasting(_)) {
+            let synced = self.synced(cx);
+            cx.quorum().is_quorum(synced)
+                || self.grace_until.is_some() && cx.store.configs().is_quorum_in_force(synced)
+        } else {
+            cx.electorate().is_quorum(self.supporters)
         };
-        let is_supported = cx.quorum().is_quorum(set)
-            || self.grace_until.is_some() && cx.store.configs().is_quorum_in_force(set);
         if mutant!("leads-without-a-quorum", is_supported, true) {
             Next::Stay
         } else {

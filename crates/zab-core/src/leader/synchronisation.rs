@@ -7,7 +7,6 @@ use crate::leader::{Leader, Stage};
 use crate::message::PeerState;
 use crate::plan::Position;
 use crate::quorum::Quorum;
-use crate::server_set::ServerSet;
 use crate::timers::Timer;
 use zk_types::{Epoch, Instant, Standing, Zxid, mutant};
 
@@ -36,8 +35,7 @@ impl Leader {
     pub(crate) fn epoch(&self) -> Option<Epoch> {
         match self.stage {
             Stage::Choosing => None,
-            Stage::Promising(epoch)
-            | Stage::Collecting(epoch)
+            Stage::Collecting(epoch)
             | Stage::Synchronising(epoch)
             | Stage::Broadcasting(epoch) => Some(epoch),
         }
@@ -57,7 +55,8 @@ impl Leader {
             cx.store.durable(),
             cx.store.log.last()
         );
-        let acked: ServerSet = mutant!("establish-on-promises", self.synced(cx), self.promised);
+        let acked = self.synced(cx).union(self.witnessed(cx));
+        mutant!("establish-on-promises", acked = self.promised);
         if own < marker || !cx.quorum().is_quorum(acked) {
             return Next::Stay;
         }
@@ -70,7 +69,7 @@ impl Leader {
             if cx.store.durable() < cx.store.log.last() {
                 return Next::Stay;
             }
-            cx.set_standing(Standing::Member);
+            cx.join_bootstrap();
         }
         if cx.store.promise_durable().standing != Standing::Member {
             return Next::Stay;
@@ -78,7 +77,6 @@ impl Leader {
         self.stage = Stage::Broadcasting(epoch);
         self.established_at = now;
         self.vote.epoch = epoch;
-        self.update_agreement(cx);
         cx.on_established();
         cx.timers.clear(Timer::Prepare);
         cx.store.commit(marker);
@@ -87,6 +85,11 @@ impl Leader {
         for learner in self.learners.by_link.values_mut() {
             learner.send_uptodate(cx);
         }
+        let next = self.readmit(cx, now);
+        if next != Next::Stay {
+            return next;
+        }
+        self.update_agreement(cx);
         self.send_epoch_to_all(cx, now);
         cx.notify_askers(self.vote, PeerState::Leading);
         self.advance_commit(cx, now, epoch)

@@ -13,7 +13,7 @@ use crate::summary::{LearnerState, LearnerSummary};
 use alloc::collections::VecDeque;
 use zk_types::{Epoch, Instant, ServerId, SnapshotId, Standing, Zxid, mutant};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Learner {
     pub(crate) server: ServerId,
     pub(crate) link: LinkId,
@@ -21,6 +21,8 @@ pub(crate) struct Learner {
     pub(crate) standing: Standing,
     /// The highest epoch that it has promised.
     pub(crate) accepted: Epoch,
+    readmission: Readmission,
+    pub(crate) confirmation: Confirmation,
     pub(crate) heard_at: Instant,
     /// See [`crate::Handshake::reads_heartbeats`].
     pub(crate) reads_heartbeats: bool,
@@ -37,7 +39,7 @@ pub(crate) struct Learner {
     pub(crate) is_queued: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) enum LearnerStage {
     /// Its link is up.
     Connected,
@@ -56,7 +58,7 @@ pub(crate) enum LearnerStage {
 }
 
 /// The progress of replication to one learner.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Stream {
     /// The last record that was sent.
     pub(crate) sent: Zxid,
@@ -75,11 +77,10 @@ pub(crate) struct Stream {
     held_back: Option<(Zxid, Instant)>,
     /// Flow control before `NEWLEADER`: a ping's round, and the last record sent before it, whose receipt the pong confirms.
     awaited_pong: Option<(u64, Zxid)>,
-    pub(crate) readmission: Readmission,
 }
 
 /// The progress of the `NEWLEADER` handshake.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Handshake {
     /// The learner's missing records are still being sent.
     Unsent,
@@ -91,17 +92,32 @@ pub(crate) enum Handshake {
     Serving,
 }
 
-/// How far the readmission of an amnesiac learner has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Readmission {
-    /// Every voter must answer a ping of this round or a later one first.
-    After(u64),
-    /// It was offered.
+/// How far the readmission of an amnesiac learner has come. See `leader/readmission.rs`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Readmission {
+    None,
+    /// It needs a witness after this record, the last one when it connected.
+    After(Zxid),
+    /// It counts, and has not confirmed that yet.
     Offered,
 }
 
+/// Proof that the leader still had a quorum after an empty non-voter connected. Without it:
+///
+/// 1. A new leader promotes an observer, and commits a write with its help.
+/// 2. The server loses its disk, and dials the old leader, which has been frozen meanwhile.
+/// 3. That one takes it for an observer, and makes it a member whose log lacks the write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Confirmation {
+    Needed,
+    /// With the leader's round of pings, or an observer master's sync.
+    Asked(u64),
+    /// Or the learner has not lost its promise.
+    Given,
+}
+
 /// A record in flight: sent, but not yet acknowledged.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct InFlight {
     zxid: Zxid,
     bytes: usize,
@@ -129,6 +145,8 @@ impl Learner {
             stage: LearnerStage::Connected,
             standing: Standing::Amnesiac,
             accepted: Epoch(0),
+            readmission: Readmission::None,
+            confirmation: Confirmation::Given,
             heard_at: now,
             reads_heartbeats: false,
             history: LearnerHistory::default(),
@@ -140,13 +158,36 @@ impl Learner {
         }
     }
 
+    /// Records its `FOLLOWERINFO`, which came while `last` was the last record.
+    pub(crate) fn on_info(&mut self, now: Instant, accepted: Epoch, standing: Standing, last: Zxid) {
+        self.stage = LearnerStage::Informed;
+        (self.accepted, self.standing, self.progress_at) = (accepted, standing, now);
+        if standing == Standing::Amnesiac {
+            self.readmission = Readmission::After(last);
+        }
+        mutant!("deposed-leader-admits-an-observer", return);
+        if matches!(standing, Standing::Fresh | Standing::Amnesiac) {
+            self.confirmation = Confirmation::Needed;
+        }
+    }
+
+    /// For an amnesiac that has not been readmitted, the last record that cannot be its witness.
+    pub(crate) fn awaits_record_after(&self) -> Option<Zxid> {
+        match self.readmission {
+            Readmission::After(zxid) => Some(zxid),
+            Readmission::None | Readmission::Offered => None,
+        }
+    }
+
+    pub(crate) fn awaits_confirmation(&self) -> bool {
+        matches!(self.confirmation, Confirmation::Asked(_)) && !self.knows_epoch()
+    }
+
     /// Whether its acknowledgements count. Only a fresh leader admits fresh voters, and a damaged server becomes a member before
     /// it acknowledges anything.
     pub(crate) fn counts(&self) -> bool {
-        match self.standing {
-            Standing::Fresh | Standing::Member | Standing::Damaged => true,
-            Standing::Amnesiac => mutant!("forgetful-disks-counted", false, true),
-        }
+        mutant!("forgetful-disks-counted", return true);
+        self.standing != Standing::Amnesiac || self.readmission == Readmission::Offered
     }
 
     pub(crate) fn stream(&self) -> Option<&Stream> {
@@ -223,7 +264,6 @@ impl Learner {
             pacer: Pacer::new(cx.settings.tick, cx.settings.sizes.link_window_bytes),
             held_back: None,
             awaited_pong: None,
-            readmission: Readmission::After(u64::MAX),
         });
     }
 
@@ -386,13 +426,6 @@ impl Learner {
         Ok(())
     }
 
-    /// Defers readmission until every voter has answered a ping sent after this learner's synchronisation.
-    pub(crate) fn await_readmission(&mut self, ping_round: u64) {
-        if let Some(stream) = self.stream_mut() {
-            stream.readmission = Readmission::After(ping_round + 1);
-        }
-    }
-
     /// When the oldest unacknowledged record was sent or held back, if the learner is synchronised.
     pub(crate) fn unacked_since(&self) -> Option<Instant> {
         let stream = self.stream().filter(|s| s.handshake >= Handshake::Acked)?;
@@ -425,12 +458,9 @@ impl Learner {
     }
 
     pub(crate) fn offer_readmission(&mut self, cx: &mut Context) {
-        let link = self.link;
-        let stream = self
-            .stream_mut()
-            .expect("a serving learner is sent records");
-        stream.readmission = Readmission::Offered;
-        cx.send(link, Message::Readmitted);
+        assert!(self.is_serving(), "only a serving learner reads READMITTED");
+        self.readmission = Readmission::Offered;
+        cx.send(self.link, Message::Readmitted);
     }
 
     /// Handles the learner's confirmation that its readmission is durable.
@@ -440,14 +470,11 @@ impl Learner {
         accepted: Epoch,
         standing: Standing,
     ) -> Result<(), ()> {
-        let is_offered = self
-            .stream()
-            .is_some_and(|stream| stream.readmission == Readmission::Offered);
         let fits = (accepted, standing) == (epoch, Standing::Member);
-        if !is_offered || !fits || self.standing != Standing::Amnesiac {
+        if self.readmission != Readmission::Offered || !fits {
             return Err(());
         }
-        self.standing = standing;
+        (self.standing, self.readmission) = (standing, Readmission::None);
         Ok(())
     }
 

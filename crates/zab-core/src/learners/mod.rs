@@ -15,7 +15,7 @@ use learner::{Learner, LearnerStage, SendStatus};
 use zk_types::{Epoch, Instant, ServerId, Standing, Zxid};
 
 /// A learner that connected while this server was still looking for a leader.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct Waiting {
     pub(crate) link: LinkId,
     pub(crate) info: Option<(Epoch, Standing)>,
@@ -34,7 +34,7 @@ impl Waiting {
     }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Learners {
     pub(crate) by_link: BTreeMap<LinkId, Learner>,
     /// Learners that left before the end of their synchronisation, with their last record, and the time of their last message.

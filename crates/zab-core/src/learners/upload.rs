@@ -4,14 +4,14 @@ use crate::interface::Ticket;
 use alloc::collections::VecDeque;
 use zk_types::{Bytes, SnapshotId};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Upload {
     pub(crate) id: SnapshotId,
     pub(super) requests: VecDeque<ChunkRequest>,
 }
 
 /// A chunk that the learner asked for.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct ChunkRequest {
     pub(super) ticket: Ticket,
     pub(super) offset: u64,

@@ -269,7 +269,7 @@ impl Zab {
                 RoleState::Looking(_) => cx.hinted.contains(&from),
                 RoleState::Leading(_) | RoleState::Following(_) => false,
             };
-            let standing_changed = is_relevant && cx.on_contact(received.standing).is_some();
+            let standing_changed = is_relevant && cx.on_contact(from, received.standing, received.state).is_some();
             return if standing_changed {
                 Next::LOOK
             } else {
@@ -284,7 +284,7 @@ impl Zab {
         let new_standing = if from_own_leader {
             None
         } else {
-            cx.on_contact(received.standing)
+            cx.on_contact(from, received.standing, received.state)
         };
         match (&mut self.role, new_standing) {
             (RoleState::Following(follower), None | Some(Standing::Member)) => {

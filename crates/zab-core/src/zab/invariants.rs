@@ -68,7 +68,7 @@ pub(crate) fn a_leader_serves_only_with_its_marker_committed(zab: &Zab, leader: 
             // A new ensemble may name its members before it serves.
             last == marker || Some(last) == marker.successor()
         }
-        Stage::Choosing | Stage::Promising(_) | Stage::Collecting(_) => true,
+        Stage::Choosing | Stage::Collecting(_) => true,
     }
 }
 

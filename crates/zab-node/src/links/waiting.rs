@@ -184,5 +184,10 @@ fn need(
             return Need::Majority { missing };
         }
     }
-    Need::Refounding { intact }
+    // Half of the voters suffice once the others are present, even without their data.
+    match unreachable.len() {
+        _ if !quorum.meets_every_quorum(present) => Need::Refounding { intact },
+        0 => Need::Election,
+        missing => Need::Majority { missing },
+    }
 }

@@ -143,6 +143,10 @@ fn describe(note: &Note, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             "this node's history conflicts with that of node {with}, so one of them lost committed commands; copy both \
              directories before you change anything"
         ),
+        Note::StartedOver => f.write_str(
+            "starting a new, empty cluster: this node has met an earlier one, but now all voters are empty",
+        ),
+        Note::Conflict { with, .. } => write!(f, "refused node {with}, which has another history"),
         Note::QuorumLost => f.write_str("stepping down: a majority no longer follows"),
         Note::Standing(Standing::Member) => f.write_str("this node may vote"),
         Note::Standing(_) => {

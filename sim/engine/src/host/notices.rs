@@ -131,6 +131,7 @@ fn note_text(note: &Note) -> String {
         Note::DiskStalled => "withdraws because its disk stalled".into(),
         Note::LeaderSilent { leader } => format!("suspects its silent leader s{leader}"),
         Note::LeaderAbandoned { leader } => format!("leaves its silent leader s{leader}"),
+        Note::StartedOver => "begins a new history, because all voters are empty".into(),
         _ => "logs a protocol event".into(),
     }
 }

@@ -61,8 +61,11 @@ pub(super) struct Link {
     unanswered: VecDeque<Ping>,
     pub(super) last_ping: Ping,
     pub(super) answered_ping: Ping,
-    /// The last round of pings before the learner was synchronised.
-    pub(super) round_at_sync: u64,
+    /// The server's last record before the learner's FOLLOWERINFO.
+    pub(super) last_before_info: u64,
+    /// Whether voters that meet every quorum have acknowledged a later one.
+    pub(super) has_witness: bool,
+    is_readmitted: bool,
     pub(super) heartbeat_at: Option<Micros>,
     pub(super) syncs: VecDeque<PendingSync>,
 }
@@ -128,7 +131,16 @@ impl Link {
 
     /// Whether the learner counts in the leader's quorums, provided that the configuration gives it a vote.
     pub(super) fn counts(&self) -> bool {
-        self.is_synchronised() && self.standing != Some(VoterState::Amnesiac)
+        self.is_synchronised() && (!self.is_amnesiac() || self.is_readmitted)
+    }
+
+    /// Whether it counts, or may be readmitted: a leader can rely on it before READMITTED has left.
+    pub(super) fn may_count(&self) -> bool {
+        self.counts() || self.is_synchronised() && self.has_witness
+    }
+
+    pub(super) fn is_amnesiac(&self) -> bool {
+        self.standing == Some(VoterState::Amnesiac)
     }
 
     /// Returns the messages that these bytes complete. Malformed bytes were reported when they were sent.
@@ -170,9 +182,7 @@ impl Link {
             }
             PeerMessage::NewLeader { .. } => self.stage = Stage::Announced,
             PeerMessage::Ack { zxid } => {
-                if !self.is_synchronised() {
-                    (self.stage, self.round_at_sync) = (Stage::Synchronised, self.last_ping.round);
-                }
+                self.stage = self.stage.max(Stage::Synchronised);
                 self.acked = zxid;
                 self.confirm(zxid);
             }
@@ -208,8 +218,8 @@ impl Link {
             }),
             PeerMessage::SyncDone { serial } => self.syncs.retain(|sync| sync.serial != serial),
             PeerMessage::Heartbeat { .. } => self.heartbeat_at = Some(now),
-            PeerMessage::Readmitted
-            | PeerMessage::Notification(_)
+            PeerMessage::Readmitted => self.is_readmitted = true,
+            PeerMessage::Notification(_)
             | PeerMessage::App { .. }
             | PeerMessage::Handshake { .. }
             | PeerMessage::Other => {}

@@ -22,7 +22,7 @@ impl Links {
         zab: &Summary,
         filter: impl Fn(&Link) -> bool,
     ) -> Servers {
-        let set = self.with_learners(|link| link.counts() && link.acked >= zxid && filter(link));
+        let set = self.with_learners(|link| link.may_count() && link.acked >= zxid && filter(link));
         if zab.durable.0 >= zxid {
             set
         } else {
@@ -32,7 +32,7 @@ impl Links {
 
     /// This leader, and the learners that count if the configuration gives them a vote.
     pub(crate) fn countable(&self) -> Servers {
-        self.with_learners(Link::counts)
+        self.with_learners(Link::may_count)
     }
 
     /// The commit of the epoch marker establishes the epoch, so this also checks the quorum for NEWLEADER.
@@ -71,7 +71,7 @@ impl Links {
             ));
         };
         let confirmed =
-            self.with_learners(|link| link.counts() && link.answered_ping.round > sync.round);
+            self.with_learners(|link| link.may_count() && link.answered_ping.round > sync.round);
         let is_confirmed = !self.has_led_in_step() || quorums.was_quorum(self.server, confirmed);
         self.require(Rule::SyncQuorum, is_confirmed && link.committed >= sync.zxid, || {
             format!("answers a SYNC that {} sent after {}, at commit point {} and confirmed by [{}]",
@@ -86,14 +86,28 @@ impl Links {
         }
         let is_confirmed = |order: &u64| {
             let answered =
-                self.with_learners(|link| link.counts() && link.answered_ping.order >= *order);
+                self.with_learners(|link| link.may_count() && link.answered_ping.order >= *order);
             quorums.was_quorum(self.server, answered)
         };
         let pings = self.learners().map(|link| link.answered_ping.order);
         pings.chain([order]).filter(is_confirmed).max()
     }
 
-    /// A voter is readmitted only after all other voters have answered a new ping (ADR 0005). Observers need not wait.
+    /// Marks the amnesiacs for which a record that is newer than their FOLLOWERINFO has been
+    /// acknowledged by voters that meet every quorum (ADR 0005). One can be a witness for the next.
+    pub(super) fn find_witnesses(&mut self, quorums: &QuorumModel) {
+        while let Some(index) = self.links.iter().position(|link| {
+            let has_record = |it: &Link| it.may_count() && it.acked > link.last_before_info;
+            link.is_learner
+                && link.is_amnesiac()
+                && !link.has_witness
+                && quorums.met_every_quorum(self.server, self.with_learners(has_record))
+        }) {
+            self.links[index].has_witness = true;
+        }
+    }
+
+    /// An observer master readmits without a witness.
     pub(super) fn check_readmission(
         &self,
         learner: &Link,
@@ -107,16 +121,11 @@ impl Links {
         if voters().any(|voters| voters & bit(learner.peer) == 0) {
             return Ok(());
         }
-        let answered = self.with_learners(|link| {
-            link.is_synchronised() && link.answered_ping.round > learner.round_at_sync
-        });
-        let all_answered = voters().any(|voters| voters & !(answered | bit(learner.peer)) == 0);
-        let may_readmit = learner.is_synchronised() && all_answered;
-        self.require(Rule::Readmission, may_readmit, || {
+        self.require(Rule::Readmission, learner.may_count(), || {
             format!(
-                "readmits {}, and only [{}] have answered a ping since it was synchronised",
+                "readmits {}, and a quorum could lack every record after {}",
                 learner.name(),
-                names(answered)
+                zxid_name(learner.last_before_info)
             )
         })
     }
@@ -152,7 +161,8 @@ impl Links {
         if self.standing != Some(Standing::Amnesiac) || zab.standing == Standing::Amnesiac {
             return Ok(());
         }
-        self.require(Rule::Readmission, self.step.was_readmitted, || {
+        let starts_over = zab.standing == Standing::Fresh && zab.last.0 == 0;
+        self.require(Rule::Readmission, self.step.was_readmitted || starts_over, || {
             "stops being amnesiac without READMITTED".to_owned()
         })
     }

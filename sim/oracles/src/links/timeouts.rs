@@ -42,14 +42,10 @@ impl Links {
             }
             (Role::LeadingPrepare { .. }, Some(since)) => (since, init),
             // The timer restarts when the epoch is chosen, and for each learner that turns out to be ahead.
-            (Role::LeadingPrepare { epoch }, None) => {
+            (Role::LeadingPrepare { .. }, None) => {
                 let progress = self.learners().map(|link| link.progress_at);
                 self.discovery_at = progress.fold(self.discovery_at, Micros::max);
-                let is_promising = epoch.is_none() && !zab.settled;
-                (
-                    self.role_since.max(self.discovery_at),
-                    if is_promising { 2 * init } else { init },
-                )
+                (self.role_since.max(self.discovery_at), init)
             }
             (Role::Looking | Role::FollowingPrepare { .. } | Role::Following { .. }, _) => {
                 return Ok(());

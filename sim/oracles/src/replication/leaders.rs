@@ -15,6 +15,8 @@ use sim_script::names::{server_name, zxid_name};
 pub(super) struct Leaders {
     /// The servers whose promise of the epoch counts for this leader.
     supporters: SortedMap<(usize, u32), SortedSet<usize>>,
+    /// The servers that promised the epoch, but have lost data.
+    lost: SortedMap<(usize, u32), Servers>,
     /// The servers that acknowledged NEWLEADER.
     followers: SortedMap<(usize, u32), SortedSet<usize>>,
     /// By epoch: the server that announced itself as leader, and how often it had started by then.
@@ -29,6 +31,10 @@ impl Leaders {
             .entry((leader, epoch))
             .or_default()
             .insert(by);
+    }
+
+    pub(super) fn on_lost_voter(&mut self, leader: usize, epoch: u32, by: usize) {
+        *self.lost.entry((leader, epoch)).or_default() |= bit(by);
     }
 
     pub(super) fn on_new_leader_ack(&mut self, leader: usize, epoch: Option<u32>, by: usize) {
@@ -79,7 +85,8 @@ impl Leaders {
         Err(violation(Rule::ElectionSafety, seen, sending).server(first.0))
     }
 
-    /// NEWLEADER needs the durable promises of a quorum. A bootstrap needs those of all voters, or of a quorum with the
+    /// NEWLEADER needs the durable promises of a quorum, or those of all voters if the ones with all their data meet
+    /// every quorum. A bootstrap needs those of all voters, or of a quorum with the
     /// `initialize` file.
     fn check_promises(
         &self,
@@ -103,7 +110,8 @@ impl Leaders {
         let is_enough = if bootstraps {
             disks.may_bootstrap(sending.from, set)
         } else {
-            disks.quorums.was_quorum(sending.from, set)
+            let lost = self.lost.get(&(sending.from, epoch)).copied();
+            disks.quorums.could_begin_epoch(sending.from, set, lost.unwrap_or_default())
         };
         if is_enough {
             return Ok(());

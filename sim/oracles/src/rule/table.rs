@@ -45,7 +45,7 @@ rules! {
             "an epoch has one leader, and does not survive that leader's restart"
             "every NEWLEADER; every role change";
         PromiseQuorum S5 Safety "promise quorum"
-            "a leader has promises from a quorum; to bootstrap, from all voters or a quorum with the `initialize` file"
+            "a leader has promises from a quorum, or from all voters if those with all their data meet every quorum; to bootstrap, from all voters or a quorum with the `initialize` file"
             "every NEWLEADER, against the ACKEPOCHs and their senders' disks";
         LeaderCompleteness S6 Safety "leader completeness"
             "a leader holds everything committed in earlier epochs"
@@ -85,7 +85,7 @@ rules! {
             "every ACK, before it is sent";
         TruePosition S20 Safety "true position"
             "the promises, positions and votes that a server reports match its disk"
-            "every LEADERINFO, ACKEPOCH, NEWLEADER and notification, before it is sent";
+            "every ACKEPOCH, NEWLEADER and notification, before it is sent";
         DurableQuorum S21 Safety "durable quorum"
             "a committed record is on a quorum of disks"
             "the first sign of a commit: a leader's own commit point, COMMIT, UPTODATE, PING";
@@ -117,7 +117,7 @@ rules! {
             "records from earlier epochs commit only with the new epoch's marker"
             "every commit";
         Readmission S33 Safety "readmission"
-            "a voter that lost its promise votes again only after all other voters have answered a ping sent after its synchronisation"
+            "a voter that lost its promise votes again only after voters that meet every quorum have stored a record proposed after it connected"
             "every READMITTED; whenever a server stops being amnesiac";
         SingleReconfiguration S34 Safety "single reconfiguration"
             "a reconfiguration is proposed only after the previous one has committed"

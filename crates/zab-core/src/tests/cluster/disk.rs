@@ -11,7 +11,7 @@ use zk_types::{
     Zxid,
 };
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) enum Write {
     Append(Record),
     Truncate(Zxid),
@@ -36,7 +36,7 @@ impl Write {
 }
 
 /// The durable contents of a disk.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Image {
     pub(super) promise: Promise,
     pub(super) history: History,
@@ -46,7 +46,7 @@ pub(super) struct Image {
     pub(super) snapshots: BTreeMap<SnapshotId, Vec<u8>>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Disk {
     pub(super) image: Image,
     writes: VecDeque<(Ticket, Write)>,

@@ -16,7 +16,7 @@ pub(super) type Incarnation = (ServerId, u32);
 /// One disk of a server: the server and how often it was wiped.
 type DiskId = (ServerId, u32);
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Oracle {
     /// Everything that any server applied, in order.
     pub(super) ledger: Vec<(Zxid, Chain)>,
@@ -163,7 +163,12 @@ impl Oracle {
             for set in 0..1_u32 << voters.len() {
                 let chosen = (0..voters.len()).filter(|index| set >> index & 1 == 1);
                 let chosen: Vec<ServerId> = chosen.map(|index| voters[index]).collect();
-                if !chosen.contains(&leader) || !rule.is_quorum(chosen.iter().copied().collect()) {
+                // Fewer than a quorum may lead if all other voters have lost data.
+                let others = || voters.iter().filter(|id| !chosen.contains(id));
+                let are_all_present = others().all(|id| !counts(image_of(*id)))
+                    && rule.meets_every_quorum(chosen.iter().copied().collect());
+                let suffices = are_all_present || rule.is_quorum(chosen.iter().copied().collect());
+                if !chosen.contains(&leader) || !suffices {
                     continue;
                 }
                 let may_lead = chosen.iter().all(|id| counts(image_of(*id)));

@@ -250,7 +250,7 @@ fn a_new_leader_serves_soon_after_the_old_one_died() {
 }
 
 #[test]
-fn a_wiped_server_is_readmitted_once_all_voters_are_up() {
+fn a_wiped_server_is_readmitted_once_a_quorum_of_the_others_is_up() {
     let mut world = bootstrapped(3);
     let leader = world.leader().unwrap();
     let wiped = ServerId(if leader.0 == 1 { 2 } else { 1 });
@@ -260,11 +260,48 @@ fn a_wiped_server_is_readmitted_once_all_voters_are_up() {
     world.crash_and_stay_down(other);
     world.start(wiped);
     world.run_until(Duration::from_secs(5), |_| false);
-    assert_eq!(world.standing(wiped), Standing::Amnesiac);
-    assert_eq!(world.leader(), None, "an amnesiac server makes no quorum");
+    assert_ne!(world.standing(wiped), Standing::Member);
+    assert_eq!(world.leader(), None, "a wiped server makes no quorum");
     world.start(other);
     converge(&mut world, "readmission");
     assert_eq!(world.standing(wiped), Standing::Member);
+}
+
+#[test]
+fn four_of_five_servers_go_on_while_their_disks_are_replaced_in_turn() {
+    let mut world = bootstrapped(5);
+    world.crash_and_stay_down(ServerId(1));
+    for id in (2..=5).map(ServerId) {
+        replace_disks(&mut world, &[id]);
+        let votes = |world: &World| world.standing(id) == Standing::Member;
+        assert!(world.run_until(CONVERGE_TIMEOUT, votes), "{}", world.describe());
+    }
+    world.start(ServerId(1));
+    converge(&mut world, "the fifth is back");
+}
+
+#[test]
+fn half_of_the_disks_are_restored_from_the_other_half_once_all_voters_are_present() {
+    for size in [2, 4, 6] {
+        let mut world = bootstrapped(size);
+        world.propose(world.leader().unwrap(), 3);
+        converge(&mut world, "a write");
+        let (wiped, last): (Vec<_>, _) = ((1..=size / 2).map(ServerId).collect(), ServerId(size));
+        world.crash_and_stay_down(last);
+        replace_disks(&mut world, &wiped);
+        assert!(!world.run_until(Duration::from_secs(5), |world| world.leader().is_some()));
+        world.start(last);
+        let has_converged = world.run_until(Duration::from_secs(3), World::has_converged);
+        assert!(has_converged, "{}", world.describe());
+    }
+}
+
+fn replace_disks(world: &mut World, servers: &[ServerId]) {
+    for id in servers {
+        world.crash_and_stay_down(*id);
+        world.wipe(*id);
+    }
+    servers.iter().for_each(|id| world.start(*id));
 }
 
 #[test]

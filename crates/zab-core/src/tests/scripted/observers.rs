@@ -131,10 +131,18 @@ fn zxids(messages: &[Message]) -> Vec<Zxid> {
     batched.chain(single).collect()
 }
 
+/// Answers the ping that an empty observer has caused. It is sent nothing until then.
+fn confirm_term(machine: &mut Machine) {
+    assert_eq!(sent(&mut machine.clone(), link(4)), []);
+    let rounds = select!(machine.messages(), Message::Ping { round, .. } => round);
+    machine.recv(link(2), Message::Pong { round: rounds[0] });
+}
+
 #[test]
 fn an_observer_is_sent_what_is_committed_and_commits_nothing() {
     let mut machine = leading();
     send_info(&mut machine, 4, FRESH);
+    confirm_term(&mut machine);
     assert_eq!(
         sent(&mut machine, link(4)),
         [Message::LeaderInfo { epoch: EPOCH }]
@@ -155,13 +163,14 @@ fn an_observer_is_sent_what_is_committed_and_commits_nothing() {
 }
 
 #[test]
-fn an_amnesiac_observer_is_readmitted_without_waiting_for_voters() {
+fn an_amnesiac_observer_is_readmitted_like_a_voter() {
     let mut machine = leading();
     send_info(&mut machine, 4, promise(0, Standing::Amnesiac));
+    confirm_term(&mut machine);
     machine.recv(link(4), ack_epoch());
     machine.recv(link(4), Message::Ack { zxid: z(2, 0) });
-    machine.wait(TICK);
-    machine.step(Input::Timeout);
+    assert!(!sent(&mut machine, link(4)).contains(&Message::Readmitted));
+    machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
     assert!(sent(&mut machine, link(4)).contains(&Message::Readmitted));
 }
 

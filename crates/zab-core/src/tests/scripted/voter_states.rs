@@ -1,11 +1,12 @@
 //! Which servers count towards a quorum. A *fresh* server has not joined an ensemble yet. An *amnesiac* one lost its disk and its
 //! promise (`acceptedEpoch`), and counts only after the leader *readmits* it. See `standing.rs`.
 
-use super::at_leader::{EPOCH, connect, leading, link, send_ack_epoch, send_info};
+use super::at_leader::{EPOCH, connect, elected, leading, link, send_ack_epoch, send_info};
 use super::*;
 use crate::config_record::ConfigRecord;
 use crate::interface::{Role, SyncTag};
 use crate::message::{Notification, PeerState};
+use std::vec;
 use zk_types::Membership;
 
 fn pings(machine: &mut Machine) -> Vec<(LinkId, u64)> {
@@ -17,73 +18,71 @@ fn is_readmitted(machine: &mut Machine) -> bool {
     machine.messages().contains(&Message::Readmitted)
 }
 
-/// Server 3, which lost its promises, is synchronised; returns the round under way.
-fn with_an_amnesiac() -> (Machine, u64) {
-    let mut machine = leading();
-    send_info(&mut machine, 3, promise(1, Standing::Amnesiac));
-    send_ack_epoch(&mut machine, 3);
-    machine.wait(TICK);
-    machine.step(Input::Timeout);
-    let round = pings(&mut machine)[0].1;
-    machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
-    let next = [(link(2), round + 1), (link(3), round + 1)];
-    assert_eq!(pings(&mut machine), next, "the first ack causes a ping");
-    (machine, round)
+/// Server 1 leads servers 2 and 3 of five. Then server 4, which has lost its promise, is synchronised.
+fn with_an_amnesiac() -> Machine {
+    let mut machine = elected(5);
+    for peer in [2, 3] {
+        send_info(&mut machine, peer, promise(1, Standing::Member));
+    }
+    for peer in [2, 3] {
+        send_ack_epoch(&mut machine, peer);
+    }
+    for peer in [2, 3] {
+        machine.recv(link(peer), Message::Ack { zxid: z(2, 0) });
+    }
+    machine.take_outputs();
+    send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
+    let proposed = select!(machine.messages(), Message::Proposal { record } => record.body);
+    assert_eq!(proposed, vec![RecordBody::Config(Bytes::from([])); 2]);
+    send_ack_epoch(&mut machine, 4);
+    machine.recv(link(4), Message::Ack { zxid: z(2, 1) });
+    machine
 }
 
 #[test]
-fn an_amnesiac_is_readmitted_after_all_voters_answer_a_later_ping() {
-    let (mut machine, round) = with_an_amnesiac();
+fn an_amnesiac_is_readmitted_once_a_quorum_of_the_others_has_a_new_record() {
+    let mut machine = with_an_amnesiac();
     let info = |standing| Message::FollowerInfo {
         accepted: EPOCH,
         standing,
     };
-    let close_reason = |machine: &Machine, standing| machine.close_reason(link(3), info(standing));
-    for peer in [2, 3] {
-        machine.recv(link(peer), Message::Pong { round });
+    let close_reason = |machine: &Machine, standing| machine.close_reason(link(4), info(standing));
+    let counted = |machine: &Machine| machine.zab.summary().learners[2].counted;
+    for (link, round) in pings(&mut machine) {
+        machine.recv(link, Message::Pong { round });
     }
-    assert!(!is_readmitted(&mut machine));
+    machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
+    assert!(!is_readmitted(&mut machine) && !counted(&machine));
+    assert_eq!(machine.zab.summary().committed, z(2, 0));
     let illegal = Some(CloseReason::Illegal);
-    assert_eq!(
-        close_reason(&machine, Standing::Member),
-        illegal,
-        "too soon"
-    );
-    let round = round + 1;
-    machine.recv(link(3), Message::Pong { round });
-    assert!(!is_readmitted(&mut machine));
-    machine.recv(link(2), Message::Pong { round });
-    assert!(is_readmitted(&mut machine));
+    assert_eq!(close_reason(&machine, Standing::Member), illegal, "too soon");
+    machine.recv(link(3), Message::Ack { zxid: z(2, 1) });
+    assert!(is_readmitted(&mut machine) && counted(&machine));
     assert_eq!(close_reason(&machine, Standing::Amnesiac), illegal);
-    let counted = |machine: &Machine| machine.zab.summary().learners[1].counted;
-    assert!(!counted(&machine));
-    machine.recv(link(3), info(Standing::Member));
+    machine.recv(link(4), info(Standing::Member));
     assert!(counted(&machine));
+    assert_eq!(machine.zab.last_zxid(), z(2, 1), "one no-op is enough");
 }
 
 #[test]
-fn readmission_waits_for_a_missing_voter() {
-    let mut machine = super::at_leader::elected(5);
-    for peer in [2, 3] {
-        send_info(&mut machine, peer, promise(1, Standing::Member));
-    }
-    send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
+fn half_of_the_voters_lead_once_the_others_are_present_and_both_have_the_marker() {
+    let mut machine = elected(4);
+    send_info(&mut machine, 2, promise(1, Standing::Member));
+    send_info(&mut machine, 3, promise(0, Standing::Amnesiac));
+    assert_eq!(machine.messages(), [], "server 4 is absent");
+    send_info(&mut machine, 4, promise(0, Standing::Amnesiac));
     for peer in [2, 3, 4] {
+        assert_eq!(machine.zab.last_zxid(), z(1, 1), "{peer} has not promised");
         send_ack_epoch(&mut machine, peer);
     }
-    for peer in [2, 3, 4] {
+    for peer in [3, 4, 2] {
+        assert_eq!(machine.zab.next_zxid(), None, "{peer} lacks the marker");
         machine.recv(link(peer), Message::Ack { zxid: z(2, 0) });
     }
-    assert!(matches!(machine.zab.summary().role, Role::Leading { .. }));
-    for _ in 0..3 {
-        machine.wait(TICK);
-        machine.step(Input::Timeout);
-        assert!(!is_readmitted(&mut machine.clone()));
-        for (link, round) in pings(&mut machine) {
-            machine.recv(link, Message::Pong { round });
-        }
-        assert!(!is_readmitted(&mut machine));
-    }
+    assert_eq!(machine.zab.next_zxid(), Some(z(2, 1)));
+    let messages = machine.messages();
+    let offers = messages.iter().filter(|it| **it == Message::Readmitted);
+    assert_eq!(offers.count(), 2);
 }
 
 #[test]
@@ -112,7 +111,7 @@ fn a_sync_is_confirmed_by_servers_that_are_synchronised_and_counted() {
         send_info(&mut machine, 3, promise(1, standing));
         if standing == Standing::Amnesiac {
             send_ack_epoch(&mut machine, 3);
-            machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
+            machine.recv(link(3), Message::Ack { zxid: z(2, 1) });
         }
         machine.wait(TICK);
         machine.step(Input::Timeout);
@@ -122,17 +121,17 @@ fn a_sync_is_confirmed_by_servers_that_are_synchronised_and_counted() {
         machine.take_outputs();
         machine.step(Input::Sync { tag: SyncTag(5) });
         let asked = pings(&mut machine);
-        let mut is_done = |peer: u64| {
-            for (to, round) in &asked {
-                if *to == link(peer) {
-                    machine.recv(*to, Message::Pong { round: *round });
-                }
-            }
-            let done = |output: &Output| matches!(output, Output::SyncDone { .. });
-            machine.take_outputs().iter().any(done)
+        let answer = |machine: &mut Machine, peer: u64| {
+            let (_, round) = asked.iter().find(|(to, _)| *to == link(peer)).unwrap();
+            machine.recv(link(peer), Message::Pong { round: *round });
         };
-        assert!(!is_done(3), "{standing:?}");
-        assert!(is_done(2), "{standing:?}, {asked:?}");
+        answer(&mut machine, 3);
+        assert_eq!(machine.zab.summary().syncs, 1, "{standing:?}");
+        answer(&mut machine, 2);
+        if standing == Standing::Amnesiac {
+            machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
+        }
+        assert_eq!(machine.zab.summary().syncs, 0, "{standing:?}, {asked:?}");
     }
 }
 

@@ -22,7 +22,7 @@ const MUTANTS: [&str; 19] = [
     "commit-earlier-epoch-by-count",
     "leader-ack-before-durable",
     "forgetful-disks-counted",
-    "readmitted-without-all",
+    "votes-after-synchronising",
     "sync-without-quorum",
     "committed-by-the-old-quorum",
     "joint-rule-forgotten",

@@ -60,7 +60,7 @@ pub(crate) enum Elections {
     Adversarial,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct App {
     /// How much of the ledger is applied.
     applied: usize,
@@ -69,7 +69,7 @@ struct App {
     segments: EpochSegments,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Node {
     zab: Option<Zab>,
     disk: Disk,
@@ -92,7 +92,7 @@ struct Node {
 /// One end of a connection.
 type End = (ServerId, LinkId);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Connection {
     /// The end that dialled is the first.
     ends: [End; 2],

@@ -69,7 +69,7 @@ impl World {
             self.oracle.rule_of(&node.disk.image, &self.listed)
         });
         let mut voters = listed.voters().iter().map(|id| &self.nodes[&id]);
-        voters.all(|node| fresh(node)) || rule.is_quorum(eligible)
+        voters.all(|node| fresh(node)) || rule.meets_every_quorum(eligible)
     }
 
     /// Whether one server leads and its peers follow, all as members with the same applied records.

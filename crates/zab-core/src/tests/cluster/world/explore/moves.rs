@@ -6,13 +6,12 @@ use super::scopes::{Budget, Scope};
 use crate::interface::Role;
 use crate::io::Input;
 use crate::timers::Timer;
-use crate::zab::RoleState;
-use core::fmt::{Debug, Write};
+use crate::zab::{RoleState, Zab};
+use core::hash::{Hash, Hasher};
 use std::collections::BTreeSet;
 use std::rc::Rc;
-use std::string::String;
 use std::vec::Vec;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::Xxh3Default;
 use zk_types::{Instant, Membership, ServerId, Standing};
 
 /// From one server to another, or to itself for its disk.
@@ -61,7 +60,6 @@ impl State {
         }
     }
 
-    /// Covers everything that `Debug` shows, so a new field cannot be forgotten.
     pub(super) fn fingerprint(&self) -> u64 {
         let world = &self.world;
         let open = world.connections.iter().filter(|it| it.open != [false; 2]);
@@ -243,8 +241,14 @@ fn leads(node: &Node) -> bool {
     )
 }
 
-fn hash(value: impl Debug) -> u64 {
-    let mut text = String::with_capacity(8 << 10);
-    write!(text, "{value:?}").unwrap();
-    xxh3_64(text.as_bytes())
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = Xxh3Default::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+impl Hash for Zab {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (&self.cx, &self.role).hash(state);
+    }
 }

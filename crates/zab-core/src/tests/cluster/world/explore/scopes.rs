@@ -98,136 +98,39 @@ pub(super) fn all() -> Vec<Scope> {
         goal,
         is_quick: false,
     };
+    let quick = |scope| Scope { is_quick: true, ..scope };
+    let stalls = |count| Budget { delays: Some(count), ..none };
+    let divergent = "three looking servers; s1 has a write and s3 a marker that no other has";
+    let deserted_leader = "s1 leads three servers, and has not noticed that both followers have left";
     vec![
-        scope(
-            "bootstrap",
-            "three empty servers",
-            || empty(3),
-            has_committed_a_write,
-            Budget {
-                candidacies: 1,
-                joins: 2,
-                writes: 1,
-                crashes: 1,
-                ..none
-            },
-        ),
-        scope(
-            "divergent-tail",
-            "three looking servers; s1 has a write and s3 a marker that no other has",
-            divergent_tail,
-            has_committed_a_write,
-            Budget {
-                candidacies: 2,
-                joins: 2,
-                writes: 1,
-                ..none
-            },
-        ),
-        scope(
-            "broadcast",
-            "s1 leads three servers",
-            || established(fault_free(3)),
-            has_committed_a_write,
-            Budget {
-                writes: 1,
-                syncs: 1,
-                lost_links: 1,
-                ..none
-            },
-        ),
-        scope(
-            "snapshot",
-            "s1 leads, and s3 needs records that are no longer in memory",
-            behind_the_window,
-            has_caught_up,
-            Budget {
-                joins: 2,
-                writes: 1,
-                crashes: 1,
-                ..none
-            },
-        ),
-        scope(
-            "readmission-3",
-            "s1 leads three servers, and has not noticed that both followers have left",
-            deserted,
-            has_readmitted,
-            Budget {
-                candidacies: 1,
-                joins: 4,
-                writes: 1,
-                wipes: 1,
-                ..none
-            },
-        ),
-        scope(
-            "readmission-5",
-            "s1 leads s2; s5 holds a promise that s3 has lost, and waits for that of s4",
-            forgotten_promise,
-            has_readmitted,
-            Budget {
-                joins: 3,
-                writes: 1,
-                lost_links: 1,
-                delays: Some(1),
-                ..none
-            },
-        ),
-        scope(
-            "all-present",
-            "four looking servers; s2 lacks a committed write, and s3 and s4 were wiped",
-            half_wiped,
-            has_readmitted,
-            Budget {
-                candidacies: 1,
-                joins: 3,
-                writes: 1,
-                wipes: 1,
-                delays: Some(1),
-                ..none
-            },
-        ),
-        scope(
-            "even-split",
-            "four looking members",
-            even,
-            has_committed_a_write,
-            Budget {
-                candidacies: 2,
-                joins: 3,
-                writes: 1,
-                delays: Some(1),
-                ..none
-            },
-        ),
-        scope(
-            "reconfiguration",
-            "s1 leads three voters and an observer, which is to replace it",
-            with_observer,
-            has_new_leader,
-            Budget {
-                reconfigurations: 1,
-                candidacies: 1,
-                joins: 2,
-                writes: 1,
-                lost_links: 1,
-                delays: Some(1),
-                ..none
-            },
-        ),
-        scope(
-            "replaced-leader",
-            "s1 has not noticed that s4 has replaced it, and s3 lacks a committed write",
-            replaced_leader,
-            has_readmitted,
-            Budget {
-                joins: 2,
-                wipes: 1,
-                delays: Some(1),
-                ..none
-            },
-        ),
+        quick(scope("replaced-leader", "s1 has not noticed that s4 has replaced it, and s3 lacks a committed write", replaced_leader, has_readmitted,
+            Budget { joins: 2, wipes: 1, ..stalls(1) })),
+        quick(scope("all-present", "four looking servers; s2 lacks a committed write, and s3 and s4 were wiped", half_wiped, has_readmitted,
+            Budget { candidacies: 1, joins: 3, writes: 1, wipes: 1, ..stalls(1) })),
+        quick(scope("broadcast", "s1 leads three servers", || established(fault_free(3)), has_committed_a_write,
+            Budget { writes: 1, syncs: 1, lost_links: 1, ..none })),
+        quick(scope("even-split", "four looking members", even, has_committed_a_write,
+            Budget { candidacies: 2, joins: 3, writes: 1, ..stalls(1) })),
+        scope("deposed-leader", deserted_leader, deserted, has_committed_a_write,
+            Budget { candidacies: 1, joins: 1, writes: 1, syncs: 1, timeouts: 1, ..none }),
+        scope("snapshot", "s1 leads, and s3 needs records that are no longer in memory", behind_the_window, has_caught_up,
+            Budget { joins: 1, writes: 1, crashes: 1, ..none }),
+        scope("bootstrap", "three empty servers", || empty(3), has_committed_a_write,
+            Budget { candidacies: 1, joins: 2, writes: 1, ..none }),
+        scope("bootstrap-twice", "three empty servers", || empty(3), has_committed_a_write,
+            Budget { candidacies: 2, joins: 4, writes: 1, crashes: 1, wipes: 1, ..stalls(1) }),
+        scope("divergent-tail", divergent, divergent_tail, has_committed_a_write,
+            Budget { candidacies: 1, joins: 1, writes: 1, crashes: 1, damages: 1, ..none }),
+        scope("rival-candidates", divergent, divergent_tail, has_committed_a_write,
+            Budget { candidacies: 2, joins: 2, writes: 1, lost_links: 1, ..none }),
+        scope("leader-changes", divergent, divergent_tail, has_committed_a_write,
+            Budget { candidacies: 2, joins: 3, writes: 1, crashes: 1, lost_links: 1, ..stalls(1) }),
+        scope("readmission-5", "s1 leads s2; s5 holds a promise that s3 has lost, and waits for that of s4", forgotten_promise, has_readmitted,
+            Budget { joins: 3, writes: 1, lost_links: 1, ..stalls(1) }),
+        scope("reconfiguration", "s1 leads three voters and an observer, which is to replace it", with_observer, has_new_leader,
+            Budget { reconfigurations: 1, candidacies: 1, joins: 2, crashes: 1, ..stalls(1) }),
+        scope("readmission-3", deserted_leader, deserted, has_readmitted,
+            Budget { candidacies: 1, joins: 3, writes: 1, wipes: 1, ..none }),
     ]
 }
 

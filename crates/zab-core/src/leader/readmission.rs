@@ -1,0 +1,99 @@
+//! *Readmission* restores the vote of an *amnesiac* server: one that has lost its disk, and with it
+//! its promise (`acceptedEpoch`). Source: `zab.md` §17.
+//!
+//! Synchronising it is not enough:
+//!
+//! 1. Server A promises a later epoch to candidate C, and loses its disk.
+//! 2. A synchronises with this leader, and helps it to commit a write.
+//! 3. C completes its quorum with the promise that A has forgotten, and leads without the write.
+//!
+//! So A counts only once a *witness*, any record that this leader proposed after A had connected,
+//! is on the disks of counted voters that intersect every quorum. C began its term before A lost its
+//! disk, so C's log lacks the witness. C's quorum needs one of those voters, which was still in this
+//! epoch when it stored the witness. So that voter reports a log that is ahead of C's, and no
+//! release counts such a promise.
+
+use crate::context::{Context, Next};
+use crate::interface::LinkId;
+use crate::leader::{Leader, is_counted};
+use crate::learners::learner::{Confirmation, Learner};
+use crate::server_set::ServerSet;
+use alloc::vec::Vec;
+use zk_types::{Bytes, Epoch, Instant, RecordBody, Standing, mutant};
+
+impl Leader {
+    /// Readmits the amnesiacs that have a witness, and proposes one for those that have none.
+    pub(super) fn readmit(&mut self, cx: &mut Context, now: Instant) -> Next {
+        let learners = || self.learners.by_link.values();
+        let Some(latest) = learners().filter_map(Learner::awaits_record_after).max() else {
+            return Next::Stay;
+        };
+        let ready = learners().filter(|it| it.is_serving() && self.has_witness(cx, it));
+        for link in ready.map(|learner| learner.link).collect::<Vec<_>>() {
+            let learner = self.learners.by_link.get_mut(&link);
+            learner.expect("the link has a learner").offer_readmission(cx);
+        }
+        if latest == self.last_zxid(cx) && self.next_zxid(cx).is_some() {
+            // Every release applies a configuration record without members as a no-op.
+            return self.propose(cx, now, RecordBody::Config(Bytes::from([])));
+        }
+        Next::Stay
+    }
+
+    /// The synchronised amnesiacs that have a witness. They count before they are told so, because
+    /// a leader may need them to establish its epoch.
+    pub(super) fn witnessed(&self, cx: &Context) -> ServerSet {
+        let learners = self.learners.by_link.values();
+        learners
+            .filter(|it| it.is_synced() && cx.votes(it.server) && self.has_witness(cx, it))
+            .map(|learner| learner.server)
+            .collect()
+    }
+
+    fn has_witness(&self, cx: &Context, amnesiac: &Learner) -> bool {
+        let Some(before) = amnesiac.awaits_record_after() else {
+            return false;
+        };
+        mutant!("votes-after-synchronising", return true);
+        mutant!("old-record-is-a-witness", before = zk_types::Zxid(before.0.saturating_sub(1)));
+        let is_witness = |zxid| zxid > before;
+        let mut holders: ServerSet = (self.learners.by_link.values())
+            .filter(|it| it.is_synced() && is_counted(cx, it))
+            .filter(|it| it.stream().is_some_and(|it| is_witness(it.matched)))
+            .map(|learner| learner.server)
+            .collect();
+        if is_witness(cx.store.durable()) {
+            holders.insert(cx.me);
+        }
+        cx.quorum().meets_every_quorum(holders)
+    }
+
+    /// Handles a learner's confirmation that its readmission is durable.
+    pub(super) fn on_readmitted(
+        &mut self,
+        link: LinkId,
+        accepted: Epoch,
+        standing: Standing,
+    ) -> Result<Next, ()> {
+        let epoch = self.epoch().ok_or(())?;
+        let learner = self.learners.by_link.get_mut(&link).ok_or(())?;
+        learner.on_readmitted(epoch, accepted, standing)?;
+        Ok(Next::Stay)
+    }
+
+    /// Whether a non-voter may be synchronised. If it needs a [`Confirmation`], asks for one.
+    pub(super) fn confirm_term_for(&mut self, cx: &mut Context, link: LinkId) -> bool {
+        let round = match self.learners.by_link[&link].confirmation {
+            Confirmation::Given => return true,
+            Confirmation::Asked(round) => round,
+            Confirmation::Needed => {
+                self.learners.ping_voters(cx);
+                let round = self.learners.ping_round;
+                let learner = self.learners.by_link.get_mut(&link);
+                learner.expect("the link has a learner").confirmation = Confirmation::Asked(round);
+                round
+            }
+        };
+        self.confirmed_round(cx) >= round
+    }
+}
