@@ -9,6 +9,7 @@
 )]
 
 mod ci;
+mod explore;
 mod package;
 mod progress;
 mod simulate;

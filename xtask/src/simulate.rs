@@ -19,6 +19,11 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
     if is_for_workbench(args) {
         return workbench(args);
     }
+    if let [command, options @ ..] = args
+        && command == "explore"
+    {
+        return crate::explore::run(options);
+    }
     let building = || "simulate: building".to_owned();
     let simulator = with_progress(building, || build_simulator(search(args), has_mutant(args)))?;
     // In the caller's directory: arguments may contain relative paths.

@@ -559,6 +559,33 @@ mod tests {
     use std::vec::Vec;
 
     #[test]
+    fn the_released_parts_of_a_handshake_still_have_their_effect() {
+        let voters = Ensemble::Voters(QuorumRule::majority([1, 2, 3].map(ServerId)));
+        let (rng, now) = (ChaCha8Rng::seed_from_u64(1), Instant::ZERO);
+        let settings = Settings::new(ServerId(1), voters);
+        assert!(settings.history.is_none() && !settings.uses_batches);
+        let mut zab = Zab::start(settings, Recovered::default(), rng, now);
+        let (link, peer, outline) = (LinkId(9), ServerId(2), crate::Outline::default());
+        for input in [
+            NewInput::Suggest {
+                leader: ServerId(1),
+            },
+            NewInput::DiskMarked {
+                server: peer,
+                mark: DiskMark::New,
+            },
+            NewInput::Connected { link, peer },
+            NewInput::ReadsHeartbeats { link },
+            NewInput::LearnerHistory { link, outline },
+        ] {
+            while zab.poll().is_some() {}
+            zab.step(now, input);
+        }
+        let learner = &zab.role.learners().unwrap().by_link[&link];
+        assert!(zab.cx.marks.has(peer) && learner.reads_heartbeats && learner.history.is_supported);
+    }
+
+    #[test]
     fn the_released_api_still_commits_a_transaction_and_new_members() {
         let config = Config {
             me: ServerId(1),

@@ -195,7 +195,10 @@ impl Context {
 
     /// Whether another server could lead. This one need not be a voter any more.
     pub(crate) fn has_other_voter(&self) -> bool {
-        zk_types::mutant!("removed-leader-counts-as-the-only-voter", return self.voters().len() > 1);
+        zk_types::mutant!(
+            "removed-leader-counts-as-the-only-voter",
+            return self.voters().len() > 1
+        );
         self.voters().iter().any(|voter| voter != self.me)
     }
 
@@ -438,7 +441,12 @@ impl Context {
     }
 
     /// Updates this server's voter state on contact with another voter. Returns the new state if it changed.
-    pub(crate) fn on_contact(&mut self, from: ServerId, theirs: Standing, state: PeerState) -> Option<Standing> {
+    pub(crate) fn on_contact(
+        &mut self,
+        from: ServerId,
+        theirs: Standing,
+        state: PeerState,
+    ) -> Option<Standing> {
         // Drop former voters: a `ServerSet` holds only a few ids above 255.
         self.lost = self.lost.intersection(self.voters());
         self.lost.remove(from);

@@ -332,7 +332,8 @@ impl Looking {
             && waiting.info.is_none()
         {
             waiting.info = Some((*accepted, *standing));
-            return if cx.votes(peer) && cx.on_contact(peer, *standing, PeerState::Looking).is_some() {
+            return if cx.votes(peer) && cx.on_contact(peer, *standing, PeerState::Looking).is_some()
+            {
                 Next::LOOK
             } else if cx.store.is_installing() {
                 Next::Stay

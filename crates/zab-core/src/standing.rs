@@ -215,7 +215,10 @@ mod tests {
 
     #[test]
     fn only_a_fresh_server_changes_state_on_contact_with_a_non_fresh_peer() {
-        for (mine, theirs) in ALL.into_iter().flat_map(|mine| ALL.map(|theirs| (mine, theirs))) {
+        for (mine, theirs) in ALL
+            .into_iter()
+            .flat_map(|mine| ALL.map(|theirs| (mine, theirs)))
+        {
             for log in [Log::Empty, Log::MarkedNew, Log::Ensemble] {
                 let becomes = after_contact(mine, log, theirs, PeerState::Following);
                 let changes = mine == Standing::Fresh && theirs != Standing::Fresh;
@@ -228,14 +231,33 @@ mod tests {
     fn only_an_unmarked_empty_server_waits_for_a_leader_before_it_changes_state() {
         let met = |log, state| after_contact(Standing::Fresh, log, Standing::Member, state);
         assert_eq!(met(Log::Empty, PeerState::Looking), None);
-        assert_eq!(met(Log::Empty, PeerState::Leading), Some(Standing::Amnesiac));
-        assert_eq!(met(Log::MarkedNew, PeerState::Looking), Some(Standing::Amnesiac));
-        assert_eq!(met(Log::Ensemble, PeerState::Looking), Some(Standing::Member));
+        assert_eq!(
+            met(Log::Empty, PeerState::Leading),
+            Some(Standing::Amnesiac)
+        );
+        assert_eq!(
+            met(Log::MarkedNew, PeerState::Looking),
+            Some(Standing::Amnesiac)
+        );
+        assert_eq!(
+            met(Log::Ensemble, PeerState::Looking),
+            Some(Standing::Member)
+        );
+    }
+
+    #[cfg(mutants)]
+    #[test]
+    fn the_mutant_that_never_starts_over_is_killed() {
+        crate::tests::assert_killed(
+            "empty-servers-never-start-over",
+            only_an_unmarked_empty_server_waits_for_a_leader_before_it_changes_state,
+        );
     }
 
     #[test]
     fn the_log_of_a_standalone_server_never_makes_it_a_member() {
-        let met = |theirs| after_contact(Standing::Fresh, Log::Standalone, theirs, PeerState::Looking);
+        let met =
+            |theirs| after_contact(Standing::Fresh, Log::Standalone, theirs, PeerState::Looking);
         assert_eq!(ALL.map(met), [None, Some(Standing::Amnesiac), None, None]);
     }
 

@@ -177,7 +177,7 @@ impl EpochSegments {
 }
 
 /// The history that a snapshot covers.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 pub struct SnapshotMeta {
     /// The last transaction in it.
     pub zxid: Zxid,
@@ -207,7 +207,7 @@ pub enum Standing {
     Member,
     /// Has lost records but not its promise. Counts again once it has synchronised with a leader.
     Damaged,
-    /// The promise is lost: counts again only when a leader re-admits it.
+    /// The promise is lost: counts again only when a leader readmits it.
     Amnesiac,
 }
 

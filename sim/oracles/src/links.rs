@@ -354,7 +354,8 @@ impl Links {
 
     /// The peers that have asked to follow this server, and have lost data.
     pub(crate) fn waiting_without_vote(&self) -> Servers {
-        self.with_learners(|link| link.has_sent_follower_info() && !link.may_promise()) & !bit(self.server)
+        self.with_learners(|link| link.has_sent_follower_info() && !link.may_promise())
+            & !bit(self.server)
     }
 
     /// Whether `leader` has answered a FOLLOWERINFO of this server with an epoch.

@@ -272,7 +272,9 @@ impl QuorumModel {
     pub(crate) fn could_begin_epoch(&self, by: usize, members: Servers, lost: Servers) -> bool {
         let are_all_present = self.known_in_step(by).any(|known| {
             let rules = self.rules_known(known);
-            rules.iter().all(|rule| rule.weighted() & !(members | lost) == 0)
+            rules
+                .iter()
+                .all(|rule| rule.weighted() & !(members | lost) == 0)
         });
         self.was_quorum(by, members) || are_all_present && self.met_every_quorum(by, members)
     }

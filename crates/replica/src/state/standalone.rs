@@ -111,7 +111,8 @@ fn is_only_member(
     state: &State,
     recovered: &Recovered,
 ) -> bool {
-    let names_members = |record: &Record| matches!(&record.body, RecordBody::Config(body) if !body.is_empty());
+    let names_members =
+        |record: &Record| matches!(&record.body, RecordBody::Config(body) if !body.is_empty());
     listed.iter().all(|(id, _)| id == config.me)
         && config.reconfig == ReconfigRules::Disabled
         && state.members().is_none()

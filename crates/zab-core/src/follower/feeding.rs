@@ -147,7 +147,9 @@ impl Follower {
         }
         self.sync_serial += 1;
         let leader_serial = self.sync_serial;
-        self.master.feeding.await_sync(link, Some(serial), leader_serial);
+        self.master
+            .feeding
+            .await_sync(link, Some(serial), leader_serial);
         cx.send(
             self.link,
             Message::Sync {
@@ -188,7 +190,8 @@ impl Follower {
                 return true;
             };
             let learner = learners.get(&sync.link);
-            let (Some(stream), Some(serial)) = (learner.and_then(Learner::stream), sync.serial) else {
+            let (Some(stream), Some(serial)) = (learner.and_then(Learner::stream), sync.serial)
+            else {
                 return false;
             };
             let waits = upto > stream.commit_sent;

@@ -40,9 +40,7 @@ impl Leader {
     pub(crate) fn next_zxid(&self, cx: &Context) -> Option<Zxid> {
         let last = self.last_zxid(cx);
         match self.stage {
-            Stage::Choosing
-            | Stage::Collecting(_)
-            | Stage::Synchronising(_) => None,
+            Stage::Choosing | Stage::Collecting(_) | Stage::Synchronising(_) => None,
             Stage::Broadcasting(_) if !cx.may_lead() => None,
             Stage::Broadcasting(_)
                 if last.counter()

@@ -39,9 +39,7 @@ impl PendingSync {
 impl Leader {
     pub(crate) fn on_sync(&mut self, cx: &mut Context, tag: SyncTag) {
         match self.stage {
-            Stage::Choosing
-            | Stage::Collecting(_)
-            | Stage::Synchronising(_) => {}
+            Stage::Choosing | Stage::Collecting(_) | Stage::Synchronising(_) => {}
             Stage::Broadcasting(_) => self.begin_sync(cx, SyncSource::Local(tag)),
         }
     }
@@ -87,7 +85,12 @@ impl Leader {
     ) -> Result<Next, ()> {
         let may_send = self.learners.on_pong(now, link, round)?;
         self.begin_round_for_syncs(cx);
-        if self.learners.by_link.values().any(Learner::awaits_confirmation) {
+        if self
+            .learners
+            .by_link
+            .values()
+            .any(Learner::awaits_confirmation)
+        {
             self.send_epoch_to_all(cx, now);
         }
         if may_send {

@@ -47,7 +47,11 @@ impl Leader {
         }
         let votes = cx.votes(server);
         // If meeting this voter changes the leader's own standing, the election is void.
-        if votes && cx.on_contact(server, standing, PeerState::Looking).is_some() {
+        if votes
+            && cx
+                .on_contact(server, standing, PeerState::Looking)
+                .is_some()
+        {
             return Next::LOOK;
         }
         let learner = self
@@ -77,12 +81,8 @@ impl Leader {
                 }
                 self.advance(cx, now)
             }
-            Stage::Collecting(_) | Stage::Synchronising(_) if !votes => {
-                Next::Stay
-            }
-            Stage::Collecting(epoch)
-            | Stage::Synchronising(epoch)
-            | Stage::Broadcasting(epoch) => {
+            Stage::Collecting(_) | Stage::Synchronising(_) if !votes => Next::Stay,
+            Stage::Collecting(epoch) | Stage::Synchronising(epoch) | Stage::Broadcasting(epoch) => {
                 if accepted > epoch {
                     return self.on_locked_out(cx, now, link);
                 }
@@ -110,16 +110,12 @@ impl Leader {
             return self.check_support(cx);
         }
         match self.stage {
-            Stage::Choosing
-            | Stage::Collecting(_)
-            | Stage::Synchronising(_)
-                if counts =>
-            {
+            Stage::Choosing | Stage::Collecting(_) | Stage::Synchronising(_) if counts => {
                 Next::LOOK
             }
-            Stage::Choosing
-            | Stage::Collecting(_)
-            | Stage::Synchronising(_) => self.check_support(cx),
+            Stage::Choosing | Stage::Collecting(_) | Stage::Synchronising(_) => {
+                self.check_support(cx)
+            }
             Stage::Broadcasting(_) => {
                 self.locked_out.insert(learner);
                 if !cx.timers.is_set(Timer::Renew) {

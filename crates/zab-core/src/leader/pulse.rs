@@ -65,7 +65,10 @@ impl Leader {
         let is_established = matches!(self.stage, Stage::Broadcasting(_));
         let waited = cx.disk_watch.sample(&cx.store, now);
         let others_are_ahead = is_established && cx.store.committed() >= cx.disk_watch.awaited;
-        mutant!("slow-disk-ends-the-election", others_are_ahead = others_are_ahead || !is_established);
+        mutant!(
+            "slow-disk-ends-the-election",
+            others_are_ahead = others_are_ahead || !is_established
+        );
         others_are_ahead && cx.has_other_voter() && waited > cx.ticks(cx.settings.sync_limit)
     }
 

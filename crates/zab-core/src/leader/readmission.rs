@@ -31,7 +31,9 @@ impl Leader {
         let ready = learners().filter(|it| it.is_serving() && self.has_witness(cx, it));
         for link in ready.map(|learner| learner.link).collect::<Vec<_>>() {
             let learner = self.learners.by_link.get_mut(&link);
-            learner.expect("the link has a learner").offer_readmission(cx);
+            learner
+                .expect("the link has a learner")
+                .offer_readmission(cx);
         }
         if latest == self.last_zxid(cx) && self.next_zxid(cx).is_some() {
             // Every release applies a configuration record without members as a no-op.
@@ -55,7 +57,10 @@ impl Leader {
             return false;
         };
         mutant!("votes-after-synchronising", return true);
-        mutant!("old-record-is-a-witness", before = zk_types::Zxid(before.0.saturating_sub(1)));
+        mutant!(
+            "old-record-is-a-witness",
+            before = zk_types::Zxid(before.0.saturating_sub(1))
+        );
         let is_witness = |zxid| zxid > before;
         let mut holders: ServerSet = (self.learners.by_link.values())
             .filter(|it| it.is_synced() && is_counted(cx, it))

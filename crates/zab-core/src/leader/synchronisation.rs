@@ -35,9 +35,9 @@ impl Leader {
     pub(crate) fn epoch(&self) -> Option<Epoch> {
         match self.stage {
             Stage::Choosing => None,
-            Stage::Collecting(epoch)
-            | Stage::Synchronising(epoch)
-            | Stage::Broadcasting(epoch) => Some(epoch),
+            Stage::Collecting(epoch) | Stage::Synchronising(epoch) | Stage::Broadcasting(epoch) => {
+                Some(epoch)
+            }
         }
     }
 

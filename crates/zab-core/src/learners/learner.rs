@@ -159,7 +159,13 @@ impl Learner {
     }
 
     /// Records its `FOLLOWERINFO`, which came while `last` was the last record.
-    pub(crate) fn on_info(&mut self, now: Instant, accepted: Epoch, standing: Standing, last: Zxid) {
+    pub(crate) fn on_info(
+        &mut self,
+        now: Instant,
+        accepted: Epoch,
+        standing: Standing,
+        last: Zxid,
+    ) {
         self.stage = LearnerStage::Informed;
         (self.accepted, self.standing, self.progress_at) = (accepted, standing, now);
         if standing == Standing::Amnesiac {

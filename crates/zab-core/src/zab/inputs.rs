@@ -269,7 +269,10 @@ impl Zab {
                 RoleState::Looking(_) => cx.hinted.contains(&from),
                 RoleState::Leading(_) | RoleState::Following(_) => false,
             };
-            let standing_changed = is_relevant && cx.on_contact(from, received.standing, received.state).is_some();
+            let standing_changed = is_relevant
+                && cx
+                    .on_contact(from, received.standing, received.state)
+                    .is_some();
             return if standing_changed {
                 Next::LOOK
             } else {

@@ -162,9 +162,11 @@ impl Links {
             return Ok(());
         }
         let starts_over = zab.standing == Standing::Fresh && zab.last.0 == 0;
-        self.require(Rule::Readmission, self.step.was_readmitted || starts_over, || {
-            "stops being amnesiac without READMITTED".to_owned()
-        })
+        self.require(
+            Rule::Readmission,
+            self.step.was_readmitted || starts_over,
+            || "stops being amnesiac without READMITTED".to_owned(),
+        )
     }
 
     /// A leader cannot see the observers that its followers feed, and assumes that they are ready.

@@ -111,7 +111,9 @@ impl Leaders {
             disks.may_bootstrap(sending.from, set)
         } else {
             let lost = self.lost.get(&(sending.from, epoch)).copied();
-            disks.quorums.could_begin_epoch(sending.from, set, lost.unwrap_or_default())
+            disks
+                .quorums
+                .could_begin_epoch(sending.from, set, lost.unwrap_or_default())
         };
         if is_enough {
             return Ok(());

@@ -93,6 +93,8 @@ enum Task {
     },
     /// Detect changes in behaviour: repeat the reference runs, and compare their hashes with sim/golden.json.
     Golden(golden::Options),
+    /// Check the protocol exhaustively, within small scopes.
+    Explore,
     /// Turn on each deliberate bug in turn, and search for a seed that detects it.
     Mutants,
     /// Measure how many deliberate bugs each profile detects, and update its share of `fleet` in sim/weights.txt.
@@ -125,7 +127,7 @@ fn main() -> ExitCode {
         }
         Some(Task::Weights(options)) => weights::run(&options),
         Some(Task::Golden(options)) => golden::run(&options),
-        Some(Task::Mutants | Task::Coverage | Task::Real) => internal_error(
+        Some(Task::Explore | Task::Mutants | Task::Coverage | Task::Real) => internal_error(
             "this command builds other programs: run it through `cargo xtask simulate`",
         ),
         Some(Task::Profiles) => {

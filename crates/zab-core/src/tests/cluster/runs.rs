@@ -274,7 +274,11 @@ fn four_of_five_servers_go_on_while_their_disks_are_replaced_in_turn() {
     for id in (2..=5).map(ServerId) {
         replace_disks(&mut world, &[id]);
         let votes = |world: &World| world.standing(id) == Standing::Member;
-        assert!(world.run_until(CONVERGE_TIMEOUT, votes), "{}", world.describe());
+        assert!(
+            world.run_until(CONVERGE_TIMEOUT, votes),
+            "{}",
+            world.describe()
+        );
     }
     world.start(ServerId(1));
     converge(&mut world, "the fifth is back");

@@ -27,6 +27,24 @@ fn join(machine: &mut Machine, peer: u64, outline: Option<Outline>) {
     machine.recv(link, Message::Ack { zxid: z(2, 0) });
 }
 
+#[test]
+fn a_server_with_another_history_is_refused_before_it_is_sent_anything() {
+    let with_id = |me, id| {
+        let mut settings = config(me, 3);
+        settings.history = Some(History::with_id(HistoryId(id)));
+        Machine::new(
+            settings,
+            recovered(&[z(1, 0)], promise(1, Standing::Member)),
+        )
+    };
+    let mut machine = with_id(1, 7);
+    machine.suggest(1);
+    accept(&mut machine, 2, with_id(2, 8).zab.handshake());
+    accept(&mut machine, 3, with_id(3, 7).zab.handshake());
+    assert_eq!(machine.closed(), [(link(2), CloseReason::Contradiction)]);
+    assert_eq!(machine.zab.summary().learners.len(), 1);
+}
+
 fn with_id_7(agreement: Agreement) -> Outline {
     let mut outline = Outline::default();
     outline.label = Some(Label {

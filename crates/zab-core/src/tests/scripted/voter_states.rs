@@ -55,7 +55,11 @@ fn an_amnesiac_is_readmitted_once_a_quorum_of_the_others_has_a_new_record() {
     assert!(!is_readmitted(&mut machine) && !counted(&machine));
     assert_eq!(machine.zab.summary().committed, z(2, 0));
     let illegal = Some(CloseReason::Illegal);
-    assert_eq!(close_reason(&machine, Standing::Member), illegal, "too soon");
+    assert_eq!(
+        close_reason(&machine, Standing::Member),
+        illegal,
+        "too soon"
+    );
     machine.recv(link(3), Message::Ack { zxid: z(2, 1) });
     assert!(is_readmitted(&mut machine) && counted(&machine));
     assert_eq!(close_reason(&machine, Standing::Amnesiac), illegal);

@@ -1,6 +1,9 @@
 //! Bootstrap: it needs all servers or a marked majority, and never happens twice.
 
-use super::{CONVERGE_TIMEOUT, bootstrapped, converge, env_or, fault_free, replace_disks, run_with, setup, wait};
+use super::{
+    CONVERGE_TIMEOUT, bootstrapped, converge, env_or, fault_free, replace_disks, run_with, setup,
+    wait,
+};
 use crate::tests::cluster::world::{Setup, World};
 use core::time::Duration;
 use std::format;
@@ -116,7 +119,9 @@ pub(super) fn a_late_and_a_wiped_server_do_not_bootstrap_again() {
 fn empty_servers_that_overlapped_with_an_old_one_start_over_and_say_so() {
     let mut world = bootstrapped(3);
     replace_disks(&mut world, &[ServerId(1), ServerId(2)]);
-    assert!(!world.run_until(Duration::from_secs(5), |world| world.counts.contains_key("StartedOver")));
+    assert!(!world.run_until(Duration::from_secs(5), |world| {
+        world.counts.contains_key("StartedOver")
+    }));
     replace_disks(&mut world, &[ServerId(3)]);
     world.oracle = Default::default();
     converge(&mut world, "all are empty");

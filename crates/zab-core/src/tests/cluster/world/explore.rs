@@ -5,6 +5,8 @@
 //! hash of each state. `docs/testing.md` says what the scopes cover.
 
 mod moves;
+#[cfg(mutants)]
+mod mutants;
 mod scopes;
 mod story;
 
@@ -16,7 +18,7 @@ use std::string::String;
 use std::vec::Vec;
 use std::{env, eprintln, format};
 
-const PROGRESS_STATES: usize = 50_000;
+const PROGRESS_STATES: usize = 250_000;
 
 enum Outcome {
     Finished { has_reached_goal: bool },
@@ -25,7 +27,18 @@ enum Outcome {
 
 /// Returns the number of states visited, and the outcome.
 fn search(scope: &Scope) -> (usize, Outcome) {
-    let start = State::new(scope);
+    let start = match catching(|| State::new(scope)) {
+        Ok(start) => start,
+        Err(what) => {
+            return (
+                0,
+                Outcome::Violation {
+                    script: Vec::new(),
+                    what,
+                },
+            );
+        }
+    };
     let mut seen = BTreeSet::from([start.fingerprint()]);
     // How each state was first reached: the entry of the state before it, and the move.
     let mut trail: Vec<(Option<usize>, Move)> = Vec::new();
@@ -34,7 +47,7 @@ fn search(scope: &Scope) -> (usize, Outcome) {
     while let Some((state, entry)) = queue.pop_front() {
         has_reached_goal |= (scope.goal)(&state.world);
         for step in state.moves(scope) {
-            match catch_unwind(AssertUnwindSafe(|| state.after(step, scope))) {
+            match catching(|| state.after(step, scope)) {
                 Ok(next) if seen.insert(next.fingerprint()) => {
                     queue.push_back((next, Some(trail.len())));
                     trail.push((entry, step));
@@ -43,20 +56,26 @@ fn search(scope: &Scope) -> (usize, Outcome) {
                     }
                 }
                 Ok(_) => {}
-                Err(panic) => {
+                Err(what) => {
                     let earlier = core::iter::successors(entry, |at| trail[*at].0);
                     let mut script: Vec<Move> = earlier.map(|at| trail[at].1).collect();
                     script.reverse();
                     script.push(step);
-                    let what = panic.downcast_ref::<String>().map(String::as_str);
-                    let what = what.or_else(|| panic.downcast_ref::<&str>().copied());
-                    let what = what.unwrap_or("a panic").into();
                     return (seen.len(), Outcome::Violation { script, what });
                 }
             }
         }
     }
     (seen.len(), Outcome::Finished { has_reached_goal })
+}
+
+/// The cluster and the protocol report a violation by panicking.
+fn catching(step: impl FnOnce() -> State) -> Result<State, String> {
+    catch_unwind(AssertUnwindSafe(step)).map_err(|panic| {
+        let what = panic.downcast_ref::<String>().map(String::as_str);
+        let what = what.or_else(|| panic.downcast_ref::<&str>().copied());
+        what.unwrap_or("a panic").into()
+    })
 }
 
 /// Searches a scope, and reports on it. Returns whether it has no violation.

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use std::vec::Vec;
 use std::{eprintln, format};
-use zk_types::{Chain, EpochSegments, Instant, Membership, ServerId, Zxid};
+use zk_types::{Chain, EpochSegments, Instant, Membership, ServerId, Standing, Zxid};
 
 /// The settings of a run, drawn from its seed.
 #[derive(Clone, Debug)]
@@ -213,6 +213,8 @@ impl World {
                 skew: Duration::ZERO,
             };
             world.nodes.insert(id, Rc::new(node));
+        }
+        for id in world.server_ids() {
             if id.0 + world.setup.late > world.setup.size {
                 let steps = world.random.below(2_000);
                 world.node(id).down_until = Some(steps);
@@ -498,7 +500,11 @@ impl World {
             Message::Ack { zxid } => {
                 assert!(
                     image.holds(*zxid, self.oracle.chain(*zxid)),
-                    "{id:?} acks {zxid:?}"
+                    "{id:?} acknowledges {zxid:?}, which is not on its disk"
+                );
+                assert!(
+                    zxid.is_marker() || image.promise.standing != Standing::Fresh,
+                    "{id:?} acknowledges {zxid:?}, and is no member"
                 );
             }
             Message::AckEpoch { counted, .. } => {
@@ -514,6 +520,8 @@ impl World {
                     self.oracle.on_counted(disk, accepted, leader);
                 }
             }
+            Message::Proposal { record } => self.check_proposal(id, link, record),
+            Message::Proposals { records } => self.check_proposal(id, link, records.last_record()),
             Message::FollowerInfo { accepted, standing } => {
                 assert_eq!(image.promise.accepted, *accepted);
                 assert_eq!(image.promise.standing, *standing);
@@ -525,8 +533,6 @@ impl World {
             | Message::SnapWant { .. }
             | Message::SnapChunk { .. }
             | Message::SnapDone { .. }
-            | Message::Proposal { .. }
-            | Message::Proposals { .. }
             | Message::Commit { .. }
             | Message::NewLeader { .. }
             | Message::UpToDate { .. }
@@ -539,6 +545,19 @@ impl World {
             | Message::Heartbeat { .. }
             | Message::HeartbeatAck
             | Message::History { .. } => {}
+        }
+    }
+
+    /// Observers take no part in discovery, so nothing that they log may need truncating.
+    fn check_proposal(&self, id: ServerId, link: LinkId, record: &zk_types::Record) {
+        let cx = &self.nodes[&id].zab.as_ref().unwrap().cx;
+        if let Some((index, side)) = self.find((id, link)) {
+            let (to, _) = self.connections[index].ends[1 - side];
+            assert!(
+                cx.votes(to) || record.zxid <= cx.store.committed(),
+                "the observer {to:?} is sent {:?}, which is not committed",
+                record.zxid
+            );
         }
     }
 

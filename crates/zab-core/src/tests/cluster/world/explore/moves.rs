@@ -20,7 +20,8 @@ pub(super) type Route = (ServerId, ServerId);
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Move {
     Run(Event),
-    /// An end (0 or 1) of a connection closes, and what was on its way there is lost.
+    /// An end (0 or 1) of a connection closes, and what was on its way there is lost. The other
+    /// end may notice at any later time, by a cut that costs nothing.
     Cut(usize, usize),
     Delay(Route),
     Resume(Route),
@@ -75,12 +76,7 @@ impl State {
 
     pub(super) fn moves(&self, scope: &Scope) -> Vec<Move> {
         let world = &self.world;
-        let mut events = world.events();
-        // Noticing that a link is closed is a `Cut`, so that it can be late without a delay.
-        events.retain(|event| {
-            !matches!(*event, Event::Receive(index, side)
-                if world.connections[index].queues[side].is_empty())
-        });
+        let events = world.events();
         let Some(delays) = self.budget.delays else {
             let events = events.into_iter().map(Move::Run);
             return events.chain(self.interventions(scope)).collect();
@@ -110,7 +106,7 @@ impl State {
         };
         for (index, connection) in world.connections.iter().enumerate() {
             for side in 0..2 {
-                let left = budget.lost_links + u8::from(connection.peer_closed[side]);
+                let left = budget.lost_links + u8::from(!connection.open[1 - side]);
                 allow(connection.open[side], left, Move::Cut(index, side));
             }
         }
@@ -192,7 +188,7 @@ impl State {
         let budget = &mut self.budget;
         let left = match step {
             Move::Run(_) | Move::Resume(_) => return,
-            Move::Cut(index, side) if self.world.connections[index].peer_closed[side] => return,
+            Move::Cut(index, side) if !self.world.connections[index].open[1 - side] => return,
             Move::Cut(..) => &mut budget.lost_links,
             Move::Delay(_) => budget.delays.as_mut().expect("reorderings are bounded"),
             Move::Stand(_) => &mut budget.candidacies,
@@ -228,8 +224,10 @@ impl World {
     }
 
     pub(super) fn disconnect(&mut self, index: usize, side: usize) {
-        let (id, link) = self.connections[index].ends[side];
-        self.cut(index, side);
+        let connection = &mut self.connections[index];
+        let (id, link) = connection.ends[side];
+        connection.open[side] = false;
+        connection.queues[side].clear();
         self.handle(id, Input::Disconnected { link });
     }
 }

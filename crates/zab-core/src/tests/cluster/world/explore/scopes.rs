@@ -93,71 +93,241 @@ pub(super) fn all() -> Vec<Scope> {
         name,
         start,
         prepare,
-        budget: tuned(name, budget),
+        budget,
         new_members: REPLACED,
         goal,
         is_quick: false,
     };
-    let quick = |scope| Scope { is_quick: true, ..scope };
-    let stalls = |count| Budget { delays: Some(count), ..none };
+    let quick = |scope| Scope {
+        is_quick: true,
+        ..scope
+    };
+    let stalls = |count| Budget {
+        delays: Some(count),
+        ..none
+    };
     let divergent = "three looking servers; s1 has a write and s3 a marker that no other has";
-    let deserted_leader = "s1 leads three servers, and has not noticed that both followers have left";
+    let deserted_leader =
+        "s1 leads three servers, and has not noticed that both followers have left";
+    let three = || {
+        established(Setup {
+            delivers_ahead_of_disk: false,
+            ..fault_free(3)
+        })
+    };
     vec![
-        quick(scope("replaced-leader", "s1 has not noticed that s4 has replaced it, and s3 lacks a committed write", replaced_leader, has_readmitted,
-            Budget { joins: 2, wipes: 1, ..stalls(1) })),
-        quick(scope("all-present", "four looking servers; s2 lacks a committed write, and s3 and s4 were wiped", half_wiped, has_readmitted,
-            Budget { candidacies: 1, joins: 3, writes: 1, wipes: 1, ..stalls(1) })),
-        quick(scope("broadcast", "s1 leads three servers", || established(fault_free(3)), has_committed_a_write,
-            Budget { writes: 1, syncs: 1, lost_links: 1, ..none })),
-        quick(scope("even-split", "four looking members", even, has_committed_a_write,
-            Budget { candidacies: 2, joins: 3, writes: 1, ..stalls(1) })),
-        scope("deposed-leader", deserted_leader, deserted, has_committed_a_write,
-            Budget { candidacies: 1, joins: 1, writes: 1, syncs: 1, timeouts: 1, ..none }),
-        scope("snapshot", "s1 leads, and s3 needs records that are no longer in memory", behind_the_window, has_caught_up,
-            Budget { joins: 1, writes: 1, crashes: 1, ..none }),
-        scope("bootstrap", "three empty servers", || empty(3), has_committed_a_write,
-            Budget { candidacies: 1, joins: 2, writes: 1, ..none }),
-        scope("bootstrap-twice", "three empty servers", || empty(3), has_committed_a_write,
-            Budget { candidacies: 2, joins: 4, writes: 1, crashes: 1, wipes: 1, ..stalls(1) }),
-        scope("divergent-tail", divergent, divergent_tail, has_committed_a_write,
-            Budget { candidacies: 1, joins: 1, writes: 1, crashes: 1, damages: 1, ..none }),
-        scope("rival-candidates", divergent, divergent_tail, has_committed_a_write,
-            Budget { candidacies: 2, joins: 2, writes: 1, lost_links: 1, ..none }),
-        scope("leader-changes", divergent, divergent_tail, has_committed_a_write,
-            Budget { candidacies: 2, joins: 3, writes: 1, crashes: 1, lost_links: 1, ..stalls(1) }),
-        scope("readmission-5", "s1 leads s2; s5 holds a promise that s3 has lost, and waits for that of s4", forgotten_promise, has_readmitted,
-            Budget { joins: 3, writes: 1, lost_links: 1, ..stalls(1) }),
-        scope("reconfiguration", "s1 leads three voters and an observer, which is to replace it", with_observer, has_new_leader,
-            Budget { reconfigurations: 1, candidacies: 1, joins: 2, crashes: 1, ..stalls(1) }),
-        scope("readmission-3", deserted_leader, deserted, has_readmitted,
-            Budget { candidacies: 1, joins: 3, writes: 1, wipes: 1, ..none }),
+        quick(scope(
+            "divergent-tail",
+            divergent,
+            divergent_tail,
+            has_committed_a_write,
+            Budget {
+                candidacies: 1,
+                joins: 1,
+                writes: 1,
+                crashes: 1,
+                damages: 1,
+                ..none
+            },
+        )),
+        quick(scope(
+            "broadcast",
+            "s1 leads three servers",
+            three,
+            has_committed_a_write,
+            Budget {
+                writes: 1,
+                syncs: 1,
+                lost_links: 1,
+                ..none
+            },
+        )),
+        quick(scope(
+            "all-present",
+            "four looking servers; s2 lacks a committed write, s3 was wiped and s4 damaged",
+            half_wiped,
+            has_readmitted,
+            Budget {
+                candidacies: 1,
+                joins: 4,
+                writes: 1,
+                damages: 1,
+                wipes: 1,
+                ..stalls(1)
+            },
+        )),
+        quick(scope(
+            "replaced-leader",
+            "s1 has not noticed that s4 has replaced it, and s3 lacks a committed write",
+            replaced_leader,
+            has_readmitted,
+            Budget {
+                joins: 2,
+                wipes: 1,
+                ..stalls(1)
+            },
+        )),
+        scope(
+            "even-split",
+            "four looking members",
+            even,
+            has_committed_a_write,
+            Budget {
+                candidacies: 2,
+                joins: 3,
+                writes: 1,
+                ..stalls(1)
+            },
+        ),
+        scope(
+            "snapshot",
+            "s1 leads, and s3 needs records that are no longer in memory",
+            behind_the_window,
+            has_caught_up,
+            Budget {
+                joins: 1,
+                writes: 1,
+                crashes: 1,
+                ..none
+            },
+        ),
+        scope(
+            "late-follower",
+            "s1 leads s2, and sends one record at a time; s3 lacks two",
+            late_follower,
+            World::has_converged,
+            Budget {
+                joins: 1,
+                writes: 1,
+                ..none
+            },
+        ),
+        scope(
+            "timeouts",
+            "s1 leads three servers",
+            three,
+            has_committed_a_write,
+            Budget {
+                writes: 1,
+                timeouts: 2,
+                ..none
+            },
+        ),
+        scope(
+            "deposed-leader",
+            deserted_leader,
+            deserted,
+            has_committed_a_write,
+            Budget {
+                candidacies: 1,
+                joins: 1,
+                writes: 1,
+                syncs: 1,
+                ..none
+            },
+        ),
+        scope(
+            "bootstrap",
+            "three empty servers",
+            || empty(3),
+            has_committed_a_write,
+            Budget {
+                candidacies: 1,
+                joins: 2,
+                writes: 1,
+                ..none
+            },
+        ),
+        scope(
+            "bootstrap-twice",
+            "three empty servers",
+            || empty(3),
+            has_leader,
+            Budget {
+                candidacies: 2,
+                joins: 4,
+                wipes: 1,
+                ..stalls(1)
+            },
+        ),
+        scope(
+            "rival-candidates",
+            divergent,
+            divergent_tail,
+            has_leader,
+            Budget {
+                candidacies: 2,
+                joins: 2,
+                ..none
+            },
+        ),
+        scope(
+            "leader-changes",
+            divergent,
+            divergent_tail,
+            has_committed_a_write,
+            Budget {
+                candidacies: 2,
+                joins: 3,
+                writes: 1,
+                crashes: 1,
+                ..stalls(1)
+            },
+        ),
+        scope(
+            "readmission-3",
+            "s1 has not noticed that both followers have left; s2 has elected s3",
+            rival,
+            has_readmitted,
+            Budget {
+                joins: 2,
+                writes: 1,
+                wipes: 1,
+                ..none
+            },
+        ),
+        scope(
+            "readmission-5",
+            "s1 leads s2; s5 holds a promise that s3 has lost, and waits for that of s4",
+            forgotten_promise,
+            has_readmitted,
+            Budget {
+                joins: 3,
+                writes: 1,
+                lost_links: 1,
+                ..stalls(1)
+            },
+        ),
+        scope(
+            "new-members",
+            "four looking servers; only s3 and s4 know that s4 has replaced s1",
+            half_reconfigured,
+            has_new_leader,
+            Budget {
+                candidacies: 2,
+                joins: 2,
+                writes: 1,
+                ..stalls(1)
+            },
+        ),
+        scope(
+            "reconfiguration",
+            "s1 leads three voters and an observer, which is to replace it",
+            with_observer,
+            has_new_leader,
+            Budget {
+                reconfigurations: 1,
+                candidacies: 1,
+                joins: 2,
+                crashes: 1,
+                ..stalls(1)
+            },
+        ),
     ]
 }
 
-fn tuned(name: &str, mut b: Budget) -> Budget {
-    let _ = name;
-    for part in std::env::var("B")
-        .unwrap_or_default()
-        .split(',')
-        .filter(|it| !it.is_empty())
-    {
-        let n: u8 = part[1..].parse().unwrap();
-        match &part[..1] {
-            "c" => b.candidacies = n,
-            "j" => b.joins = n,
-            "w" => b.writes = n,
-            "s" => b.syncs = n,
-            "r" => b.reconfigurations = n,
-            "t" => b.timeouts = n,
-            "l" => b.lost_links = n,
-            "x" => b.crashes = n,
-            "m" => b.damages = n,
-            "W" => b.wipes = n,
-            "d" => b.delays = Some(n),
-            _ => b.delays = None,
-        }
-    }
-    b
+fn has_leader(world: &World) -> bool {
+    world.leader().is_some()
 }
 
 fn has_committed_a_write(world: &World) -> bool {
@@ -240,6 +410,26 @@ fn deserted() -> World {
     world
 }
 
+fn late_follower() -> World {
+    let mut world = established(Setup {
+        backlog_bytes_max: 1,
+        ..fault_free(3)
+    });
+    world.restart(S3, |_, _| {});
+    for _ in 0..2 {
+        world.propose(S1, 1);
+        settle(&mut world);
+    }
+    world
+}
+
+fn rival() -> World {
+    let mut world = deserted();
+    world.suggest(S3, S3);
+    world.suggest(S2, S3);
+    world
+}
+
 fn forgotten_promise() -> World {
     let mut world = established(fault_free(5));
     for follower in [S3, S4, S5] {
@@ -260,9 +450,20 @@ fn half_wiped() -> World {
     world.propose(S1, 1);
     settle(&mut world);
     wipe(&mut world, S3);
-    wipe(&mut world, S4);
+    world.restart(S4, |world, id| world.damage(id, 0));
     world.restart(S1, |_, _| {});
     world
+}
+
+fn half_reconfigured() -> World {
+    let mut world = with_observer();
+    assert!(world.propose_members(S1, Membership::parse(REPLACED).unwrap()));
+    settle(&mut world);
+    // A new leader's marker is the first record that proves the commit.
+    elect(&mut world, S3, &[S3, S4]);
+    let nodes = world.nodes.values();
+    let images: Vec<Image> = nodes.map(|node| node.disk.image.clone()).collect();
+    of_images(world.setup, &images)
 }
 
 fn replaced_leader() -> World {

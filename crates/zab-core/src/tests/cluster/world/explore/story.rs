@@ -12,6 +12,9 @@ use std::string::String;
 use zk_types::{Record, RecordBody, ServerId, Zxid};
 
 pub(super) fn tell(scope: &Scope, script: &[Move]) -> String {
+    if script.is_empty() {
+        return "  while the first state was prepared:\n".into();
+    }
     let mut state = State::new(scope);
     let mut text = String::new();
     for (number, step) in (1..).zip(script) {
@@ -70,7 +73,8 @@ fn describe_event(world: &World, event: Event) -> String {
     };
     match event {
         Event::Receive(index, side) => {
-            let received = message(&world.connections[index].queues[side][0]);
+            let received = world.connections[index].queues[side].front();
+            let received = received.map_or_else(|| "the end of the link".into(), message);
             format!("{to} receives {received} from {from}")
         }
         Event::Dial(_) => format!("{from} connects to {to}"),
