@@ -30,8 +30,8 @@ pub(super) struct EpochEnd {
     pub(super) nonce: Option<u32>,
 }
 
-/// Why two servers must not replicate to each other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Why two servers must not replicate to each other. The order is part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Conflict {
     /// Their ids differ.

@@ -182,8 +182,9 @@ impl Links {
         // Earlier releases expect no reply.
         if theirs.process.is_some() {
             let mut bytes = Vec::new();
-            PeerFrame::Handshake(self.handshake(theirs.hello.sender, theirs.hello.port))
-                .encode(&mut bytes);
+            let mut reply = self.handshake(theirs.hello.sender, theirs.hello.port);
+            reply.history.extend(self.conflict_bytes(theirs));
+            PeerFrame::Handshake(reply).encode(&mut bytes);
             self.send_at_once(id, bytes);
         }
     }

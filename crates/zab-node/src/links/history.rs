@@ -47,6 +47,15 @@ impl Links {
         })
     }
 
+    /// What a reply appends to [`Handshake::history`]. The peer may not find the conflict itself,
+    /// because an abridged outline can end after the epoch in which the histories parted.
+    pub(super) fn conflict_bytes(&self, theirs: &Handshake) -> Vec<u8> {
+        let Err(Rejection::OtherHistory { conflict, .. }) = self.check_history(theirs) else {
+            return Vec::new();
+        };
+        postcard::to_allocvec(&conflict).expect("writing to a vector cannot fail")
+    }
+
     /// If all members ran standalone, no leader is left to replace their logs. So all but one give theirs up.
     pub(super) fn compare_standalone_runs(&mut self, handshake: &Handshake) {
         let sender = handshake.hello.sender;
@@ -68,7 +77,8 @@ impl Links {
             return Ok(());
         };
         let theirs = outline_in(handshake).ok_or("its handshake is malformed")?;
-        own.conflict_with(&theirs).map_or(Ok(()), |conflict| {
+        let conflict = own.conflict_with(&theirs).or(conflict_in(handshake));
+        conflict.map_or(Ok(()), |conflict| {
             Err(Rejection::OtherHistory {
                 server: handshake.hello.sender,
                 conflict,
@@ -81,6 +91,11 @@ impl Links {
 
 pub(super) fn outline_in(handshake: &Handshake) -> Option<Outline> {
     postcard::from_bytes(&handshake.history).ok()
+}
+
+fn conflict_in(reply: &Handshake) -> Option<Conflict> {
+    let (_, rest) = postcard::take_from_bytes::<Outline>(&reply.history).ok()?;
+    postcard::from_bytes(rest).ok()
 }
 
 /// Names a history. It has no zxid, so that a log can recognise repetitions of the message.

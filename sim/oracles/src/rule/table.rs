@@ -507,7 +507,7 @@ rules! {
             "every connection of every session that an ensemble expires, by the times at which its server sent; not in read-only mode or a migration, nor for the replies before a close that the client caused";
         DeadHolder E19 History "dead holder"
             "a silent session expires within 4/3 of its timeout and two ticks, however often the leader changes"
-            "every idle moment; only time under a working leader counts, less half a tick per interruption";
+            "every idle moment; only time under a working leader counts, less a tick per election and half a tick per other interruption";
         TimeToMove E20 History "time to move"
             "a server without a leader leaves a pinging client a third of its timeout to reach another"
             "every expiry before that server has a leader again";

@@ -201,7 +201,10 @@ impl Service {
             }
             silence.counted = if silence.unreported != 0 || is_new_term && !has_inherited {
                 0
-            } else if is_new_term || elapsed > tick * 9 / 10 {
+            } else if is_new_term {
+                // A voter learns that a round was confirmed only with the next one.
+                silence.counted.saturating_sub(tick)
+            } else if elapsed > tick * 9 / 10 {
                 silence.counted.saturating_sub(tick / 2)
             } else {
                 silence.counted + elapsed
