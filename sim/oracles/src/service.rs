@@ -154,6 +154,8 @@ struct ClientPort {
     idle_at: Micros,
     /// The first epoch in which this process is known to have received the sessions' deadlines.
     first_idle_epoch: Option<u32>,
+    /// If it has been a non-voter: by when the round after a promotion has brought them.
+    table_due: Micros,
 }
 
 #[derive(Clone, Copy)]

@@ -175,8 +175,10 @@ impl Service {
             let rule = quorums.rule(quorums.known(moment.leader).current);
             let is_relayed = matches!(port.role, Some(Role::Following { leader, .. }) if leader != id(moment.leader));
             if is_relayed || !rule.votes(server) {
-                port.first_idle_epoch = None;
-            } else if *port.first_idle_epoch.get_or_insert(moment.epoch) < moment.epoch {
+                (port.first_idle_epoch, port.table_due) = (None, moment.time + tick);
+            } else if moment.time >= port.table_due
+                && *port.first_idle_epoch.get_or_insert(moment.epoch) < moment.epoch
+            {
                 with_tables |= bit(server);
             }
         }

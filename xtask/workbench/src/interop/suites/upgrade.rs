@@ -1,5 +1,5 @@
 //! A rolling upgrade of three servers from each release to this build, while clients write. Each version leads the other
-//! at some point.
+//! at some point, and readmits a server of the other whose disk was replaced.
 
 use super::super::Against;
 use super::super::report::Report;
@@ -164,15 +164,21 @@ impl Rollout {
         self.upgrade(third)?;
         // A new leader of two old followers.
         self.elect(third)?;
+        self.replace_disk(first)?;
         self.upgrade(first)?;
         // An old leader of two new followers.
         self.elect(second)?;
+        self.replace_disk(first)?;
         self.upgrade(second)
     }
 
     fn upgrade(&mut self, server: usize) -> Result<()> {
         self.upgraded.insert(server);
-        self.restart("upgrade", server)
+        self.restart("upgrade", server, |_| Ok(()))
+    }
+
+    fn replace_disk(&mut self, server: usize) -> Result<()> {
+        self.restart("wipe", server, |ensemble| ensemble.wipe(server))
     }
 
     /// Restarts each leader until the wanted server leads.
@@ -180,7 +186,7 @@ impl Rollout {
         for _ in 0..ELECTIONS_MAX {
             match self.leader()? {
                 leader if leader == wanted => return Ok(()),
-                leader => self.restart("restart", leader)?,
+                leader => self.restart("restart", leader, |_| Ok(()))?,
             }
         }
         bail!(
@@ -189,7 +195,12 @@ impl Rollout {
         )
     }
 
-    fn restart(&mut self, verb: &str, server: usize) -> Result<()> {
+    fn restart(
+        &mut self,
+        verb: &str,
+        server: usize,
+        meanwhile: impl FnOnce(&Ensemble) -> Result<()>,
+    ) -> Result<()> {
         let role = if self.leader()? == server {
             "leader"
         } else {
@@ -199,6 +210,7 @@ impl Rollout {
         let from = Instant::now();
         let status = self.ensemble.terminate(server)?;
         ensure!(status.success(), "{what}: it ended with {status}");
+        meanwhile(&self.ensemble)?;
         if self.upgraded.contains(&server) {
             self.ensemble
                 .spawn_binary(self.new_program.clone(), server)?;
