@@ -10,6 +10,7 @@ mod handshake;
 mod hints;
 mod history;
 mod invariants;
+mod member_lists;
 mod mesh;
 mod processes;
 mod receiving;

@@ -1,15 +1,16 @@
 //! Sends the handshake on dialled links, and validates it on accepted ones.
 
+use super::member_lists::members_sum;
 use super::processes::has_moved;
 use super::{Effect, LEARNER_FRAME_BYTES_MAX, LinkState, Links, PeerPort, Purpose, Rejection};
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
-use quorum_proto::{Handshake, Hello, MembersSum, PeerFrame, PortKind, Process};
+use quorum_proto::{Handshake, Hello, PeerFrame, PortKind, Process};
 use zab_core::io::Input as ZabInput;
 use zab_core::{LinkId, Outline};
-use zk_types::{Instant, Member, Membership, ServerId, mutant};
+use zk_types::{Instant, Membership, ServerId, mutant};
 
 /// The servers' addresses, including the operator's edits. Addresses are in the canonical form of a `server.N` line.
 #[derive(Clone, Debug, Default)]
@@ -205,22 +206,6 @@ impl Links {
         self.disconnect(now, id);
     }
 
-    /// Reports a member that was started with other `server.N` lines, once for the same lines.
-    pub(super) fn compare_members(&mut self, handshake: &Handshake) {
-        let sender = handshake.hello.sender;
-        // Only config files can disagree: logged members converge.
-        let is_file = self.members.version() == 0 && !self.is_changing;
-        let Some(theirs) = handshake.members_sum.filter(|_| is_file) else {
-            return;
-        };
-        if theirs == members_sum(&self.members, [self.me, sender]) {
-            self.differing.remove(&sender);
-        } else if self.differing.insert(sender, theirs) != Some(theirs) {
-            self.effects
-                .push_back(Effect::MembersDiffer { server: sender });
-        }
-    }
-
     /// Checks the handshake of a server that dialled. The error says why it is rejected.
     pub(super) fn admit(&self, handshake: &Handshake) -> Result<Admission, Rejection> {
         let hello = &handshake.hello;
@@ -272,14 +257,4 @@ impl Links {
     fn may_have_a_vote(&self, sender: ServerId) -> bool {
         self.observes() && self.members.get(sender).is_some()
     }
-}
-
-/// The checksum of the members' lines, with their groups and weights.
-fn members_sum(members: &Membership, two: [ServerId; 2]) -> MembersSum {
-    let line = |(id, member): (ServerId, &Member)| match member.group {
-        Some(group) => (id, format!("{group} {} {member}", member.weight)),
-        None => (id, member.to_string()),
-    };
-    let lines: Vec<(ServerId, String)> = members.voters().map(line).collect();
-    MembersSum::new(lines.iter().map(|(id, line)| (*id, line.as_str())), two)
 }
