@@ -28,7 +28,7 @@ use access::Access;
 use base::Base;
 use open::LoadedManifest;
 use walk::{Log, LogScanner, ScannedLog};
-use zk_types::{Record, ServerId, Standing, Zxid};
+use zk_types::{Record, ServerId, Standing, Zxid, mutant};
 
 pub use archive::{Archive, Span};
 pub use bootstrap::FoundError;
@@ -247,5 +247,6 @@ fn committed(base: &Base, scanned: &ScannedLog) -> Zxid {
         .map(|record: &Record| record.committed_upto);
     let highest = commit_points.fold(base.end().zxid, Zxid::max);
     let last = scanned.history.tail().zxid;
-    zk_types::mutant!("commit-point-guessed", highest.min(last), last)
+    mutant!("commit-point-guessed", return last);
+    highest.min(last)
 }

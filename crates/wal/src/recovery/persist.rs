@@ -5,6 +5,7 @@
 use super::access::Access;
 use super::base::Base;
 use super::open::{LoadedManifest, Promised};
+use super::refound::is_intact;
 use super::segments::{SegmentFile, Status};
 use super::walk::ScannedLog;
 use super::{Finding, RecoveryError};
@@ -24,9 +25,7 @@ pub(super) fn sync<D: Disk>(
     base: &Base,
     scanned: &ScannedLog,
 ) -> Result<(), RecoveryError<D::Error>> {
-    if mutant!("recovery-does-not-sync", false, true) {
-        return Ok(());
-    }
+    mutant!("recovery-does-not-sync", return Ok(()));
     rewrite_unsynced(access, scanned)?;
     for segment in &scanned.live {
         access.sync(&names::segment(segment.id.generation))?;
@@ -42,9 +41,7 @@ fn rewrite_unsynced<D: Disk>(
     access: &mut Access<'_, D>,
     scanned: &ScannedLog,
 ) -> Result<(), RecoveryError<D::Error>> {
-    if mutant!("recovery-trusts-the-cache", false, true) {
-        return Ok(());
-    }
+    mutant!("recovery-trusts-the-cache", return Ok(()));
     let end = scanned.history.tail().end;
     let from = scanned.history.end_of(scanned.durable_upto);
     for (at, segment) in scanned.live.iter().enumerate() {
@@ -77,24 +74,18 @@ pub(super) fn write_promise<D: Disk>(
     last_epoch: Epoch,
     damaged: bool,
 ) -> Result<(Promise, u64), RecoveryError<D::Error>> {
-    let standing_if_lost = mutant!("promise-from-log", Standing::Amnesiac, Standing::Member);
+    let standing_if_lost = Standing::Amnesiac;
+    mutant!("promise-from-log", standing_if_lost = Standing::Member);
+    // If the log has a later epoch than the promise, a newer promise was lost.
+    let is_outlived = promised.is_some_and(|(_, promise)| promise.accepted < last_epoch);
+    mutant!(
+        "outlived-promise-kept",
+        is_outlived = promised.is_some_and(|(_, promise)| promise.accepted > last_epoch)
+    );
+    mutant!("damage-keeps-its-vote", damaged = false);
     let standing = match promised {
-        // If the log has a later epoch than the promise, a newer promise was lost.
-        Some((_, promise))
-            if mutant!(
-                "outlived-promise-kept",
-                promise.accepted < last_epoch,
-                promise.accepted > last_epoch
-            ) =>
-        {
-            standing_if_lost
-        }
-        Some((_, promise))
-            if matches!(promise.standing, Standing::Fresh | Standing::Member)
-                && mutant!("damage-keeps-its-vote", damaged, false) =>
-        {
-            Standing::Damaged
-        }
+        Some(_) if is_outlived => standing_if_lost,
+        Some((_, promise)) if damaged && is_intact(promise.standing) => Standing::Damaged,
         Some((_, promise)) => promise.standing,
         None => standing_if_lost,
     };
@@ -192,11 +183,12 @@ fn recovered_segments(
         .incarnation
         .checked_add(1)
         .expect("the log is cut rarely");
+    mutant!("start-does-not-cut", incarnation = before.incarnation);
     Segments {
         bytes: config.segment_bytes,
         floor_generation: before.floor_generation,
         next_generation: before.next_generation.max(last.saturating_add(1)),
-        incarnation: mutant!("start-does-not-cut", incarnation, before.incarnation),
+        incarnation,
         cut: RecordId::new(tail.zxid, tail.chain),
         live,
         // A crash may have left frames without a header in the preallocated segment. A new generation invalidates them.

@@ -122,7 +122,8 @@ fn recover_intact<D: Disk>(
     Ok((opened, recovered))
 }
 
-fn is_intact(standing: Standing) -> bool {
+/// Whether the server has lost neither records nor its promise, and so may vote.
+pub(super) fn is_intact(standing: Standing) -> bool {
     match standing {
         Standing::Fresh | Standing::Member => true,
         Standing::Damaged | Standing::Amnesiac => false,

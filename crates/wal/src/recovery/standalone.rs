@@ -32,7 +32,8 @@ impl Wal {
         let is_standalone = promise::is_standalone(&promised);
         if found.server != me {
             let is_free = is_standalone || is_unused(&mut access, found, &promised)?;
-            if mutant!("any-disk-is-claimed", is_free, true) {
+            mutant!("any-disk-is-claimed", is_free = true);
+            if is_free {
                 change_owner(&mut access, sequence, found, me)?;
             }
         }

@@ -129,10 +129,13 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             }
         }
         scanned.damaged = self.classify_end(Some(&mut cursor), last)?;
-        if mutant!("snapshot-without-log-suffix", false, end.zxid > Zxid::ZERO) {
-            (scanned.records, scanned.damaged) = (Vec::new(), false);
-            scanned.history = History::starting_at(floor);
-        }
+        mutant!(
+            "snapshot-without-log-suffix",
+            if end.zxid > Zxid::ZERO {
+                (scanned.records, scanned.damaged) = (Vec::new(), false);
+                scanned.history = History::starting_at(floor);
+            }
+        );
         Ok(scanned)
     }
 
@@ -267,20 +270,19 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         let frame = cursor.frame()?;
         let current = self.log.manifest.incarnation;
         // Each cut increments the incarnation, so an older frame after the cut is a truncated record.
+        let is_current = frame.incarnation == current;
+        mutant!("stale-incarnation-accepted", is_current = true);
         let belongs = if last.zxid < self.log.manifest.cut.zxid {
             frame.incarnation <= current
         } else {
-            mutant!(
-                "stale-incarnation-accepted",
-                frame.incarnation == current,
-                true
-            )
+            is_current
         };
         if !belongs || !last.zxid.is_followed_by(frame.zxid) {
             return None;
         }
         let record = frame.record();
-        let chained = mutant!("torn-record-accepted", record.continues(last.chain), true);
+        let chained = record.continues(last.chain);
+        mutant!("torn-record-accepted", chained = true);
         chained.then(|| Continuation {
             record,
             bytes: frame.bytes(),
@@ -332,15 +334,9 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             let file = names::segment(self.log.files[cursor.segment].id.generation);
             (file, cursor.offset())
         });
-        let ends_early = last.zxid
-            < zk_types::mutant!(
-                "manifest-durable-point-ignored",
-                self.log
-                    .manifest
-                    .durable_upto
-                    .max(self.log.manifest.cut.zxid),
-                self.log.manifest.cut.zxid
-            );
+        let durable_upto = self.log.manifest.durable_upto;
+        mutant!("manifest-durable-point-ignored", durable_upto = Zxid::ZERO);
+        let ends_early = last.zxid < durable_upto.max(self.log.manifest.cut.zxid);
         let missing = self.report_missing(cursor.as_deref());
         let end = cursor.as_ref().map(|it| (it.segment, it.offset()));
         let mut trailing = self.scan_trailing(cursor, last)?;
@@ -355,11 +351,8 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 trailing = Trailing::ClaimedDurable;
             }
         }
-        let claimed = mutant!(
-            "claims-ignored",
-            trailing == Trailing::ClaimedDurable,
-            false
-        );
+        let claimed = trailing == Trailing::ClaimedDurable;
+        mutant!("claims-ignored", claimed = false);
         let (file, offset) = end_position.unwrap_or_else(|| (self.first_segment(), 0));
         if ends_early || missing || claimed {
             self.access.findings.push(Finding::Damage { file, offset });
