@@ -192,6 +192,10 @@ impl<'a, D: Disk> Access<'a, D> {
                 payload,
                 stale,
             } => {
+                // Rewrite the copy that has the value first. In the other order:
+                // 1. A process writes a new value to one copy, and is killed before it syncs.
+                // 2. Recovery overwrites the other copy, which is the only durable one.
+                // 3. The power fails and tears both, so the file is lost.
                 let first = match stale {
                     Some(Stale { slot: 0, .. }) => 1,
                     Some(_) | None => 0,

@@ -54,6 +54,8 @@ impl Base {
                         usable: candidates,
                     });
                 }
+                // These two are not corruption, and another release may be able to load the file.
+                // Falling back would drop it from the manifest, and then delete it.
                 Err(SnapshotError::Refused { reason }) => {
                     return Err(RecoveryError::StateRefused { file, reason });
                 }
@@ -95,6 +97,7 @@ fn drop_missing<D: Disk>(access: &mut Access<'_, D>, ids: &mut Vec<SnapshotId>) 
             Some(length) if length == id.bytes => return true,
             Some(_) => access.findings.push(Finding::Missing { file }),
             // The server removed it from a full volume before it could update the manifest.
+            // Scenario: `a-full-volume-costs-older-snapshots`.
             None => access.findings.push(Finding::StrayRemoved { file }),
         }
         false

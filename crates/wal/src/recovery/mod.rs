@@ -87,6 +87,7 @@ fn recover<D: Disk>(
     let storage_id = ownership.identity.storage_id;
     let promised = open::promise(&mut access, storage_id)?;
     let loaded = open::manifest(&mut access, storage_id)?;
+    // Finish this first: recovery would otherwise delete the files that were not renamed yet.
     set_aside::finish(&mut access, &loaded.manifest)?;
     let files = segments::list(&mut access, storage_id)?;
     let log = Log {
@@ -103,7 +104,11 @@ fn recover<D: Disk>(
     );
     let damaged = scanned.damaged || loaded.lost;
     if !ownership.is_linked {
-        // Repairing the log discards records, so first make sure that the snapshots' disk is mounted.
+        // The snapshots' disk may not be mounted. Without this check:
+        // 1. Recovery finds no base, takes the log for damaged, and discards it.
+        // 2. It writes a manifest that lists no snapshot.
+        // 3. The next start, with the disk mounted, removes the snapshots as strays.
+        // Scenario: `a-manifest-is-lost-while-the-snapshots-are-unmounted`.
         if base::all_snapshots_missing(&access, &loaded) {
             return Err(RecoveryError::SnapshotsMissing {
                 found: names::manifest(),
@@ -115,11 +120,19 @@ fn recover<D: Disk>(
     let lost_all = scanned.records.is_empty()
         && base.newest.is_none()
         && loaded.manifest.incarnation > Manifest::first().incarnation;
+    // Without this check:
+    // 1. A reconfiguration adds voters that the config file does not list.
+    // 2. The log is lost. Only the promise now records that the server is damaged.
+    // 3. The promise is lost too. The server takes itself for standalone, replaces the promise,
+    //    and leads alone without any data.
+    // Scenario: `a-promise-is-lost-after-the-log`.
     let voters_unknown = config.repair == Repair::Nobody && promised.is_none() && lost_all;
     if voters_unknown {
         let file = names::promise();
         access.findings.push(Finding::Missing { file });
     }
+    // No peer can resend what a repair discards. Going on would cut the only copy of the log at the
+    // damage, and remove the intact segments after it.
     if config.repair == Repair::Nobody && damaged || voters_unknown {
         return Err(RecoveryError::Damaged {
             findings: access.findings,
@@ -128,6 +141,8 @@ fn recover<D: Disk>(
     persist::sync(&mut access, &base, &scanned)?;
     let last_epoch = scanned.history.tail().zxid.epoch();
     // A standalone server can replace a lost promise, because no peer relies on the old one.
+    // The config file alone does not show that: a reconfiguration may have added voters, which
+    // do rely on it. Scenario: `a-promise-is-lost-where-only-the-log-names-voters`.
     let promised = match promised {
         None if config.repair == Repair::Nobody && !state.has_other_voters(&scanned.records) => {
             let file = names::promise();
@@ -142,6 +157,11 @@ fn recover<D: Disk>(
         }
         known => known,
     };
+    // The promise must be durable before the manifest. In the other order:
+    // 1. Durable records are missing, and the new manifest cuts the log before them.
+    // 2. The server crashes before it writes the promise.
+    // 3. The next start finds a log that ends cleanly at the cut, so the server keeps its vote
+    //    although it has lost records that it acknowledged.
     let (promise, promise_sequence) =
         persist::write_promise(&mut access, storage_id, promised, last_epoch, damaged)?;
     let kept = persist::write_manifest(
@@ -240,6 +260,11 @@ fn load_base_and_log<D: Disk>(
     Ok((base, scanned))
 }
 
+/// The highest zxid that is known to be committed. The end of the log is no substitute:
+///
+/// 1. A leader logs z, and crashes before any follower has it.
+/// 2. It restarts and applies its whole log, including z.
+/// 3. The next leader truncates z, but z stays in this server's state (ZOOKEEPER-2845).
 fn committed(base: &Base, scanned: &ScannedLog) -> Zxid {
     let commit_points = scanned
         .records

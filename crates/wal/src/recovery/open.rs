@@ -50,6 +50,8 @@ pub(super) fn identity<D: Disk>(
     let Some(identity) = read_identity(access, &file)? else {
         return Err(RecoveryError::IdentityDamaged { file });
     };
+    // With another server's promise and log, this one could promise an epoch twice, or vote without
+    // records that it has acknowledged.
     if identity.server != me {
         return Err(RecoveryError::OtherServer {
             found: identity.server,
@@ -96,7 +98,7 @@ pub(super) fn read_identity<D: Disk>(
 }
 
 /// Writes `log-identity` into the data directory. Without it, a server whose log disk is not mounted would start as a
-/// new server.
+/// new server, and could vote against its own promises.
 pub(super) fn write_log_identity<D: Disk>(
     access: &mut Access<'_, D>,
     identity: DataIdentity,
@@ -207,6 +209,8 @@ pub(super) fn without_manifest<D: Disk>(access: &mut Access<'_, D>) -> LoadedMan
     for (file, bytes) in &access.files {
         match names::parse(file) {
             // An interrupted recovery may have turned segments into spares before it wrote a manifest.
+            // Their generations must not be reused either: a spare keeps its header and frames,
+            // which would be valid again in a segment of the same generation.
             Some(Name::Segment(generation) | Name::Spare(generation)) => {
                 let unused = generation.saturating_add(1);
                 manifest.floor_generation = manifest.floor_generation.max(unused);

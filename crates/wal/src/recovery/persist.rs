@@ -20,6 +20,12 @@ use zk_types::{Epoch, Promise, SnapshotId, Standing, mutant};
 
 /// Syncs the recovered files, because a crashed process may have left its last writes in the page cache. After a failed
 /// sync those pages may be marked clean, so records that are not known to be durable are rewritten first.
+///
+/// Without the sync:
+///
+/// 1. A process writes record z, and is killed before it syncs.
+/// 2. The next process reads z from the page cache, and a leader counts it towards z's quorum.
+/// 3. The power fails. z is committed, but is no longer on a quorum of disks.
 pub(super) fn sync<D: Disk>(
     access: &mut Access<'_, D>,
     base: &Base,
@@ -37,6 +43,12 @@ pub(super) fn sync<D: Disk>(
 }
 
 /// Rewrites the records that are not known to be durable, and the header of any segment that starts with one.
+///
+/// A sync alone is not enough:
+///
+/// 1. The sync of record z fails. The kernel marks its pages clean, and the server stops.
+/// 2. The next process reads z from the page cache. Its own sync succeeds, but writes nothing.
+/// 3. The server acknowledges z, which never reaches the disk.
 fn rewrite_unsynced<D: Disk>(
     access: &mut Access<'_, D>,
     scanned: &ScannedLog,
@@ -74,9 +86,14 @@ pub(super) fn write_promise<D: Disk>(
     last_epoch: Epoch,
     damaged: bool,
 ) -> Result<(Promise, u64), RecoveryError<D::Error>> {
+    // The log's last epoch cannot replace a lost promise. If the server kept its vote:
+    // 1. It promises epoch 5 to candidate A, while its log still ends in epoch 4.
+    // 2. It loses the promise, and takes epoch 4 from the log.
+    // 3. It promises epoch 5 to candidate B too, so both can collect a quorum for one epoch.
     let standing_if_lost = Standing::Amnesiac;
     mutant!("promise-from-log", standing_if_lost = Standing::Member);
-    // If the log has a later epoch than the promise, a newer promise was lost.
+    // An epoch is promised before its records are logged. If the log has a later epoch than the
+    // promise, a newer promise was lost, and it may have been for any later epoch.
     let is_outlived = promised.is_some_and(|(_, promise)| promise.accepted < last_epoch);
     mutant!(
         "outlived-promise-kept",
@@ -85,6 +102,10 @@ pub(super) fn write_promise<D: Disk>(
     mutant!("damage-keeps-its-vote", damaged = false);
     let standing = match promised {
         Some(_) if is_outlived => standing_if_lost,
+        // If a damaged server kept its vote:
+        // 1. Of three servers, A and B log z, and z is committed.
+        // 2. B loses z to corruption, and A goes down.
+        // 3. B and C elect a leader that lacks z, so an acknowledged write is lost.
         Some((_, promise)) if damaged && is_intact(promise.standing) => Standing::Damaged,
         Some((_, promise)) => promise.standing,
         None => standing_if_lost,
@@ -129,6 +150,8 @@ pub(super) fn write_manifest<D: Disk>(
     let snapshots = base.usable[excess..].to_vec();
 
     // Retire the previous cut's dead segments first: the manifest can identify only those of the latest cut.
+    // One that a crash left behind would count as alive again under a cut at a later zxid, although
+    // its records were truncated.
     let dead = |file: &&SegmentFile| file.status(&loaded.manifest) == Status::Dead;
     let already_dead: Vec<SegmentId> = files.iter().filter(dead).map(|file| file.id).collect();
     let unfinished = remove_strays(access, &mut segments, loaded)?;
@@ -149,6 +172,10 @@ pub(super) fn write_manifest<D: Disk>(
     let kind = manifest::kind(storage_id);
     access.run_all(&kind.replace(&names::manifest(), manifest_sequence, &manifest.encode()))?;
 
+    // The other segments can go only now. In the other order:
+    // 1. Recovery retires the empty segment that the old manifest lists as the next one.
+    // 2. The server crashes before it writes the new manifest.
+    // 3. The next start finds a listed segment missing, so a mere crash costs the server its vote.
     let unused = files.iter().map(|file| file.id).filter(|id| {
         let live = segments.live.iter().any(|segment| segment.id == *id);
         !live && !already_dead.contains(id)
@@ -179,6 +206,10 @@ fn recovered_segments(
         current.unused = UnusedSpace::Stale;
     }
     let last = files.last().map_or(0, |file| file.id.generation);
+    // A new incarnation invalidates the frames after the end of the log. Without it:
+    // 1. A crash tears a batch: record 7 is lost, and record 8 is intact.
+    // 2. Recovery ends the log at 6. The leader resends 7, which is written to the same place.
+    // 3. The next start reads the old 8 as its successor, so a discarded record returns.
     let incarnation = before
         .incarnation
         .checked_add(1)

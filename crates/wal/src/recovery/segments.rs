@@ -67,6 +67,7 @@ pub(super) fn list<D: Disk>(
         let header = match SegmentHeader::read(&bytes, id.generation, storage_id) {
             HeaderRead::Good(header) => Some(header),
             HeaderRead::None => None,
+            // If a newer release's segment counted as unwritten, recovery would retire it.
             HeaderRead::UnknownVersion(version) => {
                 return Err(RecoveryError::UnknownVersion { file, version });
             }

@@ -31,6 +31,10 @@ impl Wal {
         };
         let is_standalone = promise::is_standalone(&promised);
         if found.server != me {
+            // Without this check:
+            // 1. A member starts on another member's disk, and takes it over.
+            // 2. It now has the other's promise and log, and nothing shows that its own are gone.
+            // 3. It votes, although it may have promised a later epoch or acknowledged more.
             let is_free = is_standalone || is_unused(&mut access, found, &promised)?;
             mutant!("any-disk-is-claimed", is_free = true);
             if is_free {

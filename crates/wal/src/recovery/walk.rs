@@ -270,6 +270,11 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         let frame = cursor.frame()?;
         let current = self.log.manifest.incarnation;
         // Each cut increments the incarnation, so an older frame after the cut is a truncated record.
+        // Without this check:
+        // 1. A leader has this server truncate its log after z. The later frames in z's segment
+        //    stay on the disk, with valid checksums and a valid chain.
+        // 2. The server restarts before it overwrites them.
+        // 3. Recovery reads on past z, so the truncated records return (ZOOKEEPER-2846).
         let is_current = frame.incarnation == current;
         mutant!("stale-incarnation-accepted", is_current = true);
         let belongs = if last.zxid < self.log.manifest.cut.zxid {
@@ -281,6 +286,8 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             return None;
         }
         let record = frame.record();
+        // Zxids alone cannot rule out a gap: an epoch marker may follow any record of an earlier
+        // epoch. The chain shows that this record was written after exactly `last`.
         let chained = record.continues(last.chain);
         mutant!("torn-record-accepted", chained = true);
         chained.then(|| Continuation {
@@ -325,6 +332,16 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
     }
 
     /// Records a finding if the log ends in corruption or a torn write. Returns true for corruption.
+    ///
+    /// Both leave an invalid frame, and either mistake is harmful:
+    ///
+    /// - A corrupt record may have been acknowledged. If it passed as a torn write, the server
+    ///   would drop it, keep its vote, and could help to elect a leader that lacks it.
+    /// - A torn write was never acknowledged. If it counted as corruption, one power failure could
+    ///   cost every server its vote.
+    ///
+    /// So corruption needs evidence: from the manifest, a missing file, or a later frame or header.
+    /// The last batch before a crash may have none, and its corruption then passes as a torn write.
     fn classify_end(
         &mut self,
         cursor: Option<&mut Cursor>,
@@ -334,6 +351,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             let file = names::segment(self.log.files[cursor.segment].id.generation);
             (file, cursor.offset())
         });
+        // If the corruption covers all later frames too, only the manifest shows what was durable.
         let durable_upto = self.log.manifest.durable_upto;
         mutant!("manifest-durable-point-ignored", durable_upto = Zxid::ZERO);
         let ends_early = last.zxid < durable_upto.max(self.log.manifest.cut.zxid);
@@ -341,7 +359,11 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         let end = cursor.as_ref().map(|it| (it.segment, it.offset()));
         let mut trailing = self.scan_trailing(cursor, last)?;
         // The base record that the scan found may be a copy from a misdirected write. Its real successors then follow
-        // the damaged range.
+        // the damaged range. Without a second search from there:
+        // 1. Recovery follows the copy, and ends the log where the copy ends.
+        // 2. The last batch lies before the copy, so the search after the end misses it.
+        // 3. The server drops that acknowledged batch, and keeps its vote.
+        // Scenario: `recovery-follows-a-misdirected-copy`.
         if let Some((at, offset)) = self.damage {
             let mut cursor = self.cursor(at, offset);
             trailing = trailing.max(self.scan_trailing(Some(&mut cursor), last)?);
@@ -444,6 +466,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         for at in later..self.log.files.len() {
             match self.log.files[at].status(self.log.manifest) {
                 Status::Dead => continue,
+                // A header is written with a batch, and so after all earlier records were synced.
                 Status::Alive(header) if header.previous.zxid > last.zxid => {
                     worst = Trailing::ClaimedDurable;
                 }
@@ -471,7 +494,8 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         };
         let mut budget = SEARCH_BYTES_MAX;
         // A complete record is directly followed by the next one. Its body is searched only if no
-        // record follows, because a client may have written a body that looks like frames.
+        // record follows, because a client may have written a body that looks like frames. Checking
+        // those could use up the budget before the search reaches the acknowledged records.
         if has_next_header && let Some(bytes) = Frame::stated_bytes(cursor.ahead()) {
             let mut successor = self.cursor(cursor.segment, cursor.offset() + bytes);
             successor.fill_buffer(self.access)?;
@@ -488,6 +512,8 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 Some(frame) if frame.durable_upto > last.zxid => {
                     return Ok(Trailing::ClaimedDurable);
                 }
+                // The sectors of one batch reach the disk in any order, so an intact frame after
+                // the end does not by itself show that the missing one was durable.
                 Some(frame) => {
                     worst = Trailing::Torn;
                     cursor.advance(frame.bytes());
