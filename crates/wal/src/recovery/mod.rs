@@ -4,6 +4,28 @@
 //! The order matters. Data is synced before anything claims that it is durable. A downgraded voter state is durable
 //! before the evidence of damage is removed. A file is removed only when nothing refers to it. Recovery therefore
 //! reaches the same result if it crashes at any point and runs again.
+//!
+//! # Invariants
+//!
+//! These hold whatever the disk contained, so a violation is a bug in this crate.
+//!
+//! | Invariant | Asserted in |
+//! | --- | --- |
+//! | A log has no holes | `History::push` |
+//! | The reported records are indexed | `check_outcome` |
+//! | The commit point is in the log | `check_outcome` |
+//! | The log is cut at its last record | `check_outcome` |
+//! | The base is the newest snapshot that is kept | `check_outcome` |
+//! | A fallback snapshot is complete | `recover` |
+//! | New directories hold no data | `check_outcome` |
+//! | The log's epoch is promised | `check_outcome` |
+//! | A reported loss costs the vote | `check_outcome` |
+//! | A damaged log costs the vote | `persist::check_promise` |
+//! | A promise never decreases | `persist::check_promise` |
+//! | A stored voter state is never upgraded | `persist::check_promise` |
+//!
+//! Recovery cannot check by itself that it tells a torn write from corruption, or that what it
+//! keeps is durable. The simulator does: see rules D1 to D6 in `sim/oracles.md`.
 
 mod access;
 mod archive;
@@ -217,15 +239,25 @@ fn check_outcome(opened: &Opened, recovered: &Recovered) {
         (base..=last).contains(&recovered.committed),
         "the commit point is in the log"
     );
+    assert_eq!(
+        opened.segments.cut.zxid, last,
+        "the log is cut at its last record"
+    );
+    assert_eq!(
+        opened.snapshots.last(),
+        recovered.base.as_ref().map(|(id, _)| id),
+        "the base is the newest snapshot that is kept"
+    );
+    assert!(
+        !recovered.fresh || recovered.is_empty(),
+        "new directories hold no data"
+    );
     assert!(
         last.epoch() <= recovered.promise.accepted,
         "the log's epoch is promised"
     );
     let is_loss = |it: &Finding| matches!(it, Finding::PromiseLost | Finding::ManifestLost);
-    let may_vote = matches!(
-        recovered.promise.standing,
-        Standing::Fresh | Standing::Member
-    );
+    let may_vote = refound::is_intact(recovered.promise.standing);
     assert!(
         !may_vote || !recovered.findings.iter().any(is_loss),
         "a reported loss costs the vote"

@@ -112,6 +112,7 @@ pub(super) fn write_promise<D: Disk>(
     };
     let accepted = promised.map_or(last_epoch, |(_, promise)| promise.accepted.max(last_epoch));
     let promise = Promise { accepted, standing };
+    check_promise(promised, promise, damaged);
     let sequence = promised.map_or(0, |(sequence, _)| sequence);
     if promised.is_some_and(|(_, before)| before == promise) {
         return Ok((promise, sequence));
@@ -124,6 +125,22 @@ pub(super) fn write_promise<D: Disk>(
     access.run_all(&kind.replace(&names::promise(), sequence + 1, &payload))?;
     access.sync_directories()?;
     Ok((promise, sequence + 1))
+}
+
+/// Whatever the disk held, recovery may only tighten the promise.
+fn check_promise(before: Promised, after: Promise, damaged: bool) {
+    let may_vote = is_intact(after.standing);
+    assert!(!(damaged && may_vote), "a damaged log costs the vote");
+    if let Some((_, before)) = before {
+        assert!(
+            before.accepted <= after.accepted,
+            "a promise never decreases"
+        );
+        assert!(
+            is_intact(before.standing) || !may_vote,
+            "a stored voter state is never upgraded"
+        );
+    }
 }
 
 /// The files that remain after recovery.
