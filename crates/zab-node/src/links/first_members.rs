@@ -44,16 +44,22 @@ impl Links {
             return false;
         };
         let checksum = Process::checksum(server, &address);
-        let agreements = self.members.iter().filter_map(|(id, _)| {
-            let peer = self.process(id)?;
-            let agrees = peer.configured.contains(&checksum);
-            let is_complete = if id == server {
+        let mut is_contradicted = false;
+        for peer_id in self.members.iter().map(|(id, _)| id) {
+            let Some(peer) = self.process(peer_id) else {
+                continue;
+            };
+            if peer.configured.contains(&checksum) {
+                return false;
+            }
+            // A missing checksum proves nothing if the server itself states no address, as with a
+            // wildcard in its own line, or if another peer's list may have been cut short.
+            is_contradicted |= if peer_id == server {
                 !peer.address.is_empty()
             } else {
                 peer.configured.len() < CHECKSUMS_MAX
             };
-            (agrees || is_complete).then_some(agrees)
-        });
-        agreements.max() == Some(false)
+        }
+        is_contradicted
     }
 }

@@ -49,10 +49,27 @@ struct Callback {
     until: Instant,
     /// The process that caused the callback. It may abandon its link before the callback ends.
     candidate: Process,
-    /// Whether the admitted process has sent anything since.
-    is_first_alive: bool,
+    incumbent: Incumbent,
     /// The link on which this server already followed that server. A later one may lead to the candidate itself.
     leader_link: Option<LinkId>,
+}
+
+/// What the admitted process has done since a callback began.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Incumbent {
+    Silent,
+    HasSent,
+}
+
+/// What stands against admitting a new process if nobody answers the callback.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Contest {
+    /// Nothing: it is admitted.
+    None,
+    /// Another process is connected under its id, and stays if it still sends.
+    Connected,
+    /// It has lost a callback before, or has moved to an address that is unknown here.
+    MustAnswer,
 }
 
 #[derive(Clone)]
@@ -118,31 +135,53 @@ impl Links {
         let is_stated = |address| process.address.split('|').any(|stated| stated == address);
         let is_elsewhere =
             process.has_moved && !known.is_empty() && !known.split('|').any(is_stated);
-        mutant!("copy-of-a-member-admitted", is_elsewhere, false).then_some(known)
+        mutant!("copy-of-a-member-admitted", is_elsewhere = false);
+        is_elsewhere.then_some(known)
     }
 
     fn must_answer(&self, server: ServerId, process: &Process) -> bool {
         let is_clone = self.processes.clones.get(&server) == Some(&process.incarnation);
-        mutant!("refused-clone-forgotten", is_clone, false)
-            || self.expected_elsewhere(server, process).is_some()
+        mutant!("refused-clone-forgotten", is_clone = false);
+        is_clone || self.expected_elsewhere(server, process).is_some()
     }
 
     /// The link on which this server follows the admitted process of `server`. A leader sends on no other.
     fn leader_link(&self, server: ServerId) -> Option<LinkId> {
+        mutant!("clone-of-the-leader-admitted", return None);
         self.process(server)?;
         let (id, _) = self.links.iter().find(|(_, link)| {
             link.has_message
                 && matches!(link.purpose, Purpose::QuorumOut { to, .. } if to == server)
         })?;
-        mutant!("clone-of-the-leader-admitted", Some(*id), None)
+        Some(*id)
     }
 
     fn is_connected(&self, server: ServerId) -> bool {
         self.links_from(server).next().is_some() || self.leader_link(server).is_some()
     }
 
-    fn is_contested(&self, server: ServerId, process: &Process) -> bool {
-        self.is_connected(server) || self.must_answer(server, process)
+    fn contest(&self, server: ServerId, process: &Process) -> Contest {
+        if self.must_answer(server, process) {
+            Contest::MustAnswer
+        } else if self.is_connected(server) {
+            Contest::Connected
+        } else {
+            Contest::None
+        }
+    }
+
+    /// Whether a process that is not admitted yet has to wait for a callback.
+    fn needs_callback(&self, server: ServerId, process: &Process) -> bool {
+        mutant!(
+            "second-process-admitted",
+            return self.expected_elsewhere(server, process).is_some()
+        );
+        if self.contest(server, process) != Contest::None {
+            return true;
+        }
+        mutant!("new-voter-not-called-back", return false);
+        // A member's original may run without a link to this server.
+        self.mesh.contains_key(&server) || self.members.get(server).is_some()
     }
 
     /// Admits the sender's process, or holds its link and returns false.
@@ -161,19 +200,7 @@ impl Links {
             self.are_first_members_stale = true;
             return true;
         };
-        let is_contested = self.is_contested(server, process);
-        // A member's original may run without a link to this server.
-        let is_doubtful = mutant!(
-            "second-process-admitted",
-            is_contested
-                || mutant!(
-                    "new-voter-not-called-back",
-                    self.mesh.contains_key(&server) || self.members.get(server).is_some(),
-                    false
-                ),
-            self.expected_elsewhere(server, process).is_some()
-        );
-        if self.is_admitted(server, process) || !is_doubtful {
+        if self.is_admitted(server, process) || !self.needs_callback(server, process) {
             self.record_process(server, process);
             return true;
         }
@@ -190,27 +217,31 @@ impl Links {
     }
 
     fn call_back(&mut self, now: Instant, server: ServerId, process: &Process) {
-        let (until, is_first_alive) = match self.processes.callbacks.get(&server).cloned() {
-            None if self.is_contested(server, process) => {
-                (now + self.processes.callback_timeout, false)
+        let (until, incumbent) = match self.processes.callbacks.get(&server).cloned() {
+            None => {
+                let timeout = match self.contest(server, process) {
+                    Contest::None => CALLBACK_MIN,
+                    Contest::Connected | Contest::MustAnswer => self.processes.callback_timeout,
+                };
+                (now + timeout, Incumbent::Silent)
             }
-            None => (now + CALLBACK_MIN, false),
             Some(pending) => {
                 // The server may have restarted again. The pending callback would then time out, and admit the dead process.
                 let is_newer = pending.candidate.incarnation != process.incarnation
                     && !self.must_answer(server, process);
-                if !mutant!("dead-process-wins-the-callback", is_newer, false) {
+                mutant!("dead-process-wins-the-callback", is_newer = false);
+                if !is_newer {
                     return;
                 }
                 self.close(pending.link);
-                (pending.until, pending.is_first_alive)
+                (pending.until, pending.incumbent)
             }
         };
         let callback = Callback {
             link: self.dial(Purpose::Callback { to: server }, server, PeerPort::Election),
             until,
             candidate: process.clone(),
-            is_first_alive,
+            incumbent,
             leader_link: self.leader_link(server),
         };
         self.processes.callbacks.insert(server, callback);
@@ -251,8 +282,9 @@ impl Links {
         } else {
             let sender = self.links.get(&id).and_then(super::Link::sender);
             for (server, callback) in &mut self.processes.callbacks {
-                callback.is_first_alive |=
-                    sender == Some(*server) || callback.leader_link == Some(id);
+                if sender == Some(*server) || callback.leader_link == Some(id) {
+                    callback.incumbent = Incumbent::HasSent;
+                }
             }
         }
     }
@@ -281,7 +313,7 @@ impl Links {
     /// A contested callback runs to its end, which gives the connected process time to send, and paces the retries.
     pub(super) fn on_callback_failed(&mut self, now: Instant, server: ServerId) {
         if let Some(callback) = self.processes.callbacks.get(&server)
-            && !self.is_contested(server, &callback.candidate)
+            && self.contest(server, &callback.candidate) == Contest::None
         {
             let candidate = callback.candidate.clone();
             self.end_callback(now, server, Some(&candidate));
@@ -296,8 +328,11 @@ impl Links {
             .find(|(_, callback)| callback.until <= now)
         {
             let candidate = callback.candidate.clone();
-            let is_taken = callback.is_first_alive && self.is_connected(server);
-            let wins = !is_taken && !self.must_answer(server, &candidate);
+            let wins = match self.contest(server, &candidate) {
+                Contest::None => true,
+                Contest::Connected => callback.incumbent == Incumbent::Silent,
+                Contest::MustAnswer => false,
+            };
             self.end_callback(now, server, wins.then_some(&candidate));
         }
     }
@@ -324,17 +359,19 @@ impl Links {
                 .process
                 .as_ref()
                 .filter(|process| !self.is_admitted(server, process));
-            if loser.is_some() && self.is_admitted(server, &callback.candidate) {
-                // It is probably the winner's dead predecessor. A clone dials again, and is reported then.
-                self.close(id);
-                continue;
-            }
-            let outcome = match loser.map(|process| self.why_refused(server, process)) {
-                Some(why) => {
+            let outcome = match loser {
+                None => self.on_handshake(now, id, &handshake),
+                // It is probably the winner's dead predecessor. A clone dials again, and is
+                // reported then.
+                Some(_) if self.is_admitted(server, &callback.candidate) => {
+                    self.close(id);
+                    continue;
+                }
+                Some(process) => {
+                    let why = self.why_refused(server, process);
                     self.reply(id, &handshake);
                     Err(why)
                 }
-                None => self.on_handshake(now, id, &handshake),
             };
             match outcome {
                 Ok(()) => self.decode(now, id, &[]),

@@ -77,6 +77,26 @@ impl Entry {
     }
 }
 
+/// What the configured members were compared with, to find the operator's edits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Baseline {
+    /// The configured members of the last start, so all edits are known.
+    LastStart,
+    /// Only the log. An address that differs from it may be edited or stale.
+    LogOnly,
+}
+
+/// Whether this server runs at another address than its data did.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OwnMove {
+    /// Nothing shows a move.
+    None,
+    /// Its address counts as edited, but not all edits are known.
+    Inferred,
+    /// Its address was edited since an earlier start, or the logged list is foreign.
+    Certain,
+}
+
 /// Combines the configured addresses with those in the log.
 #[derive(Clone, Debug)]
 pub struct Routes {
@@ -89,8 +109,8 @@ pub struct Routes {
     pub(super) edits: BTreeSet<Entry>,
     /// No list is foreign from this version on, because the server has served under it with the same configured addresses.
     pub(super) served_from: Option<u64>,
-    /// Whether `edits` is complete, because the configured members of the last start are known.
-    pub(super) knows_edits: bool,
+    /// Where `edits` comes from.
+    pub(super) baseline: Baseline,
     /// The configured addresses that a reconfiguration has replaced since this start.
     replaced: BTreeSet<Entry>,
     /// The committed list, once the server has served.
@@ -113,7 +133,7 @@ impl Routes {
             file: configured.clone(),
             edits: BTreeSet::new(),
             served_from: None,
-            knows_edits: false,
+            baseline: Baseline::LogOnly,
             replaced: BTreeSet::new(),
             served: None,
             served_epoch: Epoch(0),
@@ -137,18 +157,29 @@ impl Routes {
     fn find_edits(&mut self, list: &Membership) {
         // A damaged log can return to a list from before a move that is long complete.
         let is_moving = self.is_foreign(list) && self.served_from.is_none();
-        let is_all_newer = is_moving || list.version() == self.file.version();
-        let differing = Entry::all(&self.file).filter(|entry| entry.differs(&self.file, list));
-        self.edits.extend(differing.filter(|_| is_all_newer));
+        // The file claims to be this very list, so any difference is the operator's.
+        let is_source = list.version() == self.file.version();
+        if is_moving || is_source {
+            let differing = Entry::all(&self.file).filter(|entry| entry.differs(&self.file, list));
+            self.edits.extend(differing);
+        }
         // The operator has added the line of a server that moved while it was being added.
-        if list.version() == self.file.version() {
+        if is_source {
             let peers = self.file.iter().map(|(server, _)| server);
             let added = peers.filter(|server| *server != self.me && list.get(*server).is_none());
             self.edits.extend(added.map(Entry::peer));
         }
-        // A reconfiguration can change the ports of a process, but cannot take it to another host.
-        if !self.knows_edits && self.has_other_host(list, self.me) {
+        if self.seems_moved(list, self.me) {
             self.edits.insert(Entry::peer(self.me));
+        }
+    }
+
+    /// Whether the host of `server` suggests a move, where the last start cannot tell. A
+    /// reconfiguration can change the ports of a process, but cannot take it to another host.
+    fn seems_moved(&self, list: &Membership, server: ServerId) -> bool {
+        match self.baseline {
+            Baseline::LastStart => false,
+            Baseline::LogOnly => self.has_other_host(list, server),
         }
     }
 
@@ -159,17 +190,25 @@ impl Routes {
 
     /// Whether `list` describes another deployment of this data, such as the original of a copy.
     pub fn is_foreign(&self, list: &Membership) -> bool {
-        let is_shared = |(server, _)| {
-            let logged = dialable(list, server)?;
-            Some(
-                dialable(&self.file, server)?
-                    .iter()
-                    .any(|one| logged.contains(one)),
-            )
-        };
-        let is_disjoint = list.iter().filter_map(is_shared).max() == Some(false);
-        mutant!("copy-dials-the-original", is_disjoint, false)
-            && self.served_from.is_none_or(|from| list.version() < from)
+        mutant!("copy-dials-the-original", return false);
+        let is_own = self.served_from.is_some_and(|from| from <= list.version());
+        !is_own && self.is_disjoint(list)
+    }
+
+    /// Whether `list` and the file have addresses for a common server, and agree on none.
+    fn is_disjoint(&self, list: &Membership) -> bool {
+        let mut has_common_server = false;
+        for (server, _) in list.iter() {
+            if let Some(logged) = dialable(list, server)
+                && let Some(configured) = dialable(&self.file, server)
+            {
+                if configured.iter().any(|address| logged.contains(address)) {
+                    return false;
+                }
+                has_common_server = true;
+            }
+        }
+        has_common_server
     }
 
     /// The server serves in `epoch` under the committed `list`, so later lists are newer than its configuration.
@@ -218,8 +257,9 @@ impl Routes {
         let mut applied = list.clone();
         for entry in Entry::all(&self.file) {
             let is_edited = self.edits.contains(&entry) && entry.of(list).is_some();
+            mutant!("edited-addresses-ignored", is_edited = false);
             let is_missing = entry.part == Part::Peer && is_erased(list, entry.server);
-            if is_foreign || is_missing || mutant!("edited-addresses-ignored", is_edited, false) {
+            if is_foreign || is_missing || is_edited {
                 entry.copy(&self.file, &mut applied);
             }
         }
@@ -296,31 +336,23 @@ impl Routes {
             }
         }
         let logged = lists.iter().find(|list| Some(**list) != links.hint());
-        book.newest = logged
-            .filter(|list| mutant!("foreign-addresses-hinted", self.is_foreign(list), false))
-            .map(|list| self.with_configured_addresses(list));
-        let own = Entry::peer(self.me);
-        book.own.has_moved = self.edits.contains(&own) || self.is_foreign(newest);
-        let may_have_moved =
-            !self.knows_edits && self.served.is_none() && self.has_other_host(newest, self.me);
-        let logged = own.of(&self.apply(newest)).filter(|_| !may_have_moved);
-        let address = own
-            .of(&self.file)
-            .map(|configured| logged.unwrap_or(configured));
-        book.own.address = address
+        let foreign = logged.filter(|list| self.is_foreign(list));
+        mutant!("foreign-addresses-hinted", foreign = None);
+        book.newest = foreign.map(|list| self.with_configured_addresses(list));
+        let own_move = self.own_move(newest);
+        book.own.has_moved = own_move != OwnMove::None;
+        book.own.address = self
+            .own_address(newest)
             .filter(|address| address.len() <= ADDRESS_BYTES_MAX)
             .unwrap_or_default();
         // Release `9446534` cannot call back, so it gets only moves that are certain.
-        if book.own.has_moved && (self.knows_edits || self.is_foreign(newest)) {
-            let mut earlier = own.of(newest).into_iter().chain(self.former.clone());
-            if let Some(left) =
-                earlier.find(|left| *left != book.own.address && left.len() <= ADDRESS_BYTES_MAX)
-            {
-                book.former = newest
-                    .iter()
-                    .map(|(peer, _)| (peer, left.clone()))
-                    .collect();
-            }
+        if own_move == OwnMove::Certain
+            && let Some(left) = self.former_address(newest, &book.own.address)
+        {
+            book.former = newest
+                .iter()
+                .map(|(peer, _)| (peer, left.clone()))
+                .collect();
         }
         let unedited = self
             .current_entries()
@@ -332,6 +364,36 @@ impl Routes {
             .collect();
         book.own.edited = u8::try_from(self.edits.len()).unwrap_or(u8::MAX);
         book
+    }
+
+    fn own_move(&self, newest: &Membership) -> OwnMove {
+        if self.is_foreign(newest) {
+            return OwnMove::Certain;
+        }
+        if !self.edits.contains(&Entry::peer(self.me)) {
+            return OwnMove::None;
+        }
+        match self.baseline {
+            Baseline::LastStart => OwnMove::Certain,
+            Baseline::LogOnly => OwnMove::Inferred,
+        }
+    }
+
+    /// The address that this server states; `None` if its file has none that peers could dial.
+    fn own_address(&self, newest: &Membership) -> Option<String> {
+        let own = Entry::peer(self.me);
+        let configured = own.of(&self.file)?;
+        if self.served.is_none() && self.seems_moved(newest, self.me) {
+            return Some(configured);
+        }
+        Some(own.of(&self.apply(newest)).unwrap_or(configured))
+    }
+
+    /// The address that this server has left for `current`, if it fits into a handshake.
+    fn former_address(&self, newest: &Membership, current: &str) -> Option<String> {
+        let logged = Entry::peer(self.me).of(newest);
+        let mut earlier = logged.into_iter().chain(self.former.clone());
+        earlier.find(|left| left != current && left.len() <= ADDRESS_BYTES_MAX)
     }
 
     /// A foreign `list` without its own addresses. A peer that has served would take those for newer ones, and dial them.
@@ -361,17 +423,8 @@ impl Routes {
         for entry in self.current_entries() {
             let is_edit = entry.of(&applied) != entry.of(list);
             if self.is_own_move(entry, list, links)
-                || mutant!(
-                    "wrong-host-never-corrected",
-                    self.is_own_host(entry, list, links),
-                    false
-                )
-                || (is_edit
-                    && mutant!(
-                        "one-file-changes-the-membership",
-                        self.is_seconded(entry, list, links),
-                        true
-                    ))
+                || self.is_own_host(entry, list, links)
+                || (is_edit && self.is_seconded(entry, list, links))
             {
                 entry.copy(&self.file, &mut corrected);
             }
@@ -406,14 +459,14 @@ impl Routes {
         links.process(entry.server).is_some_and(|process| {
             entry.differs(&self.file, list)
                 && entry.of(&self.file).as_ref() == Some(&process.address)
-                && (process.has_moved
-                    || (!self.knows_edits && self.has_other_host(list, entry.server)))
+                && (process.has_moved || self.seems_moved(list, entry.server))
         })
     }
 
     /// Whether a server is configured with this host itself, and another's file was edited to agree. The server cannot tell a
     /// wrong host in the log from a planned move, so it reports the logged address.
     fn is_own_host(&self, entry: Entry, list: &Membership, links: &Links) -> bool {
+        mutant!("wrong-host-never-corrected", return false);
         let checksum = self.checksum(entry);
         let is_edited_by = |server| match links.process(server) {
             Some(peer) => {
@@ -432,6 +485,7 @@ impl Routes {
 
     /// Whether a second member is configured with this address, and its server does not report the logged one.
     fn is_seconded(&self, entry: Entry, list: &Membership, links: &Links) -> bool {
+        mutant!("one-file-changes-the-membership", return true);
         if entry.server == self.me && list.voters().count() == 1 {
             return true;
         }

@@ -1,7 +1,7 @@
 //! The configured members of the last start, which tell an edited line from a stale one. Format:
 //! `docs/formats/addresses.md`.
 
-use super::routes::{Entry, Part, Routes};
+use super::routes::{Baseline, Entry, Part, Routes};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -49,7 +49,8 @@ impl Routes {
                 .collect(),
             served_from: self.served_from.unwrap_or(0),
         };
-        let fields = (saved, self.served_from.is_some(), self.knows_edits);
+        let knows_edits = self.baseline == Baseline::LastStart;
+        let fields = (saved, self.served_from.is_some(), knows_edits);
         postcard::to_extend(&fields, HEADER.to_vec()).unwrap_or_default()
     }
 
@@ -70,7 +71,12 @@ impl Routes {
             postcard::from_bytes(rest).unwrap_or((saved.edits.is_empty(), true));
         // The server itself rewrites the file, but always under a new version.
         let is_same_file = saved.file.version() == self.file.version();
-        self.knows_edits = (is_same_file || self.file.version() == 0) && (has_served || knew_edits);
+        let knows_edits = (is_same_file || self.file.version() == 0) && (has_served || knew_edits);
+        self.baseline = if knows_edits {
+            Baseline::LastStart
+        } else {
+            Baseline::LogOnly
+        };
         self.served_from = has_served.then_some(saved.served_from);
         let own = Entry::peer(self.me);
         let edited = own
