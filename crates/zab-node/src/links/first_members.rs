@@ -19,6 +19,15 @@ impl Links {
     }
 
     /// The configured members, with each disputed address replaced by the one that its server states, or else erased.
+    ///
+    /// Without this:
+    ///
+    /// 1. The leader's file has a typo in a peer's address. The peer dials the leader, so the
+    ///    ensemble works and nobody notices.
+    /// 2. The first reconfiguration starts from the leader's file, and commits the typo.
+    /// 3. The other servers adopt it, although their own files were right.
+    ///
+    /// Scenario: `typo-in-the-first-reconfiguration-with-a-member-down`.
     #[cold]
     fn first_members(&self) -> Option<Membership> {
         let mut list = (self.members.version() == 0).then(|| self.members.clone())?;

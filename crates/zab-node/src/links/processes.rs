@@ -3,6 +3,14 @@
 //! The links of a new process are held if it is a member, if another process of its server is connected, or if it has moved
 //! to an address that is unknown here. This server then *calls back*: it dials its own address for that id, and admits the
 //! process that answers there. If none does, a connected process stays for as long as it sends.
+//!
+//! Quorums intersect only if each id has one promise and one log. If two processes were admitted:
+//!
+//! 1. An operator clones server 3 with its disk, and both processes run.
+//! 2. The original promises epoch e to server 1, and the clone promises e to server 2.
+//! 3. Each candidate has two promises out of three, so epoch e has two leaders.
+//!
+//! Callbacks make this unlikely, but cannot rule it out: see the consequences in ADR 0017.
 
 use super::{Effect, Links, PeerPort, Purpose, Rejection};
 use alloc::collections::BTreeMap;
@@ -133,6 +141,11 @@ impl Links {
     fn expected_elsewhere(&self, server: ServerId, process: &Process) -> Option<&str> {
         let known = self.addresses.current.get(&server)?;
         let is_stated = |address| process.address.split('|').any(|stated| stated == address);
+        // A moved server looks like a copy until an operator gives this server its new address.
+        // Without this check:
+        // 1. A copy of a member starts at another address, while the member is down.
+        // 2. Nobody answers the callback, so the copy is admitted.
+        // 3. It votes without what the member has promised and acknowledged since it was copied.
         let is_elsewhere =
             process.has_moved && !known.is_empty() && !known.split('|').any(is_stated);
         mutant!("copy-of-a-member-admitted", is_elsewhere = false);
@@ -140,12 +153,21 @@ impl Links {
     }
 
     fn must_answer(&self, server: ServerId, process: &Process) -> bool {
+        // If a refused clone were forgotten, it would dial again and again, and be admitted as soon
+        // as its original stopped answering, for example during a restart.
         let is_clone = self.processes.clones.get(&server) == Some(&process.incarnation);
         mutant!("refused-clone-forgotten", is_clone = false);
         is_clone || self.expected_elsewhere(server, process).is_some()
     }
 
     /// The link on which this server follows the admitted process of `server`. A leader sends on no other.
+    ///
+    /// If only accepted links counted:
+    ///
+    /// 1. A clone of the leader connects to a follower, and the callback fails.
+    /// 2. The leader seems disconnected or silent, because it sends on a link that the follower
+    ///    dialled.
+    /// 3. The follower admits the clone while it still follows the original.
     fn leader_link(&self, server: ServerId) -> Option<LinkId> {
         mutant!("clone-of-the-leader-admitted", return None);
         self.process(server)?;
@@ -180,7 +202,10 @@ impl Links {
             return true;
         }
         mutant!("new-voter-not-called-back", return false);
-        // A member's original may run without a link to this server.
+        // A member's original may run without a link to this server. Without a callback:
+        // 1. This server restarts, and so forgets which process it had admitted.
+        // 2. A clone dials it before the original does, and is admitted.
+        // Scenario: `clone-meets-a-restarted-leader`.
         self.mesh.contains_key(&server) || self.members.get(server).is_some()
     }
 
@@ -227,6 +252,8 @@ impl Links {
             }
             Some(pending) => {
                 // The server may have restarted again. The pending callback would then time out, and admit the dead process.
+                // The live one would be refused as its clone.
+                // Scenario: `a-server-restarts-during-its-callback`.
                 let is_newer = pending.candidate.incarnation != process.incarnation
                     && !self.must_answer(server, process);
                 mutant!("dead-process-wins-the-callback", is_newer = false);
@@ -329,7 +356,10 @@ impl Links {
         {
             let candidate = callback.candidate.clone();
             let wins = match self.contest(server, &candidate) {
+                // If an answer were required, a voter that cannot be dialled could never complete a
+                // quorum. Scenario: `a-voter-that-nobody-can-dial-completes-a-quorum`.
                 Contest::None => true,
+                // A crashed process can leave its connections open, so they alone prove nothing.
                 Contest::Connected => callback.incumbent == Incumbent::Silent,
                 Contest::MustAnswer => false,
             };
@@ -343,6 +373,7 @@ impl Links {
         };
         self.close(callback.link);
         if let Some(winner) = winner.filter(|winner| !self.is_admitted(server, winner)) {
+            // Otherwise the previous process could go on voting and acknowledging under this id.
             let superseded: Vec<LinkId> = self.links_from(server).collect();
             for link in superseded {
                 self.disconnect(now, link);

@@ -140,6 +140,8 @@ impl Routes {
         };
         let newest = logged.first().copied();
         // The server may have stopped before it wrote the newest list to the file.
+        // Compared with that list alone, a file that it wrote itself could look like a copy's.
+        // Scenario: `a-file-lags-behind-a-second-change-of-ports`.
         let is_source = |list: &&Membership| list.version() == configured.version();
         let source = logged.iter().copied().find(is_source);
         routes.load(saved, newest, source);
@@ -155,7 +157,11 @@ impl Routes {
     }
 
     fn find_edits(&mut self, list: &Membership) {
-        // A damaged log can return to a list from before a move that is long complete.
+        // A foreign list shows a move only until the server has served with these addresses.
+        // Without that limit:
+        // 1. The ensemble moves and serves. Later, a reconfiguration makes the file stale.
+        // 2. Damage cuts the log back to a list from before the move, which is foreign.
+        // 3. The stale addresses count as edits, and override the lists that the leader resends.
         let is_moving = self.is_foreign(list) && self.served_from.is_none();
         // The file claims to be this very list, so any difference is the operator's.
         let is_source = list.version() == self.file.version();
@@ -164,6 +170,7 @@ impl Routes {
             self.edits.extend(differing);
         }
         // The operator has added the line of a server that moved while it was being added.
+        // Scenario: `an-added-line-outlasts-a-restart`.
         if is_source {
             let peers = self.file.iter().map(|(server, _)| server);
             let added = peers.filter(|server| *server != self.me && list.get(*server).is_none());
@@ -190,7 +197,13 @@ impl Routes {
 
     /// Whether `list` describes another deployment of this data, such as the original of a copy.
     pub fn is_foreign(&self, list: &Membership) -> bool {
+        // Without this distinction:
+        // 1. An operator copies all volumes to new hosts, and corrects the config files.
+        // 2. The copy's log still has the original's addresses, and the same history id.
+        // 3. The copy dials the original, and the two ensembles exchange votes and records.
         mutant!("copy-dials-the-original", return false);
+        // Reconfigurations can also replace every address, but only after the server has served.
+        // Scenario: `a-rewritten-file-is-no-move`.
         let is_own = self.served_from.is_some_and(|from| from <= list.version());
         !is_own && self.is_disjoint(list)
     }
@@ -227,11 +240,20 @@ impl Routes {
             && served.version() <= list.version()
         {
             if !self.is_foreign(list) {
-                // A peer may still have a list that an earlier epoch proposed before a move, and never committed.
+                // Lists from earlier epochs can still be foreign. With `list.version()` alone:
+                // 1. A leader logs a list with the old addresses, which never commits.
+                // 2. The ensemble moves, and serves under a list with a lower version.
+                // 3. The former leader sends its list as a hint, and the old addresses are dialled.
+                // Scenario: `a-list-from-before-a-move-never-commits`.
                 let epoch_start = Zxid::marker(self.served_epoch).0;
                 self.served_from
                     .get_or_insert(list.version().max(epoch_start));
                 // A list with the address that this server has just left was written without knowledge of the move.
+                // Without this exception:
+                // 1. A server is removed, and moves.
+                // 2. A reconfiguration adds it again at its old address.
+                // 3. That replaces the edit, so the server returns to an address that it has left.
+                // Scenario: `a-moved-server-is-added-at-its-old-address`.
                 let own = Entry::peer(self.me);
                 let ignores_move = self.edits.contains(&own) && own.of(list) == self.former;
                 let is_replaced = |entry: &Entry| {
@@ -303,7 +325,8 @@ impl Routes {
         };
         let configured =
             dialable(&self.file, server).filter(|_| !self.replaced.contains(&Entry::peer(server)));
-        // A proposed change of ports may never commit.
+        // A proposed change of ports may never commit, and the peer then never opens the new ones.
+        // Scenario: `a-proposed-change-of-ports-never-commits`.
         let older = lists
             .flat_map(|list| logged(list))
             .filter(|older| has_host(logged(newest), older));
@@ -336,6 +359,11 @@ impl Routes {
             }
         }
         let logged = lists.iter().find(|list| Some(**list) != links.hint());
+        // Hints must not carry a foreign list's addresses. Otherwise:
+        // 1. This server starts on a copy's disk, and sends the copy's newer list to its peers.
+        // 2. They have served, so the list is not foreign to them, and they dial its addresses.
+        // 3. They admit the copy's processes, which answer there.
+        // Scenario: `a-copys-disk-does-not-send-peers-to-the-copy`.
         let foreign = logged.filter(|list| self.is_foreign(list));
         mutant!("foreign-addresses-hinted", foreign = None);
         book.newest = foreign.map(|list| self.with_configured_addresses(list));
@@ -383,6 +411,11 @@ impl Routes {
     fn own_address(&self, newest: &Membership) -> Option<String> {
         let own = Entry::peer(self.me);
         let configured = own.of(&self.file)?;
+        // Until the server serves, its edits may be incomplete. Without this case:
+        // 1. A server is wiped and moved, so it starts with nothing to compare its file with.
+        // 2. It receives a list with its old host, and states that address.
+        // 3. The leader concludes that it has stayed, and does not correct the list.
+        // Scenario: `a-wiped-server-states-its-new-address`.
         if self.served.is_none() && self.seems_moved(newest, self.me) {
             return Some(configured);
         }
@@ -429,7 +462,11 @@ impl Routes {
                 entry.copy(&self.file, &mut corrected);
             }
         }
-        // The result will not be foreign, so any address of the original that stayed in it would be dialled.
+        // A copy must drop all of the original's addresses at once. Otherwise:
+        // 1. Its leader corrects all addresses but one, for which its file has no line.
+        // 2. The new list shares addresses with the files, so it is no longer foreign.
+        // 3. The copy dials the remaining address, where the original runs.
+        // Scenario: `an-ensemble-is-copied-while-a-server-is-added`.
         let is_leaving = self.is_foreign(list) && !self.is_foreign(&corrected);
         for (server, member) in list.iter() {
             let is_kept = corrected
@@ -465,6 +502,10 @@ impl Routes {
 
     /// Whether a server is configured with this host itself, and another's file was edited to agree. The server cannot tell a
     /// wrong host in the log from a planned move, so it reports the logged address.
+    ///
+    /// That report blocks both `is_own_move` and `is_seconded`. Without this third case, the wrong
+    /// host would stay in the log even if every file had the right one.
+    /// Scenario: `the-first-reconfiguration-names-a-wrong-host`.
     fn is_own_host(&self, entry: Entry, list: &Membership, links: &Links) -> bool {
         mutant!("wrong-host-never-corrected", return false);
         let checksum = self.checksum(entry);
@@ -484,6 +525,13 @@ impl Routes {
     }
 
     /// Whether a second member is configured with this address, and its server does not report the logged one.
+    ///
+    /// One file is not enough:
+    ///
+    /// 1. The leader's file has a typo in a peer's address, which looks like an edit.
+    /// 2. The leader commits it, and so replaces the right address in every server's membership.
+    ///
+    /// Scenario: `typo-in-the-first-reconfiguration-with-a-member-down`.
     fn is_seconded(&self, entry: Entry, list: &Membership, links: &Links) -> bool {
         mutant!("one-file-changes-the-membership", return true);
         if entry.server == self.me && list.voters().count() == 1 {
