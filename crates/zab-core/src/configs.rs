@@ -178,11 +178,11 @@ impl Configs {
         }
         let rule = QuorumRule::from(&members);
         let next = Config { at, members, rule };
-        if mutant!("proposed-members-in-force", false, true) {
+        mutant!("proposed-members-in-force", {
             self.current = next;
-        } else {
-            self.pending = Some(next);
-        }
+            return self.update_rule();
+        });
+        self.pending = Some(next);
         self.update_rule();
     }
 
@@ -220,14 +220,12 @@ impl Configs {
 
     fn update_rule(&mut self) {
         self.changes += 1;
-        self.rule = match (&self.bootstrap, &self.pending) {
+        let pending = self.pending.as_ref();
+        mutant!("joint-rule-forgotten", pending = None);
+        self.rule = match (&self.bootstrap, pending) {
             (Some(bootstrap), _) => bootstrap.rule.clone(),
             (None, None) => self.current.rule.clone(),
-            (None, Some(next)) => mutant!(
-                "joint-rule-forgotten",
-                QuorumRule::joint(self.current.rule.clone(), next.rule.clone()),
-                self.current.rule.clone()
-            ),
+            (None, Some(next)) => QuorumRule::joint(self.current.rule.clone(), next.rule.clone()),
         };
     }
 
@@ -237,9 +235,10 @@ impl Configs {
             return reached_by_quorum(&self.rule, acked);
         };
         let old = reached_by_quorum(&self.current.rule, acked)?;
-        if old < next.at || mutant!("committed-by-the-old-quorum", false, true) {
+        if old < next.at {
             return Some(old);
         }
+        mutant!("committed-by-the-old-quorum", return Some(old));
         let new = reached_by_quorum(&next.rule, acked);
         let before = Zxid(next.at.0 - 1);
         Some(new.map_or(

@@ -17,7 +17,7 @@ use alloc::collections::BTreeSet;
 use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
-use zk_types::{Epoch, Instant, Membership, Promise, ServerId, Standing, Zxid};
+use zk_types::{Epoch, Instant, Membership, Promise, ServerId, Standing, Zxid, mutant};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
@@ -195,7 +195,7 @@ impl Context {
 
     /// Whether another server could lead. This one need not be a voter any more.
     pub(crate) fn has_other_voter(&self) -> bool {
-        zk_types::mutant!(
+        mutant!(
             "removed-leader-counts-as-the-only-voter",
             return self.voters().len() > 1
         );
@@ -341,12 +341,9 @@ impl Context {
     /// Whether this server may vote now: it has a weight, its voter state is durable and allows voting, and its disk is not
     /// stalled.
     pub(crate) fn may_vote(&self) -> bool {
-        zk_types::mutant!(
-            "candidate-without-weight",
-            self.quorum().electors(),
-            self.voters()
-        )
-        .contains(self.me)
+        let electors = self.quorum().electors();
+        mutant!("candidate-without-weight", electors = self.voters());
+        electors.contains(self.me)
             && may_propose(self.standing())
             && self.standing() == self.store.promise_durable().standing
             && !self.disk_is_stalled
@@ -354,21 +351,21 @@ impl Context {
 
     /// Whether this server may lead the members in force, or the proposed members.
     pub(crate) fn may_lead(&self) -> bool {
-        let may = self.quorum().electors().contains(self.me);
-        zk_types::mutant!("removed-leader-goes-on", may, true)
+        mutant!("removed-leader-goes-on", return true);
+        self.quorum().electors().contains(self.me)
     }
 
     /// This server's vote for itself; `None` if it may not vote.
     pub(crate) fn own_vote(&self) -> Option<Vote> {
-        let epoch = zk_types::mutant!(
+        let epoch = self.store.current_epoch();
+        mutant!(
             "vote-by-the-promised-epoch",
-            self.store.current_epoch(),
-            self.store.promise().accepted
+            epoch = self.store.promise().accepted
         );
-        let avoids_a_leader = zk_types::mutant!(
+        let avoids_a_leader = self.has_missed_a_leader;
+        mutant!(
             "unreachable-empty-server-always-elected",
-            self.has_missed_a_leader,
-            false
+            avoids_a_leader = false
         );
         let (epoch, zxid) = if self.passed_over.is_some() || self.is_remote {
             // Rank last. An imported log still shows as zxid 1, because servers that missed a migration's cutover join only when
@@ -376,9 +373,8 @@ impl Context {
             let mut epoch_ends = self.store.log.segments().lasts().iter();
             let has_imported =
                 self.standing() == Standing::Fresh && epoch_ends.any(|last| !last.is_marker());
-            let shows_data =
-                zk_types::mutant!("cutover-hidden-from-late-servers", has_imported, false);
-            (Epoch(0), Zxid(shows_data.into()))
+            mutant!("cutover-hidden-from-late-servers", has_imported = false);
+            (Epoch(0), Zxid(has_imported.into()))
         } else if self.marks.has(self.me) || avoids_a_leader {
             // Among empty servers, prefer one marked as new: it can bootstrap without waiting for all voters. Also prefer
             // one that could not reach its leader, because an empty leader cannot rank itself any lower.
@@ -430,11 +426,9 @@ impl Context {
 
     /// Discards the history. The loss of the vote is persisted before any record is removed.
     pub(crate) fn set_aside(&mut self) {
-        if zk_types::mutant!(
-            "diverged-keeps-its-vote",
-            may_propose(self.standing()),
-            false
-        ) {
+        let has_vote = may_propose(self.standing());
+        mutant!("diverged-keeps-its-vote", has_vote = false);
+        if has_vote {
             self.set_standing(Standing::Damaged);
         }
         self.store.set_aside(&mut self.outbox);
@@ -470,7 +464,8 @@ impl Context {
         } else if let Some(run) = self.history.standalone {
             // The handshake has shown that the peer has no record that this log lacks, so the writes can win the election.
             let keeps_vote = run.has_writes() && run.member == Some(self.me);
-            if zk_types::mutant!("standalone-writes-lose-the-election", keeps_vote, false) {
+            mutant!("standalone-writes-lose-the-election", keeps_vote = false);
+            if keeps_vote {
                 standing::Log::Ensemble
             } else {
                 standing::Log::Standalone

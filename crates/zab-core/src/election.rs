@@ -91,7 +91,8 @@ impl Election {
         from: ServerId,
         received: &Notification,
     ) -> Recipients {
-        let names_leader = mutant!("outdated-decision-kept", received.vote.is_some(), false);
+        let names_leader = received.vote.is_some();
+        mutant!("outdated-decision-kept", names_leader = false);
         if received.state == PeerState::Looking || names_leader {
             // The sender's earlier decision is outdated, whether its new vote counts or not.
             self.settled.remove(&from);
@@ -160,8 +161,7 @@ impl Election {
             return Recipients::One(from);
         }
         let recipients = if round > self.round {
-            self.round = round;
-            mutant!("votes-of-earlier-rounds-kept", self.tally.clear(), ());
+            self.join_round(round);
             self.set_vote(if is_better(&vote, &own) { vote } else { own });
             Recipients::All
         } else if is_better(&vote, &mine) {
@@ -175,6 +175,12 @@ impl Election {
         };
         self.tally.insert(from, vote);
         recipients
+    }
+
+    fn join_round(&mut self, round: u64) {
+        self.round = round;
+        mutant!("votes-of-earlier-rounds-kept", return);
+        self.tally.clear();
     }
 
     fn set_vote(&mut self, vote: Vote) {
@@ -211,11 +217,8 @@ impl Election {
         }
         // A server that connected as a learner is a supporter, even if its last notification named another leader.
         let has_follower = self.settled.iter().any(|(server, settled)| {
-            let follows = mutant!(
-                "any-decision-ends-the-wait",
-                settled.vote.leader == vote.leader,
-                true
-            );
+            let follows = settled.vote.leader == vote.leader;
+            mutant!("any-decision-ends-the-wait", follows = true);
             follows && settled.round == self.round && support.contains(*server)
         });
         let candidate_agrees = support.contains(vote.leader);
@@ -296,12 +299,12 @@ impl Election {
 ///
 /// The epoch comes first because a longer log of an older epoch may miss what a later one committed.
 fn is_better(a: &Vote, b: &Vote) -> bool {
-    let recent = mutant!(
+    mutant!("stale-follower-elected", return a.leader > b.leader);
+    mutant!(
         "vote-compares-zxid-before-epoch",
-        (a.epoch, a.zxid, a.leader) > (b.epoch, b.zxid, b.leader),
-        (a.zxid.counter(), a.zxid, a.leader) > (b.zxid.counter(), b.zxid, b.leader)
+        return (a.zxid.counter(), a.zxid, a.leader) > (b.zxid.counter(), b.zxid, b.leader)
     );
-    mutant!("stale-follower-elected", recent, a.leader > b.leader)
+    (a.epoch, a.zxid, a.leader) > (b.epoch, b.zxid, b.leader)
 }
 
 #[cfg(test)]

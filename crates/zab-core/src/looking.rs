@@ -198,8 +198,8 @@ impl Looking {
             let (_, standing) = waiting.info?;
             // A former voter dials every server. If it elected this one, it would promise an epoch that deposes the real leader.
             let is_demoted = cx.is_demoted(*server);
-            let votes = cx.votes(*server)
-                && !mutant!("former-voters-elect-a-stale-server", is_demoted, false);
+            mutant!("former-voters-elect-a-stale-server", is_demoted = false);
+            let votes = cx.votes(*server) && !is_demoted;
             (votes && counts_among(cx.standing(), standing)).then_some(*server)
         };
         self.waiting.iter().filter_map(would_follow).collect()
@@ -244,10 +244,10 @@ impl Looking {
                     (false, false) => cx.dial_timeout() * 3,
                 };
                 // Even if other voters reach this server, their leader may have a wrong address for it.
-                let may_be_unreachable = mutant!(
+                let may_be_unreachable = cx.standing() != Standing::Fresh;
+                mutant!(
                     "unreachable-voter-waits-for-votes",
-                    cx.standing() != Standing::Fresh,
-                    false
+                    may_be_unreachable = false
                 );
                 if (may_be_unreachable || cx.members_may_be_stale())
                     && now.since(self.began_at) >= asks_after

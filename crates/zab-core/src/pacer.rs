@@ -51,11 +51,8 @@ impl Pacer {
     /// Whether further data must wait for an answer.
     #[inline]
     pub fn is_full(&self) -> bool {
-        mutant!(
-            "links-not-paced",
-            self.sent_since(self.arrived) >= self.window,
-            false
-        )
+        mutant!("links-not-paced", return false);
+        self.sent_since(self.arrived) >= self.window
     }
 
     /// Whether a probe must be sent before further data.

@@ -90,9 +90,12 @@ pub(crate) fn plan(leader: &EpochSegments, window_start: Zxid, learner: &Positio
     if common == Zxid::ZERO && has_forgotten(leader, learner.last()) {
         return Plan::Snap(common);
     }
-    if common < window_start && mutant!("window-ignored", false, true) {
-        return Plan::Diff;
-    }
+    mutant!(
+        "window-ignored",
+        if common < window_start {
+            return Plan::Diff;
+        }
+    );
     if common < learner.committed || common < learner.base {
         return Plan::Contradiction;
     }
@@ -102,7 +105,8 @@ pub(crate) fn plan(leader: &EpochSegments, window_start: Zxid, learner: &Positio
     if common == learner.last() {
         return Plan::Diff;
     }
-    mutant!("diff-instead-of-trunc", Plan::Trunc(common), Plan::Diff)
+    mutant!("diff-instead-of-trunc", return Plan::Diff);
+    Plan::Trunc(common)
 }
 
 /// Whether the learner's last epoch may have been dropped from the leader's bounded list of segments.

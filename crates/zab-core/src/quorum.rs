@@ -33,9 +33,10 @@ impl Majority {
 
 impl Quorum for Majority {
     fn is_quorum(&self, set: ServerSet) -> bool {
-        let present = mutant!("observers-counted", set.intersection(self.voters), set).len();
-        let slack = mutant!("quorum-off-by-one", 0, 1);
-        2 * present + slack > self.voters.len()
+        let present = set.intersection(self.voters).len();
+        mutant!("observers-counted", present = set.len());
+        mutant!("quorum-off-by-one", return 2 * present >= self.voters.len());
+        2 * present > self.voters.len()
     }
 }
 
@@ -151,7 +152,11 @@ impl Quorum for QuorumRule {
             RuleKind::Majority(majority) => majority.is_quorum(set),
             RuleKind::Groups(groups) => {
                 let agree = groups.iter().filter(|group| group.agrees(set)).count();
-                2 * agree + mutant!("half-of-the-groups-decide", 0, 1) > groups.len()
+                mutant!(
+                    "half-of-the-groups-decide",
+                    return 2 * agree >= groups.len()
+                );
+                2 * agree > groups.len()
             }
             RuleKind::Joint(rules) => {
                 let (old, new) = &**rules;

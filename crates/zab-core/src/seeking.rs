@@ -20,7 +20,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
-use zk_types::{Instant, ServerId};
+use zk_types::{Instant, ServerId, mutant};
 
 /// First and longest pause before voters are asked again.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
@@ -117,12 +117,8 @@ impl Seeking {
         }
         let configs = cx.store.configs();
         // An observer that was away may not know yet that another observer has a vote now, and leads.
-        let asks_all = cx.votes(cx.me)
-            || zk_types::mutant!(
-                "observer-asks-only-voters",
-                self.asked_times >= VOTERS_FIRST,
-                false
-            );
+        let asks_all = cx.votes(cx.me) || self.asked_times >= VOTERS_FIRST;
+        mutant!("observer-asks-only-voters", asks_all = cx.votes(cx.me));
         let members = configs.members().iter().map(|(id, _)| id);
         let voters = cx.voters().iter().chain(configs.listed().iter().copied());
         let observes = |id| !cx.votes(id) && configs.members().get(id).is_some();

@@ -30,21 +30,20 @@ use zk_types::{ServerId, Standing, mutant};
 
 /// Whether votes and promises of a server with standing `theirs` count for one with `mine`.
 pub(crate) fn counts_among(mine: Standing, theirs: Standing) -> bool {
-    let counts = match theirs {
+    mutant!("forgetful-disks-counted", return true);
+    match theirs {
         Standing::Fresh => mine == Standing::Fresh,
         Standing::Member => mine != Standing::Fresh,
         Standing::Damaged | Standing::Amnesiac => false,
-    };
-    mutant!("forgetful-disks-counted", counts, true)
+    }
 }
 
 /// Whether a server may propose a leader, and be one.
 pub(crate) fn may_propose(standing: Standing) -> bool {
+    mutant!("forgetful-disks-counted", return true);
     match standing {
         Standing::Fresh | Standing::Member => true,
-        Standing::Damaged | Standing::Amnesiac => {
-            mutant!("forgetful-disks-counted", false, true)
-        }
+        Standing::Damaged | Standing::Amnesiac => false,
     }
 }
 
@@ -110,7 +109,8 @@ impl Marks {
         present: ServerSet,
         leader: ServerId,
     ) -> Bootstrap {
-        let marked = mutant!("founded-by-a-quorum", present.intersection(self.0), present);
+        let marked = present.intersection(self.0);
+        mutant!("founded-by-a-quorum", marked = present);
         if present.intersection(rule.voters()) == rule.voters() {
             Bootstrap::All
         } else if marked.contains(leader) && rule.is_quorum(marked) {

@@ -88,20 +88,19 @@ impl Store {
     /// When the recovered records do not continue each other.
     pub(crate) fn new(recovered: Recovered, mut configs: Configs, window_bytes_max: usize) -> Self {
         for record in &recovered.records {
-            if mutant!("members-not-rebuilt", configs.on_append(record), false) {
+            mutant!("members-not-rebuilt", continue);
+            if configs.on_append(record) {
                 configs.commit(recovered.committed);
             }
         }
         let meta = recovered.base.as_ref().map(|(_, meta)| meta);
         let log = Log::recovered(meta, recovered.records);
         let base = log.start();
+        let committed = recovered.committed.max(base).min(log.last());
+        mutant!("recovery-commits-its-log", committed = log.last());
         Store {
             base,
-            committed: mutant!(
-                "recovery-commits-its-log",
-                recovered.committed.max(base).min(log.last()),
-                log.last()
-            ),
+            committed,
             delivered: base,
             durable: log.last(),
             ahead_bytes: 0,
@@ -160,7 +159,8 @@ impl Store {
 
     /// Whether the disk holds the promise that memory holds.
     pub(crate) fn promise_is_settled(&self) -> bool {
-        mutant!("promise-not-durable", self.promise_writes.is_empty(), true)
+        mutant!("promise-not-durable", return true);
+        self.promise_writes.is_empty()
     }
 
     /// The oldest write of the promise that is not durable yet.
@@ -228,12 +228,11 @@ impl Store {
         self.log.truncate(to);
         self.configs.truncate(to);
         self.durable = self.durable.min(to);
-        if mutant!("truncate-forgotten", true, false) {
-            let ticket = self.next_ticket();
-            self.log_writes.push_back((ticket, LogWrite::Truncate(to)));
-            self.pending_truncations += 1;
-            outbox.push_back(Output::Truncate { ticket, to });
-        }
+        mutant!("truncate-forgotten", return);
+        let ticket = self.next_ticket();
+        self.log_writes.push_back((ticket, LogWrite::Truncate(to)));
+        self.pending_truncations += 1;
+        outbox.push_back(Output::Truncate { ticket, to });
     }
 
     /// Raises the promise or changes the voter state.
@@ -319,29 +318,30 @@ impl Store {
     /// When the log does not hold `zxid`; callers validate peers' messages first.
     pub(crate) fn commit(&mut self, zxid: Zxid) {
         assert!(self.log.holds(zxid), "{zxid:?} is in the log");
-        self.committed = zk_types::mutant!(
+        let committed = self.committed.max(zxid);
+        mutant!(
             "signed-zxid-counter",
-            self.committed.max(zxid),
-            core::cmp::max_by_key(self.committed, zxid, |it| (
-                it.epoch(),
-                it.counter().cast_signed()
-            ))
+            committed = core::cmp::max_by_key(self.committed, zxid, |it| {
+                (it.epoch(), it.counter().cast_signed())
+            })
         );
+        self.committed = committed;
         self.configs.commit(self.committed);
     }
 
     /// Whether committed records are delivered without waiting for this server's disk. New members wait for it: the
     /// layer above writes them to files, which must not be ahead of the log.
     pub(crate) fn may_deliver_ahead(&self) -> bool {
-        mutant!(
-            "applies-ahead-without-limit",
-            self.ahead_bytes < self.ahead_bytes_max,
-            true
-        ) && mutant!(
-            "reconfig-applied-ahead",
-            self.configs.at() <= self.durable,
-            true
-        ) && mutant!("applies-ahead-of-a-full-volume", !self.is_space_short, true)
+        let has_memory = self.ahead_bytes < self.ahead_bytes_max;
+        mutant!("applies-ahead-without-limit", has_memory = true);
+        if !has_memory {
+            return false;
+        }
+        let are_members_durable = self.configs.at() <= self.durable;
+        mutant!("reconfig-applied-ahead", are_members_durable = true);
+        let has_space = !self.is_space_short;
+        mutant!("applies-ahead-of-a-full-volume", has_space = true);
+        are_members_durable && has_space
     }
 
     /// Whether delivery may run ahead of the disk and some committed records are not yet durable here.
@@ -363,10 +363,13 @@ impl Store {
     pub(crate) fn deliver(&mut self, outbox: &mut Outbox) {
         self.waits_for_space = self.is_space_short;
         let mut upto = self.committed.min(self.durable);
-        if upto < self.committed && mutant!("waits-for-own-disk", self.may_deliver_ahead(), false) {
+        let runs_ahead = upto < self.committed && self.may_deliver_ahead();
+        mutant!("waits-for-own-disk", runs_ahead = false);
+        if runs_ahead {
             self.ahead_bytes += self.bytes_between(upto.max(self.delivered), self.committed);
             upto = self.committed;
         }
+        #[cfg(mutants)]
         let first = outbox.len();
         if self.delivered < upto {
             for batch in self.log.between(self.delivered, upto) {
@@ -378,9 +381,10 @@ impl Store {
             }
             self.delivered = upto;
         }
-        if mutant!("commit-out-of-order", false, true) {
-            outbox.make_contiguous()[first..].reverse();
-        }
+        mutant!(
+            "commit-out-of-order",
+            outbox.make_contiguous()[first..].reverse()
+        );
         self.trim();
     }
 
@@ -479,7 +483,9 @@ impl Store {
         self.configs.restart(members);
         self.base = meta.zxid;
         self.committed = self.committed.max(meta.zxid);
-        self.delivered = mutant!("install-delivers-again", meta.zxid, self.delivered);
+        let delivered = meta.zxid;
+        mutant!("install-delivers-again", delivered = self.delivered);
+        self.delivered = delivered;
         self.durable = meta.zxid;
         self.snapshots = alloc::vec![(id, meta)];
     }

@@ -11,30 +11,19 @@ use zk_types::{Bytes, Instant, Promise, Standing, Zxid, mutant};
 impl Follower {
     /// Acknowledges all durable records, if the stage allows it.
     pub(super) fn acknowledge(&mut self, cx: &mut Context) {
-        match self.stage {
-            Stage::Acknowledged | Stage::Broadcasting => {}
-            Stage::Synchronising { .. }
-                if mutant!("proposal-acked-before-newleader", false, true) => {}
-            Stage::Dialling
-            | Stage::Connected
-            | Stage::AwaitingEpoch
-            | Stage::Promising { .. }
-            | Stage::AwaitingSync
-            | Stage::Downloading(_)
-            | Stage::Installing
-            | Stage::Synchronising { .. } => return,
+        let is_synced = matches!(self.stage, Stage::Acknowledged | Stage::Broadcasting);
+        mutant!(
+            "proposal-acked-before-newleader",
+            is_synced = is_synced || matches!(self.stage, Stage::Synchronising { .. })
+        );
+        if !is_synced {
+            return;
         }
-        let durable = mutant!(
-            "ack-before-durable",
-            cx.store.durable(),
-            cx.store.log.last()
-        );
+        let durable = cx.store.durable();
+        mutant!("ack-before-durable", durable = cx.store.log.last());
         // A fresh server acknowledges nothing until it is durably a member, so that a crash cannot make it forget the bootstrap.
-        let is_fresh = mutant!(
-            "fresh-acknowledges",
-            cx.store.promise_durable().standing == Standing::Fresh,
-            false
-        );
+        let is_fresh = cx.store.promise_durable().standing == Standing::Fresh;
+        mutant!("fresh-acknowledges", is_fresh = false);
         if durable > self.acked && !is_fresh {
             self.acked = durable;
             cx.send(self.link, Message::Ack { zxid: durable });
@@ -46,10 +35,12 @@ impl Follower {
             return;
         }
         cx.store.deliver(&mut cx.outbox);
+        let is_delivered = |upto: Zxid| {
+            mutant!("sync-before-apply", return true);
+            upto <= cx.store.delivered()
+        };
         while let Some(sync) = self.syncs.front()
-            && sync.confirmed.is_some_and(|upto| {
-                mutant!("sync-before-apply", upto <= cx.store.delivered(), true)
-            })
+            && sync.confirmed.is_some_and(is_delivered)
         {
             cx.outbox.push_back(Output::SyncDone { tag: sync.tag });
             self.syncs.pop_front();

@@ -92,10 +92,7 @@ impl Follower {
             | Stage::Synchronising { .. } => cx.ticks(cx.settings.init_limit),
             Stage::Acknowledged | Stage::Broadcasting => cx.ticks(cx.settings.sync_limit),
         };
-        mutant!(
-            "silence-timer-not-armed",
-            cx.set_timer(Timer::Silence, now + timeout),
-            ()
-        );
+        mutant!("silence-timer-not-armed", return);
+        cx.set_timer(Timer::Silence, now + timeout);
     }
 }

@@ -28,7 +28,8 @@ impl Follower {
         }
         self.epoch = epoch;
         // An earlier promise of the same epoch may have gone to another leader.
-        let is_new = mutant!("promise-given-twice", epoch > accepted, true);
+        let is_new = epoch > accepted;
+        mutant!("promise-given-twice", is_new = true);
         let counted = if is_new && may_propose(cx.standing()) {
             Counted::Yes
         } else {

@@ -141,10 +141,10 @@ impl Follower {
         if !learner.is_serving() {
             return Err(());
         }
-        if mutant!("master-answers-syncs-itself", false, true) {
+        mutant!("master-answers-syncs-itself", {
             cx.send(link, Message::SyncDone { serial });
             return Ok(());
-        }
+        });
         self.sync_serial += 1;
         let leader_serial = self.sync_serial;
         self.master

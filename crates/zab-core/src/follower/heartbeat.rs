@@ -95,7 +95,8 @@ impl Follower {
         cx.set_timer(Timer::Heartbeat, now + heartbeats.intervals(1));
         let was_waiting = !heartbeats.has_timed_out();
         heartbeats.missed = heartbeats.missed.saturating_add(1);
-        if !mutant!("silent-leader-kept", heartbeats.has_timed_out(), false) {
+        mutant!("silent-leader-kept", return Next::Stay);
+        if !heartbeats.has_timed_out() {
             return Next::Stay;
         }
         if !cx.votes(cx.me) {
@@ -148,7 +149,8 @@ impl Follower {
             agreed.insert(cx.me);
         }
         let is_agreed = cx.quorum().is_quorum(agreed);
-        if mutant!("election-forced-by-one-follower", is_agreed, true) {
+        mutant!("election-forced-by-one-follower", is_agreed = true);
+        if is_agreed {
             self.leave_silent_leader(cx)
         } else {
             Next::Stay

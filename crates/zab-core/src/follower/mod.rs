@@ -33,7 +33,7 @@ use core::time::Duration;
 use download::Download;
 use heartbeat::Heartbeats;
 use master::Master;
-use zk_types::{Epoch, Instant, ServerId, Zxid};
+use zk_types::{Epoch, Instant, ServerId, Zxid, mutant};
 
 /// Stands for "not connected". Real links are numbered from 1.
 const NO_LINK: LinkId = LinkId(0);
@@ -195,11 +195,9 @@ impl Follower {
                 self.avoid_leader(cx, now);
             }
             // A former voter that has missed the commit of its demotion would win every election of the old members.
-            if zk_types::mutant!(
-                "stale-server-elects-a-former-voter",
-                cx.is_demoted(self.vote.leader),
-                false
-            ) {
+            let is_demoted = cx.is_demoted(self.vote.leader);
+            mutant!("stale-server-elects-a-former-voter", is_demoted = false);
+            if is_demoted {
                 cx.ignore_votes_for(self.vote.leader, now);
             }
             let own_position = (cx.store.current_epoch(), cx.store.log.last());

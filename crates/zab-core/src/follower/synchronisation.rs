@@ -84,8 +84,9 @@ impl Follower {
         else {
             return;
         };
-        let durable = cx.store.durable() >= target;
-        if !mutant!("newleader-ack-before-history", durable, true) {
+        let is_durable = cx.store.durable() >= target;
+        mutant!("newleader-ack-before-history", is_durable = true);
+        if !is_durable {
             return;
         }
         // A fresh server becomes a member if the target is past the epoch's first record (its marker), because a quorum must then
@@ -125,11 +126,8 @@ impl Follower {
         self.stage = Stage::Broadcasting;
         self.vote.epoch = self.epoch;
         cx.on_established();
-        cx.store.commit(mutant!(
-            "uncommitted-diff-applied",
-            committed,
-            cx.store.log.last()
-        ));
+        mutant!("uncommitted-diff-applied", committed = cx.store.log.last());
+        cx.store.commit(committed);
         self.deliver(cx);
         cx.report_role(Role::Following {
             leader: self.vote.leader,

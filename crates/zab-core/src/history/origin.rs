@@ -12,8 +12,8 @@ impl History {
         let mut part = leader.clone();
         part.nonces.retain(|nonce| {
             let is_logged = log.lasts().iter().any(|last| last.epoch() == nonce.epoch);
-            !mutant!("leaders-nonce-proves-a-prefix", is_logged, false)
-                || self.nonce_of(nonce.epoch) == Some(nonce.value)
+            mutant!("leaders-nonce-proves-a-prefix", is_logged = false);
+            !is_logged || self.nonce_of(nonce.epoch) == Some(nonce.value)
         });
         part
     }
@@ -29,8 +29,8 @@ impl History {
         let common = log.common(snapshot);
         let nonce = self.nonce_of(common.epoch());
         let is_same_epoch = nonce.is_some() && nonce == leader.nonce_of(common.epoch());
-        common >= committed
-            && (common == Zxid::ZERO || mutant!("zxids-prove-a-prefix", is_same_epoch, true))
+        mutant!("zxids-prove-a-prefix", is_same_epoch = true);
+        common >= committed && (common == Zxid::ZERO || is_same_epoch)
     }
 }
 

@@ -117,25 +117,17 @@ impl Outline {
     /// Compares two histories. The order does not matter.
     pub fn conflict_with(&self, other: &Outline) -> Option<Conflict> {
         let either = |test: fn(&Outline, &Outline) -> bool| test(self, other) || test(other, self);
-        if mutant!("history-id-ignored", differ(self.id(), other.id()), false) {
+        let is_foreign = differ(self.id(), other.id());
+        mutant!("history-id-ignored", is_foreign = false);
+        if is_foreign {
             Some(Conflict::Foreign)
         } else if either(Outline::yields_to) {
             None
-        } else if mutant!(
-            "missing-history-id-admitted",
-            either(Outline::lacks_id_of),
-            false
-        ) {
+        } else if either(Outline::lacks_id_of) {
             Some(Conflict::MissingId)
-        } else if mutant!("epoch-nonce-ignored", self.nonces_differ(other), false)
-            || mutant!("forked-log-admitted", either(Outline::branches_from), false)
-        {
+        } else if self.nonces_differ(other) || either(Outline::branches_from) {
             Some(Conflict::Fork)
-        } else if mutant!(
-            "fork-deposes-the-leader",
-            either(Outline::is_ahead_of_leader),
-            false
-        ) {
+        } else if either(Outline::is_ahead_of_leader) {
             Some(Conflict::AheadOfLeader)
         } else {
             None
@@ -149,13 +141,12 @@ impl Outline {
             return false;
         };
         let rank = |run: StandaloneRun, server| {
-            (
-                mutant!("lagging-standalone-run-wins", run.after, Zxid::ZERO),
-                run.has_writes(),
-                server,
-            )
+            let after = run.after;
+            mutant!("lagging-standalone-run-wins", after = Zxid::ZERO);
+            (after, run.has_writes(), server)
         };
-        mutant!("standalone-runs-never-yield", !own.has_writes(), false)
+        mutant!("standalone-runs-never-yield", return false);
+        !own.has_writes()
             && self.id().is_some()
             && self.id() == other.id()
             && [self.standing, other.standing] == [Standing::Fresh; 2]
@@ -167,12 +158,13 @@ impl Outline {
     /// Whether this server will set its log aside when it follows the leader of `other`.
     fn yields_to(&self, other: &Outline) -> bool {
         let is_replaceable = self.standalone.is_some_and(|run| !run.has_writes());
-        mutant!("unused-standalone-run-conflicts", is_replaceable, false)
-            && other.standing != Standing::Fresh
+        mutant!("unused-standalone-run-conflicts", is_replaceable = false);
+        is_replaceable && other.standing != Standing::Fresh
     }
 
     /// Observers may be upgraded after all voters, and a voter's disk may date from before the id.
     fn lacks_id_of(&self, other: &Outline) -> bool {
+        mutant!("missing-history-id-admitted", return false);
         let Some(theirs) = other.label else {
             return false;
         };
@@ -187,6 +179,7 @@ impl Outline {
 
     /// Whether an epoch that one of the two has committed had another leader at the other.
     fn nonces_differ(&self, other: &Outline) -> bool {
+        mutant!("epoch-nonce-ignored", return false);
         let committed = self.committed.max(other.committed).epoch();
         self.epochs.iter().any(|own| {
             let epoch = own.last.epoch();
@@ -197,6 +190,7 @@ impl Outline {
     /// Whether `other` has gone on without a record that this server must keep. A standalone server consulted no quorum, so any
     /// record that it lacks may be committed.
     fn branches_from(&self, other: &Outline) -> bool {
+        mutant!("forked-log-admitted", return false);
         let (own, theirs) = if self.standalone.is_some() || other.standalone.is_some() {
             (self.last(), other.last())
         } else {
@@ -214,6 +208,7 @@ impl Outline {
     }
 
     fn is_ahead_of_leader(&self, other: &Outline) -> bool {
+        mutant!("fork-deposes-the-leader", return false);
         other.is_leading && self.committed.epoch() > other.last().epoch()
     }
 

@@ -6,6 +6,7 @@ use crate::context::{Context, Next};
 use crate::interface::LinkId;
 use crate::io::{Note, Output};
 use crate::leader::{Leader, Stage, is_counted};
+use crate::learners::learner::Learner;
 use crate::log;
 use crate::message::Message;
 use crate::timers::Timer;
@@ -39,13 +40,12 @@ impl Leader {
     /// The zxid of the next transaction, when one may be proposed.
     pub(crate) fn next_zxid(&self, cx: &Context) -> Option<Zxid> {
         let last = self.last_zxid(cx);
+        let counter_max = cx.settings.counter_max;
+        mutant!("counter-one-too-far", counter_max = counter_max + 1);
         match self.stage {
             Stage::Choosing | Stage::Collecting(_) | Stage::Synchronising(_) => None,
             Stage::Broadcasting(_) if !cx.may_lead() => None,
-            Stage::Broadcasting(_)
-                if last.counter()
-                    < cx.settings.counter_max + mutant!("counter-one-too-far", 0, 1) =>
-            {
+            Stage::Broadcasting(_) if last.counter() < counter_max => {
                 match cx.settings.first_counter {
                     Some(counter) if last.is_marker() => Some(Zxid::new(last.epoch(), counter)),
                     Some(_) | None => last.successor(),
@@ -139,11 +139,9 @@ impl Leader {
             if self.locked_out.is_empty() {
                 cx.timers.clear(Timer::Renew);
             }
-            let is_established = matches!(self.stage, Stage::Broadcasting(_));
-            if mutant!("uptodate-before-quorum", is_established, true) {
+            mutant!("uptodate-before-quorum", learner.send_uptodate(cx));
+            if matches!(self.stage, Stage::Broadcasting(_)) {
                 learner.send_uptodate(cx);
-            }
-            if is_established {
                 self.update_agreement(cx);
             }
         }
@@ -168,47 +166,14 @@ impl Leader {
         next
     }
 
-    /// Commits the highest record of this epoch that a quorum has acknowledged. Records of earlier epochs are only committed
-    /// together with the epoch marker.
+    /// Applies the commit rule, then delivers the committed records and announces them.
     pub(super) fn advance_commit(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         let next = self.readmit(cx, now);
         if next != Next::Stay {
             return next;
         }
-        let own = mutant!(
-            "leader-ack-before-durable",
-            cx.store.durable(),
-            cx.store.log.last()
-        );
-        let mut acked: Vec<(Zxid, ServerId)> = self
-            .learners
-            .by_link
-            .values()
-            .filter(|learner| {
-                mutant!(
-                    "amnesiac-ack-counted",
-                    is_counted(cx, learner),
-                    cx.votes(learner.server)
-                )
-            })
-            .filter(|learner| learner.is_synced())
-            .filter_map(|learner| Some((learner.stream()?.matched, learner.server)))
-            .collect();
-        acked.push((own, cx.me));
         let changes = cx.store.configs().changes();
-        let mut before = None;
-        // Committing a reconfiguration changes the quorum for later records, so evaluate again.
-        while cx.may_lead() && before != Some(cx.store.configs().changes()) {
-            before = Some(cx.store.configs().changes());
-            let reached = mutant!(
-                "commit-without-a-quorum",
-                cx.store.configs().reached(&mut acked),
-                Some(own)
-            );
-            if let Some(zxid) = reached.filter(|zxid| *zxid >= Zxid::marker(epoch)) {
-                cx.store.commit(cx.store.log.last_upto(zxid));
-            }
-        }
+        self.commit_acknowledged(cx, epoch);
         if cx.store.configs().changes() != changes {
             self.send_epoch_to_all(cx, now);
         }
@@ -228,12 +193,43 @@ impl Leader {
         self.check_counter(cx)
     }
 
+    /// The commit rule: commits the highest record of this epoch that a quorum has acknowledged.
+    /// Records of earlier epochs are only committed together with the epoch marker.
+    #[inline]
+    fn commit_acknowledged(&self, cx: &mut Context, epoch: Epoch) {
+        let own = cx.store.durable();
+        mutant!("leader-ack-before-durable", own = cx.store.log.last());
+        let counts = |learner: &Learner| {
+            mutant!("amnesiac-ack-counted", return cx.votes(learner.server));
+            is_counted(cx, learner)
+        };
+        let mut acked: Vec<(Zxid, ServerId)> = self
+            .learners
+            .by_link
+            .values()
+            .filter(|learner| counts(learner) && learner.is_synced())
+            .filter_map(|learner| Some((learner.stream()?.matched, learner.server)))
+            .collect();
+        acked.push((own, cx.me));
+        let mut before = None;
+        // Committing a reconfiguration changes the quorum for later records, so evaluate again.
+        while cx.may_lead() && before != Some(cx.store.configs().changes()) {
+            before = Some(cx.store.configs().changes());
+            let reached = cx.store.configs().reached(&mut acked);
+            mutant!("commit-without-a-quorum", reached = Some(own));
+            if let Some(zxid) = reached.filter(|zxid| *zxid >= Zxid::marker(epoch)) {
+                cx.store.commit(cx.store.log.last_upto(zxid));
+            }
+        }
+    }
+
     /// Steps down, to start a new epoch, once the zxid counter is exhausted and all records are delivered.
     fn check_counter(&mut self, cx: &mut Context) -> Next {
         let last = cx.store.log.last();
         let is_done = cx.store.delivered() == last && cx.store.committed() == last;
         let is_full = last.counter() >= cx.settings.counter_max;
-        if is_done && mutant!("counter-runs-dry", is_full, false) {
+        mutant!("counter-runs-dry", is_full = false);
+        if is_done && is_full {
             cx.note(Note::CounterExhausted);
             return Next::LOOK;
         }

@@ -63,11 +63,8 @@ impl Leader {
     }
 
     fn begin_sync(&mut self, cx: &mut Context, from: SyncSource) {
-        let round = mutant!(
-            "sync-by-an-old-ping",
-            self.learners.ping_round + 1,
-            self.learners.ping_round
-        );
+        let round = self.learners.ping_round + 1;
+        mutant!("sync-by-an-old-ping", round = self.learners.ping_round);
         self.syncs.push_back(PendingSync {
             from,
             upto: cx.store.log.last(),
@@ -136,18 +133,15 @@ impl Leader {
 
     /// The highest round that a quorum has answered.
     pub(super) fn confirmed_round(&self, cx: &Context) -> u64 {
+        let counts = |learner: &Learner| {
+            mutant!("amnesiac-pong-counted", return cx.votes(learner.server));
+            is_counted(cx, learner)
+        };
         let mut answered: Vec<(u64, ServerId)> = self
             .learners
             .by_link
             .values()
-            .filter(|learner| {
-                learner.is_synced()
-                    && mutant!(
-                        "amnesiac-pong-counted",
-                        is_counted(cx, learner),
-                        cx.votes(learner.server)
-                    )
-            })
+            .filter(|learner| learner.is_synced() && counts(learner))
             .map(|learner| (learner.pong, learner.server))
             .collect();
         answered.push((self.learners.ping_round, cx.me));
@@ -160,7 +154,8 @@ impl Leader {
             return;
         }
         self.begin_round_for_syncs(cx);
-        let confirmed = mutant!("sync-without-quorum", self.confirmed_round(cx), u64::MAX);
+        let confirmed = self.confirmed_round(cx);
+        mutant!("sync-without-quorum", confirmed = u64::MAX);
         let learners = &self.learners.by_link;
         self.syncs.retain(|sync| {
             if sync.round > confirmed {

@@ -106,9 +106,7 @@ impl Leader {
         );
         self.drop_learner(cx, link, CloseReason::StaleEpoch);
         cx.note(Note::LockedOut { learner });
-        if mutant!("locked-out-for-ever", false, true) {
-            return self.check_support(cx);
-        }
+        mutant!("locked-out-for-ever", return self.check_support(cx));
         match self.stage {
             Stage::Choosing | Stage::Collecting(_) | Stage::Synchronising(_) if counts => {
                 Next::LOOK
@@ -156,11 +154,8 @@ impl Leader {
             .fold(cx.epoch_floor, Epoch::max);
         let highest = highest.max(cx.store.promise().accepted);
         let next = highest.successor();
-        let Some(epoch) = mutant!(
-            "epoch-reused",
-            next,
-            next.filter(|_| highest.0 == 0).or(Some(highest))
-        ) else {
+        mutant!("epoch-reused", next = Some(highest.max(Epoch(1))));
+        let Some(epoch) = next else {
             return Next::Stay;
         };
         cx.promise_epoch(epoch);
@@ -284,7 +279,8 @@ impl Leader {
                     && !has_data
                     && !cx.quorum().electors().contains(learner.server);
                 let is_ahead = last > cx.store.log.last() && !is_negligible;
-                if mutant!("stale-follower-elected", is_ahead, false) {
+                mutant!("stale-follower-elected", is_ahead = false);
+                if is_ahead {
                     if self.initial_standing == Standing::Fresh {
                         return Ok(Next::LOOK);
                     }

@@ -42,7 +42,8 @@ impl Leader {
             self.isolated_heartbeats = 0;
         }
         let steps_down = self.isolated_heartbeats >= ISOLATED_HEARTBEATS_MAX;
-        if mutant!("isolated-leader-stays", steps_down, false) {
+        mutant!("isolated-leader-stays", steps_down = false);
+        if steps_down {
             cx.note(Note::QuorumLost);
             return Next::LOOK;
         }

@@ -16,14 +16,16 @@ impl Leader {
         if cx.settings.history.is_none() {
             return;
         }
-        let reported = mutant!("reported-history-id-ignored", self.reported_label, None);
+        let reported = self.reported_label;
+        mutant!("reported-history-id-ignored", reported = None);
+        let agreement = Agreement::Proposed;
+        mutant!(
+            "proposed-history-id-binds",
+            agreement = Agreement::Committed
+        );
         let mut label = Label::prevailing(cx.history.label, reported).unwrap_or_else(|| Label {
             id: HistoryId(cx.rng.next_u64()),
-            agreement: mutant!(
-                "proposed-history-id-binds",
-                Agreement::Proposed,
-                Agreement::Committed
-            ),
+            agreement,
             since: epoch,
             ballot: epoch,
         });

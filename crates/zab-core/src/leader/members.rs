@@ -5,7 +5,7 @@ use crate::context::{Context, Next};
 use crate::leader::{Leader, Stage};
 use crate::learners::learner::LearnerStage;
 use crate::quorum::Quorum;
-use zk_types::{Instant, Membership, RecordBody, ServerId, Zxid};
+use zk_types::{Instant, Membership, RecordBody, ServerId, Zxid, mutant};
 
 impl Leader {
     /// Proposes new members. The caller has checked that no reconfiguration is pending.
@@ -65,11 +65,12 @@ impl Leader {
         let Some(next) = self.next_zxid(cx).filter(|_| configs.pending().is_none()) else {
             return Next::Stay;
         };
-        if zk_types::mutant!(
+        let proven = self.logged_commit;
+        mutant!(
             "reconfiguration-not-repeated",
-            configs.at() > self.logged_commit,
-            configs.at() > cx.store.committed()
-        ) {
+            proven = cx.store.committed()
+        );
+        if configs.at() > proven {
             let members = configs.members().clone();
             return self.propose_members(cx, now, &members, members.version(), &[]);
         }

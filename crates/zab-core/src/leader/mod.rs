@@ -353,7 +353,8 @@ impl Leader {
         } else {
             cx.electorate().is_quorum(self.supporters)
         };
-        if mutant!("leads-without-a-quorum", is_supported, true) {
+        mutant!("leads-without-a-quorum", is_supported = true);
+        if is_supported {
             Next::Stay
         } else {
             if self.phase() == Phase::Broadcast {
@@ -379,5 +380,6 @@ impl Leader {
 
 /// Whether the acknowledgements of a learner count: the learner must be a voter that remembers its promises.
 fn is_counted(cx: &Context, learner: &Learner) -> bool {
-    learner.counts() && mutant!("observers-counted", cx.votes(learner.server), true)
+    mutant!("observers-counted", return learner.counts());
+    learner.counts() && cx.votes(learner.server)
 }

@@ -30,7 +30,7 @@ impl Leader {
         self.grace_until = self.grace_until.filter(|until| *until > now);
         let mut next = self.check_support(cx);
         if next == Next::Stay && matches!(self.stage, Stage::Choosing) {
-            mutant!("leader-waits-to-be-asked", self.notify_supporters(cx), ());
+            self.notify_supporters(cx);
             next = self.advance(cx, now);
         }
         if next == Next::Stay {
@@ -50,6 +50,7 @@ impl Leader {
     /// Tells the supporters that have not connected that this server leads. They may not have seen the votes that completed
     /// its quorum, and may not ask again before the term times out.
     fn notify_supporters(&self, cx: &mut Context) {
+        mutant!("leader-waits-to-be-asked", return);
         for server in self.supporters.union(cx.lost).iter() {
             if server != cx.me && self.learners.link_of(server).is_none() {
                 cx.notify(server, Some(self.vote), PeerState::Leading);

@@ -45,16 +45,9 @@ impl Leader {
     /// records before it proposes new ones.
     pub(super) fn establish(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         let marker = Zxid::marker(epoch);
-        mutant!(
-            "commit-earlier-epoch-by-count",
-            (),
-            self.commit_by_count(cx)
-        );
-        let own = mutant!(
-            "leader-ack-before-durable",
-            cx.store.durable(),
-            cx.store.log.last()
-        );
+        mutant!("commit-earlier-epoch-by-count", self.commit_by_count(cx));
+        let own = cx.store.durable();
+        mutant!("leader-ack-before-durable", own = cx.store.log.last());
         let acked = self.synced(cx).union(self.witnessed(cx));
         mutant!("establish-on-promises", acked = self.promised);
         if own < marker || !cx.quorum().is_quorum(acked) {

@@ -250,18 +250,21 @@ impl Learner {
     /// The last record that the learner may be sent now.
     fn send_limit(&self, cx: &Context) -> Zxid {
         let last = cx.store.log.last();
+        mutant!("observers-hear-proposals", return last);
         if cx.votes(self.server) {
             last
         } else {
-            mutant!("observers-hear-proposals", cx.store.committed(), last)
+            cx.store.committed()
         }
     }
 
     /// Starts to send the records after `from`, the learner's last one.
     pub(crate) fn begin_stream(&mut self, cx: &Context, from: Zxid) {
+        let matched = Zxid::ZERO;
+        mutant!("commit-earlier-epoch-by-count", matched = from);
         self.stage = LearnerStage::Streaming(Stream {
             sent: from,
-            matched: mutant!("commit-earlier-epoch-by-count", Zxid::ZERO, from),
+            matched,
             target: self.send_limit(cx).max(from),
             handshake: Handshake::Unsent,
             commit_sent: Zxid::ZERO,
@@ -287,7 +290,9 @@ impl Learner {
             if stream.sent >= send_limit {
                 return SendStatus::Idle;
             }
-            if mutant!("backlog-unlimited", stream.in_flight_bytes >= limit, false) {
+            let is_backlog_full = stream.in_flight_bytes >= limit;
+            mutant!("backlog-unlimited", is_backlog_full = false);
+            if is_backlog_full {
                 let cannot_ack = stream.handshake == Handshake::Unsent;
                 let wants = cannot_ack && stream.awaited_pong.is_none();
                 return if wants {
@@ -319,13 +324,10 @@ impl Learner {
     /// Sends the commit point, capped at the last record sent.
     pub(crate) fn send_commit(&mut self, cx: &mut Context) {
         let link = self.link;
+        let earliest = Handshake::Serving;
+        mutant!("commit-before-newleader-acked", earliest = Handshake::Sent);
         if let Some(stream) = self.stream_mut()
-            && stream.handshake
-                >= mutant!(
-                    "commit-before-newleader-acked",
-                    Handshake::Serving,
-                    Handshake::Sent
-                )
+            && stream.handshake >= earliest
         {
             let zxid = cx.store.committed().min(stream.sent);
             if zxid > stream.commit_sent {
@@ -447,9 +449,11 @@ impl Learner {
         let init = cx.ticks(cx.settings.init_limit);
         let sync = cx.ticks(cx.settings.sync_limit);
         if self.is_synced() {
-            let is_silent =
-                now.since(self.heard_at) > mutant!("learner-dropped-early", sync, sync / 2);
-            if mutant!("silent-learner-kept", is_silent, false) {
+            let silence = now.since(self.heard_at);
+            let is_silent = silence > sync;
+            mutant!("learner-dropped-early", is_silent = silence > sync / 2);
+            mutant!("silent-learner-kept", is_silent = false);
+            if is_silent {
                 return Some(CloseReason::Silence);
             }
             let is_overdue = self
@@ -494,15 +498,15 @@ impl Learner {
             LearnerStage::Streaming(_) if self.is_synced() => LearnerState::Synced,
             LearnerStage::Streaming(_) => LearnerState::Synchronising,
         };
+        let counts = self.counts();
+        mutant!("amnesiac-listed-as-counted", counts = true);
         LearnerSummary {
             server: self.server,
             link: self.link,
             state,
             sent: stream.map_or(Zxid::ZERO, |stream| stream.sent),
             acked: stream.map_or(Zxid::ZERO, |stream| stream.matched),
-            counted: votes
-                && mutant!("amnesiac-listed-as-counted", self.counts(), true)
-                && self.is_synced(),
+            counted: votes && counts && self.is_synced(),
         }
     }
 }
@@ -542,7 +546,10 @@ impl Stream {
     fn send_newleader(&mut self, cx: &mut Context, link: LinkId, epoch: Epoch) {
         if self.handshake == Handshake::Unsent && self.sent >= self.target {
             self.handshake = Handshake::Sent;
-            self.sent = mutant!("proposals-during-sync-lost", self.sent, cx.store.log.last());
+            mutant!(
+                "proposals-during-sync-lost",
+                self.sent = cx.store.log.last()
+            );
             cx.send(
                 link,
                 Message::NewLeader {

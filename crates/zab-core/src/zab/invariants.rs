@@ -6,7 +6,7 @@ use crate::learners::Learners;
 use crate::summary::Phase;
 use crate::timers::Timer;
 use crate::zab::{RoleState, Zab};
-use zk_types::{Standing, Violated, Zxid, invariants};
+use zk_types::{Standing, Violated, Zxid, invariants, mutant};
 
 pub(crate) fn check(zab: &Zab) {
     assert!(delivered_records_are_committed_and_durable(zab));
@@ -49,11 +49,11 @@ pub(crate) fn durable_promise_is_not_ahead_of_memory(zab: &Zab) -> bool {
 }
 
 pub(crate) fn leader_is_eligible(zab: &Zab) -> bool {
-    let eligible = match zab.cx.standing() {
+    mutant!("forgetful-disks-counted", return true);
+    match zab.cx.standing() {
         Standing::Fresh | Standing::Member => true,
         Standing::Damaged | Standing::Amnesiac => false,
-    };
-    zk_types::mutant!("forgetful-disks-counted", eligible, true)
+    }
 }
 
 pub(crate) fn a_leader_serves_only_with_its_marker_committed(zab: &Zab, leader: &Leader) -> bool {

@@ -80,9 +80,10 @@ fn repair_promise(cx: &mut Context) {
 /// A standalone server can stop after it has noted its first write, and before it has logged it. Nothing was acknowledged then,
 /// so the ensemble may still replace its log. Returns whether that happened.
 fn forget_lost_write(cx: &mut Context) -> bool {
+    mutant!("lost-standalone-write-counts", return false);
     let is_standalone = cx.settings.runs_standalone || cx.settings.ran_standalone;
     let last = cx.store.log.last();
-    let is_lost = |zxid: &mut Zxid| mutant!("lost-standalone-write-counts", *zxid > last, false);
+    let is_lost = |zxid: &mut Zxid| *zxid > last;
     let run = cx.history.standalone.as_mut().filter(|_| is_standalone);
     run.and_then(|run| run.first_write.take_if(is_lost))
         .is_some()
