@@ -154,6 +154,7 @@ impl Configs {
             return false;
         }
         // A synchronising learner receives the records after a reconfiguration before it receives any `COMMIT`.
+        // Without this, a second reconfiguration would overwrite the first in `pending`.
         self.commit(record.committed_upto);
         let RecordBody::Config(body) = &record.body else {
             return false;
@@ -165,6 +166,7 @@ impl Configs {
             return false;
         };
         self.append(record.zxid, members);
+        // The previous members belong to an earlier ensemble, and may never form a quorum again.
         if payload == ConfigRecord::REFOUNDED {
             self.commit(record.zxid);
         }
@@ -218,6 +220,15 @@ impl Configs {
         self.restart(None);
     }
 
+    /// While a change is pending, this server cannot know whether it was committed, so it needs
+    /// both quorums. Take a change from {A, B, C} to {C, D, E}. With the old quorum alone:
+    ///
+    /// 1. Leader C commits the change, and then a write with D.
+    /// 2. A and B have the change, but have not learned of its commit.
+    /// 3. They begin an epoch without the write.
+    ///
+    /// With the new quorum alone, D and E could begin an epoch on a change that only they received,
+    /// while A and B begin another without it.
     fn update_rule(&mut self) {
         self.changes += 1;
         let pending = self.pending.as_ref();
@@ -230,6 +241,14 @@ impl Configs {
     }
 
     /// The highest zxid that a quorum has acknowledged. From a pending configuration record on, both quorums are needed.
+    ///
+    /// Take a change from {A, B, C} to {C, D, E}. With the old quorum alone:
+    ///
+    /// 1. A and B store the change and a later write, and the leader commits both.
+    /// 2. D receives the change and its commit, but not yet the write.
+    /// 3. D and E are a quorum of the members in force, and begin an epoch without the write.
+    ///
+    /// With the new quorum alone, A and B could miss the change, and begin an epoch without it.
     pub(crate) fn reached(&self, acked: &mut [(Zxid, ServerId)]) -> Option<Zxid> {
         let Some(next) = self.pending.as_ref().filter(|_| self.bootstrap.is_none()) else {
             return reached_by_quorum(&self.rule, acked);

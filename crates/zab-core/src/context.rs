@@ -357,6 +357,8 @@ impl Context {
 
     /// This server's vote for itself; `None` if it may not vote.
     pub(crate) fn own_vote(&self) -> Option<Vote> {
+        // Not the promised epoch: a server promises before it receives any record of that leader,
+        // so a stale log would outrank the logs that have the committed records.
         let epoch = self.store.current_epoch();
         mutant!(
             "vote-by-the-promised-epoch",
@@ -424,7 +426,8 @@ impl Context {
             .write_history(&mut self.outbox, self.history.clone());
     }
 
-    /// Discards the history. The loss of the vote is persisted before any record is removed.
+    /// Discards the history. The loss of the vote is persisted before any record is removed. In the
+    /// other order, a crash would leave a member that votes without the records it acknowledged.
     pub(crate) fn set_aside(&mut self) {
         let has_vote = may_propose(self.standing());
         mutant!("diverged-keeps-its-vote", has_vote = false);

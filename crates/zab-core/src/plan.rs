@@ -86,7 +86,10 @@ impl Plan {
 ///
 /// `window_start` is the record before the first one the leader can still send.
 pub(crate) fn plan(leader: &EpochSegments, window_start: Zxid, learner: &Position) -> Plan {
+    // The last zxids alone do not give the common point. A learner with [(1,7), (2,0)] and a leader
+    // with [(1,9), (3,0)] share (1,7), not (1,9), which is the leader's last zxid before (2,0).
     let common = leader.common(&learner.segments);
+    // Without this case, a learner that is merely very old would be refused as a contradiction.
     if common == Zxid::ZERO && has_forgotten(leader, learner.last()) {
         return Plan::Snap(common);
     }
@@ -96,6 +99,8 @@ pub(crate) fn plan(leader: &EpochSegments, window_start: Zxid, learner: &Positio
             return Plan::Diff;
         }
     );
+    // Discovery gives a leader every committed record, so this takes a loss of data. Check before
+    // `SNAP`, which would also replace what may be the last copy of those records.
     if common < learner.committed || common < learner.base {
         return Plan::Contradiction;
     }
@@ -105,6 +110,8 @@ pub(crate) fn plan(leader: &EpochSegments, window_start: Zxid, learner: &Positio
     if common == learner.last() {
         return Plan::Diff;
     }
+    // The leader lacks the learner's later records, so they were never committed. They must go,
+    // because the leader's next record continues the hash chain at the common point.
     mutant!("diff-instead-of-trunc", return Plan::Diff);
     Plan::Trunc(common)
 }

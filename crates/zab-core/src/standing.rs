@@ -20,6 +20,10 @@
 //! A [`Standing::Damaged`] server lost records but kept its promise. It still rejects old epochs, so it counts again once it
 //! acknowledges `NEWLEADER`. A diverged server marks itself damaged before it discards its log.
 //!
+//! Members that are no quorum may still begin an epoch, if they intersect every quorum and all
+//! other voters are present and have lost data: see [`Electorate`]. For the readmission of an
+//! amnesiac server, see `leader/readmission.rs`.
+//!
 //! Source: `zab.md` §17.
 
 use crate::interface::DiskMark;
@@ -29,6 +33,14 @@ use crate::server_set::ServerSet;
 use zk_types::{ServerId, Standing, mutant};
 
 /// Whether votes and promises of a server with standing `theirs` count for one with `mine`.
+///
+/// Quorums intersect, but that helps only if the common server has kept its data. Otherwise:
+///
+/// 1. A and B commit a write while C is down.
+/// 2. B loses the write with its disk, and A fails.
+/// 3. B and C are a quorum, and begin an epoch without the write.
+///
+/// A member cannot count a fresh server either, because that may be B with an empty disk.
 pub(crate) fn counts_among(mine: Standing, theirs: Standing) -> bool {
     mutant!("forgetful-disks-counted", return true);
     match theirs {
@@ -114,6 +126,7 @@ impl Marks {
         if present.intersection(rule.voters()) == rule.voters() {
             Bootstrap::All
         } else if marked.contains(leader) && rule.is_quorum(marked) {
+            // The leader needs a mark too: an unmarked disk may have lost earlier promises.
             Bootstrap::Marked
         } else {
             Bootstrap::TooFew
@@ -132,6 +145,8 @@ pub(crate) fn after_contact(
     let has_leader = state != PeerState::Looking;
     mutant!("empty-servers-never-start-over", has_leader = true);
     match (mine, log) {
+        // Only a leader can readmit an amnesiac, and the last member may be wiped before one is
+        // elected. A server that has stayed fresh can then bootstrap again, even after a restart.
         (Standing::Fresh, Log::Empty) if ensemble_exists && has_leader => Some(Standing::Amnesiac),
         // Marked servers need only a quorum, so they could bootstrap a second ensemble beside this.
         (Standing::Fresh, Log::MarkedNew) if ensemble_exists => Some(Standing::Amnesiac),

@@ -87,6 +87,8 @@ impl Store {
     /// # Panics
     /// When the recovered records do not continue each other.
     pub(crate) fn new(recovered: Recovered, mut configs: Configs, window_bytes_max: usize) -> Self {
+        // The config file's members may be outdated, and a quorum of them need not intersect a
+        // quorum of the members in the log.
         for record in &recovered.records {
             mutant!("members-not-rebuilt", continue);
             if configs.on_append(record) {
@@ -96,6 +98,10 @@ impl Store {
         let meta = recovered.base.as_ref().map(|(_, meta)| meta);
         let log = Log::recovered(meta, recovered.records);
         let base = log.start();
+        // The end of the log is no substitute for the commit point:
+        // 1. A leader logs a write, and crashes before any follower has it.
+        // 2. It restarts and applies its whole log.
+        // 3. The next leader lacks the write, and an applied record cannot be taken back.
         let committed = recovered.committed.max(base).min(log.last());
         mutant!("recovery-commits-its-log", committed = log.last());
         Store {
@@ -227,6 +233,8 @@ impl Store {
         );
         self.log.truncate(to);
         self.configs.truncate(to);
+        // Otherwise the removed records' zxids would make the next ones pass for durable: with
+        // (2,0) removed, the leader's (1,8) would count as stored before it is written.
         self.durable = self.durable.min(to);
         mutant!("truncate-forgotten", return);
         let ticket = self.next_ticket();
@@ -273,6 +281,8 @@ impl Store {
     /// When the ticket was never given out.
     pub(crate) fn on_persisted(&mut self, ticket: Ticket) {
         assert!(ticket.0 <= self.last_ticket, "{ticket:?} was given out");
+        // A completion covers only earlier writes of its own kind. Otherwise a promise that
+        // overtakes an append would have that acknowledged before it is durable.
         if self.promise_writes.iter().any(|(id, _)| *id == ticket) {
             while let Some((_, promise)) = self.promise_writes.pop_front_if(|(id, _)| *id <= ticket)
             {
@@ -297,6 +307,7 @@ impl Store {
                     durable.max(record.zxid)
                 });
             }
+            // An append that precedes a queued truncation may hold records that the log has lost.
             if self.pending_truncations > 0 {
                 self.durable = self.durable_after_truncations();
             }
@@ -339,6 +350,8 @@ impl Store {
         }
         let are_members_durable = self.configs.at() <= self.durable;
         mutant!("reconfig-applied-ahead", are_members_durable = true);
+        // The snapshot that frees space cannot begin while the state is ahead of the log.
+        // Scenario: `a-slow-follower-has-a-small-volume`.
         let has_space = !self.is_space_short;
         mutant!("applies-ahead-of-a-full-volume", has_space = true);
         are_members_durable && has_space
@@ -363,6 +376,8 @@ impl Store {
     pub(crate) fn deliver(&mut self, outbox: &mut Outbox) {
         self.waits_for_space = self.is_space_short;
         let mut upto = self.committed.min(self.durable);
+        // A committed record is on a quorum of disks, with or without this one. If a crash loses it
+        // here, this server fetches it from a leader before it serves again.
         let runs_ahead = upto < self.committed && self.may_deliver_ahead();
         mutant!("waits-for-own-disk", runs_ahead = false);
         if runs_ahead {
@@ -483,6 +498,7 @@ impl Store {
         self.configs.restart(members);
         self.base = meta.zxid;
         self.committed = self.committed.max(meta.zxid);
+        // The snapshot's state includes its records, which must not be applied a second time.
         let delivered = meta.zxid;
         mutant!("install-delivers-again", delivered = self.delivered);
         self.delivered = delivered;

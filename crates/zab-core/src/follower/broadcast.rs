@@ -1,5 +1,6 @@
 //! The broadcast phase at a follower: acknowledges durable records, delivers committed ones, and handles syncs. *Readmission*
-//! restores the vote of a server that lost its disk (see `standing.rs`). Source: `zab.md` §9, §14.
+//! restores the vote of a server that lost its disk (see `leader/readmission.rs`).
+//! Source: `zab.md` §9, §14.
 
 use crate::context::Context;
 use crate::follower::{Follower, PendingSync, Readmission, Refusal, Stage};
@@ -11,6 +12,7 @@ use zk_types::{Bytes, Instant, Promise, Standing, Zxid, mutant};
 impl Follower {
     /// Acknowledges all durable records, if the stage allows it.
     pub(super) fn acknowledge(&mut self, cx: &mut Context) {
+        // The leader takes the first `ACK` on a link for that of `NEWLEADER`.
         let is_synced = matches!(self.stage, Stage::Acknowledged | Stage::Broadcasting);
         mutant!(
             "proposal-acked-before-newleader",
@@ -19,6 +21,10 @@ impl Follower {
         if !is_synced {
             return;
         }
+        // If this server acknowledged a record that is only queued:
+        // 1. The leader counts it, commits the write and replies.
+        // 2. This server loses power, and the leader fails.
+        // 3. This server and a third begin an epoch without the write.
         let durable = cx.store.durable();
         mutant!("ack-before-durable", durable = cx.store.log.last());
         // A fresh server acknowledges nothing until it is durably a member, so that a crash cannot make it forget the bootstrap.
@@ -35,6 +41,7 @@ impl Follower {
             return;
         }
         cx.store.deliver(&mut cx.outbox);
+        // The client's next read sees only what is applied, which may lag behind the commit point.
         let is_delivered = |upto: Zxid| {
             mutant!("sync-before-apply", return true);
             upto <= cx.store.delivered()

@@ -23,11 +23,18 @@ impl Follower {
             return Err(Refusal::Illegal);
         }
         let accepted = cx.store.promise().accepted;
+        // The candidate that holds the promise relies on the log that was reported with it:
+        // 1. This server promises a later epoch, and reports its log.
+        // 2. If it followed this leader, it could help to commit another write.
+        // 3. The candidate would count the promise, and lead without that write.
         if epoch < accepted {
             return Err(Refusal::StaleEpoch);
         }
         self.epoch = epoch;
-        // An earlier promise of the same epoch may have gone to another leader.
+        // An earlier promise of the same epoch may have gone to another leader. If both counted:
+        // 1. A and C choose the same epoch, and each completes its quorum with this server.
+        // 2. Both lead, and give the same zxid to different records.
+        // Following is still safe, because only one of them can finish discovery.
         let is_new = epoch > accepted;
         mutant!("promise-given-twice", is_new = true);
         let counted = if is_new && may_propose(cx.standing()) {
@@ -44,6 +51,9 @@ impl Follower {
 
     pub(super) fn acknowledge_epoch(&mut self, cx: &mut Context, counted: Counted) {
         self.stage = Stage::Promising { counted };
+        // If `ACKEPOCH` did not wait for the disk:
+        // 1. The leader counts the promise, and this server loses it in a crash.
+        // 2. It restarts, and promises the same epoch to a second candidate.
         if !cx.store.promise_is_settled() {
             return;
         }

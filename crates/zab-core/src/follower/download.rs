@@ -42,10 +42,12 @@ impl Follower {
         if !is_valid {
             return Err(Refusal::Illegal);
         }
+        // The snapshot replaces the log and the state, so an older one would undo committed writes.
         if meta.zxid <= cx.store.committed() {
             return Err(Refusal::Contradiction);
         }
         // The log already contains the snapshot's last record, so installing it would discard any later records.
+        // This server may have acknowledged those, and a commit may depend on its copy.
         if cx.store.log.holds(meta.zxid) {
             return Err(Refusal::Illegal);
         }
@@ -145,7 +147,8 @@ impl Follower {
         }
     }
 
-    /// Installs a complete snapshot once no log writes are pending.
+    /// Installs a complete snapshot once no log writes are pending. A write that completed later
+    /// would be taken for a durable record of the new log.
     pub(super) fn install_if_complete(&mut self, cx: &mut Context) {
         if let Stage::Downloading(download) = &self.stage
             && download.received == download.id.bytes
@@ -158,6 +161,8 @@ impl Follower {
             let is_prefix =
                 cx.history
                     .is_prefix(log, committed, &meta.segments, &self.leader_history);
+            // The handshake cannot detect every conflict, for example where a nonce is missing.
+            // These files may then be the only copy of another history's writes.
             if !is_prefix && cx.settings.history.is_some() {
                 cx.outbox.push_back(Output::KeepReplacedFiles);
             }

@@ -26,6 +26,8 @@ impl Follower {
         Ok(())
     }
 
+    /// Stores the leader's history. If its records came first, a crash could leave a log without
+    /// an id or nonces, which no handshake can tell from another ensemble's.
     pub(super) fn store_history(&self, cx: &mut Context) {
         let leader = &self.leader_history;
         // An observer master can be behind its observer.

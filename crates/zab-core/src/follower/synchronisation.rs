@@ -19,6 +19,8 @@ impl Follower {
             return Err(Refusal::Illegal);
         }
         self.begin_records()?;
+        // Every correct leader has all committed records, so this one has lost data. Clients may
+        // have seen these records, and this log may be their last copy.
         if to < cx.store.committed() {
             return Err(Refusal::Contradiction);
         }
@@ -45,6 +47,8 @@ impl Follower {
             | Stage::Downloading(_)
             | Stage::Installing => return Err(Refusal::Illegal),
         }
+        // A record of a later epoch would put the log ahead of the promise, which a restart takes
+        // for a lost promise. The hash chain shows that both logs agree on all earlier records.
         let is_promised = records
             .last()
             .is_some_and(|last| last.zxid.epoch() <= self.epoch);
@@ -84,6 +88,10 @@ impl Follower {
         else {
             return;
         };
+        // This acknowledgement commits the leader's whole history. If it did not wait for the disk:
+        // 1. The leader establishes the epoch, and delivers a record that only it has stored.
+        // 2. This server loses power, and the leader fails.
+        // 3. This server and a third begin an epoch without the record.
         let is_durable = cx.store.durable() >= target;
         mutant!("newleader-ack-before-history", is_durable = true);
         if !is_durable {
@@ -91,6 +99,7 @@ impl Follower {
         }
         // A fresh server becomes a member if the target is past the epoch's first record (its marker), because a quorum must then
         // have that marker. A damaged server has now recovered its records. See `standing.rs`.
+        // This must follow the check above, or a crash could leave a member without those records.
         let becomes_member = match cx.standing() {
             Standing::Damaged => true,
             Standing::Fresh => !target.is_marker(),
@@ -99,6 +108,7 @@ impl Follower {
         if becomes_member {
             cx.set_standing(Standing::Member);
         }
+        // This also waits for the history id, which the leader counts as stored from now on.
         if !cx.store.promise_is_settled() {
             return;
         }
@@ -126,6 +136,8 @@ impl Follower {
         self.stage = Stage::Broadcasting;
         self.vote.epoch = self.epoch;
         cx.on_established();
+        // The log may be longer: the plan includes outstanding proposals. If this server applied
+        // them and the leader failed, clients would have seen writes that the next leader drops.
         mutant!("uncommitted-diff-applied", committed = cx.store.log.last());
         cx.store.commit(committed);
         self.deliver(cx);

@@ -117,6 +117,8 @@ impl Outline {
     /// Compares two histories. The order does not matter.
     pub fn conflict_with(&self, other: &Outline) -> Option<Conflict> {
         let either = |test: fn(&Outline, &Outline) -> bool| test(self, other) || test(other, self);
+        // Otherwise another ensemble's volume with a later epoch would win an election, and replace
+        // this ensemble's data. Only committed ids count: a proposed one can still be replaced.
         let is_foreign = differ(self.id(), other.id());
         mutant!("history-id-ignored", is_foreign = false);
         if is_foreign {
@@ -141,6 +143,8 @@ impl Outline {
             return false;
         };
         let rank = |run: StandaloneRun, server| {
+            // Not the last zxid: each standalone start takes an epoch, so a member that had missed
+            // a write could rank highest. Scenario: `standalone-ensemble-with-a-lagging-member`.
             let after = run.after;
             mutant!("lagging-standalone-run-wins", after = Zxid::ZERO);
             (after, run.has_writes(), server)
@@ -178,6 +182,12 @@ impl Outline {
     }
 
     /// Whether an epoch that one of the two has committed had another leader at the other.
+    ///
+    /// Neither the id nor the zxids show this (scenario `a-fork-reaches-the-same-epoch`):
+    ///
+    /// 1. A copy of the ensemble runs by itself. Both elect a leader of the same epoch.
+    /// 2. They commit different writes under the same zxids.
+    /// 3. A server returns with the copy's volume, and its log passes for a prefix of the leader's.
     fn nonces_differ(&self, other: &Outline) -> bool {
         mutant!("epoch-nonce-ignored", return false);
         let committed = self.committed.max(other.committed).epoch();
@@ -207,6 +217,12 @@ impl Outline {
             && other.end_of(own.epoch()).is_none_or(|end| end.last < own)
     }
 
+    /// Whether this server has committed a later epoch than the one that `other` leads. If it is a
+    /// copy, admitting it would hand over the ensemble (scenario `fork-with-a-later-epoch`):
+    ///
+    /// 1. The copy reaches a later epoch while the original is idle, so their logs do not branch.
+    /// 2. The leader sees the copy's later promise, and ends its term.
+    /// 3. The copy has the most recent log, and wins the election.
     fn is_ahead_of_leader(&self, other: &Outline) -> bool {
         mutant!("fork-deposes-the-leader", return false);
         other.is_leading && self.committed.epoch() > other.last().epoch()

@@ -194,9 +194,14 @@ impl Leader {
     }
 
     /// The commit rule: commits the highest record of this epoch that a quorum has acknowledged.
-    /// Records of earlier epochs are only committed together with the epoch marker.
+    /// Records of earlier epochs are only committed together with the epoch marker; `establish`
+    /// shows why.
     #[inline]
     fn commit_acknowledged(&self, cx: &mut Context, epoch: Epoch) {
+        // The leader sends a record before its own disk has it, so it cannot count its whole log:
+        // 1. One of two followers stores a write, and the leader commits it and replies.
+        // 2. The leader loses power, and with it the write.
+        // 3. It begins an epoch with the other follower, and the write is lost.
         let own = cx.store.durable();
         mutant!("leader-ack-before-durable", own = cx.store.log.last());
         let counts = |learner: &Learner| {

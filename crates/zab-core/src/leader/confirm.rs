@@ -63,6 +63,10 @@ impl Leader {
     }
 
     fn begin_sync(&mut self, cx: &mut Context, from: SyncSource) {
+        // A ping that was sent before the sync proves nothing, even if its pongs arrive later:
+        // 1. A quorum answers the ping, and then elects another leader, which commits a write.
+        // 2. A client that knows of the write sends a sync to this server.
+        // 3. The old pongs confirm the sync, and the client's next read misses the write.
         let round = self.learners.ping_round + 1;
         mutant!("sync-by-an-old-ping", round = self.learners.ping_round);
         self.syncs.push_back(PendingSync {
@@ -131,8 +135,11 @@ impl Leader {
         cx.quorum().is_quorum(heard)
     }
 
-    /// The highest round that a quorum has answered.
+    /// The highest round that a quorum has answered. A voter closes its link before it promises a
+    /// later epoch, so no later epoch had committed anything when that round began.
     pub(super) fn confirmed_round(&self, cx: &Context) -> u64 {
+        // An amnesiac's pong does not show that. It may have helped a later leader to commit a
+        // write, lost its disk, and then connected to this one.
         let counts = |learner: &Learner| {
             mutant!("amnesiac-pong-counted", return cx.votes(learner.server));
             is_counted(cx, learner)
@@ -163,12 +170,15 @@ impl Leader {
             }
             match sync.from {
                 SyncSource::Local(tag) => {
+                    // Committed is not enough: the client's next read sees only what is applied.
                     if sync.upto > cx.store.delivered() {
                         return true;
                     }
                     cx.outbox.push_back(Output::SyncDone { tag });
                 }
                 SyncSource::Learner { link, serial } => {
+                    // The learner applies up to the commit point that it has when `SYNCDONE`
+                    // arrives, so the `COMMIT` must be ahead of that on the link.
                     let stream = learners.get(&link).and_then(|learner| learner.stream());
                     if stream.is_none_or(|stream| sync.upto > stream.commit_sent) {
                         return true;

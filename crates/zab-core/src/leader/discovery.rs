@@ -61,6 +61,8 @@ impl Leader {
             .expect("the link has a learner");
         cx.stopped_asking(server);
         // A fresh voter must first learn from a notification that the ensemble already exists.
+        // Its disk may have been wiped, and synchronising would make it a member without
+        // readmission.
         if votes && standing == Standing::Fresh && cx.standing() != Standing::Fresh {
             cx.notify(server, Some(self.vote), PeerState::Leading);
             self.drop_learner(cx, link, CloseReason::Standing);
@@ -152,6 +154,10 @@ impl Leader {
             .values()
             .copied()
             .fold(cx.epoch_floor, Epoch::max);
+        // This server counts its own promise, so the epoch must be new to it too. Otherwise:
+        // 1. It promises epoch e to another candidate, and completes that one's quorum.
+        // 2. It is elected itself, and chooses e.
+        // 3. Voters that the other has not reached complete a second quorum, so e has two leaders.
         let highest = highest.max(cx.store.promise().accepted);
         let next = highest.successor();
         mutant!("epoch-reused", next = Some(highest.max(Epoch(1))));
@@ -168,7 +174,9 @@ impl Leader {
         self.finish_discovery(cx, now, epoch)
     }
 
-    /// Whether these servers may begin an epoch, or bootstrap an ensemble.
+    /// Whether these servers may begin an epoch, or bootstrap an ensemble. A pending
+    /// reconfiguration may already be committed elsewhere, so the joint rule applies: see
+    /// `Configs::update_rule`.
     fn can_begin_epoch(&self, cx: &Context, servers: ServerSet, lost: ServerSet) -> bool {
         if let Some(bootstrap) = self.bootstrap_quorum(cx, servers) {
             return bootstrap != Bootstrap::TooFew;
@@ -278,6 +286,10 @@ impl Leader {
                 let is_negligible = self.initial_standing == Standing::Fresh
                     && !has_data
                     && !cx.quorum().electors().contains(learner.server);
+                // This check, not the election, keeps committed records in the history. Without it:
+                // 1. A and B commit a write that this server lacks, and A fails.
+                // 2. This server is elected, and completes its quorum with B's promise.
+                // 3. Its log becomes the epoch's history, and the write is lost.
                 let is_ahead = last > cx.store.log.last() && !is_negligible;
                 mutant!("stale-follower-elected", is_ahead = false);
                 if is_ahead {
@@ -303,7 +315,12 @@ impl Leader {
         }
     }
 
-    /// Once a quorum has promised the epoch, appends the epoch marker and starts synchronising the learners to this log.
+    /// Once an [`Electorate`] has promised the epoch, appends the epoch marker and starts
+    /// synchronising the learners to this log.
+    ///
+    /// This log has every record that an earlier epoch has committed, or can still commit. Such a
+    /// record needs a quorum, and so one of the servers that promised. That server stored it before
+    /// its promise, and then reported a log that is not ahead of this one.
     fn finish_discovery(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         // A quorum counts this server's promise. If a crash could undo it, the server could give it
         // to a second candidate, and the epoch would have two leaders.

@@ -11,13 +11,20 @@ use rand_chacha::rand_core::Rng;
 use zk_types::{Epoch, mutant};
 
 impl Leader {
-    /// Chooses the id and draws the epoch's nonce. They reach the disk before the marker.
+    /// Chooses the id and draws the epoch's nonce. They reach the disk before the marker, or a
+    /// crash could leave an epoch without a nonce, which no handshake can tell from a fork's.
     pub(super) fn begin_history(&self, cx: &mut Context, epoch: Epoch) {
         if cx.settings.history.is_none() {
             return;
         }
+        // An id that a learner reports may be committed, even if the learner does not know that:
+        // 1. A leads, and B stores its id. A commits the id, and fails before B learns of that.
+        // 2. This server has no id yet. If it ignored B's, it would draw and commit another.
+        // 3. A returns, and is rejected as a server of another ensemble.
         let reported = self.reported_label;
         mutant!("reported-history-id-ignored", reported = None);
+        // A new id is not final. This server may store it and crash, and the others then draw
+        // their own, which it must be able to adopt. Scenario: `interrupted-bootstrap`.
         let agreement = Agreement::Proposed;
         mutant!(
             "proposed-history-id-binds",
@@ -76,6 +83,7 @@ impl Leader {
                 has_older_voter = true;
             }
         }
+        // Only an id that a quorum has stored is sure to be reported to every later leader.
         let reached = if !cx.quorum().is_quorum(holders) {
             Agreement::Proposed
         } else if stored == cx.voters() {

@@ -379,6 +379,7 @@ impl Leader {
 }
 
 /// Whether the acknowledgements of a learner count: the learner must be a voter that remembers its promises.
+/// `readmission.rs` shows how a write is lost otherwise.
 fn is_counted(cx: &Context, learner: &Learner) -> bool {
     mutant!("observers-counted", return learner.counts());
     learner.counts() && cx.votes(learner.server)

@@ -43,11 +43,22 @@ impl Leader {
 
     /// Establishes the epoch once a quorum has the marker. The quorum must include the leader, which has to deliver all earlier
     /// records before it proposes new ones.
+    ///
+    /// Committing the marker commits all earlier records. It is not enough that a quorum has one of
+    /// those (compare Figure 8 of the Raft paper):
+    ///
+    /// 1. A alone logs (1,1). Then C begins epoch 2, and alone logs its marker (2,0).
+    /// 2. A begins epoch 3, and copies (1,1) to B. It commits (1,1), which a quorum now has.
+    /// 3. A fails before B has the marker (3,0). C's log is ahead of B's, so C leads without (1,1).
+    ///
+    /// With the marker on B's disk, B is ahead of C, and C cannot count its promise.
     pub(super) fn establish(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         let marker = Zxid::marker(epoch);
         mutant!("commit-earlier-epoch-by-count", self.commit_by_count(cx));
         let own = cx.store.durable();
         mutant!("leader-ack-before-durable", own = cx.store.log.last());
+        // Promises are not enough: a server that has only promised may lack this log's last
+        // records. If this server delivered them and failed, the others would go on without them.
         let acked = self.synced(cx).union(self.witnessed(cx));
         mutant!("establish-on-promises", acked = self.promised);
         if own < marker || !cx.quorum().is_quorum(acked) {
@@ -64,6 +75,8 @@ impl Leader {
             }
             cx.join_bootstrap();
         }
+        // A fresh leader counts fresh voters, and so would count a wiped one. This server must not
+        // be fresh again after a crash, once it has served.
         if cx.store.promise_durable().standing != Standing::Member {
             return Next::Stay;
         }

@@ -1,5 +1,6 @@
 //! Replication to one learner, like ZooKeeper's `LearnerHandler`. All state ends with the connection, so acknowledgements over an
-//! earlier one do not count. For *standing* and *readmission*, see `standing.rs`.
+//! earlier one do not count. For *standing*, see `standing.rs`; for *readmission*,
+//! `leader/readmission.rs`.
 
 use crate::context::Context;
 use crate::history::LearnerHistory;
@@ -260,6 +261,8 @@ impl Learner {
 
     /// Starts to send the records after `from`, the learner's last one.
     pub(crate) fn begin_stream(&mut self, cx: &Context, from: Zxid) {
+        // What the learner already has does not count until it acknowledges `NEWLEADER`: without
+        // this epoch's marker, another leader can still truncate it. See `Leader::establish`.
         let matched = Zxid::ZERO;
         mutant!("commit-earlier-epoch-by-count", matched = from);
         self.stage = LearnerStage::Streaming(Stream {

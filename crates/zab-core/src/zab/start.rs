@@ -49,6 +49,7 @@ fn configs(settings: &Settings, standing: Standing) -> Configs {
             let rule = QuorumRule::from(listed);
             let mut configs = Configs::new(rule.clone(), listed.clone());
             configs.restart(settings.snapshot_members.clone());
+            // A fresh server's log may come from an earlier ensemble, whose members are gone.
             if standing == Standing::Fresh {
                 configs.begin_bootstrap(rule, listed.clone());
             }
@@ -62,6 +63,10 @@ fn configs(settings: &Settings, standing: Standing) -> Configs {
 fn repair_promise(cx: &mut Context) {
     let found = cx.store.promise();
     let mut promise = found;
+    // Raising the promise to the log's epoch is not enough:
+    // 1. This server's log ends in epoch 3, and it promises epoch 5 to a candidate.
+    // 2. It loses that promise, and assumes that it was 3.
+    // 3. It promises epoch 5 to a second candidate, and the epoch has two leaders.
     if cx.store.current_epoch() > found.accepted {
         promise = Promise {
             accepted: cx.store.current_epoch(),
@@ -79,6 +84,10 @@ fn repair_promise(cx: &mut Context) {
 
 /// A standalone server can stop after it has noted its first write, and before it has logged it. Nothing was acknowledged then,
 /// so the ensemble may still replace its log. Returns whether that happened.
+///
+/// Otherwise the server would protect a write that it does not have: it would conflict with every
+/// peer that has gone on without it, and never rejoin.
+/// Scenario: `a-standalone-member-loses-its-only-write`.
 fn forget_lost_write(cx: &mut Context) -> bool {
     mutant!("lost-standalone-write-counts", return false);
     let is_standalone = cx.settings.runs_standalone || cx.settings.ran_standalone;
