@@ -409,6 +409,14 @@ impl Context {
     }
 
     pub(crate) fn set_standing(&mut self, standing: Standing) {
+        assert!(
+            (self.standing(), standing) != (Standing::Amnesiac, Standing::Member),
+            "an amnesiac becomes a member only by readmission, or as the sole voter"
+        );
+        assert!(
+            standing != Standing::Fresh || self.store.log.last() == Zxid::ZERO,
+            "only a server without records becomes fresh again"
+        );
         self.store.write_standing(&mut self.outbox, standing);
         self.note(Note::Standing(standing));
     }

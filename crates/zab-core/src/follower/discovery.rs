@@ -57,6 +57,11 @@ impl Follower {
         if !cx.store.promise_is_settled() {
             return;
         }
+        assert_eq!(
+            cx.store.promise().accepted,
+            self.epoch,
+            "ACKEPOCH is sent only for the epoch that this server has promised"
+        );
         self.stage = Stage::AwaitingSync;
         let position = cx.store.position();
         let message = Message::AckEpoch {

@@ -158,6 +158,10 @@ impl Follower {
             self.late_chunks = download.requested.len();
             self.stage = Stage::Installing;
             let (log, committed) = (cx.store.log.segments(), cx.store.committed());
+            assert!(
+                meta.zxid > committed,
+                "a snapshot is installed only if it is ahead of the commit point"
+            );
             let is_prefix =
                 cx.history
                     .is_prefix(log, committed, &meta.segments, &self.leader_history);

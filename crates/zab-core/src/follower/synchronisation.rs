@@ -112,6 +112,11 @@ impl Follower {
         if !cx.store.promise_is_settled() {
             return;
         }
+        assert_eq!(
+            cx.store.promise().accepted,
+            self.epoch,
+            "NEWLEADER is acknowledged only in the epoch that this server has promised"
+        );
         self.stage = Stage::Acknowledged;
         self.acked = target;
         cx.send(self.link, Message::Ack { zxid: target });

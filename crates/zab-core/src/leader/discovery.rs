@@ -331,6 +331,11 @@ impl Leader {
         if !has_promised || !self.can_begin_epoch(cx, self.promised, lost) {
             return Next::Stay;
         }
+        assert_eq!(
+            cx.store.promise().accepted,
+            epoch,
+            "the marker is appended only in the epoch that this server has promised"
+        );
         self.begin_history(cx, epoch);
         let marker = cx.store.record(Zxid::marker(epoch), RecordBody::Marker);
         self.logged_commit = marker.committed_upto;

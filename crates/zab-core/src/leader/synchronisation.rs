@@ -80,6 +80,10 @@ impl Leader {
         if cx.store.promise_durable().standing != Standing::Member {
             return Next::Stay;
         }
+        assert!(
+            cx.store.log.holds(marker) && cx.store.current_epoch() == epoch,
+            "an epoch is established only with its marker in the log, and no later one"
+        );
         self.stage = Stage::Broadcasting(epoch);
         self.established_at = now;
         self.vote.epoch = epoch;

@@ -25,29 +25,35 @@ pub(crate) fn check(zab: &Zab) {
     }
 }
 
+/// Clients never see a write that a later leader could drop.
 pub(crate) fn delivered_records_are_committed_and_durable(zab: &Zab) -> bool {
     let store = &zab.cx.store;
     store.delivered() <= store.committed()
         && (zab.cx.settings.delivers_ahead_of_disk || store.delivered() <= store.durable())
 }
 
+/// No record counts as committed before it arrives, and no truncation removes one that does.
 pub(crate) fn committed_records_are_in_the_log(zab: &Zab) -> bool {
     let store = &zab.cx.store;
     store.committed() <= store.log.last()
 }
 
+/// Delivery reads only from memory, so it never has to skip a record.
 pub(crate) fn memory_holds_everything_that_is_not_delivered(zab: &Zab) -> bool {
     zab.cx.store.log.start() <= zab.cx.store.delivered()
 }
 
+/// A server with records of an epoch never follows the leader of an earlier one.
 pub(crate) fn no_record_is_of_an_epoch_above_the_promise(zab: &Zab) -> bool {
     zab.cx.store.current_epoch() <= zab.cx.store.promise().accepted
 }
 
+/// Decisions read the promise in memory, so they never break the one on disk.
 pub(crate) fn durable_promise_is_not_ahead_of_memory(zab: &Zab) -> bool {
     zab.cx.store.promise_durable().accepted <= zab.cx.store.promise().accepted
 }
 
+/// A leader counts itself in quorums, so it must have lost neither records nor promises.
 pub(crate) fn leader_is_eligible(zab: &Zab) -> bool {
     mutant!("forgetful-disks-counted", return true);
     match zab.cx.standing() {
@@ -56,6 +62,7 @@ pub(crate) fn leader_is_eligible(zab: &Zab) -> bool {
     }
 }
 
+/// No transaction is proposed on top of a history that another leader could still truncate.
 pub(crate) fn a_leader_serves_only_with_its_marker_committed(zab: &Zab, leader: &Leader) -> bool {
     match leader.stage() {
         Stage::Broadcasting(epoch) => {
@@ -72,6 +79,7 @@ pub(crate) fn a_leader_serves_only_with_its_marker_committed(zab: &Zab, leader: 
     }
 }
 
+/// A learner is never counted for, or told to commit, a record that it was not sent.
 pub(crate) fn learner_progress_is_consistent(zab: &Zab, learners: &Learners) -> bool {
     learners
         .by_link
@@ -85,6 +93,7 @@ pub(crate) fn learner_progress_is_consistent(zab: &Zab, learners: &Learners) -> 
         })
 }
 
+/// Acknowledgements over an old link never count beside a new plan, which may truncate the log.
 pub(crate) fn one_server_has_one_link(learners: &Learners) -> bool {
     let mut later = learners.by_link.values();
     while let Some(learner) = later.next() {
@@ -127,9 +136,20 @@ impl Zab {
             invariants! { violated;
                 "a server serves only in the epoch of its durable promise" =>
                     store.promise_durable().accepted == epoch,
+                "a fresh or damaged server becomes a member before it serves" =>
+                    !matches!(self.cx.standing(), Standing::Fresh | Standing::Damaged),
                 "the timers of an election end with it" =>
                     ![Connect, Prepare].iter().any(|it| self.cx.timers.is_set(*it)),
                 "a serving server's log is not being replaced" => !store.is_installing(),
+            }
+        }
+        if let RoleState::Leading(leader) = &self.role {
+            let mut learners = leader.learners.by_link.values();
+            invariants! { violated;
+                "a leader has promised its own epoch, and no later one" =>
+                    leader.epoch().is_none_or(|epoch| epoch == store.promise().accepted),
+                "no learner is sent records during discovery" =>
+                    leader.phase() != Phase::Discovery || learners.all(|it| it.stream().is_none()),
             }
         }
         if let RoleState::Following(follower) = &self.role {
