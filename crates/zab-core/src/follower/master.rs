@@ -199,7 +199,7 @@ impl Follower {
         if !matches!(learner.stage, LearnerStage::Connected) {
             return learner.on_readmitted(epoch, accepted, standing);
         }
-        learner.on_info(now, accepted, standing, cx.store.log.last());
+        learner.on_info(cx, now, accepted, standing);
         self.admit_observers(cx);
         Ok(())
     }

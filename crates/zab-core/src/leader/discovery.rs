@@ -68,7 +68,7 @@ impl Leader {
             self.drop_learner(cx, link, CloseReason::Standing);
             return self.check_support(cx);
         }
-        learner.on_info(now, accepted, standing, cx.store.log.last());
+        learner.on_info(cx, now, accepted, standing);
         let own = cx.store.promise().accepted;
         let capped = accepted.min(Epoch(own.0.saturating_add(EPOCHS_AHEAD_MAX)));
         cx.epoch_floor = cx.epoch_floor.max(capped);
@@ -146,7 +146,8 @@ impl Leader {
         };
         mutant!("bootstrap-without-waiting", waits = false);
         let has_informed = |stage: &LearnerStage| matches!(stage, LearnerStage::Informed);
-        if waits || !self.can_begin_epoch(cx, informed, self.lost_voters(cx, has_informed)) {
+        let lost = self.lost_voters(cx, has_informed);
+        if waits || !self.can_begin_epoch(cx, informed, lost) {
             return Next::Stay;
         }
         let highest = self
@@ -164,6 +165,7 @@ impl Leader {
         let Some(epoch) = next else {
             return Next::Stay;
         };
+        self.lost = lost;
         cx.promise_epoch(epoch);
         self.stage = Stage::Collecting(epoch);
         cx.set_timer(Timer::Prepare, now + cx.ticks(cx.settings.init_limit));
@@ -223,22 +225,23 @@ impl Leader {
         };
         let is_established = matches!(self.stage, Stage::Broadcasting(_));
         let learner = &self.learners.by_link[&link];
-        let may_send = cx.votes(learner.server)
+        let is_due = cx.votes(learner.server)
             || is_established
-                && matches!(learner.stage, LearnerStage::Informed)
                 && !self.lacks_members_for(cx, learner.server)
-                && !self.is_left_to_masters(cx, now, learner)
-                && self.confirm_term_for(cx, link);
+                && !self.is_left_to_masters(cx, now, learner);
+        let is_informed = matches!(learner.stage, LearnerStage::Informed);
+        // A promotion meanwhile does not replace the confirmation: a deposed leader can propose one.
+        if !is_informed || !is_due || !self.confirm_term_for(cx, link) {
+            return;
+        }
         let learner = self
             .learners
             .by_link
             .get_mut(&link)
             .expect("the link has a learner");
-        if may_send && matches!(learner.stage, LearnerStage::Informed) {
-            learner.stage = LearnerStage::EpochSent;
-            cx.send(link, Message::LeaderInfo { epoch });
-            self.begin_heartbeats(cx, now, link);
-        }
+        learner.stage = LearnerStage::EpochSent;
+        cx.send(link, Message::LeaderInfo { epoch });
+        self.begin_heartbeats(cx, now, link);
     }
 
     /// Whether an observer is given time to find an observer master. After a tick without a master, the leader feeds the observer.
@@ -327,7 +330,13 @@ impl Leader {
         let has_promised = cx.store.promise_is_settled();
         mutant!("own-promise-not-awaited", has_promised = true);
         let has_answered = |stage: &LearnerStage| matches!(stage, LearnerStage::Positioned(_));
-        let lost = self.lost_voters(cx, has_answered);
+        // Fewer promises than a quorum suffice only if they came after the losses. Otherwise:
+        // 1. A member promises, loses its disk, and is readmitted by the old leader.
+        // 2. It helps the other half of the voters to commit a write, and these lose their disks.
+        // 3. They answer here, and its outdated promise lets this server lead without the write.
+        let lost_before = self.lost;
+        mutant!("late-losses-count", lost_before = cx.voters());
+        let lost = self.lost_voters(cx, has_answered).intersection(lost_before);
         if !has_promised || !self.can_begin_epoch(cx, self.promised, lost) {
             return Next::Stay;
         }

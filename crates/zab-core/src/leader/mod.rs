@@ -49,6 +49,8 @@ pub(crate) struct Leader {
     accepted_epochs: BTreeMap<ServerId, Epoch>,
     /// Servers that promised the epoch to this leader. A promise outlives the link.
     promised: ServerSet,
+    /// The voters that had reported a loss of data when the epoch was chosen.
+    lost: ServerSet,
     /// The prevailing history id among the learners that answered during discovery.
     reported_label: Option<Label>,
     /// Voters that are still expected to follow. Used until the epoch is established.
@@ -101,6 +103,7 @@ impl Leader {
             initial_standing: cx.standing(),
             accepted_epochs: BTreeMap::new(),
             promised: ServerSet::from_iter([cx.me]),
+            lost: ServerSet::EMPTY,
             reported_label: None,
             supporters: support,
             locked_out: BTreeSet::new(),

@@ -86,7 +86,7 @@ impl Leader {
         Ok(Next::Stay)
     }
 
-    /// Whether a non-voter may be synchronised. If it needs a [`Confirmation`], asks for one.
+    /// Whether a learner may be synchronised. If it needs a [`Confirmation`], asks for one.
     pub(super) fn confirm_term_for(&mut self, cx: &mut Context, link: LinkId) -> bool {
         let round = match self.learners.by_link[&link].confirmation {
             Confirmation::Given => return true,

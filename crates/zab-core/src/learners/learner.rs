@@ -113,7 +113,7 @@ pub(crate) enum Confirmation {
     Needed,
     /// With the leader's round of pings, or an observer master's sync.
     Asked(u64),
-    /// Or the learner has not lost its promise.
+    /// Or the learner needs none.
     Given,
 }
 
@@ -159,21 +159,21 @@ impl Learner {
         }
     }
 
-    /// Records its `FOLLOWERINFO`, which came while `last` was the last record.
+    /// Records its `FOLLOWERINFO`.
     pub(crate) fn on_info(
         &mut self,
+        cx: &Context,
         now: Instant,
         accepted: Epoch,
         standing: Standing,
-        last: Zxid,
     ) {
         self.stage = LearnerStage::Informed;
         (self.accepted, self.standing, self.progress_at) = (accepted, standing, now);
         if standing == Standing::Amnesiac {
-            self.readmission = Readmission::After(last);
+            self.readmission = Readmission::After(cx.store.log.last());
         }
         mutant!("deposed-leader-admits-an-observer", return);
-        if matches!(standing, Standing::Fresh | Standing::Amnesiac) {
+        if matches!(standing, Standing::Fresh | Standing::Amnesiac) && !cx.votes(self.server) {
             self.confirmation = Confirmation::Needed;
         }
     }

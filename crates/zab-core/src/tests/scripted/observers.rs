@@ -163,6 +163,22 @@ fn an_observer_is_sent_what_is_committed_and_commits_nothing() {
 }
 
 #[test]
+fn a_promotion_does_not_replace_the_confirmation_of_an_empty_observer() {
+    let mut machine = leading();
+    send_info(&mut machine, 4, FRESH);
+    let voters = Membership::parse("server.1=a:1:2\nserver.2=b:1:2\nserver.4=d:1:2");
+    let (members, payload) = (voters.unwrap(), Bytes::from([]));
+    machine.step(Input::ProposeMembers { members, payload });
+    machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
+    assert!(machine.zab.cx.votes(ServerId(4)));
+    confirm_term(&mut machine);
+    assert_eq!(
+        sent(&mut machine, link(4)),
+        [Message::LeaderInfo { epoch: EPOCH }]
+    );
+}
+
+#[test]
 fn an_amnesiac_observer_is_readmitted_like_a_voter() {
     let mut machine = leading();
     send_info(&mut machine, 4, promise(0, Standing::Amnesiac));

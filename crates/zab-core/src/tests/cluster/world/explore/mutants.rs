@@ -45,6 +45,7 @@ const KILLS: &[(&str, &[&str])] = &[
         "even-split",
         &["absent-voters-ignored", "quorum-off-by-one"],
     ),
+    ("late-losses", &["late-losses-count"]),
     ("snapshot", &["install-delivers-again"]),
     (
         "late-follower",

@@ -168,6 +168,16 @@ pub(super) fn all() -> Vec<Scope> {
             },
         )),
         scope(
+            "late-losses",
+            "s3 holds a promise that s4 has lost; then s1, s2 and s4 committed a write, and s1 and s2 were wiped",
+            outdated_promise,
+            |world| world.summary(S1).is_some_and(|it| it.accepted == Epoch(2)),
+            Budget {
+                joins: 3,
+                ..stalls(1)
+            },
+        ),
+        scope(
             "even-split",
             "four looking members",
             even,
@@ -441,6 +451,25 @@ fn forgotten_promise() -> World {
     world.break_half_open(S5, S3);
     wipe(&mut world, S3);
     world.unblock_all();
+    world
+}
+
+fn outdated_promise() -> World {
+    let mut world = established(fault_free(4));
+    for follower in [S2, S3, S4] {
+        world.break_half_open(S1, follower);
+    }
+    elect(&mut world, S3, &[S3, S2]);
+    world.break_half_open(S3, S2);
+    elect(&mut world, S3, &[S4]);
+    world.break_half_open(S3, S4);
+    wipe(&mut world, S4);
+    elect(&mut world, S1, &[S2, S4]);
+    world.propose(S1, 1);
+    settle(&mut world);
+    assert!(has_committed_a_write(&world) && world.standing(S4) == Standing::Member);
+    wipe(&mut world, S1);
+    wipe(&mut world, S2);
     world
 }
 
