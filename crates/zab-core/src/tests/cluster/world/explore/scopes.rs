@@ -462,14 +462,18 @@ fn outdated_promise() -> World {
     elect(&mut world, S3, &[S3, S2]);
     world.break_half_open(S3, S2);
     elect(&mut world, S3, &[S4]);
-    world.break_half_open(S3, S4);
-    wipe(&mut world, S4);
+    wipe_unnoticed(&mut world, S4);
     elect(&mut world, S1, &[S2, S4]);
     world.propose(S1, 1);
     settle(&mut world);
-    assert!(has_committed_a_write(&world) && world.standing(S4) == Standing::Member);
-    wipe(&mut world, S1);
-    wipe(&mut world, S2);
+    let is_back = world.standing(S4) == Standing::Member;
+    assert!(
+        is_back && has_committed_a_write(&world),
+        "{}",
+        world.describe()
+    );
+    wipe_unnoticed(&mut world, S1);
+    wipe_unnoticed(&mut world, S2);
     world
 }
 
@@ -517,6 +521,12 @@ fn wipe(world: &mut World, id: ServerId) {
         world.wipe(id);
         world.node(id).disk.image.promise.standing = Standing::Amnesiac;
     });
+}
+
+fn wipe_unnoticed(world: &mut World, id: ServerId) {
+    wipe(world, id);
+    let connections = &mut world.connections;
+    connections.retain(|it| it.ends.iter().all(|(end, _)| *end != id));
 }
 
 fn elect(world: &mut World, leader: ServerId, voters: &[ServerId]) {
