@@ -40,7 +40,7 @@ impl Links {
         } else {
             known.up_to(next)
         };
-        let acked = self.acknowledgers(next, zab, Link::is_open);
+        let acked = self.acknowledgers(next, zab, |link| link.is_open() && link.counts());
         let could_commit = quorums.is_quorum(deciding, acked);
         self.require(Rule::PromptCommit, !could_commit, || {
             format!(
