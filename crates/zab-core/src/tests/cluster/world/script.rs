@@ -4,7 +4,7 @@ use super::super::disk::{Disk, Image};
 use super::{Connection, Node, World};
 use crate::interface::{Role, SyncTag};
 use crate::io::Input;
-use crate::quorum::{Quorum, QuorumRule};
+use crate::quorum::QuorumRule;
 use crate::zab::Zab;
 use core::time::Duration;
 use std::collections::VecDeque;

@@ -492,11 +492,24 @@ fn half_reconfigured() -> World {
     let mut world = with_observer();
     assert!(world.propose_members(S1, Membership::parse(REPLACED).unwrap()));
     settle(&mut world);
+    world.block(S1, S3);
     // A new leader's marker is the first record that proves the commit.
     elect(&mut world, S3, &[S3, S4]);
-    let nodes = world.nodes.values();
-    let images: Vec<Image> = nodes.map(|node| node.disk.image.clone()).collect();
-    of_images(world.setup, &images)
+    world.propose(S3, 1);
+    settle(&mut world);
+    restart_all(&mut world);
+    // The old members have no quorum of the new ones, so this term must leave no trace.
+    elect(&mut world, S2, &[S2, S1]);
+    restart_all(&mut world);
+    world.unblock_all();
+    world
+}
+
+fn restart_all(world: &mut World) {
+    for id in [S1, S2, S3, S4] {
+        world.restart(id, |_, _| {});
+    }
+    settle(world);
 }
 
 fn replaced_leader() -> World {
