@@ -7,6 +7,7 @@ extern crate alloc;
 extern crate std;
 
 mod addresses;
+mod advice;
 mod api;
 mod audit;
 mod audit_entry;
@@ -39,6 +40,7 @@ mod watch_history;
 mod work;
 
 pub use addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress, PortRole};
+pub use advice::advice;
 pub use api::{Config, ConnId, Facts, FourLetterWords, Reading, Unproven};
 pub use audit_entry::{AuditEntry, AuditResult};
 pub use auth;
@@ -64,6 +66,6 @@ pub use state::{
     BackupReader, Moment, Past, PastState, Reach, ReadStateError, Replayed, StoredState,
     transaction_of,
 };
-pub use zab_node::links::{Need, PeerKerberosToken, PeerPort, accepted_link};
+pub use zab_node::links::{Need, PeerKerberosToken, PeerPort, Waiting, accepted_link};
 pub use zk_types::{ClientAddress, PeerRole, ServerLine, ServerLineError};
 pub use znode_tree::{Limit, Measure, QuotaPassed, Restoration, RestoreCounts, RestoreStep};

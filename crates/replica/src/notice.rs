@@ -19,8 +19,7 @@ use znode_tree::QuotaPassed;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
-    /// This server has not served clients for a while, because it needs other servers. Repeated, with
-    /// growing pauses, until it serves.
+    /// This server has not served clients for a while, or has no vote; see [`crate::advice`]. Repeated, with growing pauses.
     Waiting {
         /// For how long it has not served.
         waited: Duration,

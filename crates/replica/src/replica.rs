@@ -4,6 +4,7 @@
 //! No machine calls another: this module routes the effects between them.
 
 mod applying;
+mod availability;
 mod commands;
 mod compat;
 mod digests;
@@ -358,12 +359,8 @@ impl Replica {
         self.links.flush();
         self.order.flush(self.now);
         self.resize_pool();
-        let waits = self.clients.mode() != Mode::Open || self.is_bootstrapping();
-        if waits && !self.is_zab_paused {
-            let sync_age = self.state.sync_age(self.now);
-            if let Some(waiting) = self.links.report_waiting(self.now, &self.zab, sync_age) {
-                self.notify(Notice::of_waiting(waiting));
-            }
+        if self.links.take_due_report(self.now) {
+            self.report_waiting();
         }
     }
 

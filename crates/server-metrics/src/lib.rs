@@ -63,6 +63,7 @@ pub struct Report {
     /// The mask that `gtmk` reports. It has no other effect.
     trace_mask: i64,
     undo_since: Option<Instant>,
+    availability: status::Availability,
 }
 
 /// Counts of elections and synchronisations, with times in milliseconds.
@@ -99,12 +100,18 @@ impl Report {
             descriptors: (0, 0),
             trace_mask: 306, // Apache's default.
             undo_since: None,
+            availability: status::Availability::default(),
         }
     }
 
     /// Notes the time to which the log reaches back.
     pub fn set_undo_since(&mut self, time: Option<Instant>) {
         self.undo_since = time;
+    }
+
+    /// Sets what the metrics say about this server's availability.
+    pub fn set_availability(&mut self, availability: status::Availability) {
+        self.availability = availability;
     }
 
     /// Records the end of a batch of inputs. The first call measures the startup time, because the clock is not read

@@ -2,12 +2,14 @@
 //!
 //! Each type has a binary form for the wire and, through the same `Serialize`, a JSON form for people.
 
+mod availability;
 mod ensemble;
 mod meter;
 mod shortage;
 mod top;
 pub mod wire;
 
+pub use availability::{Availability, Reason};
 pub use ensemble::{
     ENSEMBLE_QUERY, Election, EnsembleReport, EnsembleView, MemberRole, MemberStatus, MemberView,
     client_address,

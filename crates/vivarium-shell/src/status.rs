@@ -1,6 +1,7 @@
 //! `vivarium status`: sends `srvr` to each server on the command line. It also requests each server's [`EnsembleReport`],
 //! so that it can list the remaining members.
 
+mod availability;
 mod rows;
 
 use crate::arguments::StatusArguments;
@@ -28,8 +29,8 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
         }
     };
     let timeout = Duration::from_millis(u64::from(arguments.timeout.max(1)));
-    // A health probe runs often and concerns one server, so it skips the ensemble view.
-    let is_probe = options.live || options.server_config.is_some();
+    // A health probe concerns one server, so it lists no other members.
+    let (is_liveness, is_probe) = (options.live, options.server_config.is_some());
     let spawn_query = |server: String| {
         let tls = tls.clone();
         thread::spawn(move || {
@@ -38,7 +39,7 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
             let is_apache = status
                 .as_ref()
                 .is_ok_and(|it| !it.version.contains("vivarium"));
-            let report = (is_alive && !is_probe && !is_apache)
+            let report = (is_alive && !is_liveness && !is_apache)
                 .then(|| four_letter::ask_ensemble(tls.as_ref(), &server, timeout).ok())
                 .flatten();
             (
@@ -56,9 +57,11 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     let is_success = if options.live {
         !alive.contains(&false)
     } else {
-        rows.iter().all(|row| row.status.is_ok())
+        rows.iter().all(Row::is_ready)
     };
-    rows.extend(other_members(&reports));
+    if !is_probe {
+        rows.extend(other_members(&reports));
+    }
     rows::cap_lags(&mut rows);
     let shortage = rows.iter().find_map(|row| row.memory_shortage.as_ref());
     let warning = shortage.map(|shortage| format!("\n{}", memory_warning(shortage)));
@@ -66,6 +69,7 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
         as_json(&rows, tls.is_some())
     } else {
         as_table(&rows)
+            + &availability::lines(&rows)
             + &undo_line(&rows)
             + &restore_warnings(rows.iter().flat_map(|row| &row.status))
             + &warning.unwrap_or_default()

@@ -4,10 +4,12 @@
 mod memory;
 mod messages;
 mod repeats;
+#[cfg(test)]
+mod troubleshooting;
 
 use messages::{
     UNDESCRIBED, auth_failure_message, close_reason, counted, expired_message, expired_messages,
-    finding_level, need_message, note_message, quota_message, role_message, servers,
+    finding_level, note_message, quota_message, role_message, servers,
 };
 use repeats::{RepeatCounts, throttled_level};
 use replica::{FileUpdate, Migration, Notice, PeerPort, is_old_server};
@@ -77,8 +79,12 @@ impl EventFormatter {
                 unreachable,
                 need,
             } => {
-                let (waited, need) = (waited.as_secs(), need_message(need, unreachable));
-                let text = format!("has not served clients for {waited} s: {need}");
+                let (waited, advice) = (waited.as_secs(), replica::advice(need, unreachable));
+                let text = if *need == replica::Need::Vote {
+                    format!("is not ready: {advice}")
+                } else {
+                    format!("has not served clients for {waited} s: {advice}")
+                };
                 (Level::Warn, text)
             }
             Notice::MembersDiffer { server } => {

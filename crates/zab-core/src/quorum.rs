@@ -106,6 +106,22 @@ impl QuorumRule {
         }
         !self.is_quorum(self.voters.iter().filter(|id| !set.contains(*id)).collect())
     }
+
+    /// How many servers of `set` may fail, whichever they are, so that a quorum remains. `None` if it is no quorum.
+    pub fn spare(&self, set: ServerSet) -> Option<usize> {
+        let groups = match &self.kind {
+            _ if !self.is_quorum(set) => return None,
+            RuleKind::Majority(_) => {
+                let present = set.intersection(self.voters).len();
+                return Some((present - self.voters.len() / 2 - 1) as usize);
+            }
+            RuleKind::Joint(rules) => return rules.0.spare(set).min(rules.1.spare(set)),
+            RuleKind::Groups(groups) => groups,
+        };
+        let mut costs: Vec<usize> = groups.iter().map(|it| it.failures_to_lose(set)).collect();
+        costs.sort_unstable();
+        Some(costs[..groups.len().div_ceil(2)].iter().sum::<usize>() - 1)
+    }
 }
 
 impl From<&Membership> for QuorumRule {
@@ -143,6 +159,19 @@ impl Group {
         let total: u64 = self.weights.iter().map(weight).sum();
         let present = self.weights.iter().filter(|(id, _)| set.contains(*id));
         2 * present.map(weight).sum::<u64>() > total
+    }
+
+    /// The fewest failures after which `set` no longer carries this group.
+    fn failures_to_lose(&self, mut set: ServerSet) -> usize {
+        let mut present = self.weights.clone();
+        present.retain(|(id, _)| set.contains(*id));
+        present.sort_unstable_by_key(|(_, weight)| *weight);
+        let mut failures = 0;
+        while self.agrees(set) {
+            set.remove(present.pop().expect("an agreeing group has a voter").0);
+            failures += 1;
+        }
+        failures
     }
 }
 
@@ -228,6 +257,25 @@ mod tests {
         ] {
             let quorums = quorums(&grouped(9, groups), 9);
             assert!(any_two_overlap(&quorums, &quorums), "{groups}");
+        }
+    }
+
+    #[test]
+    fn the_spare_voters_are_those_that_the_worst_failures_leave() {
+        let majority = |size| QuorumRule::majority((1..=size).map(ServerId));
+        for rule in [
+            majority(4),
+            QuorumRule::joint(majority(3), majority(6)),
+            grouped(6, "group.1=1:2:3:4:5:6\nweight.1=3\nweight.2=0"),
+            grouped(6, "group.1=1:2:3\ngroup.2=4:5\ngroup.3=6"),
+            grouped(6, "group.1=1:2:3\ngroup.2=4:5:6"),
+        ] {
+            for set in subsets(6) {
+                let left = subsets(6).into_iter().map(|it| it.intersection(set));
+                let largest_failing = left.filter(|it| !rule.is_quorum(*it)).map(|it| it.len());
+                let failures = set.len() - largest_failing.max().unwrap();
+                assert_eq!(rule.spare(set), (failures as usize).checked_sub(1));
+            }
         }
     }
 

@@ -10,7 +10,7 @@ mod node;
 pub mod reconfiguration;
 pub mod store;
 
-pub use links::{PeerPort, accepted_link};
+pub use links::{Need, PeerPort, Waiting, accepted_link};
 pub use node::{
     Change, Context, Input, Node, Notice, Output, RequestError, RequestId, Settings, Snapshot,
     StartError, StateMachine, UnknownCommand,

@@ -12,6 +12,7 @@ mod history;
 mod invariants;
 mod member_lists;
 mod mesh;
+mod need;
 mod processes;
 mod receiving;
 mod routes;
@@ -21,8 +22,8 @@ mod waiting;
 pub use authentication::PeerKerberosToken;
 pub use effect::{Effect, PeerPort, Rejection, accepted_link};
 pub use handshake::AddressBook;
+pub use need::{Need, Waiting};
 pub use routes::Routes;
-pub use waiting::{Need, Waiting};
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;

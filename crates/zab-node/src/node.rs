@@ -20,7 +20,7 @@ pub use machine::{Context, Snapshot, StateMachine};
 pub use notice::Notice;
 pub use settings::{Settings, StartError};
 
-use crate::links::{self, Links, Need, Routes};
+use crate::links::{self, Links, Need, Routes, Waiting};
 use crate::store::{self, Copies, SnapshotPolicy, Store};
 use alloc::collections::VecDeque;
 use auth::PeerAuthRules;
@@ -237,6 +237,20 @@ impl<M: StateMachine> Node<M> {
         }
     }
 
+    /// Why this node accepts no requests or has no vote; `None` if it lacks nothing.
+    pub fn waiting(&self) -> Option<Waiting> {
+        let (serves, sync_age) = (self.leader().is_some(), self.store.sync_age(self.now));
+        let mut waiting = self.links.waiting(self.now, &self.zab, serves, sync_age)?;
+        let has_peers_enough = matches!(
+            waiting.need,
+            Need::Election | Need::Leader | Need::CatchUp { .. }
+        );
+        if has_peers_enough && self.store.awaits_snapshot() {
+            waiting.need = Need::Snapshot;
+        }
+        Some(waiting)
+    }
+
     /// The protocol's role, positions and followers, for monitoring.
     pub fn summary(&self) -> Summary {
         self.zab.summary()
@@ -269,16 +283,10 @@ impl<M: StateMachine> Node<M> {
             self.run_until_idle();
             return self.stop(Output::ShutDown);
         }
-        if self.leader().is_none() {
-            let sync_age = self.store.sync_age(self.now);
-            if let Some(mut waiting) = self.links.report_waiting(self.now, &self.zab, sync_age) {
-                if self.store.awaits_snapshot()
-                    && matches!(waiting.need, Need::Election | Need::Leader)
-                {
-                    waiting.need = Need::Snapshot;
-                }
-                self.notify(Notice::Waiting(waiting));
-            }
+        if self.links.take_due_report(self.now)
+            && let Some(waiting) = self.waiting()
+        {
+            self.notify(Notice::Waiting(waiting));
         }
     }
 

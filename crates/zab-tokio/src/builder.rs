@@ -130,6 +130,7 @@ impl Builder {
                 role: Role::Looking,
                 leader: None,
                 members: self.settings.members.clone().into_iter().collect(),
+                need: None,
             }),
             changes: broadcast::Sender::new(self.change_capacity),
             notify: Arc::clone(&self.notify),

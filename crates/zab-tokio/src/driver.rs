@@ -75,6 +75,7 @@ pub(crate) fn run<M>(
         Ok(recovered) => recovered,
         Err(error) => return drop(started.send(Err(error))),
     };
+    show_need(&node, &channels.status);
     let _ = started.send(Ok(()));
 
     let (notify, status) = (Arc::clone(&channels.notify), channels.status.clone());
@@ -91,7 +92,7 @@ pub(crate) fn run<M>(
         channels,
     };
     let (Ok(reason) | Err(reason)) = catch_panic(move || driver.run());
-    status.send_modify(|it| (it.role, it.leader) = (Role::Looking, None));
+    status.send_modify(|it| (it.role, it.leader, it.need) = (Role::Looking, None, None));
     drop(status);
     // First, because the program may exit as soon as it sees the reason. The handler may be what panicked.
     let _ = catch_panic(|| notify(Notice::Stopped(reason.clone())));
@@ -105,6 +106,11 @@ pub(crate) fn open_disk(directory: &Path, missing: WhenMissing) -> Result<FileDi
         Err(DirectoryError::InUse(path)) => Err(StartError::DirectoryInUse(path)),
         opened => opened.map(FileDisk::new).map_err(StartError::Directory),
     }
+}
+
+fn show_need<M: StateMachine>(node: &Node<M>, status: &watch::Sender<Status>) {
+    let need = node.waiting().map(|waiting| waiting.need);
+    status.send_if_modified(|it| std::mem::replace(&mut it.need, need) != it.need);
 }
 
 fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, StopReason> {
@@ -147,6 +153,10 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
         self.start_requests()?;
         self.step(Input::Timeout);
         self.step(Input::BatchEnd);
+        // Only a change of role can give a node that lacks nothing a need.
+        if self.channels.status.borrow().need.is_some() {
+            show_need(&self.node, &self.channels.status);
+        }
         Ok(())
     }
 
@@ -261,6 +271,7 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
         if let zab_node::Notice::Role(role) = notice {
             self.channels.status.send_modify(|status| {
                 status.role = role;
+                status.need = self.node.waiting().map(|waiting| waiting.need);
                 status.leader = match role {
                     Role::Leading { .. } => Some(status.id),
                     Role::Following { leader, .. } => Some(leader),

@@ -9,7 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, mpsc};
 use tokio::sync::{Mutex, Semaphore, broadcast, oneshot, watch};
 use tokio::task::coop::unconstrained;
-use zab_node::{MemberAddress, RequestError, Role, ServerId, StateMachine};
+use zab_node::{MemberAddress, Need, RequestError, Role, ServerId, StateMachine};
 
 /// A running node. Clones refer to the same node, and dropping the last one shuts it down.
 ///
@@ -28,6 +28,8 @@ pub struct Status {
     pub leader: Option<ServerId>,
     /// The voters. Until the node first has a leader, this is the list that it was started with.
     pub members: Members,
+    /// What the running node waits for, while it serves no requests or has no vote.
+    pub need: Option<Need>,
 }
 
 pub(crate) struct Shared<M: StateMachine> {

@@ -22,5 +22,6 @@ pub use members::{Members, ParseError, parse_address};
 pub use notice::Notice;
 pub use zab_node;
 pub use zab_node::{
-    Context, MemberAddress, RequestError, Role, ServerId, Settings, Snapshot, StateMachine, Zxid,
+    Context, MemberAddress, Need, RequestError, Role, ServerId, Settings, Snapshot, StateMachine,
+    Zxid,
 };

@@ -1,8 +1,10 @@
 //! Starts, steps and crashes the servers of one ensemble. After each step, the oracles check their invariants.
 
 mod addresses;
+mod advice;
 mod budget;
 mod mounts;
+mod reasons;
 
 use crate::environment::Environment;
 use crate::event::{Event, HostEvent};
@@ -29,6 +31,7 @@ pub(crate) struct Ensemble {
     has_lying_disk: bool,
     /// Why the run has left the fault model, if it has.
     pub(crate) void: Option<Void>,
+    reasons: Vec<reasons::ReasonChecks>,
 }
 
 impl Ensemble {
@@ -45,6 +48,7 @@ impl Ensemble {
             deployment: AddressChanges::default(),
             has_lying_disk: false,
             void: None,
+            reasons: vec![reasons::ReasonChecks::default(); settings.servers],
         }
     }
 
@@ -160,6 +164,7 @@ impl Ensemble {
         if step == Step::Alive {
             self.oracles
                 .check_client_ports(server, env.queue.now(), &self.hosts)?;
+            self.check_reason(server, env)?;
         }
         self.watch_moved_server(server);
         self.check_addresses(server, env)?;

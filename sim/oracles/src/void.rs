@@ -7,8 +7,6 @@ use sim_script::scenario::Verdict;
 /// A run that has several reasons keeps the greatest, so those that lose data come last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Void {
-    LeaderAddressAdded,
-    PortsCorrected,
     NameRestoredForEmptyServer,
     NameRestoredForLatestLog,
     CloneVoted,
@@ -18,10 +16,6 @@ pub enum Void {
 impl Void {
     pub fn reason(self) -> &'static str {
         match self {
-            Void::LeaderAddressAdded => {
-                "the simulator gave a server the leader's address, which none of its lists had"
-            }
-            Void::PortsCorrected => "the simulator gave a non-member the voters' new ports",
             Void::NameRestoredForEmptyServer => {
                 "the simulator restored the name of an empty server that received no votes"
             }
@@ -67,7 +61,10 @@ mod tests {
     fn a_run_that_leaves_the_fault_model_cannot_pass() {
         assert_eq!(verdict(None, None), Verdict::Pass);
         assert_eq!(verdict(Some(Void::CloneVoted), None), Verdict::Void);
-        assert_eq!(verdict(Some(Void::PortsCorrected), None), Verdict::Void);
+        assert_eq!(
+            verdict(Some(Void::NameRestoredForLatestLog), None),
+            Verdict::Void
+        );
     }
 
     #[test]
@@ -80,7 +77,7 @@ mod tests {
 
     #[test]
     fn a_repaired_run_still_fails() {
-        let verdict = verdict_after(Void::PortsCorrected, Rule::Recovery);
+        let verdict = verdict_after(Void::NameRestoredForLatestLog, Rule::Recovery);
         assert_eq!(verdict, Verdict::Liveness);
     }
 }

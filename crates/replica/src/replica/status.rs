@@ -11,12 +11,12 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 use server_metrics::status::{
-    EnsembleReport, EnsembleView, MemberStatus, MemoryShortage, Meter, ServerLoad, SessionLoad,
-    Top, wire,
+    EnsembleReport, EnsembleView, MemberRole, MemberStatus, MemoryShortage, Meter, ServerLoad,
+    SessionLoad, Top, wire,
 };
 use zab_core::Role;
 use zab_core::io::Input as ZabInput;
-use zk_types::{Instant, ServerId};
+use zk_types::{Instant, ServerId, Standing};
 
 /// The interval over which rates are measured. It is just under a second, so that a heartbeat on the second ends it.
 const INTERVAL: Duration = Duration::from_millis(950);
@@ -123,9 +123,13 @@ impl Replica {
     }
 
     fn own_row(&self) -> Row {
+        let mut role = self.roster.own_role(&self.members, self.clients.mode());
+        if role == MemberRole::Follower && self.zab.summary().standing != Standing::Member {
+            role = MemberRole::Syncing;
+        }
         Row {
             id: self.config.me,
-            role: self.roster.own_role(&self.members, self.clients.mode()),
+            role,
             zxid: Some(self.state.applied()),
             lag: matches!(self.role, Role::Leading { .. }).then_some(0),
             status: Some(self.own_status()),
@@ -156,6 +160,7 @@ impl Replica {
         }
         let mut report = EnsembleReport::new(view, self.history_id().map(|id| id.0));
         report.memory_shortage = self.memory_shortage();
+        report.availability = Some(self.availability());
         report.undo_reach_seconds = self
             .state
             .undo_since()
@@ -216,6 +221,7 @@ impl Replica {
             self.measure();
             self.share_status();
             self.publish_top();
+            self.report.set_availability(self.availability());
         }
     }
 

@@ -164,6 +164,14 @@ impl Roster {
         others.filter_map(|row| Some((row.id, row.status.as_ref()?)))
     }
 
+    /// The voters that the current leader counts. There are none without its table.
+    pub(crate) fn voting(&self) -> impl Iterator<Item = ServerId> {
+        let rows = self.table.rows.iter();
+        rows.filter(|_| self.leaderless_since.is_none())
+            .filter(|row| matches!(row.role, MemberRole::Leader | MemberRole::Follower))
+            .map(|row| row.id)
+    }
+
     pub(crate) fn loads(&self) -> impl Iterator<Item = &ServerLoad> {
         let others = self.table.loads.iter();
         others.filter(|load| load.server != self.me)
@@ -250,14 +258,16 @@ impl Roster {
 
     fn row_of(&self, learner: &LearnerSummary, local: &LocalStatus<'_>) -> Row {
         let id = learner.server;
-        if learner.state != LearnerState::Synced {
+        let role = view::learner_role(local.members, id);
+        let lacks_vote = role == MemberRole::Follower && !learner.counted;
+        if learner.state != LearnerState::Synced || lacks_vote {
             return Row::new(id, MemberRole::Syncing);
         }
         let reported = self.reports.get(&id).and_then(|one| one.message.row(id));
         let (acked, committed) = (learner.acked, local.zab.committed);
         Row {
             id,
-            role: view::learner_role(local.members, id),
+            role,
             zxid: Some(acked.min(committed)),
             lag: (acked.epoch() == committed.epoch()).then(|| committed.0.saturating_sub(acked.0)),
             status: reported.and_then(|row| row.status.clone()),

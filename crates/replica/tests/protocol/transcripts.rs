@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const APACHE: &str = include_str!("transcripts/apache.txt");
 
 /// Lines of `mntr` that Apache ZooKeeper lacks.
-const VIVARIUM_ONLY: [&str; 17] = [
+const VIVARIUM_ONLY: [&str; 20] = [
     "zk_connection_token_deficit",
     "zk_connections_held",
     "zk_corrupt_files_count",
@@ -24,8 +24,11 @@ const VIVARIUM_ONLY: [&str; 17] = [
     "zk_memory_refused_writes",
     "zk_memory_watch_bytes",
     "zk_request_throttle_queue_size",
+    "zk_small_voters",
+    "zk_spare_voters",
     "zk_tree_digest",
     "zk_undo_reach_seconds",
+    "zk_waiting_for",
     "zk_watch_history_gaps",
 ];
 

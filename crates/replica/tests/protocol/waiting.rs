@@ -1,7 +1,7 @@
 //! The notices that explain why a server is not serving.
 
 use crate::support::*;
-use replica::{Need, Notice};
+use replica::{Need, Notice, advice};
 use std::time::Duration;
 use zk_types::{ServerId, SessionId};
 
@@ -94,6 +94,57 @@ fn a_server_whose_disk_hangs_waits_for_its_disk() {
     );
     ensemble.set_hung(None);
     ensemble.wait_until_all_serve();
+}
+
+#[test]
+fn refound_is_not_advised_while_a_server_with_newer_data_may_return() {
+    let need = Need::Refounding {
+        intact: vec![ServerId(1)],
+    };
+    assert!(advice(&need, &[]).contains("vivarium refound"));
+    let message = advice(&need, &[ServerId(3)]);
+    assert!(message.starts_with("cannot reach server 3;"), "{message}");
+    assert!(!message.contains("refound"), "{message}");
+}
+
+#[test]
+fn a_server_with_another_ensembles_disk_names_the_conflict() {
+    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut other = Ensemble::start(3, STORAGE, 2);
+    ensemble.stop_server(0);
+    other.stop_server(0);
+    *ensemble.disk(0) = std::mem::take(other.disk(0));
+    ensemble.start_server(0);
+    ensemble.advance(TICK * 60);
+    let waiting = ensemble.replicas().next().unwrap().waiting().unwrap();
+    let servers = vec![ServerId(2), ServerId(3)];
+    assert_eq!(waiting.need, Need::History { servers });
+    assert_eq!(waiting.unreachable, []);
+}
+
+#[test]
+fn every_server_knows_how_many_more_voters_may_fail() {
+    let mut ensemble = Ensemble::start(5, STORAGE, 1);
+    let leader = ensemble.leader();
+    for (stopped, spare) in [(1, 2), (2, 1), (3, 0)] {
+        ensemble.advance(TICK * 30);
+        for replica in ensemble.replicas() {
+            let availability = replica.availability();
+            assert_eq!(availability.spare_voters, Some(spare));
+            assert_eq!(availability.reason, None);
+        }
+        ensemble.stop_server((leader + stopped) % 5);
+    }
+    ensemble.advance(TICK * 30);
+    for replica in ensemble.replicas() {
+        let availability = replica.availability();
+        assert_eq!(availability.spare_voters, None);
+        assert!(
+            availability
+                .reason
+                .is_some_and(|it| it.name == "quorum" && !it.is_ready)
+        );
+    }
 }
 
 #[test]

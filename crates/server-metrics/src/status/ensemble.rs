@@ -1,6 +1,6 @@
 //! The ensemble as one server sees it.
 
-use super::{MemoryShortage, wire};
+use super::{Availability, MemoryShortage, wire};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -161,6 +161,9 @@ pub struct EnsembleReport {
     pub memory_shortage: Option<MemoryShortage>,
     /// How far back the server's log reaches, at least.
     pub undo_reach_seconds: Option<u64>,
+    /// Servers of earlier releases send none.
+    #[serde(with = "wire::optional")]
+    pub availability: Option<Availability>,
 }
 
 impl EnsembleReport {
@@ -171,6 +174,7 @@ impl EnsembleReport {
             history_id,
             memory_shortage: None,
             undo_reach_seconds: None,
+            availability: None,
         }
     }
 

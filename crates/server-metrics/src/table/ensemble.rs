@@ -3,6 +3,8 @@
 use crate::Report;
 use crate::metric::{Metric, gauge, text};
 use crate::server::Server;
+use crate::status::Availability;
+use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
 use zab_core::{LearnerState, LearnerSummary, Role};
@@ -52,6 +54,19 @@ pub(super) fn gauges(report: &Report, server: &Server<'_>) -> Vec<Metric> {
     rows
 }
 
+#[rustfmt::skip]
+pub(super) fn availability(availability: &Availability) -> Vec<Metric> {
+    let reason = availability.reason.as_ref().map_or("nothing", |reason| &reason.name);
+    let small: Vec<String> = availability.small_voters.iter().map(ToString::to_string).collect();
+    let small = if small.is_empty() { "none".into() } else { small.join(",") };
+    let mut rows = vec![text("waiting_for", "Why the server does not serve, or has no vote.", reason)];
+    if let Some(spare) = availability.spare_voters {
+        rows.push(gauge("spare_voters", "servers", "How many more voters the ensemble can lose.", spare));
+        rows.push(text("small_voters", "The voters whose memory is below the data limit.", &small));
+    }
+    rows
+}
+
 /// The numbers of followers and of observers that have caught up.
 fn synced(server: &Server<'_>) -> [usize; 2] {
     let is_observer = |learner: &&LearnerSummary| {
@@ -61,5 +76,10 @@ fn synced(server: &Server<'_>) -> [usize; 2] {
     let is_synced = |learner: &&LearnerSummary| learner.state == LearnerState::Synced;
     let synced = server.zab.learners.iter().filter(is_synced);
     let observers = synced.clone().filter(is_observer).count();
-    [synced.count() - observers, observers]
+    // A rolling restart waits for this figure, so a voter that has no vote yet must not count.
+    let has_part = |learner: &&LearnerSummary| {
+        learner.counted || server.membership.get(learner.server).is_none()
+    };
+    let followers = synced.filter(|it| !is_observer(it) && has_part(it));
+    [followers.count(), observers]
 }

@@ -31,6 +31,7 @@ pub(crate) fn metrics(report: &Report, server: &Server<'_>) -> Vec<Metric> {
     if !server.is_standalone() {
         rows.extend(ensemble::gauges(report, server));
     }
+    rows.extend(ensemble::availability(&report.availability));
     rows.extend(memory::memory(server));
     rows.extend(gauges::quotas(server));
     rows.extend(counters::counters(report, server));

@@ -11,11 +11,17 @@ pub(super) async fn live(server: &ServerHandle) -> Response {
     }
 }
 
-/// Whether the server serves clients.
+/// The readiness probe. A voter without a vote is not ready, so that a rolling restart waits for it.
 pub(super) async fn ready(server: &ServerHandle) -> Response {
-    match server.query_briefly(replica::Replica::is_serving).await {
-        Ok(true) => Response::text(200, "ok"),
-        Ok(false) => Response::text(503, "the server is not serving clients"),
+    match server.availability().await.map(|it| it.reason) {
+        Ok(Some(reason)) if !reason.is_ready => Response::text(
+            503,
+            &format!(
+                "the server is not ready ({}): {}",
+                reason.name, reason.message
+            ),
+        ),
+        Ok(_) => Response::text(200, "ok"),
         Err(why) => why.into(),
     }
 }

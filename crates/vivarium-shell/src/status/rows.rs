@@ -5,7 +5,7 @@ use crate::table::{aligned, printable};
 use serde_json::{Value, json};
 use server_metrics::decimal;
 use server_metrics::status::{
-    EnsembleReport, EnsembleView, MemberRole, MemberView, MemoryShortage,
+    Availability, EnsembleReport, EnsembleView, MemberRole, MemberView, MemoryShortage,
 };
 use zk_types::ServerId;
 
@@ -23,9 +23,16 @@ pub(super) struct Row {
     pub(super) memory_shortage: Option<MemoryShortage>,
     /// Known only for a server that was asked directly.
     pub(super) undo_reach_seconds: Option<u64>,
+    /// Empty unless the server was asked directly.
+    pub(super) availability: Availability,
 }
 
 impl Row {
+    pub(super) fn is_ready(&self) -> bool {
+        let reason = self.availability.reason.as_ref();
+        self.status.is_ok() && reason.is_none_or(|reason| reason.is_ready)
+    }
+
     /// A server that was asked directly, with its own view of the ensemble.
     pub(super) fn queried(
         server: String,
@@ -35,7 +42,10 @@ impl Row {
         let view = report.map(|report| &report.view);
         let own = view.and_then(|view| view.member(view.server));
         let own = own.filter(|own| own.role != MemberRole::Standalone);
-        let explain = |why| match view.and_then(EnsembleView::why_out_of_date) {
+        let availability = report.and_then(|report| report.availability.clone());
+        let availability = availability.unwrap_or_default();
+        let reason = availability.reason.as_ref().map(|it| it.message.clone());
+        let explain = |why| match reason.or_else(|| view.and_then(EnsembleView::why_out_of_date)) {
             Some(cause) => format!("{why} ({cause})"),
             None => why,
         };
@@ -48,6 +58,7 @@ impl Row {
             history_id: report.and_then(history_id),
             memory_shortage: report.and_then(|report| report.memory_shortage.clone()),
             undo_reach_seconds: report.and_then(|report| report.undo_reach_seconds),
+            availability,
         }
     }
 
@@ -67,7 +78,9 @@ impl Row {
                 "server {reporter} follows a server of an earlier release; name this one with -s"
             )),
             MemberRole::Unreachable => Err(format!("the leader cannot reach server {id}")),
-            MemberRole::Syncing => Err(format!("server {id} is catching up with the leader")),
+            MemberRole::Syncing => Err(format!(
+                "server {id} is catching up with the leader, or has no vote yet"
+            )),
             MemberRole::Looking | MemberRole::ReadOnly => Err(format!("server {id} has no leader")),
         };
         let address = member.address.clone();
@@ -81,6 +94,7 @@ impl Row {
             behind: member.lag,
             memory_shortage: report.memory_shortage.clone(),
             undo_reach_seconds: None,
+            availability: Availability::default(),
         }
     }
 }
@@ -177,6 +191,7 @@ pub(super) fn as_table(rows: &[Row]) -> String {
 pub(super) fn as_json(rows: &[Row], tls: bool) -> String {
     let values = rows.iter().map(|row| {
         let (server, id, history_id) = (&row.server, row.id, &row.history_id);
+        let reason = &row.availability.reason;
         match &row.status {
             Ok(status) => json!({
                 "server": server,
@@ -196,10 +211,13 @@ pub(super) fn as_json(rows: &[Row], tls: bool) -> String {
                 "incomplete_restores": status.incomplete_restores,
                 "memory_shortage": row.memory_shortage,
                 "undo_reach_seconds": row.undo_reach_seconds,
+                "reason": reason,
+                "spare_voters": row.availability.spare_voters,
+                "small_voters": row.availability.small_voters,
             }),
             Err(why) => {
                 let serving = row.is_known.then_some(false);
-                json!({ "server": server, "id": id, "history_id": history_id, "tls": tls, "serving": serving, "error": why })
+                json!({ "server": server, "id": id, "history_id": history_id, "tls": tls, "serving": serving, "error": why, "reason": reason })
             }
         }
     });

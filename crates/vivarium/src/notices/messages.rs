@@ -1,6 +1,6 @@
 //! The text of the log messages that need no state. The caller prefixes each with the server's name.
 
-use replica::{Limit, Measure, Need, QuotaPassed, Unproven, Unserved, is_old_server};
+use replica::{Limit, Measure, QuotaPassed, Unproven, Unserved, is_old_server};
 use vivarium_log::Level;
 use wal::Finding;
 use zab_core::Role;
@@ -10,52 +10,6 @@ use zk_types::{ServerId, SessionId, Standing};
 /// The text for a variant that was added to a non-exhaustive enum without a message here.
 pub(super) const UNDESCRIBED: &str =
     "an event occurred that has no log message; please report this as a bug";
-
-/// Explains what a server that is not serving clients is waiting for.
-pub(super) fn need_message(need: &Need, unreachable: &[ServerId]) -> String {
-    let absent = servers(unreachable);
-    match need {
-        Need::AllMembers => format!(
-            "a new ensemble needs all of its servers, but cannot reach {absent}; start them and check that their \
-             `server.N` lines include this server. If this ensemble has never had data, a majority is enough: stop \
-             the running servers, run `vivarium init zoo.cfg` on each, and restart them"
-        ),
-        Need::Majority { missing } => format!(
-            "a quorum needs {missing} more, but cannot reach {absent}; start them and check that their `server.N` \
-             lines include this server. If they run, their logs say why they reject this server. Only if their \
-             disks are lost, run `vivarium refound` on the remaining servers"
-        ),
-        Need::Refounding { intact } if intact.is_empty() => {
-            "no server still has this ensemble's data; start a new ensemble and restore a backup, or put back a copy \
-             of one data directory and run `vivarium refound` there"
-                .to_owned()
-        }
-        Need::Refounding { intact } => {
-            let intact = servers(intact);
-            format!(
-                "a quorum of servers must have the data, but it is left only on {intact}; stop all servers and run \
-                 `vivarium refound zoo.cfg` on each, move everything except `myid` out of the data directories where \
-                 that fails, and start all servers"
-            )
-        }
-        Need::Election => "enough servers are reachable on their election ports, but no leader is established; check that they can \
-             reach each other's quorum ports, and look for slow disks or errors in their logs"
-            .to_owned(),
-        Need::Leader if unreachable.is_empty() => {
-            "this observer is waiting for the voters to elect a leader".to_owned()
-        }
-        Need::Leader => {
-            format!("this observer has found no leader, and cannot reach {absent}")
-        }
-        Need::Disk { hangs } => {
-            let seconds = hangs.as_secs();
-            format!(
-                "its disk has not completed a write for {seconds} s; check the disk's load and health"
-            )
-        }
-        Need::Snapshot | _ => UNDESCRIBED.to_owned(),
-    }
-}
 
 /// A number with a regular noun: "1 write", "2 writes".
 pub(super) fn counted(count: usize, noun: &str) -> String {
@@ -281,7 +235,6 @@ pub(super) fn finding_level(finding: &Finding) -> Level {
 mod tests {
     use super::*;
     use shell_std::serves;
-    use std::time::Duration;
     use zk_types::Zxid;
 
     #[test]
@@ -320,20 +273,6 @@ mod tests {
                 "{message}"
             );
         }
-    }
-
-    #[test]
-    fn a_failing_election_names_both_quorum_ports_and_slow_disks() {
-        let message = need_message(&Need::Election, &[]);
-        assert!(message.contains("quorum ports"), "{message}");
-        assert!(message.contains("slow disks"), "{message}");
-    }
-
-    #[test]
-    fn a_disk_that_hangs_is_named_as_what_a_server_waits_for() {
-        let hangs = Duration::from_millis(7_900);
-        let message = need_message(&Need::Disk { hangs }, &[]);
-        assert!(message.contains("a write for 7 s"), "{message}");
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::member_lists::members_sum;
 use super::processes::has_moved;
+use super::waiting::Heard;
 use super::{Effect, LEARNER_FRAME_BYTES_MAX, LinkState, Links, PeerPort, Purpose, Rejection};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -192,7 +193,9 @@ impl Links {
 
     /// Handles the reply of a server that does not keep a link that this one dialled.
     pub(super) fn on_reply(&mut self, now: Instant, id: LinkId, reply: &Handshake) {
+        let mut heard = Heard::NotListed;
         if let Err(why) = self.check_history(reply) {
+            heard = Heard::OtherHistory;
             self.effects.push_back(Effect::Rejected { link: id, why });
         }
         let (to, port) = match self.links[&id].purpose {
@@ -202,6 +205,10 @@ impl Links {
             Purpose::QuorumOut { to, .. } => (to, PeerPort::Quorum),
             Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => return,
         };
+        // If another server answers, the address is wrong, and `to` is unreachable.
+        if reply.hello.sender == to {
+            self.note_heard(now, to, heard);
+        }
         self.effects.push_back(Effect::Refused { to, port });
         self.disconnect(now, id);
     }

@@ -1,6 +1,7 @@
 //! Passes received bytes through authentication and the decoder, and routes the frames.
 
 use super::authentication::Received;
+use super::waiting::Heard;
 use super::{Effect, HANDSHAKE_BYTES_MAX, Link, Links, PeerKerberosToken, Purpose, Rejection};
 use alloc::string::ToString;
 use auth::PeerKerberosAnswer;
@@ -115,9 +116,7 @@ impl Links {
                 self.on_callback_reply(now, to, &reply);
             }
             (Purpose::ElectionIn { from: Some(from) }, PeerFrame::Notification(notification)) => {
-                if self.mesh.contains_key(&from) {
-                    self.wait.on_notification(now, from, &notification);
-                }
+                self.note_heard(now, from, Heard::Notification(notification));
                 self.effects
                     .push_back(Effect::Zab(ZabInput::Notification { from, notification }));
             }

@@ -1,63 +1,23 @@
-//! Diagnoses why a server is not serving, and schedules reports for the operator.
+//! Diagnoses why a server does not serve or has no vote, and schedules reports for the operator.
 
-use super::{Links, MeshPeer};
+use super::{Links, Need, Waiting};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
-use zab_core::{Notification, Quorum, QuorumRule, ServerSet, Settings, Zab};
-use zk_types::{Instant, ServerId, Standing};
+use zab_core::{
+    Notification, PeerState, Phase, Quorum, QuorumRule, Role, ServerSet, Settings, Summary, Zab,
+};
+use zk_types::{Instant, ServerId, Standing, mutant};
 
 /// The first and the longest interval between reports. An election takes less than the first, unless a server is missing.
 const FIRST_TICKS: u32 = 5;
 const LONGEST_TICKS: u32 = 300;
 
-/// A report from a server that has not served for a while.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Waiting {
-    /// For how long it has not served.
-    pub waited: Duration,
-    /// The unreachable members.
-    pub unreachable: Vec<ServerId>,
-    /// The condition for it to serve.
-    pub need: Need,
-}
-
-/// The condition for a waiting server to serve.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Need {
-    /// A new ensemble begins to serve when all of its servers run.
-    AllMembers,
-    /// More members must be reachable to form a majority.
-    Majority {
-        /// How many more.
-        missing: usize,
-    },
-    /// Too few members have their data to form a majority, even if all unreachable ones return. One that has it must bootstrap a
-    /// new ensemble ([`wal::Wal::refound`]).
-    Refounding {
-        /// The members with intact data.
-        intact: Vec<ServerId>,
-    },
-    /// An election: enough servers are reachable.
-    Election,
-    /// A leader that this observer can reach: observers do not vote.
-    Leader,
-    /// This server's disk must recover; enough peers are reachable.
-    Disk {
-        /// For how long it has not finished a sync.
-        hangs: Duration,
-    },
-    /// This server must receive and load its leader's snapshot.
-    Snapshot,
-}
-
 /// What a server knows about its peers while it waits for them.
 #[derive(Clone)]
 pub(super) struct Wait {
     tick: Duration,
-    /// A member counts as unreachable after this long without a notification. Servers that prepare an epoch send none.
+    /// A member counts as unreachable after this long without a word. Servers that prepare an epoch send no notifications.
     silence_max: Duration,
     /// A leader drops a follower whose write takes longer than this.
     sync_max: Duration,
@@ -65,8 +25,17 @@ pub(super) struct Wait {
     /// When the next report is due, and the pause after it.
     due: Instant,
     pause: Duration,
-    /// The last notification of each member: when it came, and the member's voter state.
-    last_seen: BTreeMap<ServerId, (Instant, Standing)>,
+    last_heard: BTreeMap<ServerId, (Instant, Heard)>,
+}
+
+/// A member's last word.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Heard {
+    Notification(Notification),
+    /// It refused a link, because the histories conflict.
+    OtherHistory,
+    /// It refused a link, because of its member list.
+    NotListed,
 }
 
 impl Wait {
@@ -80,93 +49,179 @@ impl Wait {
             since: now,
             due: now + pause,
             pause,
-            last_seen: BTreeMap::new(),
+            last_heard: BTreeMap::new(),
         }
     }
+}
 
-    /// A member sent a notification.
-    pub(super) fn on_notification(
-        &mut self,
-        now: Instant,
-        from: ServerId,
-        notification: &Notification,
-    ) {
-        self.last_seen.insert(from, (now, notification.standing));
+/// The other voters, by their last word.
+#[derive(Default)]
+struct Peers {
+    present: Vec<(ServerId, Notification)>,
+    other_history: Vec<ServerId>,
+    not_listing: Vec<ServerId>,
+    unreachable: Vec<ServerId>,
+}
+
+impl Peers {
+    /// The leader that a peer follows or is.
+    fn leader(&self) -> Option<ServerId> {
+        let all = self.present.iter().map(|(_, said)| said);
+        let decided = all.filter(|said| said.state != PeerState::Looking);
+        Some(decided.max_by_key(|said| said.round)?.vote?.leader)
+    }
+
+    fn refusing(&self) -> impl Iterator<Item = ServerId> {
+        self.other_history.iter().chain(&self.not_listing).copied()
+    }
+
+    fn refusal(&self) -> Option<Need> {
+        if !self.other_history.is_empty() {
+            let servers = self.other_history.clone();
+            return Some(Need::History { servers });
+        }
+        let servers = self.not_listing.clone();
+        (!servers.is_empty()).then_some(Need::Listing { servers })
     }
 }
 
 impl Links {
+    pub(super) fn note_heard(&mut self, now: Instant, from: ServerId, heard: Heard) {
+        if self.mesh.contains_key(&from) {
+            self.wait.last_heard.insert(from, (now, heard));
+        }
+    }
+
     /// Restarts the report schedule when this server stops serving.
     pub fn on_service_ended(&mut self, now: Instant) {
         let wait = &mut self.wait;
         wait.pause = wait.tick * FIRST_TICKS;
         (wait.since, wait.due) = (now, now + wait.pause);
-        wait.last_seen.clear();
+        wait.last_heard.clear();
+    }
+
+    /// Whether the operator should now be told what this server waits for, if anything. The pauses grow.
+    #[inline]
+    pub fn take_due_report(&mut self, now: Instant) -> bool {
+        let is_due = self.wait.due <= now && !self.mesh.is_empty();
+        if is_due {
+            self.wait.due = now + self.wait.pause;
+            self.wait.pause = (self.wait.pause * 2).min(self.wait.tick * LONGEST_TICKS);
+        }
+        is_due
     }
 
     /// Explains why this server does not serve, if a report is due. Call it only while the server does not serve.
-    /// `sync_age` is [`crate::store::Store::sync_age`].
+    #[deprecated(note = "use `Links::take_due_report` and `Links::waiting`")]
     pub fn report_waiting(
         &mut self,
         now: Instant,
         zab: &Zab,
         sync_age: Option<Duration>,
     ) -> Option<Waiting> {
-        if self.mesh.is_empty() || now < self.wait.due {
-            return None;
-        }
-        self.wait.due = now + self.wait.pause;
-        self.wait.pause = (self.wait.pause * 2).min(self.wait.tick * LONGEST_TICKS);
-        let (unreachable, mut need) = self.diagnose(now, zab);
-        if matches!(need, Need::Election | Need::Leader)
-            && let Some(hangs) = sync_age.filter(|age| *age > self.wait.sync_max)
-        {
-            need = Need::Disk { hangs };
-        }
-        Some(Waiting {
-            waited: now.since(self.wait.since),
-            unreachable,
-            need,
-        })
+        let is_due = self.take_due_report(now);
+        is_due.then(|| self.waiting(now, zab, false, sync_age))?
     }
 
-    /// The unreachable members, and what would let this server serve.
-    fn diagnose(&self, now: Instant, zab: &Zab) -> (Vec<ServerId>, Need) {
-        if self.observes() {
-            let is_away = |(_, peer): &(&ServerId, &MeshPeer)| !peer.is_reached;
-            let unreachable = self.mesh.iter().filter(is_away);
-            return (unreachable.map(|(id, _)| *id).collect(), Need::Leader);
+    /// A wait for something that only the caller knows of.
+    pub fn waiting_for(&self, now: Instant, need: Need) -> Waiting {
+        Waiting {
+            waited: now.since(self.wait.since),
+            unreachable: Vec::new(),
+            need,
         }
-        let standing_of = |id: ServerId| {
-            let (at, standing) = *self.wait.last_seen.get(&id)?;
-            let is_there = self.mesh[&id].is_reached && now.since(at) <= self.wait.silence_max;
-            is_there.then_some(standing)
+    }
+
+    /// Why this server does not serve or has no vote; `None` if it lacks nothing. `sync_age` is
+    /// [`crate::store::Store::sync_age`].
+    pub fn waiting(
+        &self,
+        now: Instant,
+        zab: &Zab,
+        is_serving: bool,
+        sync_age: Option<Duration>,
+    ) -> Option<Waiting> {
+        let own = zab.summary();
+        if is_serving {
+            let lacks_vote = !self.observes() && own.standing != Standing::Member;
+            return lacks_vote.then(|| self.waiting_for(now, Need::Vote));
+        }
+        let hangs = sync_age.unwrap_or_default();
+        let mut waiting = match own.role {
+            Role::Leading { .. } => self.waiting_for(now, Need::Disk { hangs }),
+            Role::Following { leader, .. } | Role::FollowingPrepare { leader }
+                if own.phase >= Phase::Synchronisation =>
+            {
+                self.waiting_for(now, Need::CatchUp { leader })
+            }
+            Role::Looking
+            | Role::LeadingPrepare { .. }
+            | Role::FollowingPrepare { .. }
+            | Role::Following { .. } => {
+                let peers = self.peers(now);
+                let mut waiting = self.waiting_for(now, self.need(&peers, &own, zab.quorum()));
+                waiting.unreachable = peers.unreachable;
+                waiting
+            }
         };
-        let others = self.mesh.keys().map(|id| (*id, standing_of(*id)));
-        let (reached, unreachable): (Vec<_>, Vec<_>) =
-            others.partition(|(_, standing)| standing.is_some());
-        let unreachable: Vec<ServerId> = unreachable.into_iter().map(|(id, _)| id).collect();
-        let own = (self.me, Some(zab.summary().standing));
-        let reached: Vec<_> = reached.into_iter().chain([own]).collect();
-        let need = need(&reached, &unreachable, zab.quorum());
-        (unreachable, need)
+        let has_peers_enough = matches!(
+            waiting.need,
+            Need::Election | Need::Leader | Need::CatchUp { .. }
+        );
+        if has_peers_enough && (hangs > self.wait.sync_max || self.mesh.is_empty()) {
+            waiting.need = Need::Disk { hangs };
+        }
+        Some(waiting)
+    }
+
+    fn peers(&self, now: Instant) -> Peers {
+        let mut peers = Peers::default();
+        for (id, peer) in &self.mesh {
+            let heard = self.wait.last_heard.get(id);
+            let heard = heard.filter(|(at, _)| now.since(*at) <= self.wait.silence_max);
+            match heard.map(|(_, heard)| *heard) {
+                Some(Heard::OtherHistory) => peers.other_history.push(*id),
+                Some(Heard::NotListed) => peers.not_listing.push(*id),
+                _ if self.observes() && peer.is_reached => {}
+                Some(Heard::Notification(said)) if peer.is_reached => {
+                    peers.present.push((*id, said));
+                }
+                Some(Heard::Notification(_)) | None => peers.unreachable.push(*id),
+            }
+        }
+        peers
+    }
+
+    /// What a server without a link to a leader needs. A refusal is the reason only if the other peers cannot help.
+    fn need(&self, peers: &Peers, own: &Summary, quorum: &QuorumRule) -> Need {
+        let refusal = peers.refusal();
+        if self.observes() {
+            return refusal.unwrap_or(Need::Leader);
+        }
+        if let Some(leader) = peers.leader().filter(|leader| *leader != self.me) {
+            let is_refused = peers.refusing().any(|id| id == leader);
+            let refusal = refusal.filter(|_| is_refused);
+            return refusal.unwrap_or(Need::CatchUp { leader });
+        }
+        let present = peers.present.iter().map(|(id, said)| (*id, said.standing));
+        let present: Vec<_> = present.chain([(self.me, own.standing)]).collect();
+        let absent = peers.unreachable.iter().copied().chain(peers.refusing());
+        let need = need_for_an_election(&present, &absent.collect::<Vec<_>>(), quorum);
+        refusal.filter(|_| need != Need::Election).unwrap_or(need)
     }
 }
 
-/// The event after which the server can serve, given the members it reaches.
-fn need(
-    reached: &[(ServerId, Option<Standing>)],
-    unreachable: &[ServerId],
+fn need_for_an_election(
+    present: &[(ServerId, Standing)],
+    absent: &[ServerId],
     quorum: &QuorumRule,
 ) -> Need {
     let have = |wanted| {
-        let all = reached
-            .iter()
-            .filter(move |(_, standing)| *standing == Some(wanted));
+        let all = present.iter().filter(move |(_, it)| *it == wanted);
         all.map(|(id, _)| *id)
     };
-    if have(Standing::Fresh).count() == reached.len() {
-        return if unreachable.is_empty() {
+    if have(Standing::Fresh).count() == present.len() {
+        return if absent.is_empty() {
             Need::Election
         } else {
             Need::AllMembers
@@ -174,19 +229,23 @@ fn need(
     }
     let mut intact: Vec<ServerId> = have(Standing::Member).collect();
     intact.sort_unstable();
-    let mut present: ServerSet = intact.iter().copied().collect();
-    if quorum.is_quorum(present) {
+    let mut with_data: ServerSet = intact.iter().copied().collect();
+    if quorum.is_quorum(with_data) {
         return Need::Election;
     }
-    for (missing, id) in (1..).zip(unreachable) {
-        present.insert(*id);
-        if quorum.is_quorum(present) {
+    mutant!(
+        "refound-advised-for-an-outage",
+        return Need::Refounding { intact }
+    );
+    for (missing, id) in (1..).zip(absent) {
+        with_data.insert(*id);
+        if quorum.is_quorum(with_data) {
             return Need::Majority { missing };
         }
     }
     // Half of the voters suffice once the others are present, even without their data.
-    match unreachable.len() {
-        _ if !quorum.meets_every_quorum(present) => Need::Refounding { intact },
+    match absent.len() {
+        _ if !quorum.meets_every_quorum(with_data) => Need::Refounding { intact },
         0 => Need::Election,
         missing => Need::Majority { missing },
     }

@@ -76,7 +76,11 @@ impl fmt::Display for Notice {
                 write!(f, "following node {leader} in epoch {epoch}")
             }
             Notice::Waiting(waiting) => {
-                write!(f, "no leader for {} s", waiting.waited.as_secs())?;
+                if waiting.need == Need::Vote {
+                    f.write_str("no vote")?;
+                } else {
+                    write!(f, "no leader for {} s", waiting.waited.as_secs())?;
+                }
                 for server in &waiting.unreachable {
                     write!(f, "; node {server} is unreachable")?;
                 }
@@ -125,6 +129,19 @@ fn advice(need: &Need) -> &'static str {
         Need::Leader => "this node has no vote, and waits for the members to elect a leader",
         Need::Snapshot => "this node has yet to receive and restore the leader's snapshot",
         Need::Disk { .. } => "this node's disk does not complete its syncs",
+        Need::CatchUp { .. } => {
+            "a leader is elected, and this node has yet to catch up with it; check its quorum port"
+        }
+        Need::Vote => "this node has lost data, and votes again once enough members with data run",
+        Need::Membership => "this node is not a member; add it",
+        Need::Listing { .. } => {
+            "other nodes do not list this one at its address; correct their lists"
+        }
+        Need::History { .. } => {
+            "other nodes have another history; check the addresses and directories"
+        }
+        Need::Memory { .. } => "the state has outgrown this node's memory",
+        Need::Migration => "this node has yet to get the data of the cluster that it replaces",
     }
 }
 

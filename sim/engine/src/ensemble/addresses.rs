@@ -4,6 +4,7 @@
 //! Only the copy is simulated, and a dial to an old address counts as a disturbance. A *lost name* no longer resolves.
 
 use super::Ensemble;
+use super::advice::doubts_address;
 use crate::environment::Environment;
 use crate::host::Host;
 use crate::net::{Location, Net};
@@ -62,7 +63,7 @@ impl Ensemble {
         }
     }
 
-    /// If the log lists the leader as `0.0.0.0`, the operator names it in the files of the members that cannot find it.
+    /// If the log lists the leader as `0.0.0.0`, the operator names it in the files of the members that say that they cannot reach it.
     pub(crate) fn name_wildcard_leader(&mut self, env: &mut Environment) {
         let Some(leader) = self.leader() else { return };
         let members = self.hosts[leader].replica().expect("it leads").members();
@@ -77,6 +78,7 @@ impl Ensemble {
             replica.role() == Role::Looking
                 && !has_address(current)
                 && !pending.is_some_and(has_address)
+                && doubts_address(replica, id(leader))
         };
         let members = members.clone();
         for server in 0..self.hosts.len() {
@@ -85,13 +87,13 @@ impl Ensemble {
                 && let Some(line) = host.with_known_hosts(&members).get(id(leader))
                 && host.add_missing_line(id(leader), line.clone())
             {
-                self.leave_fault_model(Void::LeaderAddressAdded, env);
+                env.count("operator: address corrected as advised");
                 self.restart(server, env);
             }
         }
     }
 
-    /// A leader announces new ports only to members. If a non-member knows only old ones, the operator corrects its file.
+    /// A leader announces new ports only to members. If a non-member knows only old ones, and says so, the operator corrects its file.
     pub(crate) fn correct_ports_of_non_members(&mut self, env: &mut Environment) {
         let Some(leader) = self.leader() else { return };
         let members = self.hosts[leader]
@@ -110,12 +112,14 @@ impl Ensemble {
                 .chain(pending.into_iter().flat_map(Membership::voters));
             replica.role() == Role::Looking
                 && members.get(me).is_none()
-                && known.filter(|(voter, _)| *voter != me).all(has_new_ports)
+                && known
+                    .filter(|(voter, _)| *voter != me)
+                    .all(|it| has_new_ports(it) && doubts_address(replica, it.0))
         };
         for server in 0..self.hosts.len() {
             let host = &mut self.hosts[server];
             if host.replica().is_some_and(is_stuck) && host.correct_ports(&members) {
-                self.leave_fault_model(Void::PortsCorrected, env);
+                env.count("operator: address corrected as advised");
                 self.restart(server, env);
             }
         }

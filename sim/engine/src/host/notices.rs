@@ -144,6 +144,9 @@ fn need_text(need: &Need) -> &'static str {
         Need::Election => "an election",
         Need::Leader => "a leader",
         Need::Disk { .. } => "its disk",
+        Need::CatchUp { .. } => "the elected leader",
+        Need::Vote => "its vote",
+        Need::Membership => "its admission",
         _ => "other servers",
     }
 }

@@ -22,6 +22,8 @@ pub(super) struct Ending {
     epochs: usize,
     /// The start of the current interval without a proposal or commit.
     idle_since: Option<Activity>,
+    /// Whether the operator has done what the servers advised after an outage.
+    has_followed_advice: bool,
 }
 
 impl World {
@@ -88,11 +90,23 @@ impl World {
                     client.mode = ClientMode::Rest;
                 }
             }
+            Err(violation) if self.ending.has_followed_advice => {
+                if now > deadline {
+                    let seen = format!("{}, after the advice was followed", violation.seen);
+                    return Err(Rule::WorkingAdvice.violated(seen));
+                }
+            }
             Err(violation) if self.env.settings.beyond => {
                 if now > deadline
                     || elapsed > self.init_and_sync_timeout() && self.lacks_quorum_of_disks()?
                 {
                     self.ensemble.check_outage(&mut self.env)?;
+                    if self.ensemble.refound_if_advised(&mut self.env)? {
+                        self.ending.has_followed_advice = true;
+                        let until = now + self.recovery_timeout();
+                        self.env.phase = Phase::Healed { until };
+                        return Ok(());
+                    }
                     violation
                         .rule
                         .excused("because faults beyond the budget stopped the recovery");

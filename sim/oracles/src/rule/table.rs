@@ -243,6 +243,9 @@ rules! {
         JustifiedOutage B1 Liveness "justified outage"
             "service stops only if too many disks lost data"
             "the end of such a run: there is a leader if a quorum has all its data";
+        WorkingAdvice B2 Liveness "working advice"
+            "an operator who does what the servers' messages say restores service, and loses no write"
+            "the end of such a run, if the servers advise `refound` and some disk has every committed write";
     }
     Liveness {
         Recovery L1 Liveness "recovery"
@@ -341,6 +344,9 @@ rules! {
         LoggedCommit L35 Liveness "logged commit"
             "a leader follows a committed reconfiguration with another record, so that a restart does not need the old members"
             "every step in which a leader's members change";
+        TrueReason L36 Liveness "true reason"
+            "a server that does not serve or has no vote gives a reason, which is false for at most twice initLimit + syncLimit"
+            "every server, once a tick";
     }
     Clients {
         ConfirmedSync G5 History "confirmed sync"

@@ -13,6 +13,7 @@ use server_metrics::status::{MemberRole, MemberView, parse_session};
 pub(super) async fn status(admin: &Admin) -> Outcome<Response> {
     let view = admin.server.ensemble().await?;
     let mut status = serde_json::json!(view);
+    status["availability"] = serde_json::json!(admin.server.availability().await?);
     if let Some(shortage) = admin.server.memory_shortage().await? {
         status["memory_warning"] = shortage.to_string().into();
     }

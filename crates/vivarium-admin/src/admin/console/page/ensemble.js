@@ -33,7 +33,8 @@ import { plural } from './format.js';
  * @property {Status | null} status
  */
 /** @typedef {{ epoch: number, leader: number | null, time_ms: number, duration_ms: number }} Election */
-/** @typedef {{ server: number, leader: number | null, members: Member[], elections: Election[], memory_warning?: string }} Ensemble */
+/** @typedef {{ reason: { message: string } | null, small_voters: number[] }} Availability */
+/** @typedef {{ server: number, leader: number | null, members: Member[], elections: Election[], availability?: Availability, memory_warning?: string }} Ensemble */
 /** @typedef {'good' | 'warn' | 'bad'} Tone */
 
 export const HISTORY_SECONDS = 60;
@@ -73,11 +74,14 @@ export const currentStatus = ({ role, status }) => (role === 'unknown' ? null : 
 export function health() {
   const { ensemble, error } = state;
   if (error || !ensemble) return { tone: 'bad', label: 'Disconnected', detail: 'These are the last known figures.' };
-  const { leader, server, members } = ensemble;
+  const { leader, server, members, availability } = ensemble;
+  const reason = availability?.reason ? [`Server ${server}: ${availability.reason.message}.`] : [];
   if (leader === null) {
-    return { tone: 'bad', label: 'No leader', detail: `Server ${server} has no leader, and cannot tell the state of the others.` };
+    const detail = `Server ${server} has no leader, and cannot tell the state of the others.`;
+    return { tone: 'bad', label: 'No leader', detail: [detail, ...reason].join(' ') };
   }
-  const problems = members.flatMap(problemsOf);
+  const small = (availability?.small_voters ?? []).map((id) => `Server ${id} has less memory than the data limit.`);
+  const problems = [...reason, ...members.flatMap(problemsOf), ...small];
   if (ensemble.memory_warning) return { tone: 'bad', label: 'Memory full', detail: [ensemble.memory_warning, ...problems].join(' ') };
   if (problems.length > 0) return { tone: 'warn', label: 'Degraded', detail: problems.join(' ') };
   if (!members.every(isServing)) return { tone: 'good', label: 'Serving', detail: 'The leader does not report on every server.' };

@@ -1,0 +1,91 @@
+//! Tells an operator why a server does not serve or has no vote, and what ends that. The log, `status`, the probes and the
+//! console all show this text, and the simulated operator follows it.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use zab_node::links::Need;
+use zk_types::{ServerId, mutant};
+
+/// The cause of a wait and its remedy, as a sentence about "this server".
+pub fn advice(need: &Need, unreachable: &[ServerId]) -> String {
+    let cause = cause(need, unreachable);
+    if unreachable.is_empty() || mutant!("unreachable-servers-not-named", false, true) {
+        return cause;
+    }
+    format!(
+        "cannot reach {}; start any that is down, and check their addresses in this server's `server.N` lines. {}{}",
+        servers(unreachable),
+        cause[..1].to_uppercase(),
+        &cause[1..]
+    )
+}
+
+fn cause(need: &Need, unreachable: &[ServerId]) -> String {
+    match need {
+        Need::AllMembers => "a new ensemble needs all of its servers. If this ensemble has never had data, a majority is \
+             enough: stop the running servers, run `vivarium init zoo.cfg` on each, and restart them"
+            .into(),
+        Need::Majority { missing } => format!(
+            "a quorum needs {missing} more. If their disks are lost, start them with empty ones, and this message \
+             will say how to go on"
+        ),
+        // An absent server may have writes that the present ones lack.
+        Need::Refounding { .. } if !unreachable.is_empty() => {
+            "too few servers have kept their data for a quorum, and the newest writes may be on an absent one. Once all \
+             of them run, with empty disks if theirs are lost, this message will say how to go on"
+                .into()
+        }
+        Need::Refounding { intact } if intact.is_empty() => {
+            "no server has all of this ensemble's data; start a new ensemble and restore a backup, or put back a copy \
+             of one data directory and run `vivarium refound` there"
+                .into()
+        }
+        Need::Refounding { intact } => format!(
+            "a quorum of servers must have the data, but it is left only on {}; stop all servers and run \
+             `vivarium refound zoo.cfg` on each, move everything except `myid` out of the data directories where \
+             that fails, and start all servers",
+            servers(intact)
+        ),
+        Need::Election => "enough servers are reachable on their election ports, but no leader is established; check that \
+             they can reach each other's quorum ports, and look for slow disks or errors in their logs"
+            .into(),
+        Need::Leader => "this observer has found no leader; the voters' logs say why they have none".into(),
+        Need::Disk { hangs } => format!(
+            "its disk has not completed a write for {} s; check the disk's load and health",
+            hangs.as_secs()
+        ),
+        Need::Snapshot => "it has yet to receive and load the leader's snapshot".into(),
+        Need::CatchUp { leader } => format!(
+            "server {leader} is elected, and this server has yet to catch up with it. Large data takes a while; if this \
+             lasts, check that the leader's quorum port is reachable, and look for slow disks or errors in both logs"
+        ),
+        Need::Vote => "it has lost data, and serves clients without a vote. The vote returns by itself while at least half \
+             of the voters run with their data; restart no other voter until then"
+            .into(),
+        Need::Membership => "it follows the ensemble, but is not a member; add it with `vivarium members add`, or stop it".into(),
+        Need::Listing { servers: refusing } => format!(
+            "it is refused by {}, whose members do not include it with this address and role. Give all servers the \
+             same `server.N` lines and restart them, or with reconfigEnabled use `vivarium members`",
+            servers(refusing)
+        ),
+        Need::History { servers: other } => format!(
+            "its data and that of {} belong to different histories; check the addresses and the volumes of both sides. \
+             To give up one side's data, stop it and move `vivarium-1` out of its `dataDir` and `dataLogDir`",
+            servers(other)
+        ),
+        Need::Memory { used, limit } => format!(
+            "the data takes {} MiB, and this server can hold {} MiB; restart it with as much memory as the others",
+            used.div_ceil(1 << 20),
+            limit >> 20
+        ),
+        Need::Migration => "it has yet to get the data of the ensemble that it replaces; `vivarium migrate status` says why".into(),
+        _ => format!("it waits for {}", need.name()),
+    }
+}
+
+fn servers(ids: &[ServerId]) -> String {
+    let list: Vec<String> = ids.iter().map(ToString::to_string).collect();
+    let noun = if ids.len() == 1 { "server" } else { "servers" };
+    format!("{noun} {}", list.join(", "))
+}

@@ -1,0 +1,58 @@
+//! Says why this server does not serve or has no vote, and how much more the ensemble can lose.
+
+use super::Replica;
+use crate::advice::advice;
+use crate::notice::Notice;
+use crate::report::Mode;
+use alloc::vec::Vec;
+use server_metrics::status::{Availability, Reason};
+use zab_core::Role;
+use zab_node::links::{Need, Waiting};
+
+impl Replica {
+    /// Why this server does not serve or has no vote; `None` if it lacks nothing.
+    pub fn waiting(&self) -> Option<Waiting> {
+        let is_serving = self.clients.mode() == Mode::Open && !self.is_bootstrapping();
+        let has_leader = matches!(self.role, Role::Leading { .. } | Role::Following { .. });
+        let need = if self.is_zab_paused {
+            (!is_serving).then_some(Need::Migration)?
+        } else if has_leader && !is_serving && !self.may_serve() {
+            Need::Membership
+        } else {
+            let sync_age = self.state.sync_age(self.now);
+            return (self.links).waiting(self.now, &self.zab, is_serving, sync_age);
+        };
+        Some(self.links.waiting_for(self.now, need))
+    }
+
+    /// What the probes, `status`, the console and the metrics show.
+    pub fn availability(&self) -> Availability {
+        let mut availability = Availability::default();
+        availability.reason = self.waiting().map(|waiting| {
+            let mut reason = Reason::default();
+            reason.name = waiting.need.name().into();
+            reason.message = advice(&waiting.need, &waiting.unreachable);
+            reason.is_ready = self.is_serving() && waiting.need != Need::Vote;
+            reason
+        });
+        if !self.members.is_empty() && !self.is_zab_paused {
+            let quorum = self.zab.quorum();
+            let voting = self
+                .roster
+                .voting()
+                .filter(|id| quorum.voters().contains(*id));
+            let spare = quorum.spare(voting.collect());
+            availability.spare_voters = spare.map(|spare| spare as u64);
+            availability.small_voters = Vec::new();
+        }
+        availability
+    }
+
+    #[cold]
+    pub(super) fn report_waiting(&mut self) {
+        // A migration reports its own progress.
+        if let Some(waiting) = self.waiting().filter(|it| it.need != Need::Migration) {
+            self.notify(Notice::of_waiting(waiting));
+        }
+    }
+}

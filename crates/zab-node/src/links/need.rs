@@ -1,0 +1,126 @@
+//! Why a server does not serve, or has no vote.
+
+use alloc::vec;
+use alloc::vec::Vec;
+use core::time::Duration;
+use zk_types::ServerId;
+
+/// The state of a server that does not serve, or has no vote.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Waiting {
+    /// For how long it has not served.
+    pub waited: Duration,
+    /// The unreachable members.
+    pub unreachable: Vec<ServerId>,
+    /// The condition for it to serve.
+    pub need: Need,
+}
+
+/// The condition for a waiting server to serve, or to vote.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Need {
+    /// A new ensemble begins to serve when all of its servers run.
+    AllMembers,
+    /// More members must be reachable to form a majority.
+    Majority {
+        /// How many more.
+        missing: usize,
+    },
+    /// Too few members have their data to form a majority, even if all unreachable ones return. One that has it must bootstrap a
+    /// new ensemble ([`wal::Wal::refound`]).
+    Refounding {
+        /// The members with intact data.
+        intact: Vec<ServerId>,
+    },
+    /// An election: enough servers are reachable.
+    Election,
+    /// A leader that this observer can reach: observers do not vote.
+    Leader,
+    /// This server's disk must recover; enough peers are reachable.
+    Disk {
+        /// For how long it has not finished a sync.
+        hangs: Duration,
+    },
+    /// This server must receive and load its leader's snapshot.
+    Snapshot,
+    /// This server must connect to the elected leader, and catch up with it.
+    CatchUp {
+        /// The leader.
+        leader: ServerId,
+    },
+    /// This voter serves, but has lost data. Its leader must give its vote back.
+    Vote,
+    /// This server follows a leader, and must be added to the members.
+    Membership,
+    /// Other servers refuse this one, and must list it with its address and its role.
+    Listing {
+        /// The servers that refuse it.
+        servers: Vec<ServerId>,
+    },
+    /// The data of other servers belongs to another history, so one side must give its data up.
+    History {
+        /// Those servers.
+        servers: Vec<ServerId>,
+    },
+    /// The data has outgrown this server's memory.
+    Memory {
+        /// The bytes of the data.
+        used: u64,
+        /// The bytes that this server can hold.
+        limit: u64,
+    },
+    /// This server must get its data from the ensemble that it replaces.
+    Migration,
+}
+
+impl Need {
+    /// A stable name, for metrics and scripts.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Need::AllMembers => "all-members",
+            Need::Majority { .. } => "quorum",
+            Need::Refounding { .. } => "refound",
+            Need::Election => "election",
+            Need::Leader => "leader",
+            Need::Disk { .. } => "disk",
+            Need::Snapshot => "snapshot",
+            Need::CatchUp { .. } => "catch-up",
+            Need::Vote => "vote",
+            Need::Membership => "membership",
+            Need::Listing { .. } => "listing",
+            Need::History { .. } => "history",
+            Need::Memory { .. } => "memory",
+            Need::Migration => "migration",
+        }
+    }
+
+    /// One value of each variant, from which the manual is generated.
+    #[doc(hidden)]
+    pub fn examples() -> Vec<Need> {
+        let (leader, servers) = (ServerId(2), vec![ServerId(2)]);
+        let (used, limit) = (900 << 20, 800 << 20);
+        let hangs = Duration::from_secs(12);
+        vec![
+            Need::AllMembers,
+            Need::Majority { missing: 1 },
+            Need::Refounding {
+                intact: servers.clone(),
+            },
+            Need::Election,
+            Need::Leader,
+            Need::Disk { hangs },
+            Need::Snapshot,
+            Need::CatchUp { leader },
+            Need::Vote,
+            Need::Membership,
+            Need::Listing {
+                servers: servers.clone(),
+            },
+            Need::History { servers },
+            Need::Memory { used, limit },
+            Need::Migration,
+        ]
+    }
+}

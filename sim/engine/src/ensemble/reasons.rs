@@ -1,0 +1,152 @@
+//! Compares the reason that a server gives for waiting with the truth. A reason rests on old messages, so it may be false
+//! for a while.
+
+use super::Ensemble;
+use crate::environment::{Environment, Phase};
+use crate::host::Host;
+use replica::{Need, Replica, Waiting};
+use sim_core::internal::Micros;
+use sim_oracles::quorum_model::is_quorum_of;
+use sim_oracles::rule::Rule;
+use sim_oracles::violation::Violation;
+use sim_script::members::id;
+use sim_script::settings::deployment::Layout;
+use zab_core::Role;
+use zk_types::{ServerId, Standing};
+
+/// The checks of one server's reason, which are at least a tick apart.
+#[derive(Clone, Default)]
+pub(super) struct ReasonChecks {
+    due: Micros,
+    /// How many in a row have found it false.
+    failed: u32,
+}
+
+impl Ensemble {
+    pub(super) fn check_reason(
+        &mut self,
+        server: usize,
+        env: &mut Environment,
+    ) -> Result<(), Violation> {
+        let now = env.queue.now();
+        let replica = self.hosts[server].replica();
+        let Some(replica) = replica.filter(|_| self.reasons[server].due <= now) else {
+            return Ok(());
+        };
+        let falsehood = match replica.waiting() {
+            Some(waiting) => {
+                Rule::TrueReason.checked();
+                env.count(counter(&waiting.need));
+                let truth = self.refutation(server, &waiting, env)?;
+                truth.map(|truth| format!("gives the reason {waiting:?}, but {truth}"))
+            }
+            None => (!takes_full_part(replica)).then(|| "waits without a reason".to_owned()),
+        };
+        let checks = &mut self.reasons[server];
+        checks.due = now + env.settings.tick;
+        checks.failed = falsehood.as_ref().map_or(0, |_| checks.failed + 1);
+        let failed_max = 2 * (env.settings.init_limit + env.settings.sync_limit);
+        match falsehood {
+            Some(seen) if checks.failed > failed_max => {
+                Err(Rule::TrueReason.violated_by(server, &seen))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// A fact that contradicts the reason.
+    fn refutation(
+        &mut self,
+        server: usize,
+        waiting: &Waiting,
+        env: &Environment,
+    ) -> Result<Option<&'static str>, Violation> {
+        let mut intact = Vec::new();
+        if let Need::Refounding { .. } = waiting.need {
+            for (other, host) in self.hosts.iter().enumerate() {
+                intact.extend(self.oracles.is_intact(other, host)?.then(|| id(other)));
+            }
+        }
+        let own = self.hosts[server].replica().expect("it runs");
+        let (me, members) = (id(server), own.known_members().0);
+        let running = || self.hosts.iter().filter_map(Host::replica);
+        let peer = |id: &ServerId| running().find(|it| it.config().me == *id);
+        let leader = own.summary().vote.and_then(|vote| peer(&vote.leader));
+        let has_plain_addresses = env.settings.deployment.layout == Layout::Plain;
+        let agrees = |id: &ServerId| {
+            let has_same_list = |it: &Replica| it.known_members() == own.known_members();
+            has_plain_addresses && members.get(me).is_some() && peer(id).is_some_and(has_same_list)
+        };
+        let is_healed = !matches!(env.phase, Phase::Faults);
+        if is_healed && waiting.unreachable.iter().any(agrees) {
+            return Ok(Some("it can reach one of them"));
+        }
+        let (is_false, truth) = match &waiting.need {
+            Need::Vote => {
+                let learners = leader.map(|it| it.summary().learners).unwrap_or_default();
+                let is_counted = learners.iter().any(|it| it.server == me && it.counted);
+                (is_counted, "its leader counts it")
+            }
+            Need::Membership => (own.members().get(me).is_some(), "it is a member"),
+            Need::Memory { used, limit } => (used < limit, "the data fits"),
+            Need::Migration => (env.settings.migration.is_none(), "it does not migrate"),
+            _ if own.is_serving() && !own.is_read_only() && has_leader(own) => (true, "it serves"),
+            Need::CatchUp { leader } => {
+                let is_gone = is_healed && peer(leader).is_none();
+                (is_gone, "that server is down")
+            }
+            Need::Disk { hangs } => (hangs.is_zero(), "no write is pending"),
+            _ if has_leader(own) => (true, "it has a leader"),
+            Need::AllMembers => (own.applied().0 != 0, "it has data"),
+            Need::Refounding { .. } => {
+                let is_quorum = is_quorum_of(intact.into_iter(), members);
+                (is_quorum, "a quorum has its data")
+            }
+            Need::Listing { servers } => (servers.iter().any(agrees), "one of them lists it"),
+            Need::History { servers } => {
+                let is_empty = |it: &Replica| it.summary().last.0 == 0 && it.history_id().is_none();
+                let mut sides = servers.iter().filter_map(peer).chain([own]);
+                (sides.any(is_empty), "one side has no data")
+            }
+            Need::Election => {
+                let ids = running().map(|it| it.config().me);
+                (!is_quorum_of(ids, members), "no quorum runs")
+            }
+            Need::Majority { .. } | Need::Leader | Need::Snapshot | _ => (false, ""),
+        };
+        Ok(is_false.then_some(truth))
+    }
+}
+
+fn has_leader(replica: &Replica) -> bool {
+    matches!(
+        replica.role(),
+        Role::Leading { .. } | Role::Following { .. }
+    )
+}
+
+fn takes_full_part(replica: &Replica) -> bool {
+    let summary = replica.summary();
+    let mut voters = replica.known_members().0.voters();
+    let needs_vote = summary.role != Role::Looking && voters.any(|(id, _)| id == summary.me);
+    replica.is_serving() && (!needs_vote || summary.standing == Standing::Member)
+}
+
+fn counter(need: &Need) -> &'static str {
+    match need {
+        Need::AllMembers => "reason: all-members",
+        Need::Majority { .. } => "reason: quorum",
+        Need::Refounding { .. } => "reason: refound",
+        Need::Election => "reason: election",
+        Need::Leader => "reason: leader",
+        Need::Disk { .. } => "reason: disk",
+        Need::CatchUp { .. } => "reason: catch-up",
+        Need::Vote => "reason: vote",
+        Need::Membership => "reason: membership",
+        Need::Listing { .. } => "reason: listing",
+        Need::History { .. } => "reason: history",
+        Need::Memory { .. } => "reason: memory",
+        Need::Migration => "reason: migration",
+        Need::Snapshot | _ => "reason: other",
+    }
+}
