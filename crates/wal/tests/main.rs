@@ -15,6 +15,7 @@ mod hostile;
 mod misuse;
 mod read_size;
 mod recovered;
+mod retention;
 mod scrub;
 mod set_aside;
 mod standalone;

@@ -19,7 +19,7 @@ mod volume;
 
 use std::panic::catch_unwind;
 
-const MUTANTS: [&str; 26] = [
+const MUTANTS: [&str; 27] = [
     "any-disk-is-claimed",
     "claims-ignored",
     "copies-torn-together",
@@ -41,6 +41,7 @@ const MUTANTS: [&str; 26] = [
     "snapshot-not-synced",
     "snapshot-unchecked",
     "snapshot-without-log-suffix",
+    "spares-outlive-their-size",
     "stale-incarnation-accepted",
     "start-does-not-cut",
     "suffix-purged",
@@ -50,7 +51,7 @@ const MUTANTS: [&str; 26] = [
 
 type Check = (&'static str, fn());
 
-const CHECKS: [Check; 18] = [
+const CHECKS: [Check; 19] = [
     (
         "corrupt snapshot",
         scrub::a_corrupt_snapshot_is_not_read_until_it_is_written_again,
@@ -114,6 +115,10 @@ const CHECKS: [Check; 18] = [
     (
         "small volumes",
         volume::volumes_for_log_and_snapshots_may_both_be_small,
+    ),
+    (
+        "shrinking segments",
+        volume::spares_go_once_new_segments_have_to_be_shorter,
     ),
     (
         "crash on a full volume",

@@ -275,6 +275,12 @@ impl Server {
         self.disk.disk.snapshots().len()
     }
 
+    fn spare_files(&self) -> usize {
+        let files = self.disk.disk.files();
+        let spares = files.iter().filter(|file| file.name.starts_with("spare."));
+        spares.count()
+    }
+
     fn segment_files(&self) -> usize {
         let files = self.disk.disk.files();
         let logs = files.iter().filter(|file| file.name.starts_with("log."));
@@ -386,4 +392,25 @@ pub(crate) fn a_crash_on_a_full_volume_leaves_the_snapshot_that_the_manifest_nam
     let (base, _) = recovered.base.expect("the older snapshot is there");
     let last = recovered.records.last().map(|record| record.zxid);
     assert_eq!(last.unwrap_or(base.zxid), server.applied.zxid);
+}
+
+#[test]
+pub(crate) fn spares_go_once_new_segments_have_to_be_shorter() {
+    let mut server = Server::new(2_000 * KIB, None, KIB);
+    server.append_until(|server| server.segment_files() == 9);
+    let meta = SnapshotMeta {
+        zxid: server.applied.zxid,
+        chain: server.applied.chain,
+        segments: server.segments.clone(),
+    };
+    server.wal.try_begin_snapshot(meta).unwrap();
+    server.unwritten = Some(server.state_bytes);
+    server.append_until(|server| server.spare_files() == 4);
+    // That is no shortage, but less than eight segments.
+    server.disk.foreign = server.disk.free(Directory::Log).bytes - 450 * KIB;
+    for _ in 0..80 {
+        assert!(server.append());
+    }
+    assert!(!server.wal.is_log_space_short());
+    assert_eq!(server.spare_files(), 0);
 }

@@ -72,6 +72,11 @@ impl Replica {
         self.state.show().disk_bytes
     }
 
+    /// Whether [`crate::Command::Purge`] has files left to remove.
+    pub fn is_purging(&self) -> bool {
+        self.state.is_purging()
+    }
+
     /// Digests of the tree at regular zxids, which are equal on all servers.
     pub fn digests(&self) -> Vec<(Zxid, u64)> {
         self.state.show().digests.iter().copied().collect()

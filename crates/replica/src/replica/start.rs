@@ -187,6 +187,7 @@ impl Replica {
         base_settings.runs_standalone = runs_standalone;
         base_settings.history = Some(history);
         state.publish_members(&members, wall);
+        state.date_snapshots(now, wall, disk, &recovered.records);
         let listed = members;
         let members = match state.members() {
             Some(logged) if !listed.is_empty() => logged.clone(),

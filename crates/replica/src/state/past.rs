@@ -223,6 +223,6 @@ impl Reach {
     }
 }
 
-fn time_of(record: &Record) -> Option<WallTime> {
+pub(super) fn time_of(record: &Record) -> Option<WallTime> {
     transaction_of(record).map(|(header, _)| header.time)
 }

@@ -1,6 +1,7 @@
 //! Connects the state to its [`Store`]: counts the disk's work, and replaces the state with a leader's.
 
 use super::migration::Migration;
+use super::past::time_of;
 use super::replicated::{Replicated, StateLoader};
 use super::{Effect, Randomness, State};
 use crate::api::Config;
@@ -16,7 +17,7 @@ use watch::WatchTable;
 use zab_core::Role;
 use zab_core::io::Output as ZabOutput;
 use zab_node::store::{self, Copies, SnapshotPolicy, Store};
-use zk_types::{Instant, SnapshotId};
+use zk_types::{Instant, Record, SnapshotId, WallTime, mutant};
 use znode_tree::{Tree, TreeConfig};
 
 /// A sync that takes longer is reported to operators.
@@ -164,6 +165,31 @@ impl State {
     /// See [`wal::Wal::is_log_space_short`].
     pub(crate) fn is_log_space_short(&self) -> bool {
         self.store.wal().is_log_space_short()
+    }
+
+    /// See [`Store::date_snapshots`]. A transaction's time is by its leader's clock, as it is for
+    /// `vivarium backup --until`.
+    pub(crate) fn date_snapshots<D: Disk>(
+        &mut self,
+        now: Instant,
+        wall: WallTime,
+        disk: &mut D,
+        records: &[Record],
+    ) {
+        mutant!("restart-renews-the-undo-window", return);
+        let age_of = |record: &Record| {
+            let millis = wall.0.saturating_sub(time_of(record)?.0);
+            Some(Duration::from_millis(u64::try_from(millis).unwrap_or(0)))
+        };
+        self.store.date_snapshots(now, disk, records, &age_of);
+    }
+
+    pub(crate) fn purge(&mut self, snapshots_kept: u32) {
+        self.store.purge(snapshots_kept);
+    }
+
+    pub(crate) fn is_purging(&self) -> bool {
+        self.store.wal().is_purging()
     }
 
     pub(crate) fn undo_since(&self) -> Option<Instant> {

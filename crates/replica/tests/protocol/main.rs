@@ -41,6 +41,7 @@ mod status;
 mod support;
 mod transcripts;
 mod turns;
+mod undo_window;
 mod waiting;
 mod watch_replay;
 mod watches;

@@ -2,7 +2,8 @@
 //! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
 
 use crate::{
-    ensemble, growing, holding, leases, memory, reserves, stale_members, turns, watch_replay,
+    ensemble, growing, holding, leases, memory, reserves, stale_members, turns, undo_window,
+    watch_replay,
 };
 use std::panic::catch_unwind;
 
@@ -34,6 +35,14 @@ const KILLERS: &[(&str, fn())] = &[
     (
         "sync-overtakes-the-backlog",
         turns::writes_and_syncs_behind_a_large_close_see_its_deletions,
+    ),
+    (
+        "undo-files-wait-for-a-snapshot",
+        undo_window::an_idle_server_releases_each_snapshot_when_its_window_ends,
+    ),
+    (
+        "restart-renews-the-undo-window",
+        undo_window::restarts_neither_prolong_nor_shorten_the_window,
     ),
     (
         "watch-index-misses-descendants",

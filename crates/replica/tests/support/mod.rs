@@ -71,8 +71,15 @@ impl Standalone {
         Standalone::start_on(MemoryDisk::default(), config())
     }
 
-    pub(crate) fn start_on(mut disk: MemoryDisk, config: impl Into<Settings>) -> Self {
-        let now = Instant::from_millis(1_000);
+    pub(crate) fn start_on(disk: MemoryDisk, config: impl Into<Settings>) -> Self {
+        Standalone::start_at(Instant::from_millis(1_000), disk, config)
+    }
+
+    pub(crate) fn start_at(
+        now: Instant,
+        mut disk: MemoryDisk,
+        config: impl Into<Settings>,
+    ) -> Self {
         let replica = Replica::start(config, &mut disk, now, wall(now)).expect("it starts");
         let mut server = Standalone {
             replica,

@@ -14,6 +14,7 @@
 //! A file becomes valid or obsolete only through a manifest write.
 
 mod copies;
+mod dating;
 pub(crate) mod history;
 mod invariants;
 mod log_lane;

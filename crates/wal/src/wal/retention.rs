@@ -4,9 +4,11 @@
 //! before it, or else the log from its first record. A few snapshots in between let that base move forward later.
 
 use super::Wal;
+use super::segments::SPARES_MAX;
+use super::work::{AfterManifest, InFlight};
 use crate::WalConfig;
 use alloc::vec::Vec;
-use zk_types::{SnapshotId, Zxid};
+use zk_types::{SnapshotId, Zxid, mutant};
 
 /// The most snapshots that are kept only for undo.
 const UNDO_SNAPSHOTS_MAX: usize = 4;
@@ -17,6 +19,8 @@ pub(super) struct Undo {
     point: Option<Zxid>,
     /// Whether the log before the oldest snapshot is kept.
     pub(super) keeps_first_records: bool,
+    /// Whether [`Wal::purge`] has files left to remove.
+    is_purging: bool,
 }
 
 impl Wal {
@@ -25,17 +29,31 @@ impl Wal {
     pub fn enable_undo(&mut self, snapshots_kept: u32) {
         self.config.snapshots_kept = snapshots_kept;
         let first = self.segments.live.front().map(|segment| segment.previous);
-        self.undo = Undo {
-            point: Some(Zxid::ZERO),
-            keeps_first_records: first
-                .map_or(self.snapshots.ids().is_empty(), |it| it == Zxid::ZERO),
-        };
+        self.undo.point = Some(Zxid::ZERO);
+        self.undo.keeps_first_records =
+            first.map_or(self.snapshots.ids().is_empty(), |it| it == Zxid::ZERO);
     }
 
-    /// Keeps every state since `zxid` within reach, while the files take less space than is free. It takes effect with the
-    /// next snapshot.
+    /// Keeps every state since `zxid` within reach, while the files take less space than is free.
+    /// Removes the files that only earlier states need.
     pub fn set_undo_point(&mut self, zxid: Zxid) {
-        self.undo.point = Some(zxid);
+        if self.undo.point.replace(zxid) != Some(zxid) {
+            mutant!("undo-files-wait-for-a-snapshot", return);
+            self.drop_snapshots_beyond(self.config.snapshots_to_keep());
+        }
+    }
+
+    /// Removes all but the newest `snapshots_kept` snapshots, the log before the oldest remaining
+    /// one, and the spares. The newest snapshot stays, and so does whatever undo needs.
+    pub fn purge(&mut self, snapshots_kept: u32) {
+        let kept = snapshots_kept.clamp(1, WalConfig::SNAPSHOTS_KEPT_MAX);
+        self.undo.is_purging = true;
+        self.drop_snapshots_beyond(kept as usize);
+    }
+
+    /// Whether [`Wal::purge`] has files left to remove. It advances with [`Wal::make_room`].
+    pub fn is_purging(&self) -> bool {
+        self.undo.is_purging
     }
 
     /// The oldest state that the snapshots and the log can rebuild.
@@ -58,12 +76,50 @@ impl Wal {
             .map_or(dead, |_| dead.min(self.segments.live.len()))
     }
 
+    /// The most spares that may stay. The log needs no more of them than it filled during the undo
+    /// window, so those of a burst go when the burst leaves the window.
+    pub(super) fn spares_wanted(&self) -> usize {
+        if self.undo.is_purging {
+            return 0;
+        }
+        let live = &self.segments.live;
+        self.undo.point.map_or(usize::MAX, |point| {
+            let before = live.partition_point(|segment| segment.previous < point);
+            SPARES_MAX.max(live.len() - before)
+        })
+    }
+
+    /// Ends a purge once its manifest is durable and its files are gone.
+    pub(super) fn track_purge(&mut self) {
+        if self.undo.is_purging {
+            let is_writing = matches!(self.in_flight, Some((_, InFlight::Manifest(_))));
+            self.undo.is_purging =
+                is_writing || !self.after_next_manifest.is_empty() || self.room.removals > 0;
+        }
+    }
+
+    /// Writes a manifest without the snapshots that neither `kept` nor undo needs. Their files, and
+    /// the log before them, go once it is durable.
+    fn drop_snapshots_beyond(&mut self, kept: usize) {
+        let kept_first_records = self.undo.keeps_first_records;
+        let dropped = self.take_obsolete_snapshots(kept, true);
+        if !dropped.is_empty() || kept_first_records != self.undo.keeps_first_records {
+            self.after_next_manifest
+                .push(AfterManifest::SnapshotsDropped(dropped));
+            self.issue_next();
+        }
+    }
+
     /// Takes out the snapshots that are no longer needed, after one was added.
     pub(super) fn drop_old_snapshots(&mut self) -> Vec<SnapshotId> {
         let spare = self.segments.spare_bytes();
         let used = self.segments.all_bytes() - spare + self.snapshots.all_bytes();
         let has_room = self.free_bytes().is_none_or(|free| free + spare > used);
-        let (ids, kept) = (self.snapshots.ids_mut(), self.config.snapshots_to_keep());
+        self.take_obsolete_snapshots(self.config.snapshots_to_keep(), has_room)
+    }
+
+    fn take_obsolete_snapshots(&mut self, kept: usize, has_room: bool) -> Vec<SnapshotId> {
+        let ids = self.snapshots.ids_mut();
         let old = ids.len().saturating_sub(kept);
         let Some(point) = self.undo.point else {
             return ids.drain(..old).collect();

@@ -9,6 +9,7 @@
 //! Space is reserved for the next snapshot, because the log cannot be shortened without one. The remaining free space
 //! is the log's share. Space is *short* once the log after the newest snapshot is larger than that share. The policy
 //! then removes spare segments, then older snapshots one by one, and finally asks for a new snapshot.
+//! Spares usually go earlier: once new segments have to be shorter, a spare cannot become one.
 //! Files that an install set aside lose only their older snapshots: they may be the last copy of another history.
 
 use super::segments::{Next, SPARES_MAX};
@@ -139,7 +140,10 @@ impl Wal {
     pub fn make_room(&mut self, applied: Zxid, state_bytes: u64) -> bool {
         self.room.state_bytes = state_bytes;
         self.remove_ahead_of_manifest();
-        let Some(budget) = self.budget().filter(Budget::is_short) else {
+        let budget = self.budget();
+        self.remove_useless_spares(budget);
+        self.track_purge();
+        let Some(budget) = budget.filter(Budget::is_short) else {
             return false;
         };
         if self.room.removals > 0 || self.drops_snapshots() {
@@ -150,11 +154,6 @@ impl Wal {
             self.after_next_manifest
                 .push(AfterManifest::SnapshotsDropped(Vec::new()));
             self.issue_next();
-            return false;
-        }
-        if !self.segments.spares.is_empty() {
-            let ops = self.segments.remove_spares();
-            self.issue_removal(Directory::Log, ops);
             return false;
         }
         if let Some(oldest) = self.snapshots.drop_oldest() {
@@ -168,6 +167,28 @@ impl Wal {
         !self.snapshots.is_under_way()
             && budget.has_room_for_snapshot()
             && self.segments.can_purge(applied)
+    }
+
+    fn remove_useless_spares(&mut self, budget: Option<Budget>) {
+        if self.segments.spares.is_empty() {
+            return;
+        }
+        let kept = if self.has_room_for_spares(budget) {
+            self.spares_wanted()
+        } else {
+            0
+        };
+        let ops = self.segments.remove_spares(kept);
+        self.issue_removal(Directory::Log, ops);
+    }
+
+    /// A spare has the configured length, so it is of use only while new segments may have it too.
+    fn has_room_for_spares(&self, budget: Option<Budget>) -> bool {
+        budget.is_none_or(|budget| {
+            let bytes_max = budget.segment_bytes_max().max(WalConfig::SEGMENT_BYTES_MIN);
+            mutant!("spares-outlive-their-size", bytes_max = u64::MAX);
+            !budget.is_short() && self.segments.bytes <= bytes_max
+        })
     }
 
     /// If a log write waits for space, no manifest can be written, so this removes dropped snapshots without waiting
@@ -286,7 +307,7 @@ impl Wal {
     pub(super) fn spares_max(&self, dead: usize) -> usize {
         // A segment that is being prepared may wait for the space of these.
         let is_preparing = matches!(self.segments.next, Next::Preparing(_));
-        if self.budget().is_some_and(|budget| budget.is_short()) {
+        if !self.has_room_for_spares(self.budget()) {
             0
         } else if self.room.is_ample(Directory::Log) {
             SPARES_MAX.max(self.reusable(dead))

@@ -252,9 +252,9 @@ impl Segments {
         }
     }
 
-    /// Forgets the spares, and returns the operations that remove them.
-    pub(crate) fn remove_spares(&mut self) -> Vec<DiskOp> {
-        let spares = self.spares.drain(..);
+    /// Forgets all but `kept` spares, and returns the operations that remove the others.
+    pub(crate) fn remove_spares(&mut self, kept: usize) -> Vec<DiskOp> {
+        let spares = self.spares.drain(kept.min(self.spares.len())..);
         let ops = spares.map(|generation| DiskOp::Remove {
             file: names::spare(generation),
         });

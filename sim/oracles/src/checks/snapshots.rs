@@ -14,6 +14,9 @@ use zk_types::Zxid;
 /// each be as large as all of them, and some writes are not durable yet.
 const AMPLE_SPACE_FACTOR: u64 = 3;
 
+/// The longest undo window whose end a run waits for.
+const SHORT_WINDOW_TICKS: u64 = 4;
+
 /// The snapshots that one server has taken in its current role. The count restarts with each role, because a snapshot
 /// from the leader replaces all others.
 #[derive(Clone, Default)]
@@ -25,6 +28,17 @@ pub(super) struct SnapshotsTaken {
 /// The most snapshots that a server may keep: the manual allows four more for undo.
 fn snapshots_max(limits: &Limits) -> usize {
     limits.snapshots_kept + limits.undo_window.map_or(0, |_| 4)
+}
+
+/// The most snapshots that an idle server may keep. It gets as long to become idle as the ensemble
+/// gets to recover, which outlasts an undo window of a few ticks.
+fn idle_snapshots_max(limits: &Limits) -> usize {
+    let is_over = |window| window <= SHORT_WINDOW_TICKS * limits.tick;
+    if limits.undo_window.is_some_and(is_over) {
+        limits.snapshots_kept
+    } else {
+        snapshots_max(limits)
+    }
 }
 
 fn snapshot_files(host: &impl Server) -> usize {
@@ -133,7 +147,7 @@ impl Oracles {
         }
         let (name, limits) = (server_name(server), self.links(server).limits);
         let files = snapshot_files(host);
-        let files_max = snapshots_max(&limits).max(self.snapshots_without_manifest[server]);
+        let files_max = idle_snapshots_max(&limits).max(self.snapshots_without_manifest[server]);
         if files > files_max {
             let seen =
                 format!("{name} has {files} snapshot files, and should keep at most {files_max}");
