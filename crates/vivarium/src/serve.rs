@@ -1,10 +1,12 @@
 //! `vivarium serve`: one server, from its configuration to its exit code.
 
+use crate::cleanup;
 use crate::cli::ServeArguments;
 use crate::outcome::ServeError;
 use crate::running::{self, StopSignals};
 use shell_std::{RecordTo, Server};
 use std::io::{self, Write};
+use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -50,6 +52,7 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
     }
     running::raise_limits(log);
     let any_port = configured.server.client_port == 0;
+    let data_dir = configured.server.data_dir.clone();
     let ports = HttpPorts::new(&configured);
     let record = arguments.record.clone().map(|directory| RecordTo {
         directory,
@@ -83,6 +86,10 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
             }
         };
         handle.started(server.inspector());
+        let (inspector, (_running, ended)) = (server.inspector(), mpsc::channel());
+        on_thread("cleanup", move || {
+            cleanup::answer_requests(&data_dir, &inspector, &ended, log);
+        })?;
         let address = server.client_address();
         log.info(format_args!(
             "listens for clients on port {}",

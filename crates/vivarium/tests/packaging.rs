@@ -244,3 +244,36 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
         assert_eq!(last_call(action, before), last, "{action} {before}");
     }
 }
+
+#[test]
+fn zk_cleanup_frees_space_or_says_why_it_cannot() {
+    let home = TestDir::new();
+    let config = home.standalone("autopurge.purgeInterval=0\nvivarium.undoWindow=0\nsnapCount=2");
+    let directory = home.path().display().to_string();
+    let cleanup = |count, seconds| {
+        let variables = [("ZOOCFGDIR", &*directory), ("ZOO_CLEANUP_TIMEOUT", seconds)];
+        script("bin/zkCleanup.sh", &["-n", count], &variables)
+    };
+    let count_files = |prefix| {
+        let files = fs::read_dir(home.data().join("vivarium-1")).unwrap();
+        let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
+        names.filter(|name| name.starts_with(prefix)).count()
+    };
+    let mut server = Process::serve(&config);
+    while count_files("snapshot.0") < 6 {
+        crate::support::shell_ok(&server.address(), &["create", "-s", "/n"]);
+    }
+    // The next server takes no further snapshot.
+    server.stop();
+    let mut server =
+        Process::serve(&home.standalone("autopurge.purgeInterval=0\nvivarium.undoWindow=0"));
+    let (code, _, stderr) = cleanup("2", "60");
+    assert!(code == 1 && stderr.contains("at least 3"), "{stderr}");
+    let (code, out, stderr) = cleanup("4", "60");
+    assert!(code == 0 && out.starts_with("freed "), "{out}{stderr}");
+    assert_eq!(count_files("snapshot.0"), 4);
+    server.stop();
+    let (code, _, stderr) = cleanup("3", "0");
+    assert!(code == 1 && stderr.contains("running server"), "{stderr}");
+    assert_eq!((count_files("snapshot.0"), count_files("purge")), (4, 0));
+}

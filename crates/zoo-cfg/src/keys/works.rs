@@ -358,8 +358,8 @@ pub const TOPICS: &[Topic] = &[
             file_only(
                 "autopurge.purgeInterval",
                 "1",
-                "`0` keeps 64 snapshots. With any other value (hours, or a number with `ms`, `s`, `m`, `h` or `d`), \
-                 old snapshots are purged after each new one.",
+                "`0` keeps 64 snapshots, until [`zkCleanup.sh`](install.md#volumes-and-file-systems) runs. With any other \
+                 value (hours, or a number with `ms`, `s`, `m`, `h` or `d`), old snapshots are purged after each new one.",
             ),
             property(
                 "datadir.autocreate",
