@@ -17,6 +17,7 @@ use vivarium_shell::{SessionOptions, status, top, zkcli};
 
 fn main() -> ExitCode {
     allocator::configure();
+    outlive_file_size_limit();
     let (cli, session) = parse(env::args_os().collect()).unwrap_or_else(|error| error.exit());
     // `dev` is quiet by default, so that election messages do not bury the connect string.
     let is_quiet = cli.quiet || matches!(cli.command, AnyCommand::First(Command::Dev(_)));
@@ -56,6 +57,16 @@ fn main() -> ExitCode {
         AnyCommand::Completions(arguments) => finish_with(log, arguments.run(), |_| 1),
         AnyCommand::Man(arguments) => finish_with(log, arguments.run(), |_| 1),
         _ => unreachable!("every subcommand has an arm above"),
+    }
+}
+
+/// Makes a write beyond `ulimit -f` fail with an error that the command reports. By default, the
+/// signal ends the process without a message.
+fn outlive_file_size_limit() {
+    #[expect(unsafe_code, reason = "there is no safe way to ignore a signal")]
+    // SAFETY: no handler is installed, so no code runs in a signal's context.
+    unsafe {
+        nix::libc::signal(nix::libc::SIGXFSZ, nix::libc::SIG_IGN);
     }
 }
 

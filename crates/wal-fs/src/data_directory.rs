@@ -1,6 +1,7 @@
 //! The directories of one server: created if missing, and locked against a second process.
 
-use crate::retry::pause;
+use crate::file_disk::advice;
+use crate::retry::{pause, retry_interrupted};
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
@@ -36,7 +37,8 @@ pub enum DirectoryError {
     Missing(PathBuf),
     /// The directory cannot be created, or its lock cannot be opened.
     #[error(
-        "cannot use the directory {path}: {source}; check that it exists and that this user can write to it"
+        "cannot use the directory {path}: {source}; {}",
+        directory_advice(path, source)
     )]
     Unusable {
         /// The directory.
@@ -55,6 +57,14 @@ pub enum DirectoryError {
         "{0} contains Apache ZooKeeper data; convert it with `vivarium import`, and set dataDir to the new directory"
     )]
     HoldsApacheData(PathBuf),
+}
+
+fn directory_advice(path: &Path, error: &io::Error) -> &'static str {
+    use io::ErrorKind::{AlreadyExists, NotADirectory, NotFound};
+    if matches!(error.kind(), NotFound | NotADirectory | AlreadyExists) {
+        return "check that the path names a directory, and that its disk is mounted";
+    }
+    advice(path, error)
 }
 
 /// Whether missing directories are created (`datadir.autocreate`).
@@ -222,12 +232,19 @@ fn prepare(configured: &Path, when_missing: WhenMissing) -> Result<PathBuf, Dire
         path: configured.to_path_buf(),
         source,
     };
-    if !subdirectory.exists() {
+    if !subdirectory.try_exists().map_err(unusable)? {
         refuse_apache_data(&configured.join("version-2"))?;
         // The mount point of an unmounted disk is an empty directory.
         if when_missing == WhenMissing::Refuse {
             return Err(DirectoryError::Missing(subdirectory));
         }
+    }
+    // The lock file appears only after this step has succeeded. If an existing directory counted
+    // as durable instead:
+    // 1. A first start creates the directory, and fails before it syncs the parent.
+    // 2. The next start finds the directory, and acknowledges writes in it.
+    // 3. The power fails, and takes the directory's name with all its files.
+    if !subdirectory.join("lock").exists() {
         create_durably(&subdirectory).map_err(unusable)?;
     }
     deny_others(&subdirectory);
@@ -236,25 +253,40 @@ fn prepare(configured: &Path, when_missing: WhenMissing) -> Result<PathBuf, Dire
     subdirectory.canonicalize().map_err(unusable)
 }
 
-/// Creates a directory and its parents, unless it exists.
+/// Creates a directory and its parents, unless they exist, and makes their names durable.
 pub(crate) fn create_durably(directory: &Path) -> io::Result<()> {
-    let new: Vec<&Path> = directory
-        .ancestors()
-        .take_while(|path| !path.exists())
-        .collect();
     let mut builder = DirBuilder::new();
     builder.recursive(true).mode(DIRECTORY_MODE);
-    builder.create(directory)?;
-    for parent in new.iter().filter_map(|path| path.parent()) {
-        let parent = if parent.as_os_str().is_empty() {
-            Path::new(".")
-        } else {
-            parent
-        };
-        File::open(parent)?.sync_all()?;
+    retry_interrupted(|| builder.create(directory))?;
+    sync_parents(directory)
+}
+
+/// Makes the path of a directory durable, as far as it is on the directory's file system. Any part
+/// of it may be new, even if this process did not create it.
+///
+/// # Errors
+/// When the directory does not exist, or a sync fails.
+pub fn sync_parents(directory: &Path) -> io::Result<()> {
+    let directory = directory.canonicalize()?;
+    let device = fs::metadata(&directory)?.dev();
+    for parent in directory.ancestors().skip(1) {
+        if fs::metadata(parent)?.dev() != device {
+            break;
+        }
+        match File::open(parent).and_then(|parent| parent.sync_all()) {
+            // An administrator's directory, or a read-only mount above this one.
+            Err(error) if CANNOT_SYNC.contains(&error.kind()) => {}
+            synced => synced?,
+        }
     }
     Ok(())
 }
+
+const CANNOT_SYNC: [io::ErrorKind; 3] = [
+    io::ErrorKind::PermissionDenied,
+    io::ErrorKind::ReadOnlyFilesystem,
+    io::ErrorKind::InvalidInput,
+];
 
 /// The directory with a server's files: the subdirectory of `given`, or `given` itself.
 fn locate(given: &Path) -> Result<PathBuf, DirectoryError> {
@@ -433,6 +465,30 @@ mod tests {
         }
         open();
         assert_eq!(paths.map(|path| others(&path)), [0; 4]);
+    }
+
+    #[test]
+    fn each_failure_of_a_directory_has_its_own_advice() {
+        use rustix::io::Errno;
+        for (errno, cause) in [
+            (Errno::ROFS, "is read-only"),
+            (Errno::NOSPC, "the disk is full"),
+            (Errno::DQUOT, "quota is exhausted"),
+            (Errno::IO, "the disk reported an error"),
+            (Errno::ACCESS, "write permission"),
+            (Errno::NOTDIR, "names a directory"),
+        ] {
+            let (path, source) = (PathBuf::from("data"), errno.into());
+            let message = DirectoryError::Unusable { path, source }.to_string();
+            assert!(message.contains(cause), "{message}");
+        }
+    }
+
+    #[test]
+    fn a_directory_that_cannot_be_examined_is_not_called_missing() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let refused = DataDirectories::open(file.path(), file.path(), WhenMissing::Refuse);
+        assert!(matches!(refused, Err(DirectoryError::Unusable { .. })));
     }
 
     #[test]

@@ -4,10 +4,11 @@ mod error;
 mod scrub;
 
 pub use error::DiskError;
+pub(crate) use error::advice;
 
 use crate::allocation::{LARGE_SYNC_BYTES, SyncSizes};
 use crate::data_directory::{DataDirectories, FILE_MODE};
-use crate::retry::pause;
+use crate::retry::{pause, retry_interrupted};
 use error::lacks_descriptors;
 use rustix::fs::statvfs;
 use rustix::io::{pwritev, retry_on_intr};
@@ -230,7 +231,8 @@ impl FileDisk {
         Ok(())
     }
 
-    fn truncate(&self, file: &File, bytes: u64) -> io::Result<()> {
+    /// Returns the file, which is not synced yet.
+    fn truncate(&self, file: &File, bytes: u64) -> io::Result<Arc<fs::File>> {
         let handle = self
             .handle(file, Create::No)?
             .ok_or(io::ErrorKind::NotFound)?;
@@ -240,13 +242,14 @@ impl FileDisk {
             length = length.saturating_sub(TRUNCATE_STEP_BYTES).max(bytes);
             handle.set_len(length)?;
         }
-        handle.sync_data()
+        Ok(handle)
     }
 
     fn rename(&self, from: &File, to: &File) -> io::Result<()> {
         let length = locked(&self.shared.lengths).get(from).copied();
         let is_spare = [from, to].iter().any(|it| it.name.starts_with("spare."));
-        match (fs::rename(self.path(from), self.path(to)), length) {
+        let renamed = retry_interrupted(|| fs::rename(self.path(from), self.path(to)));
+        match (renamed, length) {
             // A spare segment has no contents, so one that was deleted is easy to replace.
             (Err(error), Some(bytes)) if is_spare && error.kind() == io::ErrorKind::NotFound => {
                 self.allocate(to, bytes)?;
@@ -264,7 +267,7 @@ impl FileDisk {
     }
 
     fn recycle(&self, from: &File, to: &File) -> io::Result<()> {
-        match fs::metadata(self.path(from)) {
+        match retry_interrupted(|| fs::metadata(self.path(from))) {
             // A backup has a hard link to the file.
             Ok(metadata) if metadata.nlink() > 1 => self.remove(from),
             Ok(_) => self.rename(from, to),
@@ -296,7 +299,7 @@ impl FileDisk {
     fn remove(&self, file: &File) -> io::Result<()> {
         self.drop_handle(file);
         locked(&self.shared.lengths).remove(file);
-        match fs::remove_file(self.path(file)) {
+        match retry_interrupted(|| fs::remove_file(self.path(file))) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,
         }
@@ -367,7 +370,9 @@ impl FileDisk {
             DiskOp::Sync { file } => self.sync(file).map_err(self.error_context("sync", file))?,
             DiskOp::Truncate { file, bytes } => {
                 self.truncate(file, *bytes)
-                    .map_err(self.error_context("truncate", file))?;
+                    .map_err(self.error_context("truncate", file))?
+                    .sync_data()
+                    .map_err(self.error_context("sync", file))?;
             }
             DiskOp::Recycle { from, to } => {
                 self.recycle(from, to)
@@ -436,7 +441,8 @@ impl Disk for FileDisk {
         let mut files = Vec::new();
         for directory in [Directory::Log, Directory::Data] {
             let path = self.directory(directory).to_path_buf();
-            let listed = self.list_directory(directory).map_err(|source| DiskError {
+            let listed = retry_interrupted(|| self.list_directory(directory));
+            let listed = listed.map_err(|source| DiskError {
                 action: "list the directory",
                 path,
                 source,

@@ -1,12 +1,13 @@
 //! Failed file operations, with advice for the operator.
 
+use rustix::fs::statvfs;
 use rustix::io::Errno;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A failed file operation: the action, the file, and the system's error.
 #[derive(Debug, thiserror::Error)]
-#[error("could not {action} {}: {source}; {}", path.display(), advice(source))]
+#[error("could not {action} {}: {source}; {}", path.display(), advice(path, source))]
 pub struct DiskError {
     /// What was tried, as the verb of a sentence.
     pub action: &'static str,
@@ -24,6 +25,23 @@ impl DiskError {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
         )
     }
+
+    /// What the operator has to free or raise if [`DiskError::is_lack_of_space`], as a clause.
+    pub fn remedy_for_space(&self) -> &'static str {
+        if self.source.kind() == io::ErrorKind::QuotaExceeded {
+            "raise this user's disk quota"
+        } else if lacks_inodes(&self.path) {
+            "the file system has no free inodes (df -i), so delete other programs' files"
+        } else {
+            "free up disk space"
+        }
+    }
+}
+
+/// The system reports this as a full disk. File systems that allocate inodes on demand count none.
+fn lacks_inodes(path: &Path) -> bool {
+    let system = path.ancestors().find_map(|path| statvfs(path).ok());
+    system.is_some_and(|it| it.f_files > 0 && it.f_favail == 0 && it.f_bavail > 0)
 }
 
 /// Whether the process, or the system, has no descriptor left.
@@ -34,8 +52,15 @@ pub(super) fn lacks_descriptors(error: &io::Error) -> bool {
         .is_some_and(|code| lacks.contains(&code))
 }
 
-/// What an operator can do about a failure.
-pub(super) fn advice(error: &io::Error) -> &'static str {
+/// What an operator can do about a failure at `path`.
+pub(crate) fn advice(path: &Path, error: &io::Error) -> &'static str {
+    if error.kind() == io::ErrorKind::StorageFull && lacks_inodes(path) {
+        return "the file system has no free inodes (df -i): delete other programs' files, then \
+                start the server again";
+    }
+    if error.raw_os_error() == Some(Errno::IO.raw_os_error()) {
+        return "the disk reported an error: check it and the system log, then start the server again";
+    }
     if lacks_descriptors(error) {
         return "too many files and sockets are open: raise the limit (LimitNOFILE, ulimit -Hn), then \
                 start the server again";

@@ -2,6 +2,7 @@
 
 use super::{Create, FileDisk, evict, locked};
 use crate::data_directory::{DirectoryError, FILE_MODE, has_lost_name};
+use crate::retry::retry_interrupted;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Seek};
@@ -83,7 +84,7 @@ impl FileDisk {
         handle.rewind()?;
         let copied = io::copy(&mut handle, &mut copy).and_then(|_| copy.sync_all());
         copied.inspect_err(|_| drop(fs::remove_file(&temporary)))?;
-        fs::rename(&temporary, self.path(file))?;
+        retry_interrupted(|| fs::rename(&temporary, self.path(file)))?;
         self.cache_handle(file, copy);
         self.sync_directory(directory)
     }

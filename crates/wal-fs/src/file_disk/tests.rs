@@ -193,7 +193,7 @@ fn a_file_is_opened_once_there_is_a_descriptor_again() {
     disk.stop();
     let lacking = || io::Error::from_raw_os_error(Errno::MFILE.raw_os_error());
     let refused = disk.open(|| Err(lacking())).unwrap_err();
-    assert!(advice(&refused).contains("LimitNOFILE"));
+    assert!(advice(home.path(), &refused).contains("LimitNOFILE"));
 }
 
 #[test]
