@@ -6,16 +6,26 @@ use crate::arguments::ExportArguments;
 use apache_files::{Compression, FileName, OPEN_ACCESS, SnapshotWriter};
 use replica::StoredState;
 use std::collections::BTreeMap;
-use std::fs;
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::path::Path;
 use vivarium_log::Log;
 use wal::{Disk, DiskOp};
-use wal_fs::{DataDirectories, DiskError, FileDisk};
+use wal_fs::{DataDirectories, DiskError, FileDisk, sync_parents};
 use zk_types::{Acl, WallTime, Zxid};
 use znode_tree::{AccessList, Tree, TreeConfig};
 
-/// Writes a snapshot, from which Apache's servers start without a log.
+/// Apache's directory, and its name until it is complete.
+const FINISHED: &str = "version-2";
+const UNFINISHED: &str = "version-2.part";
+
+/// Until the end, a file with this text has the name of Apache's directory. Apache would start with
+/// an empty tree if the directory were missing or had half a snapshot, but it cannot start on a file.
+const PLACEHOLDER: &str =
+    "`vivarium export` has not finished. If it was interrupted, run it again.\n";
+
+/// Writes a snapshot, from which Apache's servers start without a log. It is durable when this
+/// returns. What an interrupted export left behind is replaced.
 ///
 /// # Errors
 /// When the data is incomplete or in use by a server, or the new directory cannot be written.
@@ -36,18 +46,27 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     let tree = &mut state.tree;
     tree.set_config(b"", Zxid::ZERO, WallTime(0), &mut |_| {});
 
+    let myid = read_myid(&arguments.from.join("myid"))?;
+
+    let _lock = claim(&arguments.to, log)?;
     let data = NewDirectory::create(&arguments.to)?;
-    let version_dir = data.path().join("version-2");
-    create_directory(&version_dir)?;
+    data.write(FINISHED, PLACEHOLDER)?;
+    sync_directory(data.path())?;
+    let (unfinished, finished) = (data.path().join(UNFINISHED), data.path().join(FINISHED));
+    create_directory(&unfinished)?;
     let epoch = last.epoch().0.to_string();
-    data.write("version-2/currentEpoch", &epoch)?;
-    data.write("version-2/acceptedEpoch", &epoch)?;
-    if let Ok(myid) = fs::read_to_string(arguments.from.join("myid")) {
+    data.write(&format!("{UNFINISHED}/currentEpoch"), &epoch)?;
+    data.write(&format!("{UNFINISHED}/acceptedEpoch"), &epoch)?;
+    if let Some(myid) = myid {
         data.write("myid", &myid)?;
     }
-    let path = version_dir.join(FileName::Snapshot(last, Compression::None).text());
+    let path = unfinished.join(FileName::Snapshot(last, Compression::None).text());
     write_snapshot(&state, last, &path).map_err(MoveError::file("write", &path))?;
-    sync_directory(&version_dir)?;
+    sync_directory(&unfinished)?;
+    sync_directory(data.path())?;
+    fs::remove_file(&finished).map_err(MoveError::file("remove", &finished))?;
+    fs::rename(&unfinished, &finished).map_err(MoveError::file("rename", &unfinished))?;
+    sync_parents(data.path()).map_err(MoveError::file("sync the parents of", data.path()))?;
     data.keep()?;
     log.info(format_args!(
         "{} nodes and {} sessions up to zxid {last} are in {}",
@@ -57,6 +76,51 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     ));
     warn_of_settings(&state.tree, log);
     Ok(())
+}
+
+/// A standalone server needs no `myid`.
+fn read_myid(path: &Path) -> Result<Option<String>, MoveError> {
+    match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        text => text.map(Some).map_err(MoveError::file("read", path)),
+    }
+}
+
+/// Creates the directory, and locks it against another export. Empties it if it holds an
+/// interrupted export and nothing else.
+fn claim(directory: &Path, log: Log) -> Result<File, MoveError> {
+    create_directory(directory)?;
+    let lock = File::open(directory).map_err(MoveError::file("read", directory))?;
+    // Some file systems cannot lock a directory.
+    if let Err(TryLockError::WouldBlock) = lock.try_lock() {
+        let busy = io::Error::new(
+            io::ErrorKind::ResourceBusy,
+            "another export is writing to it",
+        );
+        return Err(MoveError::file("use", directory)(busy));
+    }
+    let [myid, unfinished, placeholder] =
+        ["myid", UNFINISHED, FINISHED].map(|name| directory.join(name));
+    let is_leftover = |path: &Path| {
+        path == myid
+            || path == unfinished
+            || path == placeholder && path.is_file()
+            || path.ends_with("lost+found")
+    };
+    let mut entries = fs::read_dir(directory).map_err(MoveError::file("read", directory))?;
+    if (placeholder.is_file() || unfinished.is_dir())
+        && entries.all(|entry| entry.is_ok_and(|entry| is_leftover(&entry.path())))
+    {
+        log.warn(format_args!(
+            "an earlier export to {} was interrupted; replacing its files",
+            directory.display()
+        ));
+        // `NewDirectory::create` refuses the directory if any of them stays.
+        let _ = fs::remove_file(myid);
+        let _ = fs::remove_dir_all(unfinished);
+        let _ = fs::remove_file(placeholder);
+    }
+    Ok(lock)
 }
 
 /// Warns about settings that Apache needs in order to load or keep this data.

@@ -6,20 +6,20 @@ use crate::arguments::{BackupArguments, BackupOptions};
 use crate::error::{BackupError, file_error};
 use crate::moment;
 use crate::output::{Progress, print};
+use crate::save::save;
 use apache_convert::replay_log;
 use replica::{Moment, PastState};
 use serde_json::json;
-use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use vivarium_admin::client::Reply;
 use vivarium_log::Log;
 use vivarium_shell::SessionOptions;
 use wal::{SnapshotReader, Unread};
 use zk_types::SnapshotId;
 
-/// Writes a backup to a file or to standard output. The file appears only once it is complete.
+/// Writes a backup to a file or to standard output. The file appears only once it is complete,
+/// and is durable when this returns.
 ///
 /// # Errors
 /// If the server refuses, the snapshot does not arrive whole, or the directory does not have the requested moment.
@@ -32,7 +32,7 @@ pub fn run_backup(
     let path = &arguments.file;
     let (id, committed) = if let Some(data_dir) = &options.from {
         let past = replay(data_dir, options, log)?;
-        let id = save(path, |to, path| {
+        let id = save(path, log, |to, path| {
             let (mut progress, mut written) = (Progress::start("writing", log), 0);
             past.state.write_snapshot(&mut |part| {
                 written += part.len() as u64;
@@ -46,7 +46,7 @@ pub fn run_backup(
         let waiting = Progress::start("waiting for the server's snapshot", log);
         let mut answer = request(&arguments.admin, session, "snapshot", None)?;
         drop(waiting);
-        let id = save(path, |to, path| {
+        let id = save(path, log, |to, path| {
             receive(&server, &mut answer, to, path, log)
         })?;
         (id, id.zxid)
@@ -108,38 +108,6 @@ fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastStat
         ));
     }
     Ok(past)
-}
-
-/// Calls `write` on a temporary file and renames that to `path`. For `-`, it writes to standard output. The second
-/// argument of `write` is the path to use in error messages.
-fn save(
-    path: &Path,
-    write: impl FnOnce(&mut dyn Write, &Path) -> Result<SnapshotId, BackupError>,
-) -> Result<SnapshotId, BackupError> {
-    if path == Path::new("-") {
-        let mut out = io::stdout().lock();
-        let id = write(&mut out, path)?;
-        return out.flush().map(|()| id).map_err(file_error("write", path));
-    }
-    let temporary = PathBuf::from(format!("{}.part", path.display()));
-    let mut file = create_private(&temporary).map_err(file_error("write", &temporary))?;
-    let saved = write(&mut file, &temporary).and_then(|id| {
-        file.sync_all().map_err(file_error("write", &temporary))?;
-        fs::rename(&temporary, path).map_err(file_error("write", path))?;
-        Ok(id)
-    });
-    saved.inspect_err(|_| {
-        // Ignore a cleanup error, so that the original failure is reported.
-        let _ = fs::remove_file(&temporary);
-    })
-}
-
-/// A backup holds all data regardless of ACLs, so other users must not read it.
-fn create_private(path: &Path) -> io::Result<File> {
-    // A leftover file would keep its permissions. If it cannot be removed, `create_new` fails below.
-    let _ = fs::remove_file(path);
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true).mode(0o640).open(path)
 }
 
 /// Downloads a snapshot to `to`, verifying it on the way.

@@ -8,6 +8,7 @@ mod error;
 mod moment;
 mod output;
 mod restore;
+mod save;
 
 pub use arguments::{
     AdminArguments, BackupArguments, BackupOptions, RestoreArguments, RestoreOptions,
