@@ -145,6 +145,10 @@ struct ReadOnly(FileDisk);
 impl Disk for ReadOnly {
     type Error = DiskError;
 
+    fn is_unreadable(error: &DiskError) -> bool {
+        FileDisk::is_unreadable(error)
+    }
+
     fn list(&mut self) -> Result<Vec<(wal::File, u64)>, DiskError> {
         self.0.list()
     }

@@ -1,17 +1,20 @@
 //! `vivarium import`: converts Apache ZooKeeper data to a Vivarium `dataDir`.
 
 use super::directory::{ApacheFiles, data_dir_of};
-use super::new_directory::NewDirectory;
+use super::new_directory::{NewDirectory, create_file, sync_directory};
 use super::{MoveError, history};
 use crate::arguments::ImportArguments;
+use std::ffi::OsString;
 use std::fs;
+use std::io::{ErrorKind, Write};
 use std::path::Path;
 use vivarium_log::Log;
-use wal::DataIdentity;
+use wal::{DataIdentity, Wal};
 use wal_fs::{DataDirectories, FileDisk, WhenMissing};
 use zk_types::{ServerId, Zxid};
 
-/// Reads the old files to the end before it writes the first new file.
+/// Reads the old files to the end before it writes the first new file. If it is interrupted,
+/// no server starts on the new directory, and the command can be repeated.
 ///
 /// # Errors
 /// When the old data is incomplete, or the new directory cannot be written.
@@ -31,19 +34,24 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     }
     let (nodes, sessions) = (state.tree.node_count(), state.sessions.len());
 
-    let data = NewDirectory::create(&arguments.to)?;
-    let logs = arguments.to_log_dir.as_deref();
-    let logs = logs.map(NewDirectory::create).transpose()?;
-    data.write("myid", &format!("{server}\n"))?;
-    let log_path = logs.as_ref().map_or(data.path(), NewDirectory::path);
-    let directories = DataDirectories::open(data.path(), log_path, WhenMissing::Create)?;
+    let data = claim(&arguments.to)?;
+    let log_path = arguments.to_log_dir.as_deref();
+    let logs = log_path.map(claim).transpose()?.flatten();
+    let log_path = log_path.unwrap_or(&arguments.to);
+    let directories = DataDirectories::open(&arguments.to, log_path, WhenMissing::Create)?;
+    let mut disk = FileDisk::new(directories);
+    // From here until the end of `found`, no server starts on these directories.
+    Wal::begin_import(&mut disk)?;
+    write_myid(&arguments.to, server)?;
+    sync_with_parents(&arguments.to)?;
+    sync_with_parents(log_path)?;
     let identity = DataIdentity {
         server,
         storage_id: rand::random(),
     };
     // `found` bootstraps the new data directory from the imported state.
-    state.found(&mut FileDisk::new(directories), identity, files.accepted)?;
-    data.keep()?;
+    state.found(&mut disk, identity, files.accepted)?;
+    data.map(NewDirectory::keep).transpose()?;
     logs.map(NewDirectory::keep).transpose()?;
     log.info(format_args!(
         "{nodes} nodes and {sessions} sessions up to zxid {last} are in {}, for server {server}",
@@ -52,11 +60,50 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     Ok(())
 }
 
+/// Creates a target directory. `None` if an interrupted import has already created it.
+fn claim(path: &Path) -> Result<Option<NewDirectory>, MoveError> {
+    let entries = fs::read_dir(path.join(DataDirectories::SUBDIRECTORY));
+    let was_interrupted = entries.is_ok_and(|entries| {
+        let names = entries.flatten().map(|entry| entry.file_name());
+        let names: Vec<_> = names.filter(|name| name != "lock").collect();
+        let is_marker = |name: &OsString| name.to_string_lossy().starts_with(Wal::IMPORT_MARKER);
+        names.is_empty() || names.iter().any(is_marker)
+    });
+    if was_interrupted {
+        return Ok(None);
+    }
+    NewDirectory::create(path).map(Some)
+}
+
+/// Creates or replaces `myid`.
+fn write_myid(directory: &Path, server: ServerId) -> Result<(), MoveError> {
+    let path = directory.join("myid");
+    // If the file is still there, creating it fails.
+    let _ = fs::remove_file(&path);
+    let written = create_file(&path).and_then(|mut file| {
+        file.write_all(format!("{server}\n").as_bytes())?;
+        file.sync_all()
+    });
+    written.map_err(MoveError::file("write", &path))
+}
+
+/// Makes a directory and the way to it durable. An interrupted import may have created any part.
+fn sync_with_parents(directory: &Path) -> Result<(), MoveError> {
+    let path = directory.canonicalize();
+    let path = path.map_err(MoveError::file("read", directory))?;
+    // This user has not created a directory that it cannot open, or one on a read-only file system.
+    let parents = path.ancestors().skip(1);
+    parents.for_each(|parent| drop(sync_directory(parent)));
+    sync_directory(&path)
+}
+
 /// The ID in `myid`, or 1: a standalone Apache server needs no `myid`.
 fn read_myid(directory: &Path) -> Result<ServerId, MoveError> {
     let path = directory.join("myid");
-    let Ok(text) = fs::read_to_string(&path) else {
-        return Ok(ServerId(1));
+    let text = match fs::read_to_string(&path) {
+        Ok(text) => text,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(ServerId(1)),
+        Err(error) => return Err(MoveError::file("read", path)(error)),
     };
     let number = text.trim().parse().ok();
     number.map(ServerId).ok_or(MoveError::MyId(path))

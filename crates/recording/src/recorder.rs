@@ -260,6 +260,9 @@ impl Pending {
     }
 }
 
+/// Begins the text of a disk error that [`Disk::is_unreadable`].
+pub(crate) const UNREADABLE: &str = "unreadable sector: ";
+
 /// Records a disk's results during recovery.
 struct RecordingDisk<'a, D> {
     disk: &'a mut D,
@@ -272,7 +275,12 @@ where
 {
     fn finish_operation<T>(&mut self, answer: Result<T, D::Error>) -> Result<T, D::Error> {
         if let Err(error) = &answer {
-            let why = error.to_string();
+            let kind = if D::is_unreadable(error) {
+                UNREADABLE
+            } else {
+                ""
+            };
+            let why = format!("{kind}{error}");
             self.recorder.push(&Entry::DiskFailed { why: &why });
         }
         self.recorder.hand_over_blocking();
@@ -285,6 +293,10 @@ where
     D::Error: core::fmt::Display,
 {
     type Error = D::Error;
+
+    fn is_unreadable(error: &D::Error) -> bool {
+        D::is_unreadable(error)
+    }
 
     fn list(&mut self) -> Result<Vec<(File, u64)>, D::Error> {
         let answer = self.disk.list();

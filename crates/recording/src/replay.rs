@@ -373,6 +373,10 @@ impl<'e> ReplayDisk<'e> {
 impl Disk for ReplayDisk<'_> {
     type Error = DiskError;
 
+    fn is_unreadable(error: &DiskError) -> bool {
+        error.0.starts_with(crate::recorder::UNREADABLE)
+    }
+
     fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
         self.operations += 1;
         match self.entries.next() {

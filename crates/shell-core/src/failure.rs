@@ -19,7 +19,9 @@ pub enum SpawnError {
     /// A standalone server has damaged data, and no other server has a copy.
     #[error(
         "acknowledged data in {directory} is damaged{what}, and a server that stands alone has no \
-         other copy: restore that directory from a backup, or move it away to start empty"
+         other copy: if it was a member of an ensemble, list the members again; otherwise put back a copy \
+         of its directories, or move all files out of the log and snapshot directories to a safe place \
+         and restore a backup"
     )]
     Damaged {
         /// The log directory.

@@ -286,9 +286,9 @@ impl SimDisk {
             lie.written(file, number, offset, bytes.len(), &inode.durable);
         }
         inode.write(self.next_write, offset, bytes);
-        let (first, last) = (offset / SECTOR, (offset + bytes.len()) / SECTOR);
+        let written = offset / SECTOR..(offset + bytes.len()).div_ceil(SECTOR);
         self.unreadable
-            .retain(|(inode, sector)| *inode != number || !(first..=last).contains(sector));
+            .retain(|(inode, sector)| *inode != number || !written.contains(sector));
     }
 
     fn allocate(&mut self, file: &File, length: usize) {
@@ -414,6 +414,10 @@ fn position(bytes: u64) -> usize {
 
 impl Disk for SimDisk {
     type Error = DiskError;
+
+    fn is_unreadable(error: &DiskError) -> bool {
+        *error == DiskError::Device
+    }
 
     fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
         self.failed = None;

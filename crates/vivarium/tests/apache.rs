@@ -273,6 +273,22 @@ fn exporting_an_empty_server_fails() {
 }
 
 #[test]
+fn an_interrupted_import_can_be_repeated() {
+    let home = TestDir::new();
+    let (old, data) = (apache_data(&home), home.data());
+    let import = ["import", text(&old), "--to", text(&data)];
+    expect_exit(0, &import);
+    expect_exit(2, &import);
+    let marker = data.join("vivarium-1/import-in-progress");
+    fs::write(&marker, "").unwrap();
+    fs::write(data.join("vivarium-1/import-in-progress.log"), "").unwrap();
+    let error = expect_exit(10, &["serve", &home.standalone("")]);
+    assert!(error.contains("run the import again"), "{error}");
+    expect_exit(0, &import);
+    assert!(!marker.exists());
+}
+
+#[test]
 fn data_is_never_written_over() {
     let home = TestDir::new();
     let old = apache_data(&home);

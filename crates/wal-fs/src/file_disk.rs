@@ -432,6 +432,12 @@ fn evict(file: &fs::File, end: Option<NonZeroU64>) {
 impl Disk for FileDisk {
     type Error = DiskError;
 
+    fn is_unreadable(error: &DiskError) -> bool {
+        // File systems with checksums report a mismatch as `EIO` or `EBADMSG`.
+        let codes = [rustix::io::Errno::IO, rustix::io::Errno::BADMSG];
+        rustix::io::Errno::from_io_error(&error.source).is_some_and(|code| codes.contains(&code))
+    }
+
     fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
         let mut files = Vec::new();
         for directory in [Directory::Log, Directory::Data] {

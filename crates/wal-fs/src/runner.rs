@@ -79,9 +79,7 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
         may_retry: bool,
     ) -> Attempt {
         match (result, space_needed(&task.op)) {
-            // A failed background verification read must not stop the server. An empty result marks the file as
-            // corrupt.
-            (Err(_), _) if task.is_scrub() => self.complete(task, Ok(Vec::new())),
+            (Err(_), _) if task.may_fail() => self.complete(task, Ok(Vec::new())),
             (Err(error), Some(needed)) if may_retry && error.is_lack_of_space() => {
                 self.report_full(&task, needed, error);
                 Attempt::Retry(task)

@@ -148,7 +148,7 @@ pub struct TaskId(pub u64);
 pub(crate) const SCRUB_TASK: u64 = 1 << 62;
 
 /// One operation for a lane. A failed one is not reported back: the server stops, and recovery
-/// decides. The exception is [`DiskTask::is_scrub`].
+/// decides. The exception is [`DiskTask::may_fail`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskTask {
     /// The lane.
@@ -164,6 +164,16 @@ impl DiskTask {
     /// the file is then treated as corrupt, and the server keeps running.
     pub fn is_scrub(&self) -> bool {
         matches!(self.op, DiskOp::Read { .. }) && self.id.is_some_and(|id| id.0 & SCRUB_TASK != 0)
+    }
+
+    /// Whether a failure of this task is no reason to stop: complete it without bytes, and its file
+    /// counts as corrupt or gone. That holds for every read. Otherwise:
+    ///
+    /// 1. A follower has a new disk, and so no vote. It asks the leader for a snapshot.
+    /// 2. One sector of that file is unreadable, and the leader stops.
+    /// 3. The third server alone is no quorum, although the leader could write a new snapshot.
+    pub fn may_fail(&self) -> bool {
+        matches!(self.op, DiskOp::Read { .. })
     }
 
     /// Whether the task may overtake `before`, an earlier operation of its lane that waits for space.
@@ -259,6 +269,15 @@ pub trait Disk {
             bytes,
         })
         .map(drop)
+    }
+
+    /// Whether a read that failed with `error` hit an unreadable sector (`EIO`). Recovery treats
+    /// that as corruption, and stops at any other error.
+    fn is_unreadable(_error: &Self::Error) -> bool
+    where
+        Self: Sized,
+    {
+        false
     }
 
     /// Takes back the buffer of an earlier read, so that the next read may use its memory.

@@ -307,7 +307,7 @@ fn crash_in_the_first_start(is_one_directory: bool) {
 }
 
 #[test]
-fn a_foreign_corrupt_or_missing_identity_is_rejected() {
+fn a_foreign_identity_is_rejected_and_an_unknown_one_needs_peers() {
     let mut log = ManualLog::new();
     let other = WalConfig {
         me: ServerId(9),
@@ -325,8 +325,16 @@ fn a_foreign_corrupt_or_missing_identity_is_rejected() {
         directory: Directory::Log,
         name: "identity".into(),
     };
+    let alone = || WalConfig {
+        repair: wal::Repair::Nobody,
+        ..config()
+    };
     log.disk.replace(&identity, vec![0; 8192]);
-    let error = Wal::recover(config(), &mut log.disk, 1, &mut Sink::default()).unwrap_err();
+    log.disk.lose(&File {
+        directory: Directory::Data,
+        name: "log-identity".into(),
+    });
+    let error = Wal::recover(alone(), &mut log.disk, 1, &mut Sink::default()).unwrap_err();
     assert_eq!(
         error,
         RecoveryError::IdentityDamaged {
@@ -334,7 +342,7 @@ fn a_foreign_corrupt_or_missing_identity_is_rejected() {
         }
     );
     log.disk.lose(&identity);
-    let error = Wal::recover(config(), &mut log.disk, 1, &mut Sink::default()).unwrap_err();
+    let error = Wal::recover(alone(), &mut log.disk, 1, &mut Sink::default()).unwrap_err();
     assert!(matches!(error, RecoveryError::IdentityMissing { .. }));
 }
 

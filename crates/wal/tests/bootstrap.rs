@@ -1,10 +1,11 @@
 //! Bootstrapping directories from an imported snapshot.
 
+use crate::standalone::interrupted;
 use crate::support::disk::MemDisk;
 use crate::support::harness::{config, recover};
 use crate::support::model::{Sink, body_of};
-use wal::{DataIdentity, FoundError, Wal};
-use zk_types::{Chain, Epoch, EpochSegments, Promise, SnapshotMeta, Standing, Zxid};
+use wal::{DataIdentity, FoundError, RecoveryError, Wal};
+use zk_types::{Chain, Epoch, EpochSegments, Promise, ServerId, SnapshotMeta, Standing, Zxid};
 
 fn meta() -> SnapshotMeta {
     let zxid = Zxid::new(Epoch(3), 70);
@@ -24,7 +25,10 @@ fn bootstrap(
     };
     let body = body_of(&meta());
     let mut parts = body.chunks(100).map(<[u8]>::to_vec);
-    Wal::found(disk, identity, Epoch(5), &meta(), &mut parts).map(|()| identity)
+    Wal::begin_import(disk)?;
+    Wal::found(disk, identity, Epoch(5), &meta(), &mut parts)?;
+    Wal::finish_import(disk)?;
+    Ok(identity)
 }
 
 #[test]
@@ -56,22 +60,40 @@ fn a_server_starts_from_the_snapshot() {
 }
 
 #[test]
-fn an_interrupted_bootstrap_never_yields_partial_data() {
-    for ops in 0.. {
-        let mut disk = MemDisk::default();
-        disk.ops_left = Some(ops);
-        let is_done = bootstrap(&mut disk).is_ok();
-        disk.ops_left = None;
-        let mut sink = Sink::default();
-        if let Ok((_, recovered)) = Wal::recover(config(), &mut disk, 1, &mut sink) {
-            let is_complete = sink.contents() == Some(body_of(&meta()));
-            assert!(
-                is_complete || recovered.fresh && !is_done,
-                "after {ops} operations"
-            );
+fn an_interrupted_import_is_refused_and_can_be_repeated() {
+    for is_one_directory in [false, true] {
+        let mut empty = MemDisk::default();
+        empty.is_one_directory = is_one_directory;
+        for mut disk in interrupted(&empty, |disk| bootstrap(disk).is_ok()) {
+            let (mut sink, is_untouched) = (Sink::default(), disk.files().is_empty());
+            match Wal::recover(config(), &mut disk.clone(), 1, &mut sink) {
+                Ok(_) => assert!(is_untouched || sink.contents() == Some(body_of(&meta()))),
+                Err(error) => {
+                    let RecoveryError::IdentityMissing { found } = error else {
+                        panic!("{error:?}");
+                    };
+                    let message = RecoveryError::<&str>::IdentityMissing { found }.to_string();
+                    assert!(message.contains("run the import again"), "{message}");
+                    bootstrap(&mut disk).unwrap();
+                    assert_eq!(
+                        recover(&config(), &mut disk).2.contents(),
+                        Some(body_of(&meta()))
+                    );
+                }
+            }
         }
-        if is_done {
-            return;
-        }
+    }
+}
+
+#[test]
+fn any_server_may_be_the_first_to_start_on_an_import() {
+    let mut disk = MemDisk::default();
+    bootstrap(&mut disk).unwrap();
+    let owner = |disk: &mut MemDisk| Wal::identity(disk).unwrap().unwrap().server;
+    let mut started = disk.clone();
+    recover(&config(), &mut started);
+    for (disk, expected) in [(&mut disk, ServerId(9)), (&mut started, config().me)] {
+        Wal::claim(disk, ServerId(9)).unwrap();
+        assert_eq!(owner(disk), expected);
     }
 }

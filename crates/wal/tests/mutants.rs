@@ -11,15 +11,17 @@
 
 mod corruption;
 mod crash;
+mod lost_files;
 mod scrub;
 mod standalone;
 mod support;
 mod truncation;
+mod unreadable;
 mod volume;
 
 use std::panic::catch_unwind;
 
-const MUTANTS: [&str; 26] = [
+const MUTANTS: [&str; 28] = [
     "any-disk-is-claimed",
     "claims-ignored",
     "copies-torn-together",
@@ -29,6 +31,7 @@ const MUTANTS: [&str; 26] = [
     "durable-overclaimed",
     "last-snapshot-goes-for-space",
     "log-takes-the-place-of-the-snapshot",
+    "log-without-snapshots-discarded",
     "newest-named-snapshot-goes-for-space",
     "no-fsync-before-ack",
     "old-files-fill-the-volume",
@@ -46,11 +49,14 @@ const MUTANTS: [&str; 26] = [
     "suffix-purged",
     "torn-record-accepted",
     "truncate-not-neutralised",
+    "unreadable-tail-is-torn",
 ];
 
 type Check = (&'static str, fn());
 
-const CHECKS: [Check; 18] = [
+const CHECKS: [Check; 20] = [
+    ("an unreadable block", unreadable::a_bad_block_costs_the_vote_if_and_only_if_it_may_cost_a_record),
+    ("missing snapshots", lost_files::a_member_without_its_snapshots_sets_its_log_aside_and_adds_them_when_they_return),
     (
         "corrupt snapshot",
         scrub::a_corrupt_snapshot_is_not_read_until_it_is_written_again,

@@ -490,7 +490,10 @@ fn a_missing_or_mismatched_log_is_rejected() {
         Wal::refound(&mut unmounted, harness.config.me),
         Err(RefoundError::Unusable(missing.clone()))
     );
-    assert_eq!(try_recover(&harness.config, &mut unmounted), Err(missing));
+    assert_eq!(
+        try_recover(&without_peers(&harness.config), &mut unmounted),
+        Err(missing)
+    );
 
     let mut other_disk = MemDisk::default();
     Wal::recover(
@@ -519,9 +522,8 @@ fn a_missing_or_mismatched_log_is_rejected() {
 }
 
 #[test]
-fn an_unmounted_snapshot_disk_leaves_the_log_unchanged() {
+fn an_unmounted_snapshot_disk_leaves_the_only_copy_of_a_log_unchanged() {
     let mut harness = durable_log();
-    harness.config.repair = Repair::Peers;
     for at in 0..200 {
         harness.append_durably(Epoch(1), txn(4_000, at));
     }
@@ -543,7 +545,10 @@ fn an_unmounted_snapshot_disk_leaves_the_log_unchanged() {
         let before = disk.clone();
         let found = in_log("manifest");
         let missing = RecoveryError::SnapshotsMissing { found };
-        assert_eq!(try_recover(&harness.config, &mut disk), Err(missing));
+        assert_eq!(
+            try_recover(&without_peers(&harness.config), &mut disk),
+            Err(missing)
+        );
         assert_eq!(before.files(), disk.files());
         for file in before.files() {
             assert_eq!(before.contents(&file), disk.contents(&file), "{file:?}");

@@ -39,7 +39,7 @@ fn written(mode: Mode, transactions: usize) -> MemDisk {
 }
 
 /// The disks that a crash leaves after each operation of `run`, which returns whether it finished.
-fn interrupted(disk: &MemDisk, run: impl Fn(&mut MemDisk) -> bool) -> Vec<MemDisk> {
+pub(crate) fn interrupted(disk: &MemDisk, run: impl Fn(&mut MemDisk) -> bool) -> Vec<MemDisk> {
     let mut left = Vec::new();
     for ops in 0.. {
         let mut disk = disk.clone();

@@ -54,20 +54,21 @@ pub enum StartError<E: core::fmt::Debug + core::fmt::Display> {
 fn settings_hint<E>(error: &RecoveryError<E>) -> &'static str {
     match error {
         RecoveryError::Damaged { .. } => {
-            " (`zoo.cfg` lists the members; the log directory is `dataLogDir`, or else `dataDir`)"
+            " (`zoo.cfg` lists the members; the directories are `vivarium-1` in `dataDir` and in `dataLogDir`)"
+        }
+        RecoveryError::OtherServer { .. } => {
+            " (the server ID is in `myid`, and a standalone server without a `server.N` line has ID 1; the directories are `vivarium-1` in `dataDir` and in `dataLogDir`; see `vivarium refound --help`)"
         }
         RecoveryError::LogElsewhere { .. }
         | RecoveryError::LogMissing { .. }
         | RecoveryError::SnapshotsMissing { .. }
-        | RecoveryError::OtherLog { .. } => {
-            " (the snapshot directory is `dataDir`; the log directory is `dataLogDir`, or else `dataDir`)"
-        }
-        RecoveryError::OtherServer { .. } => " (the server ID is in `myid`)",
-        RecoveryError::Disk { .. }
+        | RecoveryError::OtherLog { .. }
         | RecoveryError::IdentityMissing { .. }
         | RecoveryError::IdentityDamaged { .. }
-        | RecoveryError::UnknownVersion { .. }
-        | RecoveryError::StateRefused { .. } => "",
+        | RecoveryError::StateRefused { .. } => {
+            " (the snapshot directory is `vivarium-1` in `dataDir`; the log directory is `vivarium-1` in `dataLogDir`, or else in `dataDir`)"
+        }
+        RecoveryError::Disk { .. } | RecoveryError::UnknownVersion { .. } => "",
     }
 }
 

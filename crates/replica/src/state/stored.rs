@@ -99,7 +99,8 @@ impl StoredState {
         }
     }
 
-    /// Bootstraps empty data directories with this state. See [`Wal::found`].
+    /// Bootstraps empty data directories with this state. See [`Wal::found`]. If it is interrupted, no
+    /// server starts on them until it is repeated.
     ///
     /// # Errors
     /// If the directories are not empty, or the disk fails.
@@ -110,10 +111,12 @@ impl StoredState {
         accepted: Epoch,
     ) -> Result<(), FoundError<D::Error>> {
         let (meta, mut body) = self.into_snapshot();
+        Wal::begin_import(disk)?;
         Wal::found(disk, identity, accepted, &meta, &mut body)?;
         // Imports of the same state can bootstrap an ensemble together, and different ones cannot.
         let id = derived_id(meta.chain.0 ^ meta.zxid.0);
-        Ok(Store::create_history(disk, identity, id)?)
+        Store::create_history(disk, identity, id)?;
+        Ok(Wal::finish_import(disk)?)
     }
 
     /// Passes a snapshot file of this state to `write`, piece by piece.

@@ -111,6 +111,21 @@ fn the_longest_of_several_refounded_logs_wins() {
 }
 
 #[test]
+fn servers_begin_an_ensemble_from_each_others_directories() {
+    for owners in [[0, 0, 0], [1, 2, 0]] {
+        let mut ensemble = stopped(3);
+        let disks = owners.map(|owner| ensemble.disk(owner).clone());
+        for ((index, disk), me) in disks.into_iter().enumerate().zip(1..) {
+            *ensemble.disk(index) = disk;
+            Wal::refound(ensemble.disk(index), ServerId(me)).expect("the data is intact");
+        }
+        start_all(&mut ensemble);
+        assert_all_have(&mut ensemble, "/before");
+        assert_survives_each(&mut ensemble);
+    }
+}
+
+#[test]
 fn a_refounded_server_rejoins_its_ensemble_if_that_still_runs() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     write(&mut ensemble, 0, "/before");

@@ -97,6 +97,41 @@ impl SimDisk {
         self.note_external_change();
     }
 
+    /// Replaces the files of one directory with those that `other` has there, as a mount does. That
+    /// ends the faults of [`SimDisk::stop_faults`].
+    pub fn mount(&mut self, directory: Directory, other: &SimDisk) {
+        self.stop_faults();
+        self.sync_directory(directory);
+        self.cached.retain(|file, _| file.directory != directory);
+        self.durable.retain(|file, _| file.directory != directory);
+        for (file, inode) in &other.cached {
+            if file.directory == directory {
+                let number = self.add(super::Inode::durable(other.inodes[inode].cached.to_vec()));
+                self.cached.insert(file.clone(), number);
+                self.durable.insert(file.clone(), number);
+            }
+        }
+        self.note_external_change();
+    }
+
+    /// Durably moves the files with matching names from one directory to the other.
+    pub fn move_files(&mut self, from: Directory, to: Directory, matches: impl Fn(&str) -> bool) {
+        self.sync_directory(from);
+        self.sync_directory(to);
+        let moved = |(mut file, inode): (File, usize)| {
+            if file.directory == from && matches(&file.name) {
+                file.directory = to;
+            }
+            (file, inode)
+        };
+        self.cached = std::mem::take(&mut self.cached)
+            .into_iter()
+            .map(moved)
+            .collect();
+        self.durable.clone_from(&self.cached);
+        self.note_external_change();
+    }
+
     /// Misdirects a write: the sector at `offset` is zeroed, and its contents are in the file's last sector.
     pub fn misdirect(&mut self, file: &File, offset: usize) {
         let sector = offset / SECTOR;

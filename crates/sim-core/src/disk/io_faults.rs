@@ -124,12 +124,12 @@ impl SimDisk {
             position(*offset),
             usize::try_from(*bytes_max).expect("fits"),
         );
-        let (first, last) = (from / super::SECTOR, (from + length) / super::SECTOR);
+        let read = from / super::SECTOR..(from + length).div_ceil(super::SECTOR);
         let number = self.cached.get(file);
         let is_hit = self
             .unreadable
             .iter()
-            .any(|(inode, sector)| Some(inode) == number && (first..=last).contains(sector));
+            .any(|(inode, sector)| Some(inode) == number && read.contains(sector));
         if is_hit {
             self.counters.count("unreadable sector");
             return Err(DiskError::Device);

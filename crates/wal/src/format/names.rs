@@ -33,6 +33,18 @@ pub(crate) fn log_identity() -> File {
     data_file("log-identity")
 }
 
+/// Exists while an import writes to this directory. The names differ, because the directories may be
+/// the same.
+pub(crate) fn import_in_progress(directory: Directory) -> File {
+    match directory {
+        Directory::Log => log_file(LOG_IMPORT_IN_PROGRESS),
+        Directory::Data => data_file(IMPORT_IN_PROGRESS),
+    }
+}
+
+pub(crate) const IMPORT_IN_PROGRESS: &str = "import-in-progress";
+const LOG_IMPORT_IN_PROGRESS: &str = "import-in-progress.log";
+
 /// Holds the accepted epoch and the voter state.
 pub(crate) fn promise() -> File {
     log_file("promise")

@@ -1,14 +1,20 @@
 //! Recovery's wrapper around the disk. It caches the file list, adds context to errors, and collects *findings*:
-//! problems and repairs to report to the operator.
+//! problems and repairs to report to the operator. An unreadable block reads as zeros, so that the
+//! checksums reject it like any other corruption.
 
 use super::{Finding, RecoveryError};
 use crate::format::as_u64;
+use crate::format::names::{self, Name};
 use crate::format::slots::{self, SlotKind, Slots, Stale, StaleReason};
 use crate::wal::DiskSpace;
 use crate::{Directory, Disk, DiskOp, File, FreeSpace, WalConfig};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::ops::Range;
+
+/// The unit in which reads fail: a page of the operating system's cache.
+const BLOCK_BYTES: u64 = 4096;
+const SECTOR_BYTES: usize = 512;
 
 pub(super) struct Access<'a, D: Disk> {
     disk: &'a mut D,
@@ -19,6 +25,8 @@ pub(super) struct Access<'a, D: Disk> {
     pub(super) findings: Vec<Finding>,
     /// The free space that the disk reported.
     pub(super) room: DiskSpace,
+    /// The offsets of the blocks that could not be read.
+    unreadable: BTreeSet<(File, u64)>,
 }
 
 impl<'a, D: Disk> Access<'a, D> {
@@ -43,17 +51,21 @@ impl<'a, D: Disk> Access<'a, D> {
         one: impl FnOnce(&mut Access<'_, D>) -> A,
         other: impl FnOnce(&mut Access<'_, D>) -> B + Send,
     ) -> (WithFindings<A>, WithFindings<B>) {
-        let (read_bytes, files) = (self.read_bytes, &self.files);
-        self.disk.both(
+        let (read_bytes, files, unreadable) = (self.read_bytes, &self.files, &self.unreadable);
+        let ((one, first), (other, second)) = self.disk.both(
             |disk| {
                 let mut access = Access::with_files(disk, read_bytes, files.clone());
-                (one(&mut access), access.findings)
+                access.unreadable.clone_from(unreadable);
+                ((one(&mut access), access.findings), access.unreadable)
             },
             |disk| {
                 let mut access = Access::with_files(disk, read_bytes, files.clone());
-                (other(&mut access), access.findings)
+                access.unreadable.clone_from(unreadable);
+                ((other(&mut access), access.findings), access.unreadable)
             },
-        )
+        );
+        self.unreadable.extend(first.into_iter().chain(second));
+        (one, other)
     }
 
     fn with_files(disk: &'a mut D, read_bytes: u32, files: BTreeMap<File, u64>) -> Self {
@@ -63,6 +75,7 @@ impl<'a, D: Disk> Access<'a, D> {
             files,
             findings: Vec::new(),
             room: DiskSpace::default(),
+            unreadable: BTreeSet::new(),
         }
     }
 
@@ -137,6 +150,82 @@ impl<'a, D: Disk> Access<'a, D> {
         file: &File,
         range: Range<u64>,
     ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
+        if let Some(bytes) = self.try_read(file, range.clone())? {
+            return Ok(bytes);
+        }
+        let end = range.end.min(self.length(file).unwrap_or(0));
+        let (mut bytes, mut start) = (Vec::new(), range.start);
+        while start < end {
+            let block = start - start % BLOCK_BYTES;
+            let next = end.min(block + BLOCK_BYTES);
+            match self.try_read(file, start..next)? {
+                Some(piece) => bytes.extend_from_slice(&piece),
+                None => {
+                    self.unreadable.insert((file.clone(), block));
+                    bytes.extend((start..next).map(|_| 0));
+                }
+            }
+            start = next;
+        }
+        Ok(bytes)
+    }
+
+    /// `None` if part of the range is unreadable. A drive may take seconds to give up on a sector,
+    /// so a block that has failed is not read again.
+    fn try_read(
+        &mut self,
+        file: &File,
+        range: Range<u64>,
+    ) -> Result<Option<Vec<u8>>, RecoveryError<D::Error>> {
+        if self.has_unreadable(file, range.clone()) {
+            return Ok(None);
+        }
+        match self.read_exactly(file, range) {
+            Err(RecoveryError::Disk { error, .. }) if D::is_unreadable(&error) => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    /// Whether a read has found an unreadable block that overlaps `range`.
+    pub(super) fn has_unreadable(&self, file: &File, range: Range<u64>) -> bool {
+        self.unreadable.iter().any(|(bad, block)| {
+            bad == file && *block < range.end && range.start < block + BLOCK_BYTES
+        })
+    }
+
+    /// Rewrites the unreadable blocks of the segments, which makes a drive replace its bad sectors.
+    /// An append to part of such a block would have to read it first, and fail. Only the sectors that
+    /// still fail become zeros, because an earlier read may have found records in the others.
+    pub(super) fn overwrite_unreadable(&mut self) -> Result<(), RecoveryError<D::Error>> {
+        for (file, offset) in core::mem::take(&mut self.unreadable) {
+            if !matches!(names::parse(&file), Some(Name::Segment(_))) {
+                continue;
+            }
+            let end = self.length(&file).unwrap_or(0).min(offset + BLOCK_BYTES);
+            let mut bytes = Vec::new();
+            for start in (offset..end).step_by(SECTOR_BYTES) {
+                let sector = start..end.min(start + as_u64(SECTOR_BYTES));
+                match self.try_read(&file, sector.clone())? {
+                    Some(piece) => bytes.extend_from_slice(&piece),
+                    None => bytes.extend(sector.map(|_| 0)),
+                }
+            }
+            self.run(&DiskOp::Write {
+                file: file.clone(),
+                offset,
+                bytes,
+            })?;
+            self.sync(&file)?;
+        }
+        Ok(())
+    }
+
+    /// As [`Access::read_whole`], but an unreadable block is an error.
+    pub(super) fn read_exactly(
+        &mut self,
+        file: &File,
+        range: Range<u64>,
+    ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
         self.run(&DiskOp::Read {
             file: file.clone(),
             offset: range.start,
@@ -144,23 +233,14 @@ impl<'a, D: Disk> Access<'a, D> {
         })
     }
 
+    /// Reads the first `end` bytes, or the whole file if it is shorter.
     pub(super) fn read(
         &mut self,
         file: &File,
-        bytes_max: u64,
-    ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
-        self.read_at(file, 0, bytes_max)
-    }
-
-    /// Reads from `start` to `end`, or to the end of the file if that comes first.
-    pub(super) fn read_at(
-        &mut self,
-        file: &File,
-        mut start: u64,
         end: u64,
     ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
         let available = self.length(file).unwrap_or(0).min(end);
-        let capacity = usize::try_from(available.saturating_sub(start)).unwrap_or(0);
+        let (capacity, mut start) = (usize::try_from(available).unwrap_or(0), 0);
         let mut all = Vec::with_capacity(capacity);
         while start < end {
             let piece = self.read_piece(file, start..end)?;

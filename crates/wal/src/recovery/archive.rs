@@ -4,7 +4,7 @@ use super::access::Access;
 use super::segments::{self, SegmentFile, Status};
 use super::standalone::peek;
 use super::walk::{Log, LogScanner};
-use super::{Finding, RecoveryError, base, open};
+use super::{Finding, RecoveryError, base, open, owner};
 use crate::format::manifest::{self, Manifest};
 use crate::format::{RecordId, names, promise};
 use crate::{Disk, SnapshotSink, Wal, WalConfig};
@@ -48,7 +48,7 @@ impl<'d, D: Disk> Archive<'d, D> {
         let storage_id = identity.storage_id;
         let config = WalConfig::with_repair(identity.server, crate::Repair::Nobody);
         let mut access = Access::new(disk, config.read_bytes)?;
-        open::has_log_identity(&mut access, identity)?;
+        owner::has_log_identity(&mut access, identity)?;
         let promised = peek(&mut access, promise::kind(storage_id), &names::promise())?;
         let manifest = peek(&mut access, manifest::kind(storage_id), &names::manifest())?
             .and_then(|(_, payload)| Manifest::decode(&payload))

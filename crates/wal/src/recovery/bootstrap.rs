@@ -1,7 +1,7 @@
 //! Bootstraps a data directory from an imported snapshot. The API calls this *founding*, as in founding a city.
 
 use super::access::Access;
-use super::{RecoveryError, open};
+use super::{RecoveryError, open, owner};
 use crate::format::manifest::Manifest;
 use crate::format::{RecordId, as_u64, names};
 use crate::snapshot::write_snapshot;
@@ -27,7 +27,8 @@ pub enum FoundError<E> {
 impl Wal {
     /// Initializes empty directories for `identity.server`, with a snapshot as their only contents. A
     /// [`crate::SnapshotSink`] later receives `body`. Like [`Wal::refound`], this bootstraps an ensemble whose other
-    /// servers are empty. The server accepts no epoch before `accepted`.
+    /// servers are empty. The server accepts no epoch before `accepted`. Call [`Wal::begin_import`] first and
+    /// [`Wal::finish_import`] afterwards, so that no server starts on an incomplete result.
     ///
     /// # Errors
     /// When the directories hold data, or the disk fails.
@@ -79,7 +80,6 @@ impl Wal {
         };
         // The identity is written last, because the directories are not valid without it.
         open::initialize(&mut access, identity, promise, &manifest)?;
-        open::write_log_identity(&mut access, identity)?;
         Ok(())
     }
 
@@ -95,7 +95,7 @@ impl Wal {
         if access.length(&file).is_none() {
             return Ok(None);
         }
-        let identity = open::read_identity(&mut access, &file)?;
+        let identity = owner::read_identity(&mut access, &file)?;
         identity
             .map(Some)
             .ok_or(RecoveryError::IdentityDamaged { file })

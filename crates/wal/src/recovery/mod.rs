@@ -33,8 +33,10 @@ mod base;
 mod bootstrap;
 mod cursor;
 mod history;
+mod import;
 mod open;
 mod outcome;
+mod owner;
 mod persist;
 mod refound;
 mod segments;
@@ -43,14 +45,14 @@ mod standalone;
 mod walk;
 
 use crate::format::manifest::Manifest;
-use crate::format::names;
+use crate::format::names::{self, Cause};
 use crate::wal::{Copies, Opened, Wal};
 use crate::{Disk, Repair, SnapshotSink, WalConfig};
 use access::Access;
 use base::Base;
 use open::LoadedManifest;
 use walk::{Log, LogScanner, ScannedLog};
-use zk_types::{Record, ServerId, Standing, Zxid, mutant};
+use zk_types::{Record, ServerId, Zxid, mutant};
 
 pub use archive::{Archive, Span};
 pub use bootstrap::FoundError;
@@ -75,15 +77,20 @@ impl Wal {
     ) -> Result<(Wal, Recovered), RecoveryError<D::Error>> {
         config.segment_bytes = config.segment_bytes.max(WalConfig::SEGMENT_BYTES_MIN);
         let (opened, recovered) = recover(&config, disk, new_storage_id, state)?;
-        Ok((Wal::open(config, opened), recovered))
+        let mut wal = Wal::open(config, opened);
+        wal.remove_excess_copies(Cause::Replaced);
+        Ok((wal, recovered))
     }
 
     /// Prepares a stopped server's data to bootstrap a new ensemble, after its ensemble was lost or it ran standalone.
     /// If all other servers start empty, they adopt its history once every server is connected. The promise is kept, so
     /// that the server may still rejoin the old ensemble as a member.
     ///
+    /// Another server's data becomes that of `me`. With it, the server can rejoin the old ensemble
+    /// only like one that lost its disk.
+    ///
     /// # Errors
-    /// When the data is missing, incomplete or another server's, or the disk fails.
+    /// When the data is missing or incomplete, or the disk fails.
     pub fn refound<D: Disk>(disk: &mut D, me: ServerId) -> Result<(), RefoundError<D::Error>> {
         refound::refound(disk, me)
     }
@@ -105,11 +112,12 @@ fn recover<D: Disk>(
     state: &mut dyn SnapshotSink,
 ) -> Result<(Opened, Recovered), RecoveryError<D::Error>> {
     let mut access = Access::new(disk, config.read_bytes)?;
-    let ownership = open::identity(&mut access, config.me, new_storage_id)?;
+    let ownership = owner::establish(&mut access, config.me, config.repair, new_storage_id)?;
     let storage_id = ownership.identity.storage_id;
     let promised = open::promise(&mut access, storage_id)?;
     let loaded = open::manifest(&mut access, storage_id)?;
-    // Finish this first: recovery would otherwise delete the files that were not renamed yet.
+    // These come first: recovery would otherwise delete the files that were not renamed yet.
+    set_aside::keep_returned_snapshots(&mut access, &loaded.manifest, storage_id)?;
     set_aside::finish(&mut access, &loaded.manifest)?;
     let files = segments::list(&mut access, storage_id)?;
     let log = Log {
@@ -125,18 +133,41 @@ fn recover<D: Disk>(
         "a fallback snapshot is complete"
     );
     let damaged = scanned.damaged || loaded.lost;
-    if !ownership.is_linked {
-        // The snapshots' disk may not be mounted. Without this check:
-        // 1. Recovery finds no base, takes the log for damaged, and discards it.
-        // 2. It writes a manifest that lists no snapshot.
-        // 3. The next start, with the disk mounted, removes the snapshots as strays.
-        // Scenario: `a-manifest-is-lost-while-the-snapshots-are-unmounted`.
-        if base::all_snapshots_missing(&access, &loaded) {
-            return Err(RecoveryError::SnapshotsMissing {
-                found: names::manifest(),
-            });
+    let last_epoch = scanned.history.tail().zxid.epoch();
+    // The snapshots' disk may not be mounted. A server without peers would go on without the writes
+    // on it, and the start after the mount would remove those snapshots as strays.
+    let lacks_snapshots = base::all_snapshots_missing(&access, &loaded);
+    if lacks_snapshots && !ownership.is_linked && config.repair == Repair::Nobody {
+        return Err(RecoveryError::SnapshotsMissing {
+            found: names::manifest(),
+        });
+    }
+    // A server with peers goes on, but keeps the log that it cannot use. Otherwise:
+    // 1. The snapshots' disk is not mounted on any server.
+    // 2. Each finds no base, takes its log for damaged, and discards it.
+    // 3. The writes since the last snapshot are gone, although no disk has failed.
+    // Scenario: `a-manifest-is-lost-while-the-snapshots-are-unmounted`.
+    let keeps_log = lacks_snapshots && damaged && config.repair == Repair::Peers;
+    mutant!("log-without-snapshots-discarded", keeps_log = false);
+    if keeps_log && !files.is_empty() {
+        persist::write_promise(&mut access, storage_id, promised, last_epoch, damaged)?;
+        set_aside::begin(&mut access, ownership.identity, &loaded, &files)?;
+        if !ownership.is_linked {
+            owner::write_log_identity(&mut access, ownership.identity)?;
         }
-        open::write_log_identity(&mut access, ownership.identity)?;
+        let mut findings = access.findings;
+        let (opened, mut recovered) = recover(config, disk, new_storage_id, state)?;
+        findings.append(&mut recovered.findings);
+        return Ok((
+            opened,
+            Recovered {
+                findings,
+                ..recovered
+            },
+        ));
+    }
+    if !ownership.is_linked {
+        owner::write_log_identity(&mut access, ownership.identity)?;
     }
     // An earlier recovery discarded the whole log as damaged, including any records that listed other voters.
     let lost_all = scanned.records.is_empty()
@@ -161,7 +192,6 @@ fn recover<D: Disk>(
         });
     }
     persist::sync(&mut access, &base, &scanned)?;
-    let last_epoch = scanned.history.tail().zxid.epoch();
     // A standalone server can replace a lost promise, because no peer relies on the old one.
     // The config file alone does not show that: a reconfiguration may have added voters, which
     // do rely on it. Scenario: `a-promise-is-lost-where-only-the-log-names-voters`.
@@ -169,12 +199,10 @@ fn recover<D: Disk>(
         None if config.repair == Repair::Nobody && !state.has_other_voters(&scanned.records) => {
             let file = names::promise();
             access.findings.push(Finding::Missing { file });
-            Some(refound::promise_later_epoch(
+            Some(refound::replace_lost_promise(
                 &mut access,
                 storage_id,
-                0,
                 last_epoch,
-                Standing::Member,
             )?)
         }
         known => known,
@@ -186,6 +214,8 @@ fn recover<D: Disk>(
     //    although it has lost records that it acknowledged.
     let (promise, promise_sequence) =
         persist::write_promise(&mut access, storage_id, promised, last_epoch, damaged)?;
+    // An unreadable block is evidence of damage too, so it stays until the promise is durable.
+    access.overwrite_unreadable()?;
     let kept = persist::write_manifest(
         &mut access,
         config,

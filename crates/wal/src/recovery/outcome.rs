@@ -2,11 +2,13 @@
 //! *promise* is the accepted epoch and voter state. The *manifest* lists the valid files.
 
 use crate::format::identity::DataIdentity;
+use crate::format::names;
 use crate::{File, SnapshotError};
+use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
-use zk_types::{Promise, Record, ServerId, SnapshotId, SnapshotMeta, Zxid};
+use zk_types::{Promise, Record, ServerId, SnapshotId, SnapshotMeta, Zxid, mutant};
 
 /// The result of recovery; durable.
 #[derive(Clone, Debug)]
@@ -120,8 +122,8 @@ impl fmt::Display for Finding {
             }
             Finding::Damage { file, offset } => write!(
                 f,
-                "{file} is damaged at byte {offset}: this server has lost the acknowledged transactions \
-                 behind it"
+                "{file} is damaged at byte {offset}: this server may have lost acknowledged transactions \
+                 after that point"
             ),
             Finding::DamageBelowBase { file, offset } => write!(
                 f,
@@ -168,7 +170,7 @@ pub enum RecoveryError<E> {
     },
     /// Acknowledged records are lost, and a lone server has no peer with a copy. Nothing was changed.
     #[error(
-        "part of the data is lost, and no other server is known to have a copy ({}); nothing was changed: if there are other voters, list them as members; otherwise restore the log directory from a backup",
+        "part of the data is lost, and no other server is known to have a copy ({}); nothing was changed: if there are other voters, list them as members; otherwise put back a copy of both directories, or {GIVE_UP} and restore a backup",
         messages(findings)
     )]
     Damaged {
@@ -177,26 +179,28 @@ pub enum RecoveryError<E> {
     },
     /// The log is in the snapshot directory, but another log directory is configured.
     #[error(
-        "{found} is part of a log, but another directory is configured for the log; move \
-         `identity`, `promise`, `manifest`, `log.*` and `spare.*` there, or configure the old one"
+        "{found} is part of a log, but another directory is configured for the log; move {} there, \
+         or configure the old one",
+        log_files()
     )]
     LogElsewhere {
         /// A file of the log.
         found: File,
     },
-    /// The data directory belongs to a log, and the log directory is empty.
+    /// The data directory belongs to a log, the log directory is empty, and no peer is known.
     #[error(
         "{found} shows that this data has a log, and the log directory has none: mount the log's disk, \
-         or correct that directory's path; or empty both directories to start this server without data"
+         or correct that directory's path; if the log is lost, {GIVE_UP} and restore a backup"
     )]
     LogMissing {
         /// The `log-identity` file.
         found: File,
     },
-    /// The manifest names snapshots or is lost, and the data directory has none.
+    /// The manifest names snapshots or is lost, the data directory has none, and no peer is known.
     #[error(
-        "{found} names snapshots or is corrupt, and the snapshot directory has none: mount the snapshots' disk, or \
-         correct that directory's path; or empty both directories to start this server without data"
+        "{found} names snapshots or is corrupt, and the snapshot directory has none: mount the snapshots' \
+         disk, or correct that directory's path; if they are lost, copy `identity` from the log directory \
+         to `log-identity` in the snapshot directory, and the server starts if its log has everything"
     )]
     SnapshotsMissing {
         /// The manifest.
@@ -204,32 +208,35 @@ pub enum RecoveryError<E> {
     },
     /// Log and snapshots do not belong together.
     #[error(
-        "{found} shows that the log does not belong to the snapshots: one \
-         of the directories may be an old copy, or that of another server"
+        "{found} shows that the log does not belong to the snapshots: one directory is another server's \
+         or an old copy, or the server has run without this log; mount the disks that belong together, \
+         or, if the other servers have the data, {GIVE_UP}"
     )]
     OtherLog {
         /// The `log-identity` file.
         found: File,
     },
-    /// The directories hold data, but the file `identity` is missing.
-    #[error(
-        "{found} exists, but the file `identity` is missing: restore it from a backup, or empty the \
-         directories to start this server without data"
-    )]
+    /// The directories hold data, but the file `identity` is missing and no peer is known. Or an
+    /// import into them has not finished.
+    #[error("{found} {}", without_identity(found))]
     IdentityMissing {
         /// A file of the data.
         found: File,
     },
-    /// The identity cannot be read.
-    #[error("both copies in {file} are damaged; restore it from a backup of this server")]
+    /// The identity cannot be read or derived from other files, and no peer is known.
+    #[error(
+        "both copies in {file} are damaged: put that file back from a copy of this server's directories, \
+         or {GIVE_UP} and restore a backup"
+    )]
     IdentityDamaged {
         /// The file.
         file: File,
     },
     /// The data belongs to another server.
     #[error(
-        "the data belongs to server {found}, and this is server {me}: the disks may be swapped, or \
-         the server ID wrong"
+        "the data belongs to server {found}, and this is server {me}: mount this server's own disk, or \
+         correct the server ID; if the other servers have the data, {GIVE_UP} instead; to restart the whole \
+         ensemble from the directories as they are now, run `refound` on each server"
     )]
     OtherServer {
         /// The owner of the data.
@@ -248,7 +255,10 @@ pub enum RecoveryError<E> {
         version: u32,
     },
     /// The snapshot is intact, but the state machine rejects its contents.
-    #[error("{file} has a correct checksum, and its contents are invalid: {reason}")]
+    #[error(
+        "{file} has a correct checksum, and its contents are invalid: {reason}; start the version of the \
+         program that wrote it, or, if the other servers have the data, {GIVE_UP}"
+    )]
     StateRefused {
         /// The file.
         file: File,
@@ -283,6 +293,31 @@ impl<E> RecoveryError<E> {
         }
         self
     }
+}
+
+/// The advice to start without data. The files may hold the last copy of a write, so no message
+/// says to delete them.
+const GIVE_UP: &str = "move all files out of the log and snapshot directories to a safe place";
+
+/// Everything that belongs in the log directory. Without `history`, the other servers would take the
+/// log for that of another ensemble.
+fn log_files() -> &'static str {
+    mutant!(
+        "advice-omits-history",
+        return "`identity`, `promise`, `manifest`, `log.*` and `spare.*`"
+    );
+    "`identity`, `promise`, `history`, `manifest`, `log.*` and `spare.*`"
+}
+
+/// The rest of the message of [`RecoveryError::IdentityMissing`].
+fn without_identity(found: &File) -> String {
+    if found.name.ends_with(names::IMPORT_IN_PROGRESS) {
+        return "shows that an import has not finished, so the data is incomplete: run the import again".into();
+    }
+    format!(
+        "exists, but the file `identity` is missing: put that file back from a copy of this server's \
+         directories, or {GIVE_UP} and restore a backup"
+    )
 }
 
 fn messages(findings: &[Finding]) -> String {

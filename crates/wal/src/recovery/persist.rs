@@ -67,7 +67,8 @@ fn rewrite_unsynced<D: Disk>(
         } else {
             0
         };
-        let bytes = access.read_at(&file, start, segment.offset(segment_end))?;
+        // These records were readable a moment ago. Zeros must not take their place.
+        let bytes = access.read_exactly(&file, start..segment.offset(segment_end))?;
         access.run(&DiskOp::Write {
             file,
             offset: start,

@@ -2,6 +2,7 @@
 //! accepted epoch and its voter state (`Standing`).
 
 use super::access::Access;
+use super::owner::{self, Owner};
 use super::{Recovered, RecoveryError, open, recover};
 use crate::format::{names, promise};
 use crate::snapshot::Unread;
@@ -18,11 +19,11 @@ pub enum RefoundError<E> {
     Empty,
     /// Acknowledged records or the promise are lost.
     #[error(
-        "this server has lost acknowledged transactions: run this command on another server, or on a \
-         backup of this one"
+        "this server may have lost acknowledged transactions: run this command on another server, or \
+         on a backup of this one"
     )]
     NotWhole,
-    /// The data cannot be read, or is not this server's.
+    /// The data cannot be read.
     #[error("{0}")]
     Unusable(#[from] RecoveryError<E>),
 }
@@ -56,35 +57,53 @@ pub(crate) fn is_new<D: Disk>(disk: &mut D, me: ServerId) -> Result<bool, Recove
 
 /// See [`crate::Wal::refound`].
 pub(crate) fn refound<D: Disk>(disk: &mut D, me: ServerId) -> Result<(), RefoundError<D::Error>> {
-    Wal::claim(disk, me)?;
-    let (opened, found) = recover_intact(disk, me)?;
+    let is_standalone = Wal::claim(disk, me)?;
     let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-    let (sequence, epoch) = (opened.promise_sequence, found.promise.accepted);
-    promise_later_epoch(
-        &mut access,
-        opened.storage_id,
-        sequence,
-        epoch,
-        Standing::Fresh,
-    )?;
+    let server = match owner::find(&mut access, me)? {
+        Owner::Named(found) | Owner::Proven(found) => found.server,
+        Owner::Nobody | Owner::Unknown { .. } => me,
+    };
+    let (opened, found) = recover_intact(disk, server)?;
+    let promise = later_promise(found.promise.accepted, Standing::Fresh);
+    // Another member's data counts as standalone data from here on, which any id may claim. As this
+    // server's own data, it would make the server a member if the old ensemble still exists:
+    // 1. A and B commit a write. B then gets C's directory, which lacks the write.
+    // 2. B meets the member C, takes that log for its own, and votes.
+    // 3. B and C elect a leader without the write.
+    // This one write decides. After a crash, the next start or `refound` changes the owner.
+    let is_repeated = is_standalone && found.promise.standing == Standing::Fresh;
+    let payload = if server == me && !is_repeated {
+        promise::encode(promise)
+    } else {
+        promise::encode_standalone(promise)
+    };
+    let (kind, sequence) = (
+        promise::kind(opened.storage_id),
+        opened.promise_sequence + 1,
+    );
+    let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
+    access.run_all(&kind.replace(&names::promise(), sequence, &payload))?;
+    Wal::claim(disk, me)?;
     Ok(())
 }
 
-/// Writes a promise far beyond `epoch`, later than any epoch that other servers can have accepted. A standalone server
-/// also replaces a lost promise this way, because no peer relies on the old one.
-pub(super) fn promise_later_epoch<D: Disk>(
+/// A promise far beyond `epoch`, later than any epoch that other servers can have accepted.
+fn later_promise(epoch: Epoch, standing: Standing) -> Promise {
+    let accepted = epoch.0.checked_add(EPOCHS_SKIPPED).map_or(epoch, Epoch);
+    Promise { accepted, standing }
+}
+
+/// Replaces the lost promise of a standalone server, on which no peer relies. Returns the new one
+/// and its sequence number.
+pub(super) fn replace_lost_promise<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
-    sequence: u64,
-    epoch: Epoch,
-    standing: Standing,
+    last_epoch: Epoch,
 ) -> Result<(u64, Promise), RecoveryError<D::Error>> {
-    let accepted = epoch.0.checked_add(EPOCHS_SKIPPED).map_or(epoch, Epoch);
-    let promise = Promise { accepted, standing };
-    let payload = promise::encode(promise);
+    let promise = later_promise(last_epoch, Standing::Member);
     let kind = promise::kind(storage_id);
-    access.run_all(&kind.replace(&names::promise(), sequence + 1, &payload))?;
-    Ok((sequence + 1, promise))
+    access.run_all(&kind.replace(&names::promise(), 1, &promise::encode(promise)))?;
+    Ok((1, promise))
 }
 
 /// Recovers the server's data, and fails if it is empty or incomplete.
@@ -93,14 +112,10 @@ fn recover_intact<D: Disk>(
     me: ServerId,
 ) -> Result<(Opened, Recovered), RefoundError<D::Error>> {
     let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-    if access.length(&names::identity()).is_none() {
-        let found = names::log_identity();
-        return Err(match access.length(&found) {
-            Some(_) => RecoveryError::LogMissing { found }.into(),
-            None => RefoundError::Empty,
-        });
+    if matches!(owner::find(&mut access, me)?, Owner::Nobody) {
+        return Err(RefoundError::Empty);
     }
-    let ownership = open::identity(&mut access, me, 0)?;
+    let ownership = owner::establish(&mut access, me, Repair::Nobody, 0)?;
     let promised = open::promise(&mut access, ownership.identity.storage_id)?;
     if promised.is_none_or(|(_, promise)| !is_intact(promise.standing)) {
         return Err(RefoundError::NotWhole);

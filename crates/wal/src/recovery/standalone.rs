@@ -2,12 +2,13 @@
 //! *promise* file holds the accepted epoch, and records whether the server ran standalone.
 
 use super::access::{Access, Value};
+use super::owner::{self, Owner};
 use super::{RecoveryError, open};
 use crate::format::manifest::{self, Manifest};
 use crate::format::slots::{self, SlotKind, Slots};
-use crate::format::{identity, names, promise};
+use crate::format::{names, promise};
 use crate::{DataIdentity, Directory, Disk, DiskOp, File, Wal, WalConfig};
-use zk_types::{ServerId, Zxid, mutant};
+use zk_types::{ServerId, Standing, Zxid, mutant};
 
 impl Wal {
     /// Gives the directories to server `me` if no other server relies on them, whichever id they were created with.
@@ -18,12 +19,10 @@ impl Wal {
     /// When the disk fails, or the two directories do not belong together.
     pub fn claim<D: Disk>(disk: &mut D, me: ServerId) -> Result<bool, RecoveryError<D::Error>> {
         let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-        let Some((sequence, payload)) = peek(&mut access, identity::KIND, &names::identity())?
-        else {
-            return Ok(false);
-        };
-        let Some(found) = identity::decode(&payload) else {
-            return Ok(false);
+        let found = match owner::find(&mut access, me) {
+            Ok(Owner::Named(found) | Owner::Proven(found)) => found,
+            Err(error @ RecoveryError::Disk { .. }) => return Err(error),
+            Ok(Owner::Nobody | Owner::Unknown { .. }) | Err(_) => return Ok(false),
         };
         let kind = promise::kind(found.storage_id);
         let Some((_, promised)) = peek(&mut access, kind, &names::promise())? else {
@@ -38,7 +37,7 @@ impl Wal {
             let is_free = is_standalone || is_unused(&mut access, found, &promised)?;
             mutant!("any-disk-is-claimed", is_free = true);
             if is_free {
-                change_owner(&mut access, sequence, found, me)?;
+                change_owner(&mut access, found, me)?;
             }
         }
         Ok(is_standalone)
@@ -70,37 +69,36 @@ impl Wal {
     }
 }
 
-/// Whether nothing was promised, and nothing imported.
+/// Whether nothing was promised: the directories are empty, or no server has started on an import.
 fn is_unused<D: Disk>(
     access: &mut Access<'_, D>,
     found: DataIdentity,
     promised: &[u8],
 ) -> Result<bool, RecoveryError<D::Error>> {
-    if promise::decode(promised) != Some(promise::FIRST) {
-        return Ok(false);
-    }
     let read = peek(access, manifest::kind(found.storage_id), &names::manifest())?;
     let manifest = read.and_then(|(_, payload)| Manifest::decode(&payload));
-    Ok(manifest.is_some_and(|manifest| manifest.cut.zxid == Zxid::ZERO))
+    let Some((promise, manifest)) = promise::decode(promised).zip(manifest) else {
+        return Ok(false);
+    };
+    // Every start raises the incarnation before the server can promise anything.
+    let never_started = manifest.incarnation == Manifest::first().incarnation;
+    Ok(promise == promise::FIRST && manifest.cut.zxid == Zxid::ZERO
+        || promise.standing == Standing::Fresh && never_started)
 }
 
-/// Changes the server id. `log-identity` is removed first, so that the two identity files never disagree. Recovery
-/// recreates it.
+/// Changes the server id. `log-identity` is removed first, so that the two identity files never
+/// disagree. Recovery recreates it.
 fn change_owner<D: Disk>(
     access: &mut Access<'_, D>,
-    sequence: u64,
     found: DataIdentity,
     server: ServerId,
 ) -> Result<(), RecoveryError<D::Error>> {
     // This fails if the snapshots belong to another log.
-    open::has_log_identity(access, found)?;
-    // Both copies must be good before one of them is overwritten.
-    access.read_slots(identity::KIND, &names::identity())?;
+    owner::has_log_identity(access, found)?;
     let file = names::log_identity();
     access.run(&DiskOp::Remove { file })?;
     access.sync_directory(Directory::Data)?;
-    let payload = identity::encode(DataIdentity { server, ..found });
-    access.run_all(&identity::KIND.replace(&names::identity(), sequence + 1, &payload))
+    owner::write_identity(access, DataIdentity { server, ..found })
 }
 
 /// Reads a small file without repairing it: it may belong to another server.

@@ -6,7 +6,7 @@ use super::access::Access;
 use super::cursor::Cursor;
 use super::segments::{SegmentFile, Status};
 use super::{Finding, RecoveryError};
-use crate::format::frame::{Frame, Seed};
+use crate::format::frame::{FRAME_HEADER_BYTES, Frame, Seed};
 use crate::format::manifest::Manifest;
 use crate::format::segment::HEADER_BYTES;
 use crate::format::{RecordId, as_u64, names};
@@ -375,8 +375,10 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         }
         let claimed = trailing == Trailing::ClaimedDurable;
         mutant!("claims-ignored", claimed = false);
+        let hidden = self.may_hide_a_record(end, trailing);
+        mutant!("unreadable-tail-is-torn", hidden = false);
         let (file, offset) = end_position.unwrap_or_else(|| (self.first_segment(), 0));
-        if ends_early || missing || claimed {
+        if ends_early || missing || claimed || hidden {
             self.access.findings.push(Finding::Damage { file, offset });
             return Ok(true);
         }
@@ -386,6 +388,38 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 .push(Finding::TornTail { file, offset });
         }
         Ok(false)
+    }
+
+    /// Whether an unreadable block may hold the record after `end`, a segment's index and an offset.
+    /// A crash tears writes, but leaves no sector unreadable. So this needs no other evidence:
+    ///
+    /// 1. The server acknowledges its last batch, and a sector of that batch then goes bad.
+    /// 2. No later frame shows that the batch was durable.
+    /// 3. If it passed as a torn write, the server would drop it and keep its vote.
+    ///
+    /// After a clean end, the next record could only begin right there, or in a later segment's
+    /// first block. A bad sector elsewhere in the unused space hides nothing.
+    fn may_hide_a_record(&self, end: Option<(usize, u64)>, trailing: Trailing) -> bool {
+        let is_clean = end.is_some() && trailing == Trailing::None;
+        let reach = if is_clean {
+            as_u64(FRAME_HEADER_BYTES)
+        } else {
+            u64::MAX
+        };
+        let (first, offset) = end.unwrap_or((0, 0));
+        self.log
+            .files
+            .iter()
+            .enumerate()
+            .skip(first)
+            .any(|(at, file)| {
+                let from = if at == first { offset } else { 0 };
+                let name = names::segment(file.id.generation);
+                file.status(self.log.manifest) != Status::Dead
+                    && self
+                        .access
+                        .has_unreadable(&name, from..from.saturating_add(reach))
+            })
     }
 
     /// Whether a record after `last` lies before `end`, a segment's index and an offset. No torn write can put one there.

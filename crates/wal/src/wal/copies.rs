@@ -46,7 +46,7 @@ impl Copies {
 
 impl Wal {
     /// The oldest copy stays: it has the data from before the first incident, and later ones only what a leader sent since.
-    pub(super) fn remove_excess_copies(&mut self, cause: Cause) {
+    pub(crate) fn remove_excess_copies(&mut self, cause: Cause) {
         let ids = self.copies.with_cause(cause);
         for id in ids
             .iter()

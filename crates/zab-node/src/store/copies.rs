@@ -2,8 +2,9 @@
 //! corruption, and a leader supplies the rest. Otherwise it is left as it is, for a person to repair.
 
 use super::Loader;
+use alloc::vec::Vec;
 use wal::{
-    Directory, Disk, DiskOp, Recovered, RecoveryError, Refused, Repair, SegmentReader,
+    Directory, Disk, DiskOp, File, Recovered, RecoveryError, Refused, Repair, SegmentReader,
     SnapshotSink, Wal, WalConfig,
 };
 use zab_core::ConfigRecord;
@@ -105,7 +106,7 @@ impl SnapshotSink for VoterCheckingSink<'_> {
 }
 
 /// Whether the intact prefix of a damaged log names a voter other than `me`. If not, this server could not find a peer after
-/// truncation. `in_snapshot` holds the snapshot's members. Unreadable files are skipped.
+/// truncation. `in_snapshot` holds the snapshot's members.
 fn names_another_voter<D: Disk>(
     disk: &mut D,
     in_snapshot: Option<Membership>,
@@ -118,12 +119,7 @@ fn names_another_voter<D: Disk>(
         if file.directory != Directory::Log || !file.name.starts_with("log.") {
             continue;
         }
-        let read = DiskOp::Read {
-            file,
-            offset: 0,
-            bytes_max: u32::try_from(length).unwrap_or(u32::MAX),
-        };
-        let bytes = disk.run(&read).unwrap_or_default();
+        let bytes = readable_prefix(disk, &file, length);
         for record in SegmentReader::new(&bytes).into_iter().flatten() {
             if last.is_some_and(|last| !record.continues(last)) {
                 // The hash chain breaks here, so later records would be truncated.
@@ -134,6 +130,28 @@ fn names_another_voter<D: Disk>(
         }
     }
     has_another_voter(&newest, me)
+}
+
+/// The bytes of a file before its first unreadable block.
+fn readable_prefix<D: Disk>(disk: &mut D, file: &File, length: u64) -> Vec<u8> {
+    const BLOCK_BYTES: u32 = 4096;
+    let mut read = |offset, bytes_max| {
+        let file = file.clone();
+        disk.run(&DiskOp::Read {
+            file,
+            offset,
+            bytes_max,
+        })
+        .ok()
+    };
+    read(0, u32::try_from(length).unwrap_or(u32::MAX)).unwrap_or_else(|| {
+        let offsets =
+            (0..length.div_ceil(BLOCK_BYTES.into())).map(|at| at * u64::from(BLOCK_BYTES));
+        offsets
+            .map_while(|offset| read(offset, BLOCK_BYTES))
+            .flatten()
+            .collect()
+    })
 }
 
 /// Keeps the members that a record names, if they are newer.
