@@ -222,7 +222,7 @@ fn a_server_without_a_manifest_is_resynchronised() {
 }
 
 #[test]
-fn a_server_without_an_identity_refuses_to_start() {
+fn a_server_restores_a_lost_identity() {
     let mut stage = prepare(12, 10_000);
     let follower = stage.follower();
     let file = "identity".to_owned();
@@ -233,8 +233,7 @@ fn a_server_without_an_identity_refuses_to_start() {
     }));
     stage.work_ms(3_000);
     let report = finish(stage);
-    assert_eq!(counter(&report, "refused to start"), 1);
-    assert_eq!(counter(&report, "disk replaced"), 1);
+    assert_eq!(counter(&report, "refused to start"), 0);
 }
 
 #[test]
@@ -269,7 +268,7 @@ fn misdirected_reads_and_writes_are_detected() {
 }
 
 #[test]
-fn a_server_that_cannot_read_its_log_stops_until_it_has_another_disk() {
+fn a_server_that_cannot_read_its_log_gets_it_from_its_peers() {
     let mut stage = prepare(15, 10_000);
     let follower = stage.follower();
     let (file, offset) = stage.old_sector(follower);
@@ -282,7 +281,7 @@ fn a_server_that_cannot_read_its_log_stops_until_it_has_another_disk() {
     stage.work_ms(3_000);
     let report = finish(stage);
     assert!(counter(&report, "unreadable sector") > 0);
-    assert_eq!(counter(&report, "disk replaced"), 1);
+    assert_eq!(counter(&report, "refused to start"), 0);
 }
 
 #[test]

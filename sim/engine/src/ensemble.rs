@@ -4,6 +4,7 @@ mod addresses;
 mod budget;
 mod mounts;
 
+use crate::advice;
 use crate::environment::Environment;
 use crate::event::{Event, HostEvent};
 use crate::host::{Context, Host, Refusal, Step, context};
@@ -210,7 +211,7 @@ impl Ensemble {
         }
         if matches!(step, Step::Crashes(crash) if crash.kind == CrashKind::Refusal) {
             env.count("refused to start");
-            self.replace_unusable_disk(server, env)?;
+            self.follow_advice(server, env)?;
         }
         self.after_step(server, step, env)
     }
@@ -238,24 +239,33 @@ impl Ensemble {
         self.hosts[server].replace_disk(self.oracles.on_disk_lost(server), servers);
     }
 
-    /// Reacts as an operator would to a server that refuses to start.
-    fn replace_unusable_disk(
-        &mut self,
-        server: usize,
-        env: &mut Environment,
-    ) -> Result<(), Violation> {
-        let host = &self.hosts[server];
-        let is_unusable = match host.refusal {
-            Some(Refusal::Lost) => true,
-            Some(Refusal::Foreign) => false,
-            None => {
-                host.disk.is_unreadable() || env.settings.beyond && host.disk.failed().is_none()
-            }
-        };
-        if is_unusable && self.is_remembered_without(server, env)? {
+    /// Does what the error message of a refused start says. Besides the message, the operator knows
+    /// only the deployment: who votes, and whether the other servers have data. The server is started
+    /// again in any case, which is all that a message about a failing disk asks for.
+    fn follow_advice(&mut self, server: usize, env: &mut Environment) -> Result<(), Violation> {
+        let servers = self.hosts.len();
+        let host = &mut self.hosts[server];
+        let message = host.complaint.take().unwrap_or_default();
+        // Mounting the right disk is the first advice. The fault's end stands for the time it takes.
+        if host.refusal == Some(Refusal::Foreign) {
+            return Ok(());
+        }
+        if advice::says_to_list_members(&message) && host.config_omits_other_voters() {
+            host.list_members(self.oracles.write_file(server), servers);
+            env.note(
+                "operator",
+                format!("lists the voters for {}", server_name(server)),
+            );
+        } else if advice::says_to_give_up(&message)
+            && self.oracles.is_remembered_without(server, &self.hosts)?
+        {
             self.hosts[server].refusal = None;
             self.replace_disk(server);
             env.count("disk replaced");
+            env.note(
+                "operator",
+                format!("moves the files of {} away", server_name(server)),
+            );
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ use self::config::config;
 use self::disk_lanes::LaneState;
 pub(crate) use self::disk_lanes::{CUT, LANES};
 use self::files::Files;
-pub(crate) use self::mounts::Unmounted;
+pub(crate) use self::mounts::{Unmounted, Volume};
 use self::records::Records;
 pub(crate) use self::security::{logins, origin};
 use self::text::crash_text;
@@ -96,8 +96,8 @@ pub(crate) use context;
 pub(crate) enum Refusal {
     /// The disk belongs to another server.
     Foreign,
-    /// The disk's identity file is lost.
-    Lost,
+    /// The log's volume has returned after the server had run without it.
+    OldLog,
 }
 
 /// Whether the server survived an event. The caller carries out the crash.
@@ -174,6 +174,8 @@ pub(crate) struct Host {
     /// How the server stops when a disk operation fails.
     crash_on_disk_error: Option<Crash>,
     pub(crate) refusal: Option<Refusal>,
+    /// The error message of a refused start, until the operator has read it.
+    pub(crate) complaint: Option<String>,
     disk_slowdown: u64,
     /// The least time that an fsync takes.
     sync_time_min: Micros,
@@ -237,6 +239,7 @@ impl Host {
             crash_in_recovery: None,
             crash_on_disk_error: None,
             refusal: None,
+            complaint: None,
             disk_slowdown: 1,
             sync_time_min: 0,
             disk_stalled_until: [0; LANES],
@@ -298,6 +301,13 @@ impl Host {
         if let Some(Unmounted::Directory(missing)) = self.unmounted {
             return self.start_without(missing, server, cx);
         }
+        if self
+            .unmounted
+            .take_if(|it| matches!(it, Unmounted::NewLog))
+            .is_some()
+        {
+            self.add_log_disk(&server, cx)?;
+        }
         cx.oracles
             .on_configured(self.index, observation::limits(&server), self.clock);
         let disk = &mut self.disk;
@@ -318,7 +328,7 @@ impl Host {
         }
         let mut replica = match started {
             Ok(_) if self.refusal.is_some() => {
-                let seen = format!("{name} starts from a disk without its identity");
+                let seen = format!("{name} starts from a disk that is not its current one");
                 return Err(Rule::OwnDisk.violated(seen).server(self.index));
             }
             Ok(replica) => replica,
@@ -337,24 +347,16 @@ impl Host {
             {
                 Rule::Restart
                     .excused("because the disk fails, is foreign, or is damaged beyond the budget");
-                let text = format!("refuses to start: {error}");
-                cx.notes.add(now, name, text);
-                let crash = self.disk_crash(CrashKind::Refusal, cx.settings);
-                return Ok(Step::Crashes(crash));
+                return Ok(self.refuse(error.to_string(), cx));
             }
-            Err(StartError::Recovery(error @ RecoveryError::Damaged { .. }))
+            // The model's image of a disk includes what is behind an unreadable sector.
+            Err(error @ StartError::Recovery(RecoveryError::Damaged { .. }))
                 if self.config_omits_other_voters()
-                    && !cx.oracles.names_another_voter(self.index, &self.disk)? =>
+                    && (self.disk.is_unreadable()
+                        || !cx.oracles.names_another_voter(self.index, &self.disk)?) =>
             {
                 Rule::Restart.excused("because the damaged server knows no other voter");
-                let text = format!("refuses to start, and is told who votes: {error}");
-                cx.notes.add(now, name, text);
-                if let Some(members) = cx.oracles.write_file(self.index) {
-                    let members = with_others(members, cx.settings.servers);
-                    self.members = self.files.as_configured_at(self.index, &members);
-                }
-                let crash = self.disk_crash(CrashKind::Refusal, cx.settings);
-                return Ok(Step::Crashes(crash));
+                return Ok(self.refuse(error.to_string(), cx));
             }
             Err(error) => {
                 let seen = format!("{name} cannot start: {error}");
@@ -386,16 +388,22 @@ impl Host {
         self.schedule_next_step(step, cx)
     }
 
-    pub(crate) fn is_standalone(&self) -> bool {
-        self.members.is_empty()
+    fn refuse(&mut self, message: String, cx: &mut Context<'_>) -> Step {
+        let text = format!("refuses to start: {message}");
+        cx.notes.add(cx.queue.now(), server_name(self.index), text);
+        self.complaint = Some(message);
+        Step::Crashes(self.disk_crash(CrashKind::Refusal, cx.settings))
+    }
+
+    /// Whether the config file names another voter.
+    pub(crate) fn lists_other_voters(&self) -> bool {
+        self.members.voters().any(|(id, _)| id != self.config.me)
     }
 
     /// Whether the config file names none of the other voters. If the disk has lost their names too, only an operator knows
     /// that the data has other copies.
-    fn config_omits_other_voters(&self) -> bool {
-        let me = self.config.me;
-        let has_others = |members: &Membership| members.voters().any(|(id, _)| id != me);
-        !has_others(&self.members) && has_others(&self.reported)
+    pub(crate) fn config_omits_other_voters(&self) -> bool {
+        !self.lists_other_voters() && self.reported.voters().any(|(id, _)| id != self.config.me)
     }
 
     /// After a reconfiguration the config file gets the current members, as the binary would write them. With the original
@@ -403,6 +411,11 @@ impl Host {
     pub(crate) fn replace_disk(&mut self, present: Option<&Membership>, servers: usize) {
         self.disk.wipe();
         self.files.wipe();
+        self.list_members(present, servers);
+    }
+
+    /// Writes the current members to the config file, if they have ever changed.
+    pub(crate) fn list_members(&mut self, present: Option<&Membership>, servers: usize) {
         if let Some(members) = present {
             self.members = self
                 .files

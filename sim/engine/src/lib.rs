@@ -2,6 +2,7 @@
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 
+mod advice;
 mod console;
 mod ensemble;
 mod environment;

@@ -93,8 +93,7 @@ impl Host {
             .running
             .take()
             .expect("an operation is done once");
-        // As in production, a failed read of the scrub returns nothing.
-        let is_unreadable = running.failure.is_some() && running.task.is_scrub();
+        let is_unreadable = running.failure.is_some() && running.task.may_fail();
         if let Some(failure) = running.failure.filter(|_| !is_unreadable) {
             if self.waits_for_space(failure, &running) {
                 self.retry(lane, running, cx)?;
@@ -111,7 +110,9 @@ impl Host {
             task, last_write, ..
         } = running;
         let bytes = if is_unreadable {
-            cx.oracles.scrub_read_failed(self.index);
+            if task.is_scrub() {
+                cx.oracles.scrub_read_failed(self.index);
+            }
             Vec::new()
         } else {
             self.disk.finish(&task.op, last_write)

@@ -1,23 +1,35 @@
 //! Starts a server while one of its volumes is not mounted, and checks that it does not run with partial data.
+//! Also gives a server a new log disk, and checks the advice for that.
 
 use super::{Context, Host, Step};
-use crate::panics;
-use replica::{Replica, Settings};
+use crate::{advice, panics};
+use replica::{Replica, Settings, StartError};
 use sim_core::internal::{DiskError, SimDisk};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Crash;
 use sim_script::names::server_name;
-use wal::{Directory, Disk, DiskOp, File};
+use wal::{Directory, Disk, DiskOp, File, Wal};
 
 #[derive(Clone)]
 pub(crate) enum Unmounted {
-    /// One of two volumes is missing. Its files stay in the host's disk, hidden from the server.
+    /// One of two volumes is missing, and the server must not run. The volume's files stay in the
+    /// host's disk, hidden from the server.
     Directory(Directory),
-    /// The only volume is missing, and the host's disk stands for the mount point.
-    Volume(Box<SimDisk>),
+    /// A volume is missing, and the server runs on its mount point, which is part of the host's disk.
+    Volume(Volume),
     /// That volume is mounted again at the next start.
-    Returning(Box<SimDisk>),
+    Returning(Volume),
+    /// The next start has a new, empty log directory.
+    NewLog,
+}
+
+#[derive(Clone)]
+pub(crate) struct Volume {
+    /// The host's disk when the volume was unmounted.
+    pub(crate) disk: Box<SimDisk>,
+    /// The directory that is on the volume; `None` for both.
+    pub(crate) only: Option<Directory>,
 }
 
 /// A disk on which one directory is an empty mount point.
@@ -29,6 +41,10 @@ struct PartialDisk<'d> {
 
 impl Disk for PartialDisk<'_> {
     type Error = DiskError;
+
+    fn is_unreadable(error: &DiskError) -> bool {
+        <SimDisk as Disk>::is_unreadable(error)
+    }
 
     fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
         let mut files = self.mounted.list()?;
@@ -60,6 +76,9 @@ impl Disk for PartialDisk<'_> {
 impl Host {
     /// The server must refuse to start, unless the mounted volume alone has its whole history. Either way it is stopped
     /// again, and the other oracles check what it has done to the mounted volume.
+    ///
+    /// A server with peers gets here only with `datadir.autocreate=false`, with which the shell
+    /// refuses before recovery.
     pub(super) fn start_without(
         &mut self,
         missing: Directory,
@@ -68,6 +87,12 @@ impl Host {
     ) -> Result<Step, Violation> {
         let (now, name) = (cx.queue.now(), server_name(self.index));
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
+        let stopped = Step::Crashes(Crash::process().back_after(cx.settings.tick));
+        if self.lists_other_voters() {
+            let text = "refuses to start: a directory is missing, and may not be created";
+            cx.notes.add(now, name, text.to_owned());
+            return Ok(stopped);
+        }
         let mut whole = self.disk.clone();
         let disk = &mut PartialDisk {
             mounted: &mut self.disk,
@@ -95,6 +120,62 @@ impl Host {
             }
         };
         cx.notes.add(now, name, text);
-        Ok(Step::Crashes(Crash::process().back_after(cx.settings.tick)))
+        Ok(stopped)
+    }
+
+    /// Starts the server with its log in the snapshot directory, and moves the files that its error
+    /// message names. It must then recover what it would have without the new disk. All that happens
+    /// on copies, because the host's own disk already is the correct result.
+    pub(super) fn add_log_disk(
+        &self,
+        settings: &Settings,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let (now, name) = (cx.queue.now(), server_name(self.index));
+        let (local, wall) = (self.clock.local(now), self.clock.wall(now));
+        let recover = |disk: &mut SimDisk| {
+            let replica = Replica::start(settings.clone(), disk, local, wall)?;
+            let history = Wal::identity(disk).and_then(|identity| {
+                identity
+                    .map(|identity| Wal::read_history(disk, identity))
+                    .transpose()
+            });
+            let (summary, history) = (replica.summary(), history.map_err(StartError::Recovery)?);
+            Ok::<_, StartError<DiskError>>((
+                summary.last,
+                summary.accepted,
+                summary.standing,
+                history,
+            ))
+        };
+        let mut disk = self.disk.clone();
+        disk.stop_faults();
+        disk.crash_after(None);
+        let Some(expected) = recover(&mut disk.clone())
+            .ok()
+            .filter(|_| disk.has_promise())
+        else {
+            return Ok(());
+        };
+        Rule::RefusalAdvice.checked();
+        disk.move_files(Directory::Log, Directory::Data, |_| true);
+        let Err(error) = recover(&mut disk) else {
+            return Err(Rule::RefusalAdvice.violated_by(self.index, "starts without its log"));
+        };
+        let message = error.to_string();
+        cx.notes
+            .add(now, name, format!("refuses to start: {message}"));
+        disk.move_files(Directory::Data, Directory::Log, |file| {
+            advice::says_to_move(&message, file)
+        });
+        match recover(&mut disk) {
+            Ok(found) if found == expected => Ok(()),
+            Err(_) if disk.failed() == Some(DiskError::Full) => Ok(()),
+            Ok(_) | Err(_) => {
+                let what =
+                    "lacks part of its data after the operator has moved the files that it named";
+                Err(Rule::RefusalAdvice.violated_by(self.index, what))
+            }
+        }
     }
 }

@@ -89,7 +89,9 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
             let duration = draw.duration() * 2;
             Fault::Unmount {
                 server,
-                mount: draw.rng.pick(&[Mount::Data, Mount::Log, Mount::Both]),
+                mount: draw
+                    .rng
+                    .pick(&[Mount::Data, Mount::Log, Mount::Both, Mount::NewLog]),
                 duration,
                 crash: draw.power_loss().back_after(duration / 8),
             }
@@ -307,7 +309,17 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
 
 pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Violation> {
     let server = fault.servers()[0];
-    if loses_data(fault) {
+    // A server with peers runs without one of its volumes, and so loses data. Where the budget
+    // forbids that, it has `datadir.autocreate=false`.
+    let runs_without_volume = matches!(
+        fault,
+        Fault::Unmount {
+            mount: Mount::Data | Mount::Log,
+            ..
+        }
+    ) && cx.ensemble.hosts[server].lists_other_voters()
+        && cx.ensemble.may_lose_data(server, cx.env)?;
+    if loses_data(fault) || runs_without_volume {
         cx.ensemble.count_data_loss(server, cx.env)?;
     }
     // The oracles note what the intact log proves, before the crash changes it.
@@ -351,6 +363,13 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
             cx.ensemble.crash(server, crash, cx.env);
         }
     }
+    if let Fault::Unmount {
+        mount, duration, ..
+    } = *fault
+    {
+        cx.ensemble.unmount(server, mount, runs_without_volume);
+        return Ok(Some(duration));
+    }
     Ok(apply_after_crash(fault, server, cx))
 }
 
@@ -388,12 +407,6 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
             return Some(duration);
         }
         Fault::Wipe { .. } => cx.ensemble.wipe(server),
-        Fault::Unmount {
-            mount, duration, ..
-        } => {
-            cx.ensemble.unmount(server, mount);
-            return Some(duration);
-        }
         Fault::StallFiles { duration, .. } => {
             host.stall_files();
             return Some(duration);
@@ -430,9 +443,6 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
         Fault::CorruptCopies { ref file, .. } => {
             disk.lose_copies(file);
             oracles.on_damaged(server, false);
-            if file == "identity" {
-                host.refusal = Some(Refusal::Lost);
-            }
         }
         Fault::AddStrayFiles { key, .. } => disk.add_stray_files(key),
         Fault::LyingDisk { kind, key, .. } => disk.lie(kind, key),

@@ -13,7 +13,7 @@ use sim_script::names::server_name;
 use wal::{RefoundError, Wal};
 
 impl Operator {
-    /// Runs the command on a copy of any server's disk, sometimes with the wrong `myid`.
+    /// Runs the command on a copy of any server's disk, sometimes with another server's `myid`.
     pub(super) fn refound_a_copy(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
         let server = self.rng.index(cx.ensemble.hosts.len());
         let host = &cx.ensemble.hosts[server];
@@ -21,15 +21,19 @@ impl Operator {
             return Ok(());
         }
         let mut copy = after_power_loss(&host.disk, &mut self.rng);
-        // The data of a standalone server may take any id.
-        let has_wrong_id = self.rng.percent(20) && !host.is_standalone();
-        let me = id_of(server + usize::from(has_wrong_id));
+        let me = id_of(server + usize::from(self.rng.percent(20)));
         let ensemble = &mut *cx.ensemble;
         let is_incomplete = ensemble.oracles.knows_of_a_loss(server, &ensemble.hosts)?;
         Rule::Refound.checked();
         match Wal::refound(&mut copy, me) {
-            Ok(()) if has_wrong_id || is_incomplete => {
+            Ok(()) if is_incomplete => {
                 let seen = format!("server {me} accepts the disk of {}", server_name(server));
+                return Err(Rule::Refound.violated(seen).server(server));
+            }
+            Ok(())
+                if Wal::identity(&mut copy).is_ok_and(|it| it.is_none_or(|it| it.server != me)) =>
+            {
+                let seen = format!("server {me} does not own the disk that it has accepted");
                 return Err(Rule::Refound.violated(seen).server(server));
             }
             Ok(()) => {}

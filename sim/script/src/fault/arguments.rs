@@ -171,4 +171,6 @@ pub enum Mount {
     Data,
     Log,
     Both,
+    /// A log disk that was just added. The log is still in the snapshot directory.
+    NewLog,
 }

@@ -185,7 +185,7 @@ macro_rules! keywords {
 }
 
 keywords! {
-    Mount = "data|log|both",
+    Mount = "data|log|both|new-log",
     Port = "PORT",
     Side = "dialler|accepter",
     Dials = "refused|ignored",
