@@ -228,7 +228,7 @@ rules! {
             "every write to those files";
         OwnDisk D15 Safety "own disk"
             "a server starts only from its own disk"
-            "every start from a foreign or unidentified disk";
+            "every start from a foreign disk, an outdated log volume or an empty mount point";
         Restart D16 Safety "restart"
             "a server starts from any state that a crash leaves"
             "every start";
@@ -238,6 +238,9 @@ rules! {
         SnapshotInterval D18 Resource "snapshot interval"
             "a snapshot follows after at most `snapCount` records"
             "as L11";
+        RefusalAdvice D19 Safety "refusal advice"
+            "a server recovers all its data once the operator has moved the files that its error message names"
+            "every start with a new log disk";
     }
     Beyond {
         JustifiedOutage B1 Liveness "justified outage"
@@ -734,7 +737,7 @@ rules! {
             "a failed restore says \"nothing was changed\" only if that is true"
             "every failed restore: the ledger";
         Refound O8 Safety "refound"
-            "`refound` accepts a server's own, complete data and nothing else"
+            "`refound` accepts complete data and nothing else"
             "copies of any disk, and the survivor of a lost majority. The survivor has every committed write, so all other rules stay valid";
         RestoreMarker O9 History "restore marker"
             "a tree has a marker while it is partly restored, and none after the restore"
