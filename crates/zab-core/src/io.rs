@@ -201,6 +201,17 @@ pub enum Input {
         /// `None` for the configured members.
         members: Option<Membership>,
     },
+    /// A server has refused this one because of [`Conflict::LostWrites`]. If it leads and this one
+    /// has no leader, this one sets its log aside as for [`Input::Diverged`], and rejoins.
+    ///
+    /// Pass this only if that server was dialled at an address in this server's configuration. An
+    /// address from a log or a peer may lead to a test ensemble that was restored from a backup.
+    Refused {
+        /// The server that was dialled.
+        by: ServerId,
+        /// Its [`Outline::abridged_for`] this server.
+        outline: Outline,
+    },
 }
 
 /// An action from [`crate::Zab::poll`]. Carry them out in order.
@@ -410,5 +421,16 @@ pub enum Note {
         with: ServerId,
         /// How the histories differ.
         conflict: Conflict,
+    },
+    /// The ensemble has gone on without records that this server has committed. It sets its log
+    /// aside, and has no vote until it has synchronised.
+    #[non_exhaustive]
+    WritesLost {
+        /// The ensemble's leader.
+        leader: ServerId,
+        /// The last record that both have.
+        after: Zxid,
+        /// This server's commit point.
+        committed: Zxid,
     },
 }

@@ -457,9 +457,12 @@ impl<M: StateMachine> Node<M> {
             store::Effect::SnapshotFailed(reason) => self.notify(Notice::SnapshotFailed(reason)),
             store::Effect::SnapshotRefused(reason) => self.notify(Notice::SnapshotRefused(reason)),
             store::Effect::Corrupt(file) => self.notify(Notice::FileCorrupt(file)),
-            store::Effect::BaseWritten { .. } | store::Effect::SetAside { .. } => {
-                unreachable!("a node begins no base, and compares no digests")
+            store::Effect::SetAside { prefix } => {
+                self.state = State::default();
+                self.report_installed_snapshot();
+                self.notify(Notice::FilesSetAside { prefix });
             }
+            store::Effect::BaseWritten { .. } => unreachable!("a node begins no base"),
         }
     }
 

@@ -85,6 +85,17 @@ impl Dials {
         usual.chain(for_observers).collect()
     }
 
+    /// Whether `dialled` is one of the routes to `addresses`, without a fallback.
+    pub(super) fn is_route(
+        &self,
+        dialled: &DialAddress,
+        addresses: &[MemberAddress],
+        port: PeerPort,
+    ) -> bool {
+        let routes = self.routes(addresses, port, true);
+        routes.iter().any(|route| route.address == *dialled)
+    }
+
     pub(super) fn choose(
         &mut self,
         now: Instant,

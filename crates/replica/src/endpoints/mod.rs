@@ -8,7 +8,7 @@ mod listen;
 #[cfg(test)]
 mod tests;
 
-use crate::addresses::{FileTicket, FileUpdate, ListenAddress, PortRole};
+use crate::addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress, PortRole};
 use crate::io::Output;
 use crate::notice::Notice;
 use crate::settings::Settings;
@@ -373,6 +373,23 @@ impl Endpoints {
             port,
             address,
         }
+    }
+
+    /// Whether a dial can only reach an address that the config file has for `server`. Addresses
+    /// that the log has added to the file since the start count once this server has served.
+    pub(crate) fn is_configured(
+        &self,
+        server: ServerId,
+        port: PeerPort,
+        address: &DialAddress,
+    ) -> bool {
+        let file = if self.has_served {
+            &self.file
+        } else {
+            self.routes.configured()
+        };
+        file.get(server)
+            .is_some_and(|member| self.dials.is_route(address, &member.addresses, port))
     }
 
     /// The caller reports link events here, which decide the address to try next.

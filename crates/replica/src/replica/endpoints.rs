@@ -68,6 +68,11 @@ impl Replica {
     fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
         self.update_endpoints();
         let dial = self.endpoints.dial(self.now, link, to, port, &self.links);
+        if let Output::PeerDial { address, .. } = &dial
+            && self.endpoints.is_configured(to, port, address)
+        {
+            self.links.on_configured_dial(link);
+        }
         self.outputs.push_back(dial);
     }
 

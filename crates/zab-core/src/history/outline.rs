@@ -43,6 +43,9 @@ pub enum Conflict {
     /// One leads, and the other has committed a later epoch. Either the leader has been replaced and will notice, or the other
     /// is a copy that ran by itself.
     AheadOfLeader,
+    /// One has committed records of its last epoch that the other has gone on without, as after a
+    /// restore from an earlier copy. See [`crate::io::Input::Refused`].
+    LostWrites,
 }
 
 impl Default for Outline {
@@ -94,6 +97,23 @@ impl Outline {
         Outline { epochs, ..*self }
     }
 
+    /// As [`Outline::abridged`], for the reply to `peer`. After [`Conflict::LostWrites`], the peer
+    /// has to compare its last epoch, however many elections ago that was.
+    #[must_use]
+    pub fn abridged_for(&self, peer: &Outline) -> Outline {
+        mutant!("reply-omits-the-peers-epoch", return self.abridged());
+        if !peer.has_writes_lost_by(self) {
+            return self.abridged();
+        }
+        let shared = self.end_of(peer.last().epoch());
+        let epochs = shared
+            .into_iter()
+            .chain(self.epochs.last())
+            .copied()
+            .collect();
+        Outline { epochs, ..*self }
+    }
+
     /// The id, if it is committed.
     pub fn id(&self) -> Option<HistoryId> {
         self.label?.committed_id()
@@ -127,7 +147,11 @@ impl Outline {
             None
         } else if either(Outline::lacks_id_of) {
             Some(Conflict::MissingId)
-        } else if self.nonces_differ(other) || either(Outline::branches_from) {
+        } else if self.nonces_differ(other) {
+            Some(Conflict::Fork)
+        } else if either(Outline::has_writes_lost_by) {
+            Some(Conflict::LostWrites)
+        } else if either(Outline::branches_from) {
             Some(Conflict::Fork)
         } else if either(Outline::is_ahead_of_leader) {
             Some(Conflict::AheadOfLeader)
@@ -157,6 +181,55 @@ impl Outline {
             && other.is_voter
             && other.last() >= theirs.after
             && rank(own, me) < rank(theirs, peer)
+    }
+
+    /// The last record that this server shares with `leader`, if it has to give up the rest of its
+    /// log in order to rejoin.
+    pub(crate) fn rejoins_after(&self, leader: &Outline) -> Option<Zxid> {
+        // Without a leader there is nobody to synchronise with. A server that lacks the writes may
+        // also be a stray copy, and this log one that the real ensemble needs for its quorum.
+        let is_leading = leader.is_leading;
+        mutant!("rejoins-without-a-leader", is_leading = true);
+        if !is_leading || !self.has_writes_lost_by(leader) {
+            return None;
+        }
+        Some(self.shared_end(leader)?.last)
+    }
+
+    /// Whether `other` has committed a later epoch of this history without records that this server
+    /// has committed in its last one.
+    ///
+    /// An epoch is established only with all records that an earlier one commits. So a quorum has
+    /// lost these, whether or not that epoch's leader is still in office, and no leader can adopt
+    /// them any more.
+    fn has_writes_lost_by(&self, other: &Outline) -> bool {
+        mutant!("newest-copy-never-rejoins", return false);
+        // No quorum ever had a standalone run's writes, so only an operator may give them up.
+        let has_own_writes = self.standalone.is_some_and(StandaloneRun::has_writes);
+        mutant!("standalone-writes-rejoin", has_own_writes = false);
+        // Within one epoch, a shorter log proves nothing:
+        // 1. A leader states its last record, and the statement is delayed.
+        // 2. This server follows it, commits more records, and then loses its leader.
+        // 3. The statement arrives, and this server gives up records that the next quorum needs.
+        let has_gone_on = other.committed.epoch() > self.last().epoch();
+        mutant!("outdated-leader-replaces-a-log", has_gone_on = true);
+        self.id().is_some()
+            && self.id() == other.id()
+            && !has_own_writes
+            && other.standalone.is_none()
+            && has_gone_on
+            && self
+                .shared_end(other)
+                .is_some_and(|end| end.last < self.committed)
+    }
+
+    /// Where this server's last epoch ends at `other`, if the same leader wrote it on both.
+    fn shared_end<'o>(&self, other: &'o Outline) -> Option<&'o EpochEnd> {
+        let end = other.end_of(self.last().epoch())?;
+        // The epoch's number is not enough: a copy that ran by itself uses the same numbers.
+        let is_same_leader = end.nonce.is_some() && end.nonce == self.last_nonce();
+        mutant!("rejoins-without-a-nonce", is_same_leader = true);
+        is_same_leader.then_some(end)
     }
 
     /// Whether this server will set its log aside when it follows the leader of `other`.

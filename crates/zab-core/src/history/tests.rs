@@ -62,7 +62,7 @@ fn forks_conflict_and_prefixes_do_not() {
     assert_eq!(compare(&ours, &member(&[[1, 5, 11], [3, 9, 34]])), fork);
     assert_eq!(compare(&ours, &member(&[[1, 5, 11], [2, 0, 22]])), fork);
     let mut longer = member(&[[1, 6, 11]]);
-    assert_eq!(compare(&ours, &longer), fork);
+    assert_eq!(compare(&ours, &longer), Some(Conflict::LostWrites));
     longer.committed = Zxid::new(Epoch(1), 5);
     assert_eq!(compare(&ours, &longer), None);
 }
@@ -129,4 +129,85 @@ fn a_standalone_run_that_has_outlasted_its_nonces_conflicts() {
     });
     assert_eq!(compare(&run, &member(&[[1, 5, 11]])), Some(Conflict::Fork));
     assert_eq!(compare(&run, &Outline::default()), None);
+}
+
+fn leader(epochs: &[[u32; 3]]) -> Outline {
+    Outline {
+        is_leading: true,
+        ..member(epochs)
+    }
+}
+
+#[test]
+fn a_server_rejoins_only_a_leader_that_continues_its_own_last_epoch() {
+    let ahead = member(&[[1, 5, 11], [2, 9, 22]]);
+    let restored = leader(&[[1, 5, 11], [2, 4, 22], [3, 0, 33]]);
+    assert_eq!(ahead.rejoins_after(&restored), Some(Zxid::new(Epoch(2), 4)));
+    assert_eq!(restored.rejoins_after(&ahead), None);
+
+    let follower = Outline {
+        is_leading: false,
+        ..restored.clone()
+    };
+    let foreign = Outline {
+        label: label(8, Agreement::Unanimous, 1),
+        ..restored.clone()
+    };
+    let complete = leader(&[[2, 9, 22], [3, 0, 33]]);
+    let forked = leader(&[[2, 4, 23], [3, 0, 33]]);
+    let skipped_the_epoch = leader(&[[1, 5, 11], [3, 0, 33]]);
+    for other in [follower, foreign, complete, forked, skipped_the_epoch] {
+        assert_eq!(ahead.rejoins_after(&other), None, "{other:?}");
+    }
+
+    let without_nonces = leader(&[[2, 4, 0], [3, 0, 33]]);
+    assert_eq!(member(&[[2, 9, 0]]).rejoins_after(&without_nonces), None);
+
+    let with_standalone_writes = Outline {
+        standalone: Some(StandaloneRun {
+            member: Some(ServerId(1)),
+            first_write: Some(Zxid::new(Epoch(2), 1)),
+            after: Zxid::new(Epoch(1), 5),
+        }),
+        ..ahead
+    };
+    assert_eq!(with_standalone_writes.rejoins_after(&restored), None);
+}
+
+#[test]
+fn a_deposed_leader_or_an_outdated_statement_replaces_no_log() {
+    let outdated = leader(&[[1, 5, 11], [2, 4, 22]]);
+    for current in [
+        member(&[[1, 5, 11], [2, 9, 22]]),
+        member(&[[1, 5, 11], [2, 3, 22], [3, 9, 33]]),
+        member(&[[1, 5, 11], [2, 6, 22], [3, 9, 33]]),
+    ] {
+        assert_eq!(current.rejoins_after(&outdated), None, "{current:?}");
+    }
+}
+
+#[test]
+fn a_reply_lists_the_last_epoch_of_a_server_that_can_rejoin() {
+    let epochs: Vec<_> = (1..100).map(|epoch| [epoch, 3, epoch]).collect();
+    let (ahead, restored) = (member(&[[1, 3, 1], [2, 9, 2]]), leader(&epochs));
+    let reply = restored.abridged_for(&ahead.abridged());
+    assert_eq!(compare(&ahead, &reply), Some(Conflict::LostWrites));
+    assert_eq!(ahead.rejoins_after(&reply), Some(Zxid::new(Epoch(2), 3)));
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_mutants_that_rejoin_too_readily_are_killed() {
+    for name in [
+        "rejoins-without-a-leader",
+        "rejoins-without-a-nonce",
+        "standalone-writes-rejoin",
+    ] {
+        let test = a_server_rejoins_only_a_leader_that_continues_its_own_last_epoch;
+        crate::tests::assert_killed(name, test);
+    }
+    crate::tests::assert_killed(
+        "outdated-leader-replaces-a-log",
+        a_deposed_leader_or_an_outdated_statement_replaces_no_log,
+    );
 }

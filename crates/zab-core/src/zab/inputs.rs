@@ -202,6 +202,7 @@ impl Zab {
                 }
                 self.on_install_ended(now)
             }
+            Input::Refused { by, outline } => self.on_refused(by, &outline),
             Input::Superseded => self.on_superseded(),
             Input::SkipEpochs { last } => self.skip_epochs(last),
             Input::Timeout => self.on_timeout(now),

@@ -4,7 +4,7 @@ use super::{RoleState, Zab};
 use crate::context::Next;
 use crate::handshake::Handshake;
 use crate::history::{LearnerHistory, Outline};
-use crate::interface::{CloseReason, LinkId};
+use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
 use zk_types::{Instant, ServerId};
 
@@ -37,6 +37,29 @@ impl Zab {
             self.note_reads_heartbeats(link);
         }
         next
+    }
+
+    /// Rejoins an ensemble that has lost records which this server has committed. Refusals can be
+    /// delayed or repeated, so this compares the log as it is now. Source: `zab.md` §17.1.
+    pub(super) fn on_refused(&mut self, leader: ServerId, theirs: &Outline) -> Next {
+        // A server that still serves may belong to a quorum that has lost nothing.
+        let has_leader = matches!(
+            self.cx.role(),
+            Role::Leading { .. } | Role::Following { .. }
+        );
+        if has_leader || self.cx.store.is_installing() {
+            return Next::Stay;
+        }
+        let Some(after) = self.outline().and_then(|own| own.rejoins_after(theirs)) else {
+            return Next::Stay;
+        };
+        self.cx.note(Note::WritesLost {
+            leader,
+            after,
+            committed: self.cx.store.committed(),
+        });
+        self.cx.set_aside();
+        Next::LOOK
     }
 
     /// Accepts any peer as a learner, voter or not. Access control is the caller's job.

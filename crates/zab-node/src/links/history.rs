@@ -6,12 +6,14 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use quorum_proto::Handshake;
 use zab_core::io::Input as ZabInput;
-use zab_core::{Conflict, HistoryId, Outline, Zab};
+use zab_core::{Conflict, HistoryId, LinkId, Outline, Zab};
+use zk_types::mutant;
 
 impl Links {
     /// Sets the history that handshakes state and check. Call it after each step of a protocol that has
     /// [`zab_core::Settings::history`].
     pub fn update_history(&mut self, zab: &Zab) {
+        self.note_logged_members(zab.has_logged_members() && !zab.is_founding());
         let before = self.history_id();
         zab.update_outline(self.outline.get_or_insert_default());
         if let Some(own) = self.history_id().filter(|own| Some(*own) != before) {
@@ -42,9 +44,40 @@ impl Links {
 
     /// The value of [`Handshake::history`].
     pub(super) fn history_bytes(&self) -> Vec<u8> {
-        self.outline.as_ref().map_or_else(Vec::new, |outline| {
-            postcard::to_allocvec(&outline.abridged()).expect("writing to a vector cannot fail")
-        })
+        encode(self.outline.as_ref().map(Outline::abridged))
+    }
+
+    /// The same, in the reply to a handshake.
+    pub(super) fn history_bytes_for(&self, theirs: &Handshake) -> Vec<u8> {
+        let theirs = outline_in(theirs).unwrap_or_default();
+        encode(self.outline.as_ref().map(|own| own.abridged_for(&theirs)))
+    }
+
+    /// Notes that an [`Effect::Dial`] goes to an address that this server's configuration has for
+    /// the peer, and to no other. Only such a peer can make this server
+    /// [give up committed records](ZabInput::Refused).
+    pub fn on_configured_dial(&mut self, link: LinkId) {
+        if let Some(link) = self.links.get_mut(&link) {
+            link.is_configured = true;
+        }
+    }
+
+    /// Tells the protocol about a peer that has refused this server for writes that one of them lost.
+    pub(super) fn report_lost_writes(&mut self, id: LinkId, reply: &Handshake) {
+        let (link, by) = (&self.links[&id], reply.hello.sender);
+        // A matching history does not show that the peer belongs to this ensemble:
+        // 1. An operator restores a backup as a test ensemble, at addresses that this one has left.
+        // 2. This server looks for its leader, and dials such an address from its log or a hint.
+        // 3. It gives up its records, and leaves the real ensemble for the test ensemble.
+        let is_configured = link.is_configured && link.recipient() == Some(by);
+        mutant!("rejoins-at-any-address", is_configured = true);
+        if is_configured
+            && let (Some(own), Some(outline)) = (&self.outline, outline_in(reply))
+            && own.conflict_with(&outline) == Some(Conflict::LostWrites)
+        {
+            self.effects
+                .push_back(Effect::Zab(ZabInput::Refused { by, outline }));
+        }
     }
 
     /// What a reply appends to [`Handshake::history`]. The peer may not find the conflict itself,
@@ -89,6 +122,12 @@ impl Links {
     }
 }
 
+fn encode(outline: Option<Outline>) -> Vec<u8> {
+    outline.map_or_else(Vec::new, |outline| {
+        postcard::to_allocvec(&outline).expect("writing to a vector cannot fail")
+    })
+}
+
 pub(super) fn outline_in(handshake: &Handshake) -> Option<Outline> {
     postcard::from_bytes(&handshake.history).ok()
 }
@@ -121,8 +160,12 @@ pub(super) fn explain(conflict: Conflict) -> &'static str {
         Conflict::AheadOfLeader => {
             "unless the leader has just been replaced, the later one ran standalone or in a copy of the ensemble"
         }
+        Conflict::LostWrites => {
+            "the one in the later epoch lacks committed writes of the other, as after a restore from an earlier copy; the \
+             other sets its files aside and rejoins once it reaches the leader at an address in its own configuration"
+        }
         Conflict::Fork | _ => {
-            "they have diverged, because one ran standalone or in another ensemble"
+            "they have diverged, because one ran standalone or in another ensemble, or was restored from an earlier copy"
         }
     }
 }

@@ -49,6 +49,10 @@ impl<M: StateMachine> Node<M> {
         let attempts = self.dials.0.entry((to, port)).or_default();
         attempts.failures += usize::from(attempts.unconnected.replace(link).is_some());
         let address = &addresses[attempts.failures % addresses.len()];
+        let configured = self.routes.configured().get(to);
+        if configured.is_some_and(|member| member.addresses.contains(address)) {
+            self.links.on_configured_dial(link);
+        }
         let port = match port {
             PeerPort::Election => address.election_port,
             PeerPort::Quorum => address.quorum_port,

@@ -1,0 +1,95 @@
+//! A server that is ahead of its leader, because the others were restored from earlier copies.
+
+use crate::reconfig::{reconfig, server_line, write};
+use crate::stale_members::membership;
+use crate::support::*;
+use replica::Notice;
+use zab_core::io::Note;
+use zk_types::Standing;
+
+/// Servers 1 and 2 were restored and serve. Server 3 is stopped, and has committed `change` and `/lost`.
+fn restored_without(members_are_logged: bool, change: Option<&str>) -> Ensemble {
+    let mut ensemble = Ensemble::start_growing(3, 3, NO_SNAPSHOTS, 1);
+    let mut client = connect(&mut ensemble, 0);
+    if members_are_logged {
+        let line = server_line(1, "participant");
+        assert_eq!(
+            reconfig(&mut ensemble, 0, &mut client, Some(&line), None).0,
+            0
+        );
+    }
+    write(&mut ensemble, 0, &mut client, "/kept");
+    let copies = [0, 1].map(|index| ensemble.disk(index).clone());
+    if change.is_some() {
+        assert_eq!(reconfig(&mut ensemble, 0, &mut client, change, None).0, 0);
+    }
+    // A record's commit is stored with the next one.
+    for path in ["/lost", "/last"] {
+        write(&mut ensemble, 0, &mut client, path);
+    }
+    (0..3).for_each(|index| ensemble.stop_server(index));
+    for (index, copy) in copies.into_iter().enumerate() {
+        *ensemble.disk(index) = copy;
+        ensemble.start_server(index);
+    }
+    ensemble.wait_until_all_serve();
+    ensemble
+}
+
+fn is_set_aside(notice: &Notice) -> bool {
+    matches!(notice, Notice::FilesSetAside { .. })
+}
+
+#[test]
+fn the_newest_copy_gives_up_its_vote_and_keeps_its_files_before_it_rejoins() {
+    let mut ensemble = restored_without(false, None);
+    ensemble.start_server(2);
+    ensemble.wait_until_all_serve();
+    let notices = ensemble.notices(2);
+    let at =
+        |is_it: &dyn Fn(&Notice) -> bool| notices.iter().position(is_it).expect("it is logged");
+    let order = [
+        at(&|it| matches!(it, Notice::Note(Note::WritesLost { .. }))),
+        at(&|it| *it == Notice::Note(Note::Standing(Standing::Damaged))),
+        at(&is_set_aside),
+    ];
+    assert!(order.is_sorted(), "{notices:?}");
+    assert_eq!(notices.iter().filter(|it| is_set_aside(it)).count(), 1);
+    let replica = ensemble.replica(2);
+    assert_eq!(replica.summary().standing, Standing::Member);
+    assert!(replica.tree().stat("/kept").is_some() && replica.tree().stat("/lost").is_none());
+    let mut files = ensemble.disk(2).files.values();
+    assert!(files.any(|bytes| bytes.windows(5).any(|window| window == b"/lost")));
+}
+
+#[test]
+fn a_reconfiguration_that_the_restore_has_lost_is_forgotten() {
+    for members_are_logged in [false, true] {
+        let demotion = server_line(2, "observer");
+        let mut ensemble = restored_without(members_are_logged, Some(&demotion));
+        ensemble.start_server(2);
+        ensemble.wait_until_all_serve();
+        ensemble.advance(TICK * 2);
+        assert_eq!(ensemble.replica(2).members().voters().count(), 3);
+    }
+}
+
+#[test]
+pub(crate) fn a_leader_at_an_address_that_only_the_log_has_replaces_nothing() {
+    let mut ensemble = restored_without(true, None);
+    ensemble.set_members(2, membership(&[3], &[]));
+    ensemble.start_server(2);
+    ensemble.advance(TICK * 10);
+    let notices = ensemble.notices(2);
+    assert!(
+        notices
+            .iter()
+            .any(|it| matches!(it, Notice::PeerRejected { .. }))
+    );
+    assert!(!notices.iter().any(is_set_aside));
+
+    ensemble.stop_server(2);
+    ensemble.set_members(2, membership(&[1, 2, 3], &[]));
+    ensemble.start_server(2);
+    ensemble.wait_until_all_serve();
+}
