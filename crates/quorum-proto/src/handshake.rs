@@ -1,14 +1,15 @@
 //! The handshake: the first frame on a link, from the dialling server.
 
 use crate::decoder::DecodeError;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zab_core::DiskMark;
-use zk_types::ServerId;
+use zk_types::{Membership, ServerId};
 
 /// The version of everything in this crate. See `docs/formats/peer-wire.md` for when it rises.
-pub const PROTOCOL_VERSION: u16 = 7;
+pub const PROTOCOL_VERSION: u16 = 8;
 
 /// The oldest supported version.
 const PROTOCOL_VERSION_OLDEST: u16 = 1;
@@ -42,6 +43,35 @@ impl MembersSum {
             sum.update(b"\n");
         }
         MembersSum(sum.finalize())
+    }
+}
+
+/// Identifies the quorums that a server counts, sent in handshakes. Unlike [`MembersSum`], it
+/// ignores addresses, and covers the weights of the two servers on the link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct QuorumSum {
+    /// A checksum of the voters, with their groups and weights.
+    pub checksum: [u8; 4],
+    /// Whether they come from the sender's log, and not from its configuration.
+    pub is_logged: bool,
+}
+
+impl QuorumSum {
+    /// Sums up the voters among `members`.
+    pub fn new(members: &Membership, is_logged: bool) -> QuorumSum {
+        let mut sum = crc32fast::Hasher::new();
+        for (id, member) in members.voters() {
+            let line = match member.group {
+                Some(group) => format!("{} {group} {}\n", id.0, member.weight),
+                None => format!("{}\n", id.0),
+            };
+            sum.update(line.as_bytes());
+        }
+        QuorumSum {
+            checksum: sum.finalize().to_be_bytes(),
+            is_logged,
+        }
     }
 }
 
@@ -109,6 +139,8 @@ pub struct Handshake {
     /// Whether the sender understands [`zab_core::io::Message::Proposals`]. Version 7 says this, and adds no bytes. It is
     /// only sent together with [`Handshake::process`].
     pub reads_batches: bool,
+    /// The sender's quorums. Since version 8, and only sent together with [`Handshake::reads_batches`].
+    pub quorum_sum: Option<QuorumSum>,
 }
 
 /// The process that sent a handshake, and where it runs.
@@ -158,12 +190,13 @@ impl Handshake {
             process: None,
             history: Vec::new(),
             reads_batches: false,
+            quorum_sum: None,
         }
     }
 
     fn version(&self) -> u16 {
         if self.process.is_some() && self.reads_batches {
-            7
+            if self.quorum_sum.is_some() { 8 } else { 7 }
         } else if self.process.is_some() {
             6
         } else if self.reads_heartbeats {
@@ -206,6 +239,9 @@ impl Handshake {
         if let Some(process) = &self.process {
             crate::frame::serialize(&(process, &self.history), out);
         }
+        if let Some(sum) = self.quorum_sum.filter(|_| version >= 8) {
+            crate::frame::serialize(&sum, out);
+        }
     }
 
     /// Bytes after the known fields belong to a later version and are skipped.
@@ -241,10 +277,11 @@ impl Handshake {
         }
         handshake.reads_heartbeats = version >= 5 && handshake.members_version.is_some();
         if version >= 6
-            && let Ok((process, history)) = postcard::from_bytes(rest)
+            && let Ok(((process, history), rest)) = postcard::take_from_bytes(rest)
         {
             (handshake.process, handshake.history) = (Some(process), history);
             handshake.reads_batches = version >= 7;
+            handshake.quorum_sum = postcard::from_bytes(rest).ok().filter(|_| version >= 8);
         }
         Ok(handshake)
     }

@@ -3,10 +3,11 @@
 use super::digests::reliable_learners;
 use super::{Replica, Work};
 use crate::envelope;
-use crate::leader::Submission;
+use crate::leader::{Effect, Submission};
 use crate::notice::Notice;
 use crate::rules::CONFIG_PATH;
 use alloc::string::ToString;
+use alloc::vec::Vec;
 use zab_core::{ConfigRecord, Role};
 use zk_types::{
     Bytes, ErrorCode, Membership, PeerRole, RecordBody, ServerId, SessionId, Standing, Txn,
@@ -34,6 +35,18 @@ impl Replica {
         let submission = Submission::Members { list: list.into() };
         self.work.push_back(Work::Submit(submission));
         Ok(())
+    }
+
+    /// A leader logs its config file's members as soon as a learner's file has other quorums.
+    pub(super) fn log_disputed_members(&mut self) {
+        if self.zab.next_zxid().is_some()
+            && !self.zab.has_logged_members()
+            && self.links.should_log_members()
+        {
+            let members = self.zab.members_to_change().clone();
+            self.on_leader(Effect::ProposeMembers(members, Vec::new()));
+            self.settle();
+        }
     }
 
     fn is_member(&self) -> bool {

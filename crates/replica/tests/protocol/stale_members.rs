@@ -289,3 +289,60 @@ pub(crate) fn an_unknown_server_needs_a_newer_membership_that_lists_both() {
         assert_eq!(outcome(ENABLED, &rejected), (true, vec![]), "{rejected:?}");
     }
 }
+
+#[test]
+pub(crate) fn a_file_with_a_higher_version_than_the_log_does_not_hide_the_leader() {
+    let mut ensemble = led_by_a_newcomer();
+    reconfigure(&mut ensemble, Some(&server_line(6, "observer")), None);
+    ensemble.set_members(5, versioned(&[2, 3, 6], 0x63_0000_0000));
+    ensemble.start_server(5);
+    ensemble.wait_until_all_serve();
+    assert!(serves(&mut ensemble, 5));
+}
+
+/// Three servers with one group, after a follower was restarted with an edit in its file.
+fn with_one_file_edited(edit: impl Fn(String, usize) -> String) -> Ensemble {
+    let mut ensemble = Ensemble::start_growing(3, 3, STORAGE, 1);
+    let lines = versioned(&[1, 2, 3], 0x63_0000_0000);
+    let text = format!("group.1=1:2:3\nweight.1=1\nweight.2=1\nweight.3=1\n{lines}");
+    let file = |text: &str| Membership::parse(text).expect("it is well formed");
+    (0..3).for_each(|index| ensemble.stop_server(index));
+    for index in 0..3 {
+        ensemble.set_members(index, file(&text));
+        ensemble.start_server(index);
+    }
+    ensemble.wait_until_all_serve();
+    let follower = (ensemble.leader() + 1) % 3;
+    ensemble.stop_server(follower);
+    ensemble.set_members(follower, file(&edit(text, follower)));
+    ensemble.start_server(follower);
+    ensemble.wait_until_all_serve();
+    ensemble.advance(TICK * 2);
+    let notices = ensemble.notices(ensemble.leader());
+    assert!(
+        notices
+            .iter()
+            .any(|it| matches!(it, Notice::MembersDiffer { .. }))
+    );
+    ensemble
+}
+
+#[test]
+fn another_weight_in_a_servers_own_line_is_reported_and_replaced() {
+    let mut ensemble = with_one_file_edited(|text, index| {
+        let key = format!("weight.{}", index + 1);
+        text.replace(&format!("{key}=1"), &format!("{key}=0"))
+    });
+    for index in 0..3 {
+        let members = ensemble.replica(index).members();
+        assert!(members.iter().all(|(_, member)| member.weight == 1));
+    }
+}
+
+#[test]
+fn another_address_is_only_reported() {
+    let mut ensemble = with_one_file_edited(|text, index| {
+        text.replace(&format!("host{}", (index + 1) % 3), "elsewhere")
+    });
+    assert_eq!(ensemble.replica(0).members().version(), 0x63_0000_0000);
+}

@@ -30,7 +30,9 @@ impl Links {
     /// Scenario: `typo-in-the-first-reconfiguration-with-a-member-down`.
     #[cold]
     fn first_members(&self) -> Option<Membership> {
-        let mut list = (self.members.version() == 0).then(|| self.members.clone())?;
+        let mut list = self
+            .has_configured_members()
+            .then(|| self.members.clone())?;
         let ids = || self.members.iter().map(|(server, _)| server);
         // An earlier release would dial an erased address instead of its own file's.
         let may_erase =

@@ -102,7 +102,17 @@ impl Links {
                 .set_frame_bytes_max(PeerFrame::MEMBERS_BYTES_MAX);
             PeerFrame::MembersWanted.encode_vectored(&mut link.out);
             self.unflushed.insert(id);
+        } else if self.outranks_file_of(handshake) {
+            self.send_members(id, handshake.hello.sender);
         }
+    }
+
+    /// Whether the sender has only a config file, with other voters than this server's log. A file
+    /// from an earlier ensemble can have any version, and may not even name the leader.
+    fn outranks_file_of(&self, handshake: &Handshake) -> bool {
+        mutant!("file-version-outranks-the-log", return false);
+        let theirs = self.other_quorum(handshake);
+        !self.has_configured_members() && theirs.is_some_and(|theirs| !theirs.is_logged)
     }
 
     pub(super) fn on_members_wanted(&mut self, id: LinkId) -> Result<(), Rejection> {
@@ -125,11 +135,10 @@ impl Links {
             Exchange::Asked => false,
             Exchange::Closed => return Err("an unexpected member list".into()),
         };
-        let is_newer = mutant!(
-            "member-hints-ignored",
-            voters.version() > self.newest.version(),
-            false
-        );
+        // A server that was dialled sends an older version only if that outranks this one's file.
+        let is_newer = voters.version() > self.newest.version()
+            || is_dialled && self.has_configured_members() && !self.is_changing;
+        mutant!("member-hints-ignored", is_newer = false);
         if let Purpose::ElectionIn { from: Some(sender) } = self.links[&id].purpose
             && self.unadmitted.iter().any(|(_, link)| *link == id)
         {
