@@ -78,7 +78,7 @@ impl Draw {
             duration,
             crash,
         };
-        let fault = match self.rng.below(13) {
+        let fault = match self.rng.below(16) {
             0 | 1 => swap(neighbour(server)),
             2 | 3 => {
                 self.fork(server);
@@ -132,6 +132,11 @@ impl Draw {
             }
             9 | 10 => return self.standalone(server, &ensemble, duration),
             11 => Fault::VolumeWithoutId { server, duration },
+            12 | 13 => return self.restore(server, &ensemble),
+            14 => {
+                self.inject(Fault::StaleFiles { server, duration });
+                return self.work(2 * duration);
+            }
             _ => return self.grow(duration),
         };
         self.inject(fault);
@@ -186,6 +191,22 @@ impl Draw {
         }
         self.now += duration + self.tick;
         self.work(duration);
+    }
+
+    fn restore(&mut self, server: usize, ensemble: &Range<usize>) {
+        let duration = self.rng.log_uniform(self.tick / 4, 2 * self.tick);
+        let gap = self.rng.log_uniform(1, 4 * self.tick);
+        self.inject(Fault::RestoreVolumes {
+            server,
+            duration,
+            gap,
+        });
+        for _ in ensemble.clone() {
+            self.work(duration + self.tick / 4);
+        }
+        let starting = self.tick + gap * u64::try_from(self.size).expect("few servers");
+        self.disturb(ensemble, starting);
+        self.work(starting);
     }
 
     fn grow(&mut self, duration: Micros) {

@@ -20,6 +20,8 @@ struct History {
     /// The paths that a tree may have, including those from before a fork.
     sent: BTreeSet<String>,
     acknowledged: Vec<Write>,
+    /// The paths from before a fork.
+    inherited: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -40,6 +42,7 @@ impl Histories {
             .filter(|write| write.zxid <= last);
         let fork = History {
             sent: parent.sent.clone(),
+            inherited: parent.sent.clone(),
             acknowledged: held.cloned().collect(),
         };
         self.0.push(fork);
@@ -76,6 +79,12 @@ impl Histories {
         let own = &self.0[history.0].sent;
         let mut foreign = self.0.iter().flat_map(|other| other.sent.difference(own));
         foreign.find(|path| has(replica, path))
+    }
+
+    /// The znodes of the server that date from before `history` was forked.
+    pub(crate) fn inherited_paths(&self, history: HistoryId, replica: &Replica) -> Vec<&String> {
+        let inherited = self.0[history.0].inherited.iter();
+        inherited.filter(|path| has(replica, path)).collect()
     }
 
     /// A write that was acknowledged before the time `before`, and that the server lacks.

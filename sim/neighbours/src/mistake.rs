@@ -1,6 +1,8 @@
 //! An operator's mistake, from the moment it is made until it is corrected, and the reaction that it requires.
 
 mod making;
+mod restoring;
+mod stale_files;
 
 use crate::clients::Clients;
 use crate::histories::HistoryId;
@@ -19,6 +21,8 @@ pub(crate) struct Mistake {
     duration: Micros,
     /// Acknowledged writes that must stay on a server's disk.
     kept: Vec<(usize, String)>,
+    /// The volumes that were copied so far.
+    copies: Vec<Volume>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -67,6 +71,21 @@ enum Stage {
     Merged {
         server: usize,
     },
+    /// The volumes of an ensemble are copied. They will be started `gap` apart, `first` first.
+    Copying {
+        first: usize,
+        gap: Micros,
+    },
+    /// The copies are mounted.
+    Restored,
+    /// The config files of an ensemble have a version that no log has.
+    Versioned {
+        server: usize,
+    },
+    /// In addition, the file of `server` lacks a voter.
+    StaleList {
+        server: usize,
+    },
     Corrected,
 }
 
@@ -93,7 +112,20 @@ impl Mistake {
             return site.servers[server].is_serving()
                 || site.have_peers_diverged(server, site.servers[server].history);
         }
-        !matches!(self.stage, Stage::Shrunk { .. } | Stage::Regrown { .. })
+        if self.stage == Stage::Restored {
+            return self
+                .involved
+                .iter()
+                .any(|it| site.servers[*it].is_serving());
+        }
+        !matches!(
+            self.stage,
+            Stage::Shrunk { .. }
+                | Stage::Regrown { .. }
+                | Stage::Copying { .. }
+                | Stage::Versioned { .. }
+                | Stage::StaleList { .. }
+        )
     }
 
     /// Checks a server that has begun to serve. `was_hidden` tells whether a server was recently down or cut off.
@@ -186,9 +218,17 @@ impl Mistake {
                     rule.violated_by(server, "does not answer as a standalone server")
                 });
             }
+            Stage::Restored => return restoring::pending(&self.involved, site),
+            Stage::StaleList { server } => return stale_files::pending(server, site),
+            Stage::Versioned { .. } => {
+                return involved()
+                    .find(is_out)
+                    .map(|it| rule.violated_by(it, "does not serve"));
+            }
             Stage::Misaddressed { .. }
             | Stage::Unreachable
             | Stage::Cloned { .. }
+            | Stage::Copying { .. }
             | Stage::Corrected => None,
         };
         silent.map(|server| {
@@ -214,6 +254,11 @@ impl Mistake {
                 self.rejoin(server, parent, site)
             }
             Stage::Separate => self.join_spares(site),
+            Stage::Copying { first, gap } => Some(self.copy_or_restore(first, gap, site)),
+            Stage::Restored => None,
+            Stage::Versioned { server } => {
+                Some(stale_files::drop_a_voter(server, self.duration, site))
+            }
             Stage::Swapped { .. }
             | Stage::Misaddressed { .. }
             | Stage::Unreachable
@@ -221,6 +266,7 @@ impl Mistake {
             | Stage::AllStandalone { .. }
             | Stage::Returned { .. }
             | Stage::Regrown { .. }
+            | Stage::StaleList { .. }
             | Stage::Merged { .. } => {
                 site.machines
                     .note("fault", "the mistake is corrected".to_owned());
@@ -249,6 +295,7 @@ impl Mistake {
             until: site.machines.now() + duration,
             duration,
             kept,
+            copies: Vec::new(),
         }
     }
 
@@ -280,7 +327,13 @@ impl Mistake {
                     empty_unless_serving(other, site.servers[server].history, site);
                 }
             }
-            Stage::Standalone { .. } | Stage::Shrunk { .. } | Stage::Separate => {
+            Stage::StaleList { server } => stale_files::correct(server, site),
+            Stage::Standalone { .. }
+            | Stage::Shrunk { .. }
+            | Stage::Separate
+            | Stage::Copying { .. }
+            | Stage::Restored
+            | Stage::Versioned { .. } => {
                 unreachable!("another stage follows")
             }
         }

@@ -516,6 +516,8 @@ fn counter(fault: &Fault, machines: &Machines) -> &'static str {
         Fault::CloneEnsemble { .. } => "cloned ensemble",
         Fault::Standalone { .. } | Fault::StandaloneEnsemble { .. } => "standalone member",
         Fault::ShrinkTo { .. } | Fault::UpgradeAndShrinkTo { .. } => "shrunk to one server",
+        Fault::RestoreVolumes { .. } => "restored volumes",
+        Fault::StaleFiles { .. } => "stale dynamic files",
         Fault::Grow { .. } => "growth from standalone",
         _ => "members restated",
     }

@@ -37,6 +37,8 @@ pub(crate) struct Server {
     pub(crate) history: HistoryId,
     /// Whether this process has logged a conflict of histories.
     pub(crate) has_reported_conflict: bool,
+    /// Whether this process has logged that a peer has another member list.
+    pub(crate) has_reported_other_members: bool,
     pub(crate) starts: u64,
     accepted: u64,
 }
@@ -63,6 +65,12 @@ impl Server {
 
     pub(crate) fn is_leading(&self) -> bool {
         matches!(self.role(), Some(Role::Leading { .. }))
+    }
+
+    /// Whether its members have a version, in force or proposed.
+    pub(crate) fn has_versioned_members(&self) -> bool {
+        let known = self.replica.as_ref().map(Replica::known_members);
+        known.is_some_and(|(members, pending)| members.version() != 0 || pending.is_some())
     }
 
     pub(crate) fn has_promised_epoch_of(&self, leader: &Server) -> bool {
@@ -344,6 +352,7 @@ impl Server {
             return;
         }
         self.has_reported_conflict |= is_conflict(notice);
+        self.has_reported_other_members |= matches!(notice, Notice::MembersDiffer { .. });
         let kind = if matches!(notice, Notice::Role(_)) {
             Kind::Became
         } else {

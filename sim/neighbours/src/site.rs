@@ -9,6 +9,7 @@ use sim_model::image::Image;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::void::Void;
+use sim_script::members::id;
 use sim_script::names::server_name;
 use sim_trace::trace::Kind;
 use std::collections::BTreeMap;
@@ -73,6 +74,7 @@ impl Site {
         let stopped = &mut self.servers[server];
         stopped.is_enabled = false;
         stopped.has_reported_conflict = false;
+        stopped.has_reported_other_members = false;
         if stopped.replica.take().is_some() {
             let now = self.machines.now();
             self.machines
@@ -179,7 +181,11 @@ impl Site {
             .map(|replica| replica.members());
         Rule::TypoStaysLocal.checked();
         for list in running.into_iter().chain([&server.file]) {
-            for ((id, member), machine) in list.iter().zip(self.machines.group_of(index)) {
+            for machine in self.machines.group_of(index) {
+                let id = id(self.machines.position(machine));
+                let Some(member) = list.get(id) else {
+                    continue;
+                };
                 let host = &member.addresses[0].host;
                 if machine_at(host).is_some_and(|listed| listed != machine) {
                     let what =

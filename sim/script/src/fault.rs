@@ -205,6 +205,10 @@ faults! {
         UpgradeAndShrinkTo = "upgrade and shrink to" { server: Server, "for" duration: Time }
         /// Runs new standalone servers on the first N spare machines, and then joins all spare machines into an ensemble.
         Grow = "grow from" { count: Number<usize>, "standalone after" duration: Time }
+        /// Copies the volumes of a server's ensemble one after another, restores them all, and starts them in turn, that server first.
+        RestoreVolumes = "restore volumes of" { server: Server, "copied every" duration: Time, "started every" gap: Time }
+        /// Restarts an ensemble with dynamic config files from earlier use, and then a follower with one that lacks a voter.
+        StaleFiles = "stale files of" { server: Server, "for" duration: Time }
     }
 }
 

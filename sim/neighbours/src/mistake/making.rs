@@ -1,6 +1,6 @@
 //! Turns a fault of a script into the first stage of a mistake.
 
-use super::{Mistake, Stage};
+use super::{Mistake, Stage, stale_files};
 use crate::site::{Site, Volume};
 use sim_core::internal::{Micros, Port, metadata_file};
 use sim_oracles::rule::Rule;
@@ -60,6 +60,11 @@ impl Mistake {
                 machines.position(server) < voters
             }
             Fault::Grow { count, .. } => count <= voters,
+            // A copy from after an election has an epoch that the earlier ones cannot verify.
+            Fault::RestoreVolumes { .. } => is_calm,
+            Fault::StaleFiles { server, .. } => {
+                is_calm && !site.servers[server].has_versioned_members()
+            }
             _ => true,
         }
     }
@@ -174,6 +179,17 @@ impl Mistake {
             }
             Fault::ShrinkTo { server, duration } => shrink(server, false, duration, site),
             Fault::UpgradeAndShrinkTo { server, duration } => shrink(server, true, duration, site),
+            Fault::RestoreVolumes {
+                server,
+                duration,
+                gap,
+            } => {
+                let stage = Stage::Copying { first: server, gap };
+                Mistake::new(stage, Vec::new(), duration, site).copy_or_restore(server, gap, site)
+            }
+            Fault::StaleFiles { server, duration } => {
+                stale_files::add_versions(server, duration, site)
+            }
             Fault::Grow { count, duration } => {
                 for spare in site.machines.spares() {
                     let history = site.histories.add();
