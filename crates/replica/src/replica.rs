@@ -346,6 +346,7 @@ impl Replica {
         self.resume_waiting_requests();
         self.state.remove_closed_watches();
         self.report_memory();
+        self.log_disputed_members();
         self.propose_edited_addresses();
         if matches!(self.role, Role::Leading { .. }) {
             self.links.announce_members(self.now);

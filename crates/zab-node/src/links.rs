@@ -30,9 +30,10 @@ use auth::PeerAuthRules;
 use authentication::Authentication;
 use core::time::Duration;
 use hints::{Exchange, Hint};
+use member_lists::MemberLists;
 use mesh::MeshPeer;
 use processes::Processes;
-use quorum_proto::{Decoder, MembersSum, PeerFrame, PortKind};
+use quorum_proto::{Decoder, PeerFrame, PortKind};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 use waiting::Wait;
@@ -76,8 +77,7 @@ pub struct Links {
     is_changing: bool,
     /// Whether servers outside the members may learn: new servers join before they become members.
     admits_non_members: bool,
-    /// Members whose `server.N` lines differ from this server's, with their checksums.
-    differing: BTreeMap<ServerId, MembersSum>,
+    member_lists: MemberLists,
     /// An older election link may have died silently, and is replaced before use.
     link_age_max: Duration,
     buffer_bytes: usize,
@@ -107,6 +107,8 @@ struct Link {
     has_message: bool,
     /// Whether the learner on this link understands [`Message::Proposals`].
     reads_batches: bool,
+    /// See [`Links::on_configured_dial`].
+    is_configured: bool,
     decoder: Decoder,
     out: VectoredBytes,
 }
@@ -199,7 +201,7 @@ impl Links {
             processes: Processes::new(nonces.next_u64(), settings.tick),
             is_changing: false,
             admits_non_members: settings.reconfigurable,
-            differing: BTreeMap::new(),
+            member_lists: MemberLists::default(),
             link_age_max: settings.tick * 2,
             buffer_bytes: settings.sizes.link_buffer_bytes,
             dialled_count: 0,
@@ -384,6 +386,7 @@ impl Links {
                 history_id: None,
                 has_message: false,
                 reads_batches: false,
+                is_configured: false,
                 decoder: decoder(port, HANDSHAKE_BYTES_MAX),
                 out: VectoredBytes::default(),
             },
@@ -482,6 +485,7 @@ impl Links {
             history_id: None,
             has_message: false,
             reads_batches: false,
+            is_configured: false,
             decoder: decoder(port, PEER_FRAME_BYTES_MAX),
             out: VectoredBytes::default(),
         };

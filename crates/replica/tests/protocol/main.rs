@@ -34,6 +34,7 @@ mod read_only;
 mod reconfig;
 mod released_data;
 mod reserves;
+mod restored_volumes;
 mod sessions;
 mod stale_members;
 mod status;

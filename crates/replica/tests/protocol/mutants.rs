@@ -2,7 +2,8 @@
 //! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
 
 use crate::{
-    ensemble, growing, holding, leases, memory, reserves, stale_members, turns, watch_replay,
+    ensemble, growing, holding, leases, memory, reserves, restored_volumes, stale_members, turns,
+    watch_replay,
 };
 use std::panic::catch_unwind;
 
@@ -82,6 +83,14 @@ const KILLERS: &[(&str, fn())] = &[
     (
         "member-hints-ignored",
         stale_members::servers_that_were_down_find_a_leader_that_joined_meanwhile,
+    ),
+    (
+        "file-version-outranks-the-log",
+        stale_members::a_file_with_a_higher_version_than_the_log_does_not_hide_the_leader,
+    ),
+    (
+        "rejoins-at-any-address",
+        restored_volumes::a_leader_at_an_address_that_only_the_log_has_replaces_nothing,
     ),
     (
         "unknown-voters-never-heard",

@@ -237,6 +237,13 @@ pub(super) fn note_message(note: &Note) -> (Level, String) {
              voters are empty; if that is a mistake, stop all servers and mount their volumes"
                 .to_owned(),
         ),
+        Note::WritesLost { leader, after, committed, .. } => (
+            Level::Warn,
+            format!(
+                "has committed up to zxid {committed}, but leader {leader} went on from {after}, as after a restore from an \
+                 earlier copy; it sets its files aside and synchronises, so the writes in between are only in those files"
+            ),
+        ),
         Note::Conflict { with, .. } => (
             Level::Warn,
             format!("has refused server {with}, whose history differs from its own"),

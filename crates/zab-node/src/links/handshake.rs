@@ -82,6 +82,7 @@ impl Links {
             port,
         });
         handshake.members_sum = Some(members_sum(&self.members, [self.me, recipient]));
+        handshake.quorum_sum = Some(self.quorum_sum());
         handshake.mark = self.mark;
         handshake.members_version = Some(self.newest.version());
         handshake.reads_heartbeats = true;
@@ -184,6 +185,7 @@ impl Links {
         if theirs.process.is_some() {
             let mut bytes = Vec::new();
             let mut reply = self.handshake(theirs.hello.sender, theirs.hello.port);
+            reply.history = self.history_bytes_for(theirs);
             reply.history.extend(self.conflict_bytes(theirs));
             PeerFrame::Handshake(reply).encode(&mut bytes);
             self.send_at_once(id, bytes);
@@ -194,6 +196,7 @@ impl Links {
     pub(super) fn on_reply(&mut self, now: Instant, id: LinkId, reply: &Handshake) {
         if let Err(why) = self.check_history(reply) {
             self.effects.push_back(Effect::Rejected { link: id, why });
+            self.report_lost_writes(id, reply);
         }
         let (to, port) = match self.links[&id].purpose {
             Purpose::ElectionOut { to }
@@ -230,7 +233,7 @@ impl Links {
         if sender != self.me && self.may_introduce_itself(handshake) {
             return Ok(Admission::Provisional);
         }
-        let (server, is_logged) = (sender, self.members.version() > 0);
+        let (server, is_logged) = (sender, !self.has_configured_members());
         Err(if sender != self.me && self.members.get(sender).is_some() {
             Rejection::NotAVoter { server, is_logged }
         } else {

@@ -39,6 +39,12 @@ pub enum Notice {
     FileCorrupt(File),
     /// An event of the protocol.
     Protocol(Note),
+    /// After [`Note::WritesLost`], the log and the snapshots were renamed. The state is empty until the node has synchronised.
+    #[non_exhaustive]
+    FilesSetAside {
+        /// The prefix of their new names.
+        prefix: String,
+    },
 }
 
 impl Notice {
@@ -107,6 +113,10 @@ impl fmt::Display for Notice {
                 file.name
             ),
             Notice::Protocol(note) => describe(note, f),
+            Notice::FilesSetAside { prefix } => write!(
+                f,
+                "set the log and the snapshots aside as `{prefix}*`; delete these files when you no longer need them"
+            ),
             Notice::SnapshotInstalled(zxid) => {
                 write!(f, "installed the leader's snapshot at zxid {zxid}")
             }
@@ -147,6 +157,11 @@ fn describe(note: &Note, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             "starting a new, empty cluster: this node has met an earlier one, but now all voters are empty",
         ),
         Note::Conflict { with, .. } => write!(f, "refused node {with}, which has another history"),
+        Note::WritesLost { leader, after, committed, .. } => write!(
+            f,
+            "this node has committed up to zxid {committed}, but leader {leader} went on from {after}, as after a restore from an \
+             earlier copy; this node sets its files aside and synchronises, so the commands in between are only in those files"
+        ),
         Note::QuorumLost => f.write_str("stepping down: a majority no longer follows"),
         Note::Standing(Standing::Member) => f.write_str("this node may vote"),
         Note::Standing(_) => {

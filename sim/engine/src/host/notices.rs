@@ -120,6 +120,7 @@ fn note_text(note: &Note) -> String {
             format!("received an illegal message from s{from}: {what}")
         }
         Note::Contradiction { with } => format!("has a history that contradicts s{with}'s"),
+        Note::WritesLost { leader, .. } => format!("gives up writes that s{leader} has lost"),
         Note::QuorumLost => "lost its quorum".into(),
         Note::Standing(Standing::Fresh) => "has never joined an ensemble".into(),
         Note::Standing(Standing::Member) => "is a full member".into(),

@@ -606,6 +606,12 @@ rules! {
         NoMerge I9 Safety "no merge"
             "standalone servers that both have data form no ensemble"
             "every growth from standalone servers";
+        RestoredRejoin I10 Liveness "restored volumes rejoin"
+            "all servers serve the same writes after their volumes are restored from copies of one epoch"
+            "every restore, without an operator";
+        OneQuorum I11 Liveness "one quorum"
+            "a follower's voters become its leader's, or without reconfiguration a server warns"
+            "every config file that lacks a voter";
     }
     Load {
         NoLoadElection U1 Liveness "no election under load"
