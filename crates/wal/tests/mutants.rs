@@ -55,7 +55,7 @@ const MUTANTS: [&str; 29] = [
 
 type Check = (&'static str, fn());
 
-const CHECKS: [Check; 20] = [
+const CHECKS: [Check; 21] = [
     ("an unreadable block", unreadable::a_bad_block_costs_the_vote_if_and_only_if_it_may_cost_a_record),
     ("missing snapshots", lost_files::a_member_without_its_snapshots_sets_its_log_aside_and_adds_them_when_they_return),
     (

@@ -2,7 +2,7 @@
 //! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
 
 use crate::{
-    ensemble, growing, holding, leases, memory, reserves, stale_members, turns, undo_window,
+    ensemble, growing, holding, leases, memory, reserves, restored_volumes, stale_members, turns, undo_window,
     watch_replay,
 };
 use std::panic::catch_unwind;
@@ -91,6 +91,14 @@ const KILLERS: &[(&str, fn())] = &[
     (
         "member-hints-ignored",
         stale_members::servers_that_were_down_find_a_leader_that_joined_meanwhile,
+    ),
+    (
+        "file-version-outranks-the-log",
+        stale_members::a_file_with_a_higher_version_than_the_log_does_not_hide_the_leader,
+    ),
+    (
+        "rejoins-at-any-address",
+        restored_volumes::a_leader_at_an_address_that_only_the_log_has_replaces_nothing,
     ),
     (
         "unknown-voters-never-heard",

@@ -83,6 +83,7 @@ impl Links {
             port,
         });
         handshake.members_sum = Some(members_sum(&self.members, [self.me, recipient]));
+        handshake.quorum_sum = Some(self.quorum_sum());
         handshake.mark = self.mark;
         handshake.members_version = Some(self.newest.version());
         handshake.reads_heartbeats = true;
@@ -185,6 +186,7 @@ impl Links {
         if theirs.process.is_some() {
             let mut bytes = Vec::new();
             let mut reply = self.handshake(theirs.hello.sender, theirs.hello.port);
+            reply.history = self.history_bytes_for(theirs);
             reply.history.extend(self.conflict_bytes(theirs));
             PeerFrame::Handshake(reply).encode(&mut bytes);
             self.send_at_once(id, bytes);
@@ -197,6 +199,7 @@ impl Links {
         if let Err(why) = self.check_history(reply) {
             heard = Heard::OtherHistory;
             self.effects.push_back(Effect::Rejected { link: id, why });
+            self.report_lost_writes(id, reply);
         }
         let (to, port) = match self.links[&id].purpose {
             Purpose::ElectionOut { to }
@@ -237,7 +240,7 @@ impl Links {
         if sender != self.me && self.may_introduce_itself(handshake) {
             return Ok(Admission::Provisional);
         }
-        let (server, is_logged) = (sender, self.members.version() > 0);
+        let (server, is_logged) = (sender, !self.has_configured_members());
         Err(if sender != self.me && self.members.get(sender).is_some() {
             Rejection::NotAVoter { server, is_logged }
         } else {
