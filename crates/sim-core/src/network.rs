@@ -240,7 +240,18 @@ impl Network {
             direction.close_abruptly(abrupt, &self.noise);
             self.end(conn, side);
         }
+        self.release_path(conn, side.other());
         self.forget_if_over(conn);
+    }
+
+    /// What `sender` has yet to send to a closed end is discarded, and delays no later connection.
+    fn release_path(&mut self, conn: ConnNumber, sender: Side) {
+        if let Some(open) = &self.conns[conn]
+            && open.directions[sender.index()].bytes > 0
+        {
+            let [from, to] = [sender, sender.other()].map(|side| open.ends[side.index()].node);
+            self.paths[path_index(from, to, open.key.port)].release();
+        }
     }
 
     /// Stops or resumes reading at one end.

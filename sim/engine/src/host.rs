@@ -17,6 +17,7 @@ pub(crate) mod notices;
 mod observation;
 mod outputs;
 mod peer_auth;
+mod reading;
 mod records;
 mod security;
 mod text;
@@ -142,6 +143,10 @@ pub(crate) struct Host {
     pub(crate) unmounted: Option<Unmounted>,
     lanes: [LaneState; LANES],
     inbox: VecDeque<Waiting>,
+    /// The client connections that the server has paused, with what has arrived since.
+    paused_sockets: SortedMap<ConnNumber, Vec<SocketEvent>>,
+    /// The memory limit that the operator has set in place of the run's own.
+    pub(crate) raised_memory_limit: Option<u64>,
     /// Tokens that the Kerberos library answers after this batch.
     tokens: Vec<PeerKerberosToken>,
     /// The full directory because of which the server asked to be stopped.
@@ -209,6 +214,8 @@ impl Host {
             unmounted: None,
             lanes: Default::default(),
             inbox: VecDeque::new(),
+            paused_sockets: SortedMap::default(),
+            raised_memory_limit: None,
             tokens: Vec::new(),
             out_of_space: None,
             must_stop: false,
@@ -294,6 +301,7 @@ impl Host {
         server.members = self.members.clone();
         server.is_new = self.has_initialize_file;
         config::configure(&mut server, self.index, cx.settings);
+        server.memory_limit = self.raised_memory_limit.or(server.memory_limit);
         self.read_files(&mut server, cx);
         if let Some(Unmounted::Directory(missing)) = self.unmounted {
             return self.start_without(missing, server, cx);
@@ -422,6 +430,7 @@ impl Host {
         self.records.end();
         self.files.pending.clear();
         self.inbox.clear();
+        self.paused_sockets.clear();
         self.restores = admin::Restores::default();
         self.tokens.clear();
         self.out_of_space = None;

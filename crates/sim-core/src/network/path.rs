@@ -58,6 +58,11 @@ impl Path {
         self.free_at
     }
 
+    /// Forgets the bytes that wait to leave.
+    pub(super) fn release(&mut self) {
+        self.free_at = 0;
+    }
+
     /// The most bytes that arrive at once. Under a limit, a long message trickles in.
     pub(super) fn packet_bytes(&self) -> usize {
         match self.rate {

@@ -47,7 +47,7 @@ impl Host {
         let batch_max = cx.settings.batch_max.max(1);
         let mut delivered = 0;
         while delivered < batch_max {
-            let Some(waiting) = self.inbox.pop_front() else {
+            let Some(waiting) = self.next_input() else {
                 break;
             };
             delivered += 1;

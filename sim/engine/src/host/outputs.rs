@@ -74,9 +74,10 @@ impl Host {
                 }
             }
             Output::ClientReading { conn, reading } => {
-                if let Some(number) = self.conns.get(&conn) {
+                if let Some(&number) = self.conns.get(&conn) {
                     let reading = reading == Reading::Resumed;
-                    cx.net.set_reading(*number, Side::Accepter, reading);
+                    cx.net.set_reading(number, Side::Accepter, reading);
+                    self.set_reading(number, reading);
                 }
             }
             Output::PeerDial {
