@@ -258,14 +258,14 @@ pub enum MemoryPressure {
         used: u64,
         /// The bytes to which it may grow.
         limit: u64,
-        /// The server with the smallest limit.
+        /// The voter whose limit applies.
         server: ServerId,
     },
     /// The data is below 70 % of its limit again.
     Normal,
     /// This server, as the leader, refused writes that would grow the data.
     WritesRefused {
-        /// The server with the smallest limit.
+        /// The voter whose limit applies.
         server: ServerId,
     },
     /// No longer reported.

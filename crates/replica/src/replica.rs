@@ -319,9 +319,9 @@ impl Replica {
         self.begin_turn();
         self.report_sessions_if_due();
         self.report_received_events();
-        let zab = &self.zab;
+        let (zab, has_room) = (&self.zab, self.outgrown().is_none());
         self.clients.enter_read_only_if_due(now, || {
-            zab.summary().standing == Standing::Member && !self.state.is_loading()
+            has_room && zab.summary().standing == Standing::Member && !self.state.is_loading()
         });
         if self.clients.mode() == Mode::ReadOnly {
             self.order.close_held(HoldFailure::NotServing);
@@ -351,6 +351,7 @@ impl Replica {
             self.links.announce_members(self.now);
         }
         self.update_status();
+        self.withdraw_if_outgrown();
         self.renew_leases();
         self.send_proposals();
         self.report.on_batch_end(self.now);

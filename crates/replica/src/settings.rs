@@ -64,7 +64,7 @@ pub struct Settings {
     #[serde(default = "watch_history_default")]
     pub watch_history_bytes: usize,
     /// The bytes of memory that the process should stay below (`vivarium.memoryLimit`); no limit by default. The data may
-    /// grow to half of the smallest limit among the voters, and clients share half of what the data leaves.
+    /// grow to half of the limit that a quorum of voters has, and clients share half of what the data leaves.
     #[serde(default)]
     pub memory_limit: Option<u64>,
     /// The initial value of the root znode's counters, for overflow tests. It must be equal on all servers; zero by default.

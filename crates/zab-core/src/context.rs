@@ -48,6 +48,8 @@ pub(crate) struct Context {
     pub(crate) disk_watch: DiskWatch,
     /// The disk was too slow for the last role, and has not caught up.
     disk_is_stalled: bool,
+    /// See [`crate::io::Input::Withdraw`].
+    pub(crate) has_withdrawn: bool,
     /// The leader of the last term that failed before it was established, and its number of consecutive failures.
     pub(crate) failures: (Option<ServerId>, u32),
     /// When this server last dialled an elected leader.
@@ -152,6 +154,7 @@ impl Context {
             origin,
             disk_watch: DiskWatch::default(),
             disk_is_stalled: false,
+            has_withdrawn: false,
             failures: (None, 0),
             dialled_at: Instant::ZERO,
             terms_failed: 0,
@@ -269,6 +272,13 @@ impl Context {
 
     pub(crate) fn ticks(&self, count: u32) -> Duration {
         self.settings.tick * count
+    }
+
+    /// How long a record may take to reach a disk. It can wait for six syncs: the one that is
+    /// running, two each for the manifest and the promise, and its own. A shorter limit would drop
+    /// a server whose syncs fit into `sync_limit` twice, whenever it begins a log segment.
+    pub(crate) fn disk_timeout(&self) -> Duration {
+        self.ticks(self.settings.sync_limit) * 3
     }
 
     /// Adds up to 25% of random jitter to `pause`.
@@ -577,7 +587,8 @@ impl core::hash::Hash for Context {
         hash! {
             me, store, timers, history, first_members, role, round, epoch_floor, to_notify,
             links_dialled, hinted, marks, lost, origin, disk_watch, disk_is_stalled, failures,
-            dialled_at, terms_failed, out_of_reach, has_missed_a_leader, passed_over, is_remote
+            dialled_at, terms_failed, out_of_reach, has_missed_a_leader, passed_over, is_remote,
+            has_withdrawn
         }
     }
 }

@@ -169,6 +169,9 @@ pub enum Input {
     /// [`Outline::is_superseded_by`] holds for a peer. The server sets its log aside, and takes part in the bootstrap as if it were new.
     /// Needed only after [`History::begin_standalone`].
     Superseded,
+    /// The server cannot hold the state. It gives up its role, and until the next start it neither
+    /// votes nor follows. Its log and its promise stay as they are, as if it had been stopped.
+    Withdraw,
     /// Makes a leader accept a later epoch and step down, so that the ensemble continues above it. Other roles ignore this.
     SkipEpochs {
         /// The last epoch to skip.

@@ -61,10 +61,15 @@ impl Seeking {
         }
     }
 
-    pub(crate) fn start(cx: &mut Context, now: Instant) -> Self {
+    /// Asks nobody, and sets no timer.
+    pub(crate) fn idle(cx: &mut Context) -> Self {
         cx.begin_role();
         cx.report_role(Role::Looking);
-        let mut seeking = Seeking::new();
+        Seeking::new()
+    }
+
+    pub(crate) fn start(cx: &mut Context, now: Instant) -> Self {
+        let mut seeking = Seeking::idle(cx);
         let failures = cx.terms_failed();
         match dial_backoff(cx, failures) {
             Some(pause) => cx.set_timer(Timer::Dial, now + pause),

@@ -380,7 +380,9 @@ impl Zab {
 
 /// The role of a server that looks for a leader.
 fn start_looking(cx: &mut Context, now: Instant, unreachable: ServerSet) -> (RoleState, Next) {
-    if cx.votes(cx.me) {
+    if cx.has_withdrawn {
+        (RoleState::Seeking(Seeking::idle(cx)), Next::Stay)
+    } else if cx.votes(cx.me) {
         let (looking, next) = Looking::start(cx, now, unreachable);
         (RoleState::Looking(looking), next)
     } else {

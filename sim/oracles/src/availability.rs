@@ -1,7 +1,7 @@
 //! Checks that an ensemble serves *while* its faults last, whenever a quorum of its voters is sound.
 //!
-//! A server is *sound* unless a partition has ever touched it, or it has not served since a fault
-//! stopped it. A sound server may be slow, within the bounds of [`Slowness`].
+//! A server is *sound* unless a partition has ever touched it, the data has ever exceeded its
+//! limit, or it has not served since a fault stopped it. A sound server may be slow, within the bounds of [`Slowness`].
 
 mod clients;
 mod slowness;
@@ -35,6 +35,7 @@ pub struct Availability {
 struct ServerRecord {
     was_partitioned: bool,
     is_recovering: bool,
+    was_too_small: bool,
     /// Its leader and epoch at the last check.
     term: Option<(usize, Epoch)>,
     /// When it last served, was down, or could not be expected to serve.
@@ -54,7 +55,7 @@ struct Isolation {
 
 impl ServerRecord {
     fn is_sound(&self) -> bool {
-        !self.was_partitioned && !self.is_recovering
+        !self.was_partitioned && !self.is_recovering && !self.was_too_small
     }
 
     fn owes_at(&self, time: Micros) -> bool {
@@ -117,6 +118,14 @@ impl Availability {
         }
     }
 
+    /// `bytes` is the size of the largest tree and its sessions.
+    pub fn on_data_size(&mut self, settings: &Settings, bytes: u64) {
+        for (server, record) in self.servers.iter_mut().enumerate() {
+            let limit = settings.data_limit(server);
+            record.was_too_small |= limit.is_some_and(|limit| bytes > limit as u64);
+        }
+    }
+
     /// `roles` has `None` for a server that is down.
     pub fn check_servers(
         &mut self,
@@ -157,7 +166,8 @@ impl Availability {
                 record.owes_from = Some(now + aftermath);
             }
             record.has_served |= term.is_some();
-            if !applies || term.is_some() || roles[server].is_none() || record.was_partitioned {
+            let may_stay_out = record.was_partitioned || record.was_too_small;
+            if !applies || term.is_some() || roles[server].is_none() || may_stay_out {
                 record.waiting_since = now;
                 continue;
             }

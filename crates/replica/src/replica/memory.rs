@@ -1,12 +1,17 @@
-//! Computes the limit on the data size, which is the smallest among the voters, and warns about memory pressure.
+//! Computes the limit on the data size, which is what a quorum of the voters can hold. Takes this
+//! server out of the ensemble if the data outgrows it, and warns about memory pressure.
+//! Source: ADR 0022.
 
-use super::Replica;
 use super::pool::Pool;
+use super::{Replica, Work};
 use crate::budget::{MemoryBudget, data_bytes};
 use crate::notice::{MemoryPressure, Notice};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 use server_metrics::MemoryShown;
+use zab_core::io::{Input as ZabInput, Message};
+use zab_core::{Quorum, Role};
 use zk_types::{Instant, ServerId, mutant};
 
 /// The percentages of the limit at which the warning begins and ends.
@@ -16,13 +21,24 @@ const NORMAL_PERCENT: u64 = 70;
 /// How often refused writes are reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
+/// Stands for a server without a limit.
+const UNLIMITED: u64 = u64::MAX;
+
+/// How many more bytes a znode takes in memory than in a snapshot, roughly.
+const NODE_SURPLUS_BYTES: u64 = 128;
+
 /// The known memory limits, and the warnings reported so far.
 #[derive(Clone)]
 pub(super) struct Memory {
     pub(super) budget: MemoryBudget,
-    /// The data limits that other members stated last. They outlast links and elections: a voter that is down must be
-    /// able to load the data when it returns.
-    peer_limits: Vec<(ServerId, u64)>,
+    /// The data limits that other members stated last. They outlast links and elections.
+    peer_limits: BTreeMap<ServerId, u64>,
+    /// The ensemble's data limit, and the voter that sets it.
+    quorum_limit: (u64, ServerId),
+    /// Whether that is the limit of a quorum that serves now.
+    is_quorum_serving: bool,
+    /// The size of the data that made this server withdraw.
+    outgrown_at: Option<u64>,
     pub(super) is_high: bool,
     pub(super) pool: Pool,
     /// The last count of refused writes, and when more may be reported.
@@ -31,10 +47,13 @@ pub(super) struct Memory {
 }
 
 impl Memory {
-    pub(super) fn new(budget: MemoryBudget) -> Memory {
+    pub(super) fn new(budget: MemoryBudget, me: ServerId) -> Memory {
         Memory {
             budget,
-            peer_limits: Vec::new(),
+            peer_limits: BTreeMap::new(),
+            quorum_limit: (budget.data().unwrap_or(UNLIMITED), me),
+            is_quorum_serving: false,
+            outgrown_at: None,
             is_high: false,
             pool: Pool::new(budget.pool(0, 0)),
             refusals: 0,
@@ -42,29 +61,127 @@ impl Memory {
         }
     }
 
-    pub(super) fn on_peer_limit(&mut self, server: ServerId, limit: Option<u64>) {
-        self.peer_limits.retain(|(other, _)| *other != server);
-        self.peer_limits.extend(limit.map(|limit| (server, limit)));
+    fn own_limit(&self) -> u64 {
+        self.budget.data().unwrap_or(UNLIMITED)
+    }
+
+    /// A server that has stated no limit is taken to have the same as this one.
+    fn limit_of(&self, server: ServerId) -> u64 {
+        let stated = self.peer_limits.get(&server).copied();
+        stated.unwrap_or(self.own_limit())
     }
 }
 
+/// Whether a server with this data limit can hold the data. The reserve takes an eighth more than
+/// the limit, and another eighth allows for sessions and for limits that differ a little.
+fn can_hold(limit: u64, data: u64) -> bool {
+    data <= limit.saturating_add(limit / 4)
+}
+
 impl Replica {
-    /// The smallest data limit of this server and the voters, and whose it is.
+    /// The ensemble's data limit, and the voter that sets it.
     pub(super) fn data_limit(&self) -> Option<(u64, ServerId)> {
-        let own = self.memory.budget.data();
-        let mut smallest = own.map(|limit| (limit, self.config.me));
-        for &(server, limit) in &self.memory.peer_limits {
-            if smallest.is_none_or(|smallest| (limit, server) < smallest)
-                && mutant!(
-                    "leader-ignores-smaller-voter",
-                    self.zab.quorum().voters().contains(server),
-                    false
-                )
-            {
-                smallest = Some((limit, server));
-            }
+        Some(self.memory.quorum_limit).filter(|(limit, _)| *limit != UNLIMITED)
+    }
+
+    /// The size of the data and this server's own data limit, while it is out because of them.
+    pub(super) fn outgrown(&self) -> Option<(u64, u64)> {
+        Some((self.memory.outgrown_at?, self.memory.own_limit()))
+    }
+
+    /// Whether this server asks for a restart with more memory. Not a stable API.
+    #[doc(hidden)]
+    pub fn is_outgrown(&self) -> bool {
+        self.outgrown().is_some()
+    }
+
+    /// The voters whose own limit is known to be below the ensemble's.
+    #[expect(dead_code, reason = "for the status and the metrics")]
+    pub(super) fn small_voters(&self) -> Vec<ServerId> {
+        let (memory, voters) = (&self.memory, self.zab.quorum().voters());
+        let is_known = |id: &ServerId| *id == self.config.me || memory.peer_limits.contains_key(id);
+        let is_small = |id: &ServerId| memory.limit_of(*id) < memory.quorum_limit.0;
+        voters.iter().filter(is_known).filter(is_small).collect()
+    }
+
+    /// Takes the limits from the members' latest status.
+    ///
+    /// Only voters that serve count. If a large voter that is down did:
+    /// 1. The data outgrows a small voter, which the quorum now needs.
+    /// 2. That one withdraws, and nobody is left to serve reads or deletes.
+    pub(super) fn update_data_limit(&mut self) {
+        for (server, status) in self.roster.statuses() {
+            let limit = status.memory_limit.unwrap_or(UNLIMITED);
+            self.memory.peer_limits.insert(server, limit);
         }
-        smallest
+        let has_leader = matches!(self.role, Role::Leading { .. } | Role::Following { .. });
+        let serving = self.limit_among(|voter| has_leader && self.roster.is_serving(voter));
+        self.memory.is_quorum_serving = serving.is_some();
+        let own = (self.memory.own_limit(), self.config.me);
+        self.memory.quorum_limit = serving
+            .or_else(|| self.limit_among(|_| true))
+            .unwrap_or(own);
+    }
+
+    /// The largest limit that a quorum of these voters has, and a voter with exactly that limit.
+    fn limit_among(&self, counts: impl Fn(ServerId) -> bool) -> Option<(u64, ServerId)> {
+        let (memory, quorum) = (&self.memory, self.zab.quorum());
+        mutant!("leader-ignores-smaller-voter", return None);
+        let voters = quorum.voters();
+        let voters = || voters.iter().filter(|voter| counts(*voter));
+        let has_quorum = |limit: &u64| {
+            let large_enough = voters().filter(|voter| memory.limit_of(*voter) >= *limit);
+            quorum.is_quorum(large_enough.collect())
+        };
+        let limits = voters().map(|voter| memory.limit_of(voter));
+        let limit = limits.filter(has_quorum).max()?;
+        let stated = voters().find(|voter| memory.peer_limits.get(voter) == Some(&limit));
+        let setter = stated.filter(|_| limit != memory.own_limit());
+        Some((limit, setter.unwrap_or(self.config.me)))
+    }
+
+    /// Withdraws if this server cannot hold the data, and a quorum that serves can. If none can,
+    /// the data has stopped growing, and every server stays, so that clients can delete znodes.
+    pub(super) fn withdraw_if_outgrown(&mut self) {
+        let (memory, data) = (&self.memory, self.data_bytes());
+        if !can_hold(memory.own_limit(), data)
+            && can_hold(memory.quorum_limit.0, data)
+            && memory.is_quorum_serving
+            && memory.outgrown_at.is_none()
+        {
+            self.memory.outgrown_at = Some(data);
+            self.work.push_back(Work::Zab(ZabInput::Withdraw));
+            self.settle();
+        }
+    }
+
+    /// Replaces the offer of a snapshot that this server could not load. Otherwise it would install
+    /// the file, run out of memory, and do so again at every start.
+    ///
+    /// The others' limits are unknown until the server has synchronised, and they may be as small.
+    /// So it refuses only what would take three quarters of its memory.
+    pub(super) fn refuse_huge_snapshot(&mut self, input: ZabInput) -> ZabInput {
+        let ZabInput::Message {
+            message: Message::Snap { id, .. },
+            ..
+        } = &input
+        else {
+            return input;
+        };
+        let (limit, data) = (self.memory.own_limit(), self.data_bytes());
+        let mut loaded = id.bytes;
+        if data > limit {
+            // A tree is larger than its file. This one is large enough to show by how much.
+            let surplus = self.state.tree().node_count() as u64 * NODE_SURPLUS_BYTES;
+            let percent = data * 100 / data.saturating_sub(surplus).max(1);
+            loaded = loaded.saturating_mul(percent) / 100;
+        }
+        let is_offer = matches!(self.role, Role::FollowingPrepare { .. });
+        if !is_offer || loaded <= limit.saturating_add(limit / 2) {
+            return input;
+        }
+        self.memory.outgrown_at = Some(loaded);
+        ZabInput::Withdraw
     }
 
     pub(super) fn data_bytes(&self) -> u64 {

@@ -62,6 +62,7 @@ impl Replica {
     /// Passes an input to ZAB. While ZAB is paused, only looks for a new member that has data, which shows that the cutover has happened.
     pub(super) fn step_zab(&mut self, input: ZabInput) {
         if !self.is_zab_paused {
+            let input = self.refuse_huge_snapshot(input);
             self.report
                 .pipeline
                 .on_zab_input((self.now, self.wall), &input);

@@ -54,6 +54,10 @@ impl Replica {
                 self.apply_backlog();
                 self.submissions.clear();
                 self.on_role(role);
+                if self.outgrown().is_some() {
+                    // No leader will come, so held clients should move at once.
+                    self.end_service();
+                }
             }
             ZabOutput::TakeSnapshot => {
                 self.apply_backlog();

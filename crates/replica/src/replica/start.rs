@@ -258,7 +258,7 @@ impl Replica {
             monitor: Monitor::new(&settings, now),
             evictions: BTreeMap::new(),
             audit: Audit::new(audits),
-            memory: Memory::new(budget),
+            memory: Memory::new(budget, config.me),
             state,
             zab,
             is_zab_paused: is_migrating,

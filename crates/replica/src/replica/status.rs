@@ -258,9 +258,7 @@ impl Replica {
             members: &self.members,
         };
         let messages = self.roster.share(self.now, local);
-        for (server, status) in self.roster.statuses() {
-            self.memory.on_peer_limit(server, status.memory_limit);
-        }
+        self.update_data_limit();
         if self.monitor.shares_status && !self.is_zab_paused && !messages.is_empty() {
             for (learner, bytes) in messages {
                 self.work.push_back(Work::Zab(match learner {

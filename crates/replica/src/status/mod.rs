@@ -164,6 +164,12 @@ impl Roster {
         others.filter_map(|row| Some((row.id, row.status.as_ref()?)))
     }
 
+    /// Whether the leader's last table shows a member as connected and synchronised.
+    pub(crate) fn is_serving(&self, server: ServerId) -> bool {
+        let row = self.table.row(server);
+        row.is_some_and(|row| row.role.is_serving())
+    }
+
     pub(crate) fn loads(&self) -> impl Iterator<Item = &ServerLoad> {
         let others = self.table.loads.iter();
         others.filter(|load| load.server != self.me)

@@ -281,32 +281,93 @@ fn one_reply_may_exceed_the_pool() {
     assert_eq!(server.closed, []);
 }
 
+/// A server that has missed a few writes needs a snapshot.
+const SHORT_LOG: Storage = Storage {
+    window_bytes_max: 1_000,
+    ..NO_SNAPSHOTS
+};
+
+/// Allows 6,006 bytes of data.
+const SMALL_LIMIT: u64 = 12_012;
+
+fn restart_with(ensemble: &mut Ensemble, server: usize, limit: Option<u64>) {
+    if ensemble.is_running(server) {
+        ensemble.stop_server(server);
+    }
+    ensemble.set_memory_limit(server, limit);
+    ensemble.start_server(server);
+    ensemble.advance(Duration::from_secs(5));
+}
+
+/// Sets the root's value at the leader, and returns the error code.
+fn write(ensemble: &mut Ensemble, bytes: usize) -> i32 {
+    let leader = ensemble.leader();
+    let mut client = ensemble
+        .connect(leader, SessionId::NONE, &[0; 16])
+        .expect("sessions always open");
+    ensemble.ask(leader, &mut client, &set("/", &vec![0; bytes], -1))[0].err()
+}
+
 #[test]
-fn the_smallest_voter_sets_the_limit_even_while_it_is_down() {
+fn a_small_voter_limits_only_itself_and_returns_with_more_memory() {
     let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
-    let restart_with = |ensemble: &mut Ensemble, server, limit| {
-        if ensemble.is_running(server) {
-            ensemble.stop_server(server);
-        }
-        ensemble.set_memory_limit(server, limit);
-        ensemble.start_server(server);
-        ensemble.wait_until_all_serve();
-        ensemble.advance(Duration::from_secs(2));
-    };
-    let write = |ensemble: &mut Ensemble, bytes| {
-        let leader = ensemble.leader();
-        let mut client = ensemble
-            .connect(leader, SessionId::NONE, &[0; 16])
-            .expect("sessions always open");
-        ensemble.ask(leader, &mut client, &set("/", &vec![0; bytes], -1))[0].err()
-    };
     let small = (ensemble.leader() + 1) % 3;
-    restart_with(&mut ensemble, small, Some(12_012));
-    assert_eq!(write(&mut ensemble, 6_000), QUOTA_EXCEEDED);
+    restart_with(&mut ensemble, small, Some(SMALL_LIMIT));
     assert_eq!(write(&mut ensemble, 3_000), 0);
-    ensemble.stop_server(small);
-    ensemble.advance(Duration::from_secs(2));
-    assert_eq!(write(&mut ensemble, 6_000), QUOTA_EXCEEDED);
+    assert!(ensemble.replica(small).is_serving());
+
+    assert_eq!(write(&mut ensemble, 7_000), 0);
+    let applied = ensemble.replica(small).applied();
+    assert_eq!(write(&mut ensemble, 8_000), 0);
+    ensemble.advance(Duration::from_secs(20));
+    let replica = ensemble.replica(small);
+    assert!(replica.is_outgrown() && !replica.is_serving());
+    assert_eq!(replica.summary().last, applied);
+
+    restart_with(&mut ensemble, small, Some(SMALL_LIMIT));
+    assert!(ensemble.replica(small).is_outgrown());
     restart_with(&mut ensemble, small, None);
-    assert_eq!(write(&mut ensemble, 6_000), 0);
+    assert!(ensemble.replica(small).is_serving());
+}
+
+#[test]
+fn a_small_voter_sets_the_limit_while_the_quorum_needs_it() {
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    let [small, large] = [1, 2].map(|offset| (ensemble.leader() + offset) % 3);
+    restart_with(&mut ensemble, small, Some(SMALL_LIMIT));
+    ensemble.stop_server(large);
+    ensemble.advance(Duration::from_secs(2));
+    assert_eq!(write(&mut ensemble, 7_000), QUOTA_EXCEEDED);
+    assert_eq!(write(&mut ensemble, 3_000), 0);
+    restart_with(&mut ensemble, large, None);
+    assert_eq!(write(&mut ensemble, 7_000), 0);
+}
+
+#[test]
+fn servers_that_are_all_too_small_keep_serving_deletes() {
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    assert_eq!(write(&mut ensemble, 20_000), 0);
+    (0..3).for_each(|server| ensemble.stop_server(server));
+    for server in 0..3 {
+        ensemble.set_memory_limit(server, Some(SMALL_LIMIT + 100 * server as u64));
+        ensemble.start_server(server);
+    }
+    ensemble.advance(Duration::from_secs(5));
+    assert!(ensemble.replicas().all(|replica| replica.is_serving()));
+    assert_eq!(write(&mut ensemble, 0), 0);
+}
+
+#[test]
+fn a_small_server_does_not_install_a_snapshot_that_it_cannot_load() {
+    let mut ensemble = Ensemble::start(3, SHORT_LOG, 1);
+    let small = (ensemble.leader() + 1) % 3;
+    ensemble.stop_server(small);
+    for _ in 0..20 {
+        assert_eq!(write(&mut ensemble, 20_000), 0);
+    }
+    for _ in 0..2 {
+        restart_with(&mut ensemble, small, Some(SMALL_LIMIT));
+        let replica = ensemble.replica(small);
+        assert!(replica.is_outgrown() && replica.show_memory().data < SMALL_LIMIT / 2);
+    }
 }

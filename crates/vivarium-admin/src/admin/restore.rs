@@ -200,7 +200,7 @@ const RESERVED_BYTES: u64 = 40 << 20;
 
 /// The room for a restore, in bytes.
 struct Memory {
-    /// The smallest memory limit among the voters.
+    /// The smallest memory limit within the quorum that has the most.
     smallest_limit: u64,
     tree: u64,
     tree_max: u64,

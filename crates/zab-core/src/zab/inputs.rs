@@ -11,6 +11,13 @@ impl Zab {
     pub(super) fn dispatch(&mut self, now: Instant, input: Input) -> Next {
         let cx = &mut self.cx;
         match input {
+            Input::Withdraw => {
+                cx.has_withdrawn = true;
+                Next::LOOK
+            }
+            Input::Notification { .. } | Input::VotersHinted { .. } if cx.has_withdrawn => {
+                Next::Stay
+            }
             Input::Connected { link, peer } => self.on_connected(now, link, peer),
             Input::Accepted {
                 link,

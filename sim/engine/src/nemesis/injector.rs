@@ -7,7 +7,7 @@ use crate::handle::Handle;
 use crate::workload::Workload;
 use sim_core::internal::{ConnNumber, Micros};
 use sim_oracles::violation::Violation;
-use sim_script::fault::{Family, Fault, FaultKind, Injection};
+use sim_script::fault::{Crash, CrashKind, Family, Fault, FaultKind, Injection};
 use sim_script::names::server_name;
 use sim_trace::shared_list::Log;
 use sim_trace::trace::Kind;
@@ -31,6 +31,13 @@ struct ActiveFault {
 }
 
 impl Injector {
+    /// Restarts a server's process for the operator. That is no fault, so scripts do not record it.
+    pub(crate) fn restart(server: usize, cx: &mut Handle<'_>) {
+        let mut crash = Crash::lost().back_after(cx.env.settings.tick);
+        crash.kind = CrashKind::Process;
+        processes::apply(&Fault::Crash { server, crash }, cx);
+    }
+
     /// Returns false if the fault has no target now, or exceeds the fault budget.
     pub(crate) fn inject(
         &mut self,

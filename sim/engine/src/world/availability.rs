@@ -11,6 +11,10 @@ impl World {
         let (now, settings) = (self.env.queue.now(), &self.env.settings);
         let interval = settings.shortest_tick() / CHECKS_PER_TICK;
         self.env.queue.after(interval, Event::CheckAvailability);
+        let replicas = self.ensemble.hosts.iter().filter_map(Host::replica);
+        let largest = replicas.map(|replica| replica.show_memory().data).max();
+        self.availability
+            .on_data_size(settings, largest.unwrap_or(0));
         let roles = (0..settings.servers).map(|server| self.ensemble.role(server));
         self.availability
             .check_servers(now, settings, &Vec::from_iter(roles))?;

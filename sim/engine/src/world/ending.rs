@@ -1,6 +1,6 @@
 //! The end of a run: faults heal, service returns, and the ensemble becomes idle.
 
-use super::{Event, Phase, World, idle};
+use super::{Event, Handle, Injector, Phase, World, idle, lend};
 use crate::host::{Host, context};
 use crate::workload::client::ClientMode;
 use replica::Replica;
@@ -28,6 +28,9 @@ impl World {
     /// Starts the next phase of the run as soon as the current one is complete.
     pub(super) fn check_phase(&mut self) -> Result<(), Violation> {
         self.ensemble.restore_name_if_needed(&mut self.env);
+        if self.env.phase != Phase::Faults {
+            self.raise_memory_limits()?;
+        }
         match self.env.phase {
             Phase::Faults => self.end_faults(),
             Phase::Healed { until } => self.await_recovery(until)?,
@@ -37,6 +40,23 @@ impl World {
         self.env
             .queue
             .after(self.env.settings.tick / CHECKS_PER_TICK, Event::CheckPhase);
+        Ok(())
+    }
+
+    /// Follows the advice of a server that the data has outgrown: restarts it with as much memory
+    /// as the largest server has, or with twice its own if it is the largest.
+    fn raise_memory_limits(&mut self) -> Result<(), Violation> {
+        for server in 0..self.ensemble.hosts.len() {
+            let host = &mut self.ensemble.hosts[server];
+            let outgrown = host.replica().filter(|replica| replica.is_outgrown());
+            if let Some(limit) = outgrown.and_then(|replica| replica.show_memory().limit) {
+                let limits = self.env.settings.memory_limits.iter().copied();
+                let largest = limits.max().filter(|largest| *largest > limit);
+                host.raised_memory_limit = Some(largest.unwrap_or(2 * limit));
+                Injector::restart(server, lend!(self));
+                self.flush()?;
+            }
+        }
         Ok(())
     }
 

@@ -6,8 +6,10 @@ use replica::{Metric, MetricValue};
 use sim_core::internal::Micros;
 use sim_oracles::checks::views::check_complete_views;
 use sim_oracles::liveness::{Activity, check_no_leaks, check_quiescence};
+use sim_oracles::quorum_model::is_quorum_of;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
+use sim_script::members::id;
 use sim_script::names::server_name;
 use sim_script::settings::Settings;
 
@@ -50,7 +52,8 @@ pub(super) fn check(
     check_data_limit(ensemble, settings)
 }
 
-/// The leader applies the smallest memory limit that a voter has reported.
+/// The leader applies the largest limit that a quorum of the voters has. It takes a voter that
+/// reports none to have its own.
 fn check_data_limit(ensemble: &Ensemble, settings: &Settings) -> Result<(), Violation> {
     let has_limit =
         |leader: &usize| settings.shares_status(*leader) && settings.data_limit(*leader).is_some();
@@ -58,25 +61,35 @@ fn check_data_limit(ensemble: &Ensemble, settings: &Settings) -> Result<(), Viol
         return Ok(());
     };
     let replica = ensemble.hosts[leader].replica().expect("a leader runs");
-    let voters = replica.known_members().0.voters();
-    let voters = voters.filter_map(|(id, _)| usize::try_from(id.0 - 1).ok());
-    let reporting = voters
-        .filter(|voter| settings.shares_status(*voter))
-        .chain([leader]);
-    let smallest = reporting
-        .filter_map(|voter| settings.data_limit(voter))
-        .min()
-        .unwrap_or_default();
+    let limit_of = |server: usize| {
+        let server = if settings.shares_status(server) {
+            server
+        } else {
+            leader
+        };
+        let raised = ensemble.hosts[server].raised_memory_limit;
+        raised.map_or(settings.data_limit(server), |limit| {
+            usize::try_from(limit / 2).ok()
+        })
+    };
+    let has_quorum = |limit: &usize| {
+        let large_enough = (0..settings.servers).filter(|server| limit_of(*server) >= Some(*limit));
+        is_quorum_of(large_enough.map(id), replica.known_members().0)
+    };
+    let limits = (0..settings.servers).filter_map(limit_of);
+    let largest = limits.filter(has_quorum).max();
+    // A standalone server lists no voters.
+    let expected = largest.or(limit_of(leader)).unwrap_or_default();
     let is_right = |metric: &Metric| {
         metric.name == "memory_data_limit_bytes"
-            && metric.value == MetricValue::Gauge(smallest as i128)
+            && metric.value == MetricValue::Gauge(expected as i128)
     };
     Rule::MemoryLimit.checked();
     if replica.metrics().iter().any(is_right) {
         return Ok(());
     }
     let seen = format!(
-        "{} does not apply the limit of {smallest} bytes",
+        "{} does not apply the limit of {expected} bytes",
         server_name(leader)
     );
     Err(Rule::MemoryLimit.violated(seen).server(leader))

@@ -89,7 +89,7 @@ impl Availability {
         for &(time, server, incident) in &state.incidents {
             let server = (&self.servers[server], settings.timing(server));
             if incident == Incident::RefusedForMemory {
-                check_refusal(settings, data_bytes).map_err(blame)?;
+                check_refusal(settings, &self.servers, time, data_bytes).map_err(blame)?;
             } else if server.0.owes_at(time) {
                 let what = match incident == Incident::ClosedByServer {
                     true => "was disconnected",
@@ -216,11 +216,18 @@ impl Availability {
 /// The violated rule, and what happened to the client.
 type Checked = Result<(), (Rule, String)>;
 
-/// Half of the limit allows for the sessions, and for the writes in progress.
-fn check_refusal(settings: &Settings, data_bytes: u64) -> Checked {
+/// Half of the limit allows for the sessions, and for the writes in progress. A voter that does
+/// not serve cannot help to commit a write, however much room it has.
+fn check_refusal(
+    settings: &Settings,
+    servers: &[ServerRecord],
+    time: Micros,
+    data_bytes: u64,
+) -> Checked {
     let has_room = |voter: &usize| {
         let limit = settings.data_limit(*voter);
-        limit.is_none_or(|limit| 2 * data_bytes + (64 << 10) < limit as u64)
+        servers[*voter].owes_at(time)
+            && limit.is_none_or(|limit| 2 * data_bytes + (64 << 10) < limit as u64)
     };
     if 2 * (0..settings.voters()).filter(has_room).count() <= settings.voters() {
         return Ok(());
