@@ -86,7 +86,7 @@ fn a_server_whose_disk_hangs_waits_for_its_disk() {
     ensemble.set_hung(Some(follower));
     let client = ensemble.connect(leader, SessionId::NONE, &[0; 16]);
     assert!(client.is_some(), "the others are a majority");
-    ensemble.advance(TICK * 30);
+    ensemble.advance(TICK * 40);
     let (_, _, need) = last_waiting_notice(&mut ensemble, follower);
     assert!(
         matches!(need, Need::Disk { hangs } if hangs > TICK * 10),

@@ -58,7 +58,7 @@ impl Leader {
         }
     }
 
-    /// Whether a local write has exceeded `sync_limit` and the followers committed it without this server, so that every commit
+    /// Whether a local write has timed out and the followers committed it without this server, so that every commit
     /// needs an extra follower. Stepping down would not help if all disks were that slow, or if this were the only voter.
     ///
     /// Before broadcast nobody is ahead, and a phase takes up to three syncs, so only `init_limit` applies.
@@ -70,7 +70,7 @@ impl Leader {
             "slow-disk-ends-the-election",
             others_are_ahead = others_are_ahead || !is_established
         );
-        others_are_ahead && cx.has_other_voter() && waited > cx.ticks(cx.settings.sync_limit)
+        others_are_ahead && cx.has_other_voter() && waited > cx.disk_timeout()
     }
 
     /// The reason to drop a learner, if any. Learners cannot synchronise during discovery, so they do not time out then.

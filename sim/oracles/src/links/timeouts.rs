@@ -78,7 +78,9 @@ impl Links {
             format!("a message from {}", link.name())
         })?;
         let (since, limit) = match (link.stage, link.unacked.front()) {
-            (Stage::Synchronised | Stage::Serving, Some(oldest)) => (oldest.time, limit),
+            (Stage::Synchronised | Stage::Serving, Some(oldest)) => {
+                (oldest.time, self.disk_timeout() + self.ping_interval())
+            }
             (Stage::Announced, _) => (link.stage_since, limit + self.limits.sync_timeout),
             _ => return Ok(()),
         };
@@ -125,13 +127,18 @@ impl Links {
         })
     }
 
-    /// A leader must step down if its disk stalls for `syncLimit` while the followers commit without it.
+    /// How long a record may take to reach a disk.
+    fn disk_timeout(&self) -> Micros {
+        3 * self.limits.sync_timeout
+    }
+
+    /// A leader must step down if its disk stalls for too long while the followers commit without it.
     fn check_stalled_disk(&mut self, zab: &Summary) -> Result<(), Violation> {
         self.stall.take_if(|stall| stall.durable != zab.durable);
         if zab.durable == zab.last {
             return Ok(());
         }
-        let (now, round) = (self.now, self.ping_interval());
+        let (now, round, timeout) = (self.now, self.ping_interval(), self.disk_timeout());
         let stall = self.stall.get_or_insert(Stall {
             durable: zab.durable,
             since: now,
@@ -145,8 +152,8 @@ impl Links {
         if zab.committed < awaited {
             return Ok(());
         }
-        let is_in_time = now - noticed_at <= self.limits.sync_timeout
-            || now - *stall.overdue_since.get_or_insert(now) <= round;
+        let is_in_time =
+            now - noticed_at <= timeout || now - *stall.overdue_since.get_or_insert(now) <= round;
         let ms = (now - stall.since) / 1_000;
         self.require(Rule::StalledLeader, is_in_time, || {
             format!("still leads, and its disk has been stalled for {ms} ms")

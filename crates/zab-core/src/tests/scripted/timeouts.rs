@@ -58,14 +58,14 @@ fn a_silent_learner_is_dropped_after_sync_limit() {
 }
 
 #[test]
-fn a_learner_that_does_not_acknowledge_is_dropped_after_sync_limit() {
+fn a_learner_that_does_not_acknowledge_is_dropped_after_three_sync_limits() {
     let mut machine = leading_two();
     machine.wait(MILLI * 30);
     machine.propose(&[1]);
     machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
     // The leader checks its learners every half tick. Make one check fall exactly on the limit.
-    let end = machine.now + TICK * 5;
-    let before = machine.now + TICK * 3;
+    let end = machine.now + TICK * 15;
+    let before = machine.now + TICK * 13;
     advance(&mut machine, before, &[2, 3]);
     machine.now = end;
     machine.step(Input::Timeout);
@@ -95,7 +95,7 @@ fn a_learner_that_never_synchronises_is_dropped() {
 }
 
 #[test]
-fn a_leader_steps_down_if_its_own_write_exceeds_sync_limit() {
+fn a_leader_steps_down_if_its_own_write_exceeds_three_sync_limits() {
     let mut machine = leading_two();
     // Let one periodic check sample the idle disk.
     advance(&mut machine, Instant::from_millis(1050), &[2, 3]);
@@ -110,17 +110,17 @@ fn a_leader_steps_down_if_its_own_write_exceeds_sync_limit() {
             machine.recv(link(peer), Message::Ack { zxid });
         }
     }
-    advance(&mut machine, idle_at + TICK * 5, &[2, 3]);
+    advance(&mut machine, idle_at + TICK * 15, &[2, 3]);
     assert!(matches!(machine.zab.summary().role, Role::Leading { .. }));
 
     let mut quick = machine.clone();
     quick.step(Input::Persisted { ticket: writes[1] });
-    advance(&mut quick, idle_at + TICK * 9, &[2, 3]);
+    advance(&mut quick, idle_at + TICK * 19, &[2, 3]);
     assert!(matches!(quick.zab.summary().role, Role::Leading { .. }));
 
     // One finished write is not enough: more writes may keep coming.
     machine.step(Input::Persisted { ticket: writes[0] });
-    advance(&mut machine, idle_at + TICK * 6, &[2, 3]);
+    advance(&mut machine, idle_at + TICK * 16, &[2, 3]);
     let noted = |output: &Output| matches!(output, Output::Note(Note::DiskStalled));
     assert!(machine.take_outputs().iter().any(noted));
     let vote = |machine: &Machine| machine.zab.summary().vote;
