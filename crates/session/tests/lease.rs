@@ -50,6 +50,8 @@ struct Server {
     table: ActivityTable,
     lessor: Option<Lessor<(usize, u64)>>,
     round: u64,
+    /// The rounds in flight.
+    rounds: Vec<u64>,
     /// The voters that have this leader's whole table.
     has_table: [bool; SERVERS],
     is_first_report: bool,
@@ -99,6 +101,7 @@ impl Model {
                 table: ActivityTable::default(),
                 lessor: None,
                 round: 0,
+                rounds: Vec::new(),
                 has_table: [false; SERVERS],
                 is_first_report: true,
                 heard_in: 0,
@@ -145,6 +148,7 @@ impl Model {
                 let tick = Duration::from_millis(self.setup.tick_ms[server]);
                 let (epoch, now) = (Epoch(self.newest.0), self.clock(server));
                 self.servers[server].lessor = Some(Lessor::new(epoch, tick, &self.sessions, now));
+                self.servers[server].rounds.clear();
             }
             Event::Rejoin if self.servers[server].epoch < self.newest.0 => {
                 self.apply(Event::Heal, server);
@@ -209,10 +213,12 @@ impl Model {
                 it.table.update(changes);
                 self.send(to, from, Message::Received(round));
             }
-            Message::Received(round) if round == it.round => {
+            Message::Received(round) if it.rounds.contains(&round) => {
                 let lessor = it.lessor.as_mut().expect("it leads");
                 let terms = lessor.terms();
-                for (server, tag) in lessor.end_round(now) {
+                let ended = it.rounds.extract_if(.., |it| *it <= round);
+                let reports: Vec<_> = ended.flat_map(|_| lessor.end_round(now)).collect();
+                for (server, tag) in reports {
                     self.send(to, server, Message::Confirmed(tag, terms));
                 }
             }
@@ -242,8 +248,9 @@ impl Model {
         };
         let voters = (0..SERVERS).filter(|voter| *voter != leader && joined[*voter]);
         let mut messages = Vec::new();
-        if lessor.needs_round() || voters.clone().any(|voter| !it.has_table[voter]) {
+        if lessor.needs_round(now) || voters.clone().any(|voter| !it.has_table[voter]) {
             it.round += 1;
+            it.rounds.push(it.round);
             let changes = lessor.begin_round(now);
             for voter in voters {
                 messages.push(match std::mem::replace(&mut it.has_table[voter], true) {

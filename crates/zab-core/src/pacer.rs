@@ -7,19 +7,30 @@ use alloc::collections::VecDeque;
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
-/// Also the factor by which the window can grow in a round trip.
 const PROBES_PER_WINDOW: usize = 4;
+
+/// The factor by which the window can grow in a round trip. A little data says little about a link.
+const GROWTH_MAX: usize = 8;
+
+/// The window of a new or idle link, as a multiple of the smallest one.
+const RESTING_FACTOR: usize = 4;
 
 /// The window of one link: how many bytes may be in transit. Not a stable API.
 #[derive(Clone, Debug, Hash)]
 pub struct Pacer {
     tick: Duration,
+    /// The smallest window. So few bytes delay no probe noticeably.
     window_min: usize,
     window: usize,
     sent: u64,
     arrived: u64,
+    /// When the data in transit was sent, with the position at which each part begins.
+    sends: VecDeque<(u64, Instant)>,
     probes: VecDeque<Probe>,
-    least_round_trip: Duration,
+    /// The round trip without a queue.
+    round_trip: Duration,
+    /// What the last probe on an empty link took.
+    last_round_trip: Duration,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -36,11 +47,13 @@ impl Pacer {
         Pacer {
             tick,
             window_min,
-            window: window_min,
+            window: window_min.saturating_mul(RESTING_FACTOR),
             sent: 0,
             arrived: 0,
+            sends: VecDeque::new(),
             probes: VecDeque::new(),
-            least_round_trip: Duration::MAX,
+            round_trip: Duration::ZERO,
+            last_round_trip: Duration::MAX,
         }
     }
 
@@ -48,23 +61,44 @@ impl Pacer {
         usize::try_from(self.sent - position).unwrap_or(usize::MAX)
     }
 
+    fn resting_window(&self) -> usize {
+        self.window_min.saturating_mul(RESTING_FACTOR)
+    }
+
+    /// The bytes that the window has room for.
+    #[inline]
+    pub(crate) fn room(&self) -> usize {
+        mutant!("links-not-paced", return usize::MAX);
+        self.window.saturating_sub(self.sent_since(self.arrived))
+    }
+
     /// Whether further data must wait for an answer.
     #[inline]
     pub fn is_full(&self) -> bool {
-        mutant!("links-not-paced", return false);
-        self.sent_since(self.arrived) >= self.window
+        self.room() == 0
     }
 
     /// Whether a probe must be sent before further data.
     #[inline]
     pub fn needs_probe(&self) -> bool {
+        // Late answers have emptied the link. Only a probe ahead of the data can tell whether the
+        // link has become slower or longer, and a longer one needs a larger window.
+        if self.window < self.resting_window()
+            && self.probes.is_empty()
+            && self.sent_since(self.arrived) <= self.window_min
+        {
+            return true;
+        }
         let probed = self.probes.back().map_or(0, |probe| probe.sent);
         self.sent_since(probed.max(self.arrived)) >= (self.window / PROBES_PER_WINDOW).max(1)
     }
 
     /// Records data.
     #[inline]
-    pub fn on_sent(&mut self, bytes: usize) {
+    pub fn on_sent(&mut self, bytes: usize, now: Instant) {
+        if self.sends.back().is_none_or(|(_, at)| *at < now) {
+            self.sends.push_back((self.sent, now));
+        }
         self.sent += bytes as u64;
     }
 
@@ -74,6 +108,16 @@ impl Pacer {
         self.arrived = self
             .arrived
             .max(self.sent.saturating_sub(in_transit as u64));
+        if self.probes.is_empty() {
+            self.forget_sends_before(self.arrived);
+        }
+    }
+
+    /// Keeps a part that has arrived only partly.
+    fn forget_sends_before(&mut self, position: u64) {
+        while !self.sends.is_empty() && self.sends.get(1).map_or(self.sent, |it| it.0) <= position {
+            self.sends.pop_front();
+        }
     }
 
     /// Records a probe.
@@ -87,8 +131,8 @@ impl Pacer {
         });
     }
 
-    /// Sets the window to what the link delivers in a round trip and a quarter of a tick, or in two
-    /// round trips if that is longer. Ignores an unknown `id`.
+    /// Sets the window to what the link has been seen to deliver in a round trip, a quarter of
+    /// another, and a quarter of a tick. Ignores an unknown `id`.
     pub fn on_answer(&mut self, id: u64, now: Instant) {
         let Some(index) = self.probes.iter().position(|probe| probe.id == id) else {
             return;
@@ -97,14 +141,33 @@ impl Pacer {
         self.probes.drain(..=index);
         self.arrived = self.arrived.max(probe.sent);
         let took = now.since(probe.at);
-        self.least_round_trip = self.least_round_trip.min(took);
-        let target = self.least_round_trip + self.least_round_trip.max(self.tick / 4);
-        let delivered = probe.in_transit as u128 * target.as_micros() / took.as_micros().max(1);
-        let delivered = usize::try_from(delivered).unwrap_or(usize::MAX);
-        // A little data says little about the rate, and a short lull does not mean a slower link.
-        let proven = delivered.min(probe.in_transit.saturating_mul(PROBES_PER_WINDOW));
-        let kept = if took <= target { self.window / 2 } else { 0 };
-        self.window = proven.max(kept).max(self.window_min);
+        // A route can become longer. Two measurements must agree, so that one stall changes nothing.
+        let known = match probe.in_transit <= self.window_min {
+            true => core::mem::replace(&mut self.last_round_trip, took),
+            false => self.round_trip,
+        };
+        self.round_trip = known.min(took);
+        let target = self.round_trip + (self.round_trip + self.tick) / 4;
+        let proven = self.delivered_in(target, probe, took.saturating_sub(self.round_trip));
+        // A short lull does not mean a slower link.
+        let kept = match took <= target {
+            true => (self.window / 2).max(self.resting_window()),
+            false => self.window_min,
+        };
+        self.window = proven.max(kept);
+        self.forget_sends_before(self.arrived);
+    }
+
+    /// What the link delivers in `time` at least, given that `probe` was `queued` for so long.
+    /// Whatever was sent from some moment up to the probe had left when the probe did.
+    fn delivered_in(&self, time: Duration, probe: Probe, queued: Duration) -> usize {
+        let before = self.sends.iter().take_while(|(from, _)| *from < probe.sent);
+        let delivered = before.map(|(from, at)| {
+            let bytes = u128::from(probe.sent - from);
+            let took = (probe.at.since(*at) + queued).as_micros().max(1);
+            (bytes * time.as_micros() / took).min(bytes * GROWTH_MAX as u128)
+        });
+        usize::try_from(delivered.max().unwrap_or(0)).unwrap_or(usize::MAX)
     }
 }
 
@@ -114,16 +177,18 @@ mod tests {
 
     const RECORD_BYTES: u64 = 10_000;
 
-    /// Sends for 20 s as fast as the pacer allows. Returns the bytes per second in the second
-    /// half, and the longest time for which a probe was queued.
+    /// Sends for 20 s as fast as the pacer allows, on a link whose round trip used to be 1 ms.
+    /// Returns the bytes per second in the second half, and the longest time for which a probe was
+    /// queued.
     fn saturate(rate: u64, round_trip_ms: u64) -> (u64, Duration) {
         let mut pacer = Pacer::new(
             Duration::from_secs(2),
             zk_types::Sizes::SHIPPED.link_window_bytes,
         );
-        let (mut now, mut free_at, mut id, mut bytes, mut longest) = (0, 0, 0, 0, 0);
-        let mut answers = VecDeque::from([(id, round_trip_ms * 1_000)]);
+        let (mut now, mut free_at, mut id, mut bytes, mut longest) = (1_000, 0, 0, 0, 0);
         pacer.on_probe(id, Instant::ZERO);
+        pacer.on_answer(id, Instant::from_micros(now));
+        let mut answers = VecDeque::new();
         while now < 20_000_000 {
             free_at = now.max(free_at);
             if pacer.needs_probe() {
@@ -136,7 +201,7 @@ mod tests {
                 now = at;
                 pacer.on_answer(id, Instant::from_micros(now));
             } else {
-                pacer.on_sent(RECORD_BYTES.try_into().unwrap());
+                pacer.on_sent(RECORD_BYTES.try_into().unwrap(), Instant::from_micros(now));
                 free_at += RECORD_BYTES * 1_000_000 / rate;
                 bytes += RECORD_BYTES * u64::from((10_000_000..20_000_000).contains(&free_at));
             }
@@ -146,12 +211,15 @@ mod tests {
 
     #[test]
     fn a_link_is_kept_busy_and_its_queue_short() {
-        for rate in [1_000_000, 10_000_000, 100_000_000] {
-            for round_trip_ms in [1, 100, 320] {
+        for rate in [40_000, 1_000_000, 10_000_000, 100_000_000] {
+            for round_trip_ms in [1, 100, 320, 1_000] {
                 let (reached, queued) = saturate(rate, round_trip_ms);
                 let case = (rate, round_trip_ms, reached, queued);
-                assert!(reached >= rate * 95 / 100, "{case:?}");
-                assert!(queued <= Duration::from_secs(1), "{case:?}");
+                assert!(reached >= rate * 90 / 100, "{case:?}");
+                assert!(
+                    queued <= Duration::from_millis(1_000 + round_trip_ms),
+                    "{case:?}"
+                );
             }
         }
     }

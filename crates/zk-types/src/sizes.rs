@@ -15,7 +15,7 @@ pub struct Sizes {
     pub log_batch_bytes: usize,
     /// A link's output is flushed early at this size, to avoid reallocating a large buffer.
     pub link_buffer_bytes: usize,
-    /// So much may be in transit on a link of unknown speed.
+    /// So much may be in transit on a link, however slow it is.
     pub link_window_bytes: usize,
     /// The committed records that may wait to be applied, even if the log window is smaller.
     pub apply_backlog_bytes: usize,
@@ -31,7 +31,7 @@ impl Sizes {
         proposal_batch_bytes: 64 << 10,
         log_batch_bytes: 4 << 20,
         link_buffer_bytes: 256 << 10,
-        link_window_bytes: 128 << 10,
+        link_window_bytes: 2 << 10,
         apply_backlog_bytes: 1 << 20,
         kept_epochs: 256,
         sent_epochs: 20,

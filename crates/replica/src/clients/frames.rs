@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use core::mem;
 use zk_proto::{
     FourLetterWord, FrameDecoder, FrameError, Incoming, OpCode, Request, RequestError,
-    RequestHeader,
+    RequestHeader, Xid,
 };
 use zk_types::{Instant, SessionId};
 
@@ -194,6 +194,48 @@ impl Clients {
             .expect("a closed connection does not wait")
             .awaits_intake = false;
         Some(conn)
+    }
+
+    #[inline]
+    pub(crate) fn has_paused_input(&self, conn: ConnId) -> bool {
+        let connection = self.connections.get(conn);
+        connection.is_some_and(|connection| !connection.paused_input.is_empty())
+    }
+
+    /// Removes the pings from a paused connection's input, and returns their number. They would
+    /// otherwise wait for as long as the slow request that has paused it.
+    pub(crate) fn take_paused_pings(&mut self, conn: ConnId) -> usize {
+        let is_admitted = self.is_admitted(conn);
+        let is_open = |it: &&mut Connection| is_admitted && matches!(it.phase, Phase::Open { .. });
+        let Some(connection) = self.connections.get_mut(conn).filter(is_open) else {
+            return 0;
+        };
+        let input = &connection.paused_input;
+        let (mut kept, mut from, mut pings) = (Vec::new(), 0, 0);
+        for frame in connection.decoder.look_ahead(input) {
+            match RequestHeader::decode(frame) {
+                Ok((header, []))
+                    if (header.xid, header.opcode) == (Xid::PING, OpCode::Ping.code()) =>
+                {
+                    let start = frame.as_ptr().addr() - input.as_ptr().addr();
+                    kept.extend_from_slice(&input[from..start - size_of::<u32>()]);
+                    (from, pings) = (start + frame.len(), pings + 1);
+                }
+                Ok(_) if frame.len() <= connection.frame_bytes_max => {}
+                // The connection ends at this frame.
+                Ok(_) | Err(_) => break,
+            }
+        }
+        if pings > 0 {
+            kept.extend_from_slice(&input[from..]);
+            connection.paused_input = kept;
+            connection.received += pings as u64;
+            connection.traffic.requests += pings as u64;
+            self.counts.received += pings as u64;
+            self.count_input(conn);
+            self.resume(conn);
+        }
+        pings
     }
 
     pub(crate) fn take_paused_input(&mut self, conn: ConnId) -> Vec<u8> {

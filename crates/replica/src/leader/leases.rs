@@ -6,8 +6,9 @@
 use super::{Effect, Leader};
 use crate::envelope::Origin;
 use crate::messages::FromLeader;
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use session::lease::ActivityTable;
+use session::lease::{ActivityTable, Lessor};
 use zab_core::{LinkId, Quorum, ServerSet, Zab};
 use zk_types::{Instant, ServerId};
 
@@ -15,8 +16,8 @@ use zk_types::{Instant, ServerId};
 pub(super) struct Rounds {
     /// The links that were sent the whole table, and all changes since.
     links: Vec<LinkId>,
-    /// A quorum must answer this ping round, or a later one, to end the round in flight.
-    ping: u64,
+    /// For each round in flight, the ping that a quorum must answer, or a later one.
+    pings: VecDeque<u64>,
     /// The tables of earlier leaders that have arrived in this batch.
     pub(super) tables: Vec<(ServerId, ActivityTable)>,
 }
@@ -30,11 +31,11 @@ impl Leader {
     #[inline]
     pub(crate) fn has_renewals(&self) -> bool {
         let lessor = self.term.as_ref().map(|term| &term.lessor);
-        lessor.is_some_and(|lessor| lessor.needs_round() || lessor.has_round())
+        lessor.is_some_and(Lessor::is_busy)
     }
 
     /// Begins a round if reports wait for one, or if a voter lacks the table: it could not help to
-    /// end the round in flight.
+    /// end the rounds in flight.
     pub(crate) fn begin_lease_round(&mut self, now: Instant, zab: &Zab) {
         let Some(term) = &mut self.term else {
             return;
@@ -48,7 +49,8 @@ impl Leader {
         }
         let mut learners = zab.synced_learners(0);
         learners.retain(|it| voters.contains(it.server) || rounds.links.contains(&it.link));
-        if !lessor.needs_round() && learners.iter().all(|it| rounds.links.contains(&it.link)) {
+        let has_new_link = learners.iter().any(|it| !rounds.links.contains(&it.link));
+        if !lessor.needs_round(now) && !has_new_link {
             return;
         }
         let changes = lessor.begin_round(now);
@@ -67,20 +69,29 @@ impl Leader {
             let send = Effect::SendDirectly(learner.server, message);
             self.effects.push_back(send);
         }
-        rounds.ping = zab.next_ping_round();
+        let ping = zab.next_ping_round();
+        if has_new_link {
+            // Its pong to an earlier ping would end a round whose changes it has not received.
+            rounds.pings.iter_mut().for_each(|earlier| *earlier = ping);
+        }
+        rounds.pings.push_back(ping);
         self.effects.push_back(Effect::PingVoters);
     }
 
-    /// Confirms the reports of the round in flight, if a quorum has answered it.
+    /// Confirms the reports of the rounds that a quorum has answered.
     pub(crate) fn end_lease_round(&mut self, now: Instant, zab: &Zab) {
-        let Some(term) = self.term.as_mut().filter(|term| term.lessor.has_round()) else {
+        let Some(term) = &mut self.term else {
             return;
         };
-        let learners = zab.synced_learners(term.rounds.ping).into_iter();
-        let counted = learners.filter(|it| it.counted && term.rounds.links.contains(&it.link));
-        let mut answered: ServerSet = counted.map(|learner| learner.server).collect();
-        answered.insert(self.config.me);
-        if zab.quorum().is_quorum(answered) {
+        while let Some(&ping) = term.rounds.pings.front() {
+            let learners = zab.synced_learners(ping).into_iter();
+            let counted = learners.filter(|it| it.counted && term.rounds.links.contains(&it.link));
+            let mut answered: ServerSet = counted.map(|learner| learner.server).collect();
+            answered.insert(self.config.me);
+            if !zab.quorum().is_quorum(answered) {
+                return;
+            }
+            term.rounds.pings.pop_front();
             let terms = Some(term.lessor.terms());
             for Origin { server, tag } in term.lessor.end_round(now) {
                 let renewed = FromLeader::Renewed { tag, terms };

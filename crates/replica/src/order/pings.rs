@@ -7,9 +7,9 @@ use super::Order;
 use crate::api::ConnId;
 use crate::request::AfterAnswer;
 use alloc::collections::{BTreeSet, VecDeque};
-use core::mem;
 use core::time::Duration;
-use zk_proto::{OpCode, reply};
+use core::{iter, mem};
+use zk_proto::{OpCode, Xid, reply};
 use zk_types::{Instant, Zxid, mutant};
 
 const CHECKS_PER_TICK: u32 = 8;
@@ -21,7 +21,8 @@ pub(super) struct QueuedPings {
 }
 
 impl Order {
-    pub(super) fn on_ping_queued(&mut self, conn: ConnId) {
+    /// A ping waits in the queue, or may wait in the paused input.
+    pub(crate) fn on_ping_queued(&mut self, conn: ConnId) {
         self.pings.conns.insert(conn);
         let check_at = self.now + self.config.tick / CHECKS_PER_TICK;
         self.pings.check_at.get_or_insert(check_at);
@@ -31,37 +32,44 @@ impl Order {
         mutant!("pings-wait-for-the-disk", self.pings.check_at, None)
     }
 
-    pub(crate) fn answer_overdue_pings(
-        &mut self,
-        now: Instant,
-        timeout_of: impl Fn(ConnId) -> Option<Duration>,
-    ) {
-        for conn in mem::take(&mut self.pings).conns {
-            let (Some(pipeline), Some(timeout)) = (self.pipelines.get_mut(conn), timeout_of(conn))
-            else {
-                continue;
-            };
-            if pipeline.queue.iter().all(|entry| entry.op != OpCode::Ping) {
-                continue;
-            }
+    /// The connections that may have a waiting ping, if it is time to check them.
+    pub(crate) fn take_pinging(&mut self, now: Instant) -> BTreeSet<ConnId> {
+        match self.ping_deadline() {
+            Some(at) if at <= now => mem::take(&mut self.pings).conns,
+            Some(_) | None => BTreeSet::new(),
+        }
+    }
+
+    pub(crate) fn has_queued_ping(&self, conn: ConnId) -> bool {
+        let pipeline = self.pipelines.get(conn);
+        pipeline.is_some_and(|it| it.queue.iter().any(|entry| entry.op == OpCode::Ping))
+    }
+
+    /// Whether a connection is being served, and has had no reply for half of its `timeout`.
+    pub(crate) fn is_overdue(&self, conn: ConnId, timeout: Duration) -> bool {
+        self.pipelines.get(conn).is_some_and(|pipeline| {
             let silent_since = pipeline.answered_at().max(pipeline.lease.handshake_at);
-            if pipeline.held.is_some() || now < silent_since + timeout / 2 {
-                self.on_ping_queued(conn);
-                continue;
-            }
-            let (pings, others): (VecDeque<_>, _) = mem::take(&mut pipeline.queue)
-                .into_iter()
-                .partition(|entry| entry.op == OpCode::Ping);
-            pipeline.queue = others;
-            for ping in pings {
-                let pipeline = self.pipelines.expect_mut(conn);
-                pipeline.queued_bytes -= ping.bytes;
-                // Some clients would restore their watches from this zxid, and miss the events that
-                // the requests before the ping are still to cause.
-                reply::void(&mut pipeline.out, ping.xid, Zxid::ZERO);
-                self.pipelines.on_read_dequeued(conn, ping.bytes);
-                self.count_answer(conn, ping.xid, ping.op, ping.received, now, Zxid::ZERO);
-            }
+            pipeline.held.is_none() && silent_since + timeout / 2 <= self.now
+        })
+    }
+
+    /// Answers the queued pings of an overdue connection, and `unread` more from its paused input.
+    pub(crate) fn answer_pings(&mut self, conn: ConnId, unread: usize) {
+        let (now, pipeline) = (self.now, self.pipelines.expect_mut(conn));
+        let (queued, others): (VecDeque<_>, _) = mem::take(&mut pipeline.queue)
+            .into_iter()
+            .partition(|entry| entry.op == OpCode::Ping);
+        pipeline.queue = others;
+        for ping in &queued {
+            self.pipelines.expect_mut(conn).queued_bytes -= ping.bytes;
+            self.pipelines.on_read_dequeued(conn, ping.bytes);
+        }
+        let queued = queued.iter().map(|ping| (ping.xid, ping.received));
+        for (xid, received) in queued.chain(iter::repeat_n((Xid::PING, now), unread)) {
+            // Some clients would restore their watches from this zxid, and miss the events that
+            // the requests before the ping are still to cause.
+            reply::void(&mut self.pipelines.expect_mut(conn).out, xid, Zxid::ZERO);
+            self.count_answer(conn, xid, OpCode::Ping, received, now, Zxid::ZERO);
             self.after_answer(conn, AfterAnswer::KeepOpen);
         }
     }

@@ -5,6 +5,7 @@ use super::Replica;
 use crate::api::ConnId;
 use crate::messages::{ForwardedRequest, RENEW, Renewal, RequestTag, ToLeader};
 use crate::report::Mode;
+use core::time::Duration;
 use session::lease::{ActivityTable, Terms};
 use zab_core::SyncTag;
 use zk_types::mutant;
@@ -118,14 +119,32 @@ impl Replica {
         }
     }
 
+    /// The shortest timeout for a new session. The session may move, and a learner's confirmations
+    /// take two round trips where the leader's own take one.
+    pub(super) fn session_timeout_min(&self) -> Duration {
+        let round_trips = if self.leader.leads() { 2 } else { 1 };
+        self.order.lease().timeout_min() * round_trips
+    }
+
     pub(super) fn answer_overdue_pings(&mut self) {
-        if self.order.ping_deadline().is_some_and(|at| at <= self.now) {
-            let clients = &self.clients;
-            self.order.answer_overdue_pings(self.now, |conn| {
-                let session = clients.session_of(conn)?;
-                let timeout_ms = u64::try_from(clients.timeout_of(session)?).ok()?;
-                Some(core::time::Duration::from_millis(timeout_ms))
-            });
+        for conn in self.order.take_pinging(self.now) {
+            let session = self.clients.session_of(conn);
+            let timeout_ms = session.and_then(|session| self.clients.timeout_of(session));
+            let Some(Ok(timeout_ms)) = timeout_ms.map(u64::try_from) else {
+                continue;
+            };
+            if !self.order.has_queued_ping(conn) && !self.clients.has_paused_input(conn) {
+                continue;
+            }
+            if self
+                .order
+                .is_overdue(conn, Duration::from_millis(timeout_ms))
+            {
+                let unread = self.clients.take_paused_pings(conn);
+                self.order.answer_pings(conn, unread);
+            } else {
+                self.order.on_ping_queued(conn);
+            }
         }
     }
 

@@ -23,6 +23,9 @@ impl Replica {
             self.read_requests(stream);
         }
         self.clients.on_arrival(self.now, conn);
+        if self.clients.has_paused_input(conn) {
+            self.order.on_ping_queued(conn);
+        }
         self.enforce_pool(Some(conn));
     }
 
@@ -35,7 +38,7 @@ impl Replica {
                 || self.clients.must_delay_handshake(&stream)
                 || !self
                     .clients
-                    .try_admit_frame(self.now, &stream, self.order.awaited_bytes())
+                    .try_admit_frame(self.now, &stream, self.bytes_in_progress())
             {
                 return self.clients.pause(stream);
             }
@@ -83,10 +86,7 @@ impl Replica {
                 self.resume(conn);
             }
             self.settle();
-            while let Some(conn) = self
-                .clients
-                .next_large(self.now, self.order.awaited_bytes())
-            {
+            while let Some(conn) = self.clients.next_large(self.now, self.bytes_in_progress()) {
                 self.resume(conn);
                 self.settle();
             }
@@ -157,7 +157,7 @@ impl Replica {
                 let state = HandshakeState {
                     applied: self.state.visible(),
                     sessions: self.state.sessions(),
-                    timeout_min: self.order.lease().timeout_min(),
+                    timeout_min: self.session_timeout_min(),
                     accepts_writes: accepts_writes && self.order.accepts_write(0),
                 };
                 self.clients.on_handshake(now, conn, frame, &state);

@@ -36,6 +36,15 @@ impl Uplink {
 }
 
 impl Replica {
+    /// The bytes of requests that count against the intake of large ones. A full link leaves no
+    /// room, so that a burst waits in its own socket, and not ahead of everybody's small writes.
+    pub(super) fn bytes_in_progress(&self) -> usize {
+        match self.uplink.is_waiting() {
+            true => self.memory.budget.requests(),
+            false => self.order.awaited_bytes(),
+        }
+    }
+
     /// Sends a request after those that wait.
     pub(super) fn send_paced(&mut self, request: Bytes) {
         self.uplink.waiting.push_back(request);
@@ -52,9 +61,10 @@ impl Replica {
                 if self.uplink.pacer.is_full() {
                     return;
                 }
+                let bytes = self.uplink.waiting[0].len();
+                self.uplink.pacer.on_sent(bytes, self.now);
             }
             let request = self.uplink.waiting.pop_front().expect("one waits");
-            self.uplink.pacer.on_sent(request.len());
             self.send_on_route(request);
         }
     }

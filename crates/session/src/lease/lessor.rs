@@ -6,7 +6,7 @@ use super::Terms;
 use super::activity::{ActivityTable, LeaderTime, leader_time};
 use super::latency::Latency;
 use crate::{Expiry, Liveness, Sessions, Touches};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
@@ -29,8 +29,8 @@ pub struct Lessor<R> {
     changed_reports: BTreeMap<ServerId, Option<LeaderTime>>,
     /// The reports that have arrived since the last round began.
     waiting: Vec<R>,
-    /// When the round in flight began, and its reports.
-    round: Option<(Instant, Vec<R>)>,
+    /// When each round in flight began, and its reports, oldest first.
+    rounds: VecDeque<(Instant, Vec<R>)>,
     round_time: Latency,
     /// `None` once a table has been inherited.
     handover: Option<Handover>,
@@ -91,7 +91,7 @@ impl<R> Lessor<R> {
             changed_sessions: Touches::new(),
             changed_reports: BTreeMap::new(),
             waiting: Vec::new(),
-            round: None,
+            rounds: VecDeque::new(),
             round_time: Latency::default(),
             handover: Some(Handover {
                 senders: BTreeSet::new(),
@@ -172,22 +172,22 @@ impl<R> Lessor<R> {
         self.reschedule_all();
     }
 
-    /// Whether reports wait, and no round is in flight.
-    pub fn needs_round(&self) -> bool {
-        self.round.is_none() && !self.waiting.is_empty()
+    /// Whether reports wait, and no round is overdue. Rounds overlap, so that a report on a long
+    /// link does not first wait for the round before. They stop during an outage, which
+    /// [`Lessor::end_round`] recognises by the gap.
+    pub fn needs_round(&self, now: Instant) -> bool {
+        let is_on_time = |(began, _): &(Instant, _)| now.since(*began) < self.round_time.usual();
+        !self.waiting.is_empty() && self.rounds.front().is_none_or(is_on_time)
     }
 
-    /// Whether a round is in flight.
-    pub fn has_round(&self) -> bool {
-        self.round.is_some()
+    /// Whether a report awaits its confirmation, or a round is in flight.
+    pub fn is_busy(&self) -> bool {
+        !self.waiting.is_empty() || !self.rounds.is_empty()
     }
 
-    /// Begins a round, and returns the table's changes since the last one. A round that is still in
-    /// flight becomes part of it.
+    /// Begins a round, and returns the table's changes since the last one.
     pub fn begin_round(&mut self, now: Instant) -> ActivityTable {
-        let mut reports = self.round.take().map_or_else(Vec::new, |(_, it)| it);
-        reports.append(&mut self.waiting);
-        self.round = Some((now, reports));
+        self.rounds.push_back((now, mem::take(&mut self.waiting)));
         let table = &mut self.table;
         table.version = Some((self.epoch, table.version.map_or(0, |(_, round)| round + 1)));
         let changed = self.changed_sessions.take().into_iter();
@@ -199,9 +199,9 @@ impl<R> Lessor<R> {
         }
     }
 
-    /// A quorum has received the changes of the round in flight. Returns the reports to confirm.
+    /// A quorum has received the changes of the oldest round. Returns the reports to confirm.
     pub fn end_round(&mut self, now: Instant) -> Vec<R> {
-        let Some((began, reports)) = self.round.take() else {
+        let Some((began, reports)) = self.rounds.pop_front() else {
             return Vec::new();
         };
         // Rounds begin twice per tick, or as soon as they can. After a longer gap this leader was

@@ -461,7 +461,7 @@ impl Learner {
             }
             let is_overdue = self
                 .unacked_since()
-                .is_some_and(|since| now.since(since) > sync);
+                .is_some_and(|since| now.since(since) > cx.disk_timeout());
             return is_overdue.then_some(CloseReason::Slow);
         }
         if now.since(self.heard_at) > init {
@@ -515,7 +515,7 @@ impl Learner {
 }
 
 impl Stream {
-    /// Takes the next batch through `upto`, as far as the backlog has room for it.
+    /// Takes the next batch through `upto`, as far as the backlog and the link have room for it.
     fn next_proposals(&mut self, cx: &Context, now: Instant, upto: Zxid) -> Message {
         let mut records = cx
             .store
@@ -527,12 +527,16 @@ impl Stream {
             .settings
             .learner_backlog_bytes_max
             .saturating_sub(self.in_flight_bytes);
-        let room = if cx.settings.uses_batches { room } else { 0 };
+        let room = match self.handshake {
+            _ if !cx.settings.uses_batches => 0,
+            Handshake::Unsent => room,
+            Handshake::Sent | Handshake::Acked | Handshake::Serving => room.min(self.pacer.room()),
+        };
         records.truncate(log::count_reaching(&records, room).max(1));
         self.sent = records.last_record().zxid;
         let bytes = log::total_cost(&records);
         self.in_flight_bytes += bytes;
-        self.pacer.on_sent(bytes);
+        self.pacer.on_sent(bytes, now);
         self.in_flight.extend(records.iter().map(|record| InFlight {
             zxid: record.zxid,
             bytes: log::cost(record),

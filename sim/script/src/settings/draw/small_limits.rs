@@ -38,7 +38,7 @@ const CAPACITY: &[Limit] = &[
     limit(85, 256..=65_536,   |it, bytes| it.window_bytes_max = bytes as usize),
     limit(60, 128..=16_384,   |it, bytes| it.backlog_bytes_max = bytes as usize),
     limit(60, 128..=4_096,    |it, bytes| it.sizes.apply_backlog_bytes = bytes as usize),
-    limit(50, 256..=8_192,    |it, bytes| it.sizes.link_window_bytes = bytes as usize),
+    limit(50, 64..=1_024,     |it, bytes| it.sizes.link_window_bytes = bytes as usize),
     limit(50, 128..=8_192,    |it, bytes| it.sizes.log_batch_bytes = bytes as usize),
     limit(80, 64..=8_192,     |it, bytes| it.chunk_bytes = bytes),
     limit(70, 2..=100,        |it, count| it.outstanding_max = count),
