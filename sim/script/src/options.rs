@@ -70,8 +70,8 @@ impl Profile {
         Profile::Degraded,
     ];
 
-    /// The profiles that the server passes, and `fleet` therefore runs.
-    pub const FLEET: [Profile; 11] = *Profile::ALL.first_chunk().expect("`degraded` is last");
+    /// The profiles that `fleet` runs.
+    pub const FLEET: [Profile; 12] = Profile::ALL;
 
     /// The profile's name on a command line.
     pub fn name(self) -> &'static str {

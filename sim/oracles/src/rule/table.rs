@@ -300,7 +300,7 @@ rules! {
             "a learner leaves a leader that is silent for `syncLimit`, or for `initLimit` until it is synchronised"
             "every step of a learner";
         SlowLearner L22 Liveness "slow learner"
-            "a leader drops a learner that owes an ACK for `syncLimit`, or that of NEWLEADER for both limits together"
+            "a leader drops a learner that owes an ACK for 3 `syncLimit`, or that of NEWLEADER for both limits together"
             "every step of a leader or observer master";
         EpochTimeout L23 Liveness "epoch timeout"
             "a candidate gives up when one phase of establishing its epoch exceeds `initLimit`"
@@ -558,7 +558,7 @@ rules! {
             "a throttle drops only requests that a client can repeat, and only after the configured wait"
             "every reply of a throttle";
         MemoryLimit A8 History "memory limit"
-            "no write grows the data beyond the memory limit, nothing else is refused by it, and the leader applies the smallest voter's"
+            "no write grows the data beyond the memory limit, nothing else is refused by it, and the leader applies the largest that a quorum has"
             "every transaction and refusal in runs with a limit (a wrong refusal is reported as H1); the leader at the end";
     }
     Addresses {
@@ -629,7 +629,7 @@ rules! {
             "a sound leader keeps its epoch and its sound learners"
             "as Q1";
         WritesCommit Q3 Liveness "writes commit"
-            "a request is answered within 2 `syncLimit`, and a write is not refused for memory that a quorum has"
+            "a request is answered within 2 `syncLimit`, and a write is not refused for memory that a sound quorum has"
             "as Q1: every client that reads its replies at once";
         LiveClientKept Q4 Liveness "live client kept"
             "a client that pings keeps its connection and its session"
