@@ -75,7 +75,8 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
             servers(other)
         ),
         Need::Memory { used, limit } => format!(
-            "the data takes {} MiB, and this server can hold {} MiB; restart it with as much memory as the others",
+            "the data takes {} MiB, and this server can hold {} MiB; restart it with as much memory as the others, \
+             and raise vivarium.memoryLimit if it is set",
             used.div_ceil(1 << 20),
             limit >> 20
         ),

@@ -1,7 +1,7 @@
 //! Starts, steps and crashes the servers of one ensemble. After each step, the oracles check their invariants.
 
 mod addresses;
-mod advice;
+pub(crate) mod advice;
 mod budget;
 mod mounts;
 mod reasons;

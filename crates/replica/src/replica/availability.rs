@@ -4,7 +4,6 @@ use super::Replica;
 use crate::advice::advice;
 use crate::notice::Notice;
 use crate::report::Mode;
-use alloc::vec::Vec;
 use server_metrics::status::{Availability, Reason};
 use zab_core::Role;
 use zab_node::links::{Need, Waiting};
@@ -14,7 +13,9 @@ impl Replica {
     pub fn waiting(&self) -> Option<Waiting> {
         let is_serving = self.clients.mode() == Mode::Open && !self.is_bootstrapping();
         let has_leader = matches!(self.role, Role::Leading { .. } | Role::Following { .. });
-        let need = if self.is_zab_paused {
+        let need = if let Some((used, limit)) = self.outgrown() {
+            Need::Memory { used, limit }
+        } else if self.is_zab_paused {
             (!is_serving).then_some(Need::Migration)?
         } else if has_leader && !is_serving && !self.may_serve() {
             Need::Membership
@@ -43,7 +44,7 @@ impl Replica {
                 .filter(|id| quorum.voters().contains(*id));
             let spare = quorum.spare(voting.collect());
             availability.spare_voters = spare.map(|spare| spare as u64);
-            availability.small_voters = Vec::new();
+            availability.small_voters = self.small_voters();
         }
         availability
     }

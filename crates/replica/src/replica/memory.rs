@@ -89,14 +89,7 @@ impl Replica {
         Some((self.memory.outgrown_at?, self.memory.own_limit()))
     }
 
-    /// Whether this server asks for a restart with more memory. Not a stable API.
-    #[doc(hidden)]
-    pub fn is_outgrown(&self) -> bool {
-        self.outgrown().is_some()
-    }
-
     /// The voters whose own limit is known to be below the ensemble's.
-    #[expect(dead_code, reason = "for the status and the metrics")]
     pub(super) fn small_voters(&self) -> Vec<ServerId> {
         let (memory, voters) = (&self.memory, self.zab.quorum().voters());
         let is_known = |id: &ServerId| *id == self.config.me || memory.peer_limits.contains_key(id);

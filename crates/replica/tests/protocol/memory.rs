@@ -321,11 +321,11 @@ fn a_small_voter_limits_only_itself_and_returns_with_more_memory() {
     assert_eq!(write(&mut ensemble, 8_000), 0);
     ensemble.advance(Duration::from_secs(20));
     let replica = ensemble.replica(small);
-    assert!(replica.is_outgrown() && !replica.is_serving());
+    assert!(is_outgrown(replica) && !replica.is_serving());
     assert_eq!(replica.summary().last, applied);
 
     restart_with(&mut ensemble, small, Some(SMALL_LIMIT));
-    assert!(ensemble.replica(small).is_outgrown());
+    assert!(is_outgrown(ensemble.replica(small)));
     restart_with(&mut ensemble, small, None);
     assert!(ensemble.replica(small).is_serving());
 }
@@ -368,6 +368,11 @@ fn a_small_server_does_not_install_a_snapshot_that_it_cannot_load() {
     for _ in 0..2 {
         restart_with(&mut ensemble, small, Some(SMALL_LIMIT));
         let replica = ensemble.replica(small);
-        assert!(replica.is_outgrown() && replica.show_memory().data < SMALL_LIMIT / 2);
+        assert!(is_outgrown(replica) && replica.show_memory().data < SMALL_LIMIT / 2);
     }
+}
+
+fn is_outgrown(replica: &replica::Replica) -> bool {
+    let reason = replica.availability().reason;
+    reason.is_some_and(|reason| reason.name == "memory" && !reason.is_ready)
 }

@@ -2,8 +2,8 @@
 //! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
 
 use crate::{
-    ensemble, growing, holding, leases, memory, reserves, restored_volumes, stale_members, turns, undo_window,
-    watch_replay,
+    ensemble, growing, holding, leases, memory, reserves, restored_volumes, stale_members, turns,
+    undo_window, watch_replay,
 };
 use std::panic::catch_unwind;
 

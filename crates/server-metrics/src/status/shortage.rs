@@ -18,7 +18,7 @@ pub struct MemoryShortage {
     pub used: u64,
     /// The size to which it may grow.
     pub limit: u64,
-    /// The server with the smallest limit.
+    /// The voter whose limit applies.
     pub server: ServerId,
     /// The largest subtree, once it is measured, and if anyone may see its path.
     pub largest_subtree: Option<String>,

@@ -13,7 +13,7 @@ use sim_script::members::{id, with_others};
 use wal::Wal;
 use zk_types::ServerId;
 
-fn message(replica: &Replica) -> String {
+pub(crate) fn message(replica: &Replica) -> String {
     let reason = replica.availability().reason;
     reason.map(|reason| reason.message).unwrap_or_default()
 }

@@ -1,6 +1,7 @@
 //! The end of a run: faults heal, service returns, and the ensemble becomes idle.
 
 use super::{Event, Handle, Injector, Phase, World, idle, lend};
+use crate::ensemble::advice::message;
 use crate::host::{Host, context};
 use crate::workload::client::ClientMode;
 use replica::Replica;
@@ -50,7 +51,9 @@ impl World {
     fn raise_memory_limits(&mut self) -> Result<(), Violation> {
         for server in 0..self.ensemble.hosts.len() {
             let host = &mut self.ensemble.hosts[server];
-            let outgrown = host.replica().filter(|replica| replica.is_outgrown());
+            let outgrown = host
+                .replica()
+                .filter(|it| message(it).contains("restart it with as much memory"));
             if let Some(limit) = outgrown.and_then(|replica| replica.show_memory().limit) {
                 let limits = self.env.settings.memory_limits.iter().copied();
                 let largest = limits.max().filter(|largest| *largest > limit);
