@@ -31,6 +31,8 @@ pub struct Pacer {
     round_trip: Duration,
     /// What the last probe on an empty link took.
     last_round_trip: Duration,
+    /// Whether the last answer took longer than a full window should.
+    is_late: bool,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -54,6 +56,7 @@ impl Pacer {
             probes: VecDeque::new(),
             round_trip: Duration::ZERO,
             last_round_trip: Duration::MAX,
+            is_late: false,
         }
     }
 
@@ -83,7 +86,7 @@ impl Pacer {
     pub fn needs_probe(&self) -> bool {
         // Late answers have emptied the link. Only a probe ahead of the data can tell whether the
         // link has become slower or longer, and a longer one needs a larger window.
-        if self.window < self.resting_window()
+        if self.is_late
             && self.probes.is_empty()
             && self.sent_since(self.arrived) <= self.window_min
         {
@@ -149,12 +152,13 @@ impl Pacer {
         self.round_trip = known.min(took);
         let target = self.round_trip + (self.round_trip + self.tick) / 4;
         let proven = self.delivered_in(target, probe, took.saturating_sub(self.round_trip));
-        // A short lull does not mean a slower link.
-        let kept = match took <= target {
-            true => (self.window / 2).max(self.resting_window()),
-            false => self.window_min,
+        self.is_late = took > target;
+        self.window = match self.is_late {
+            // Halving empties the link if the answers stay late: see `needs_probe`.
+            true => (proven / 2).max(self.window_min),
+            // A short lull does not mean a slower link.
+            false => proven.max(self.window / 2).max(self.resting_window()),
         };
-        self.window = proven.max(kept);
         self.forget_sends_before(self.arrived);
     }
 

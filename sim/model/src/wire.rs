@@ -220,6 +220,13 @@ impl Tap {
         read
     }
 
+    /// Whether the client has sent a ping to which it has had no reply.
+    pub fn has_unanswered_ping(&self) -> bool {
+        let frames = self.in_flight.iter().filter_map(|at| self.frames.get(*at));
+        let requests = frames.filter_map(|frame| frame.what.request());
+        requests.filter(|(xid, _)| *xid == PING_XID).count() > self.early_replies.len()
+    }
+
     fn awaits_ping(&self) -> bool {
         let next = self.in_flight.front().and_then(|at| self.frames.get(*at));
         next.and_then(|frame| frame.what.request())

@@ -58,6 +58,7 @@ pub(crate) struct Links {
     /// When this server began to synchronise its learners for a new epoch.
     synchronising_since: Option<Micros>,
     stall: Option<Stall>,
+    pub(crate) has_withdrawn: bool,
     /// Since when disk writes have been pending without a break.
     writing_since: Option<Micros>,
     /// The log that the server may keep in memory for learners; 0 until it has one in this role.
@@ -105,6 +106,7 @@ impl Links {
             discovery_at: 0,
             synchronising_since: None,
             stall: None,
+            has_withdrawn: false,
             writing_since: None,
             pinned_bytes_max: 0,
             last: 0,

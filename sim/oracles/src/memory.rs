@@ -22,7 +22,7 @@ const LONG_PATH_BYTES: usize = 15_000;
 /// An upper bound on the znode data that servers write themselves: the configuration and the quota statistics.
 const SELF_WRITTEN_BYTES_MAX: usize = 768;
 
-/// The range of the servers' data limits. A leader applies its own, or a smaller one that another server reported.
+/// The range of the servers' data limits. A leader applies its own, or one that another server reported.
 #[derive(Clone, Copy, Debug)]
 pub struct DataLimits {
     pub smallest: usize,
@@ -31,13 +31,9 @@ pub struct DataLimits {
 
 impl DataLimits {
     pub fn of(settings: &Settings) -> Option<DataLimits> {
-        let limits = || {
-            (0..settings.servers)
-                .filter_map(|server| settings.data_limit(server))
-                .filter(|limit| *limit < REACHABLE_BYTES)
-        };
+        let limits = || (0..settings.servers).filter_map(|server| settings.data_limit(server));
         Some(DataLimits {
-            smallest: limits().min()?,
+            smallest: limits().min().filter(|limit| *limit < REACHABLE_BYTES)?,
             largest: limits().max()?,
         })
     }

@@ -21,8 +21,16 @@ pub(super) struct QueuedPings {
 }
 
 impl Order {
-    /// A ping waits in the queue, or may wait in the paused input.
+    /// A ping has joined the queue, or perhaps the paused input. A client that sends requests pings
+    /// late, so after a long silence the ping may already be overdue.
     pub(crate) fn on_ping_queued(&mut self, conn: ConnId) {
+        self.check_pings_later(conn);
+        if self.is_overdue(conn, 2 * self.config.tick) {
+            self.pings.check_at = Some(self.now);
+        }
+    }
+
+    pub(crate) fn check_pings_later(&mut self, conn: ConnId) {
         self.pings.conns.insert(conn);
         let check_at = self.now + self.config.tick / CHECKS_PER_TICK;
         self.pings.check_at.get_or_insert(check_at);

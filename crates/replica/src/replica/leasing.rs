@@ -143,7 +143,7 @@ impl Replica {
                 let unread = self.clients.take_paused_pings(conn);
                 self.order.answer_pings(conn, unread);
             } else {
-                self.order.on_ping_queued(conn);
+                self.order.check_pings_later(conn);
             }
         }
     }

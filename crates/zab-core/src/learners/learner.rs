@@ -11,6 +11,7 @@ use crate::message::Message;
 use crate::pacer::Pacer;
 use crate::plan::Position;
 use crate::summary::{LearnerState, LearnerSummary};
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use zk_types::{Epoch, Instant, ServerId, SnapshotId, Standing, Zxid, mutant};
 
@@ -73,7 +74,7 @@ pub(crate) struct Stream {
     in_flight: VecDeque<InFlight>,
     in_flight_bytes: usize,
     /// Its probes are pings.
-    pacer: Pacer,
+    pacer: Box<Pacer>,
     /// A committed record that the pacer holds back, and since when.
     held_back: Option<(Zxid, Instant)>,
     /// Flow control before `NEWLEADER`: a ping's round, and the last record sent before it, whose receipt the pong confirms.
@@ -273,7 +274,10 @@ impl Learner {
             commit_sent: Zxid::ZERO,
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
-            pacer: Pacer::new(cx.settings.tick, cx.settings.sizes.link_window_bytes),
+            pacer: Box::new(Pacer::new(
+                cx.settings.tick,
+                cx.settings.sizes.link_window_bytes,
+            )),
             held_back: None,
             awaited_pong: None,
         });

@@ -128,7 +128,8 @@ impl Zab {
             "the current role is reported" => is_reported,
             "timers end with their role" =>
                 !foreign_timers.iter().any(|it| self.cx.timers.is_set(*it)),
-            "every role has a deadline" => self.next_deadline().is_some() || store.is_installing(),
+            "every role has a deadline" =>
+                self.next_deadline().is_some() || store.is_installing() || self.cx.has_withdrawn,
             "records are pinned only for learners" =>
                 self.role.learners().is_some() || !store.is_pinned(),
         }

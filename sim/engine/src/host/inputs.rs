@@ -257,6 +257,9 @@ impl Host {
         self.records.input(local, wall, &input);
         Rule::NoServerPanic.checked();
         catch_panic(self.index, || replica.step(local, wall, input))?;
+        if replica.is_outgrown() {
+            cx.oracles.on_withdrawn(self.index);
+        }
         self.apply_outputs(cx)
     }
 }

@@ -21,6 +21,12 @@ impl Oracles {
         self.snapshots_taken[server] = SnapshotsTaken::default();
     }
 
+    /// A server says that the data has outgrown it. Until its next start it owes its peers nothing,
+    /// like one that is down.
+    pub fn on_withdrawn(&mut self, server: usize) {
+        self.links[server].as_mut().expect(STARTED).has_withdrawn = true;
+    }
+
     pub(super) fn links(&self, server: usize) -> &Links {
         self.links[server].as_ref().expect(STARTED)
     }
@@ -144,6 +150,9 @@ impl Oracles {
         zab: &Summary,
     ) -> Result<(), Violation> {
         let links = self.links[server].as_mut().expect(STARTED);
+        if links.has_withdrawn {
+            return Ok(());
+        }
         self.votes
             .check_step(was, zab, links, &self.durability.quorums)?;
         links.check_step(zab, &self.durability.quorums)

@@ -163,7 +163,8 @@ impl SimClient {
                     if let Some(tap) = tap_before {
                         check_loss(&taps[tap], loss, now)?;
                     }
-                    self.record_loss(now, server, loss);
+                    let has_pinged = tap_before.is_none_or(|tap| taps[tap].has_unanswered_ping());
+                    self.record_loss(now, server, loss, has_pinged);
                     let text = format!("lost s{}: {}", server + 1, describe_loss(loss));
                     cx.notes.add_as(Kind::Session, now, self.name(), text);
                     if self.is_bystander(cx.settings) {

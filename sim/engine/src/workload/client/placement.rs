@@ -41,8 +41,11 @@ impl SimClient {
         }
     }
 
-    pub(super) fn record_loss(&mut self, now: Micros, server: usize, loss: Loss) {
-        if std::mem::take(&mut self.is_established) {
+    /// A client that keeps sending requests sends no pings. If its oldest write takes longer than
+    /// its read timeout, a server has nothing that it may send.
+    pub(super) fn record_loss(&mut self, now: Micros, server: usize, loss: Loss, has_pinged: bool) {
+        let is_unavoidable = loss == Loss::ReadTimeout && !has_pinged;
+        if std::mem::take(&mut self.is_established) && !is_unavoidable {
             let incident = match loss == Loss::Closed {
                 true => Incident::ClosedByServer,
                 false => Incident::ReadTimeout,
