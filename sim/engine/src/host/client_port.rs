@@ -41,6 +41,7 @@ impl Process for Host {
 
     fn has_its_data(&self) -> bool {
         self.replica()
+            .filter(|replica| !replica.is_outgrown())
             .is_some_and(|replica| replica.summary().standing == Standing::Member)
     }
 
