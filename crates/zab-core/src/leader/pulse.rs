@@ -68,7 +68,9 @@ impl Leader {
         let others_are_ahead = is_established && cx.store.committed() >= cx.disk_watch.awaited;
         mutant!(
             "slow-disk-ends-the-election",
-            others_are_ahead = others_are_ahead || !is_established
+            if !is_established && waited > cx.ticks(cx.settings.sync_limit) {
+                return cx.has_other_voter();
+            }
         );
         others_are_ahead && cx.has_other_voter() && waited > cx.disk_timeout()
     }
