@@ -26,6 +26,12 @@ impl Replica {
         Some(self.links.waiting_for(self.now, need))
     }
 
+    /// Whether the reason is [`Need::Memory`]; for oracles, which ask after every step.
+    #[doc(hidden)]
+    pub fn is_outgrown(&self) -> bool {
+        self.outgrown().is_some()
+    }
+
     /// What the probes, `status`, the console and the metrics show.
     pub fn availability(&self) -> Availability {
         let mut availability = Availability::default();
