@@ -137,6 +137,15 @@ impl SlotKind {
         }
     }
 
+    /// Whether a file says that its first value was replaced. This needs no storage id, and so
+    /// cannot verify the checksum.
+    pub(crate) fn was_replaced(self, bytes: &[u8]) -> bool {
+        bytes.chunks(SLOT_BYTES).any(|copy| {
+            let mut sequence = copy.get(HEAD_BYTES - 8..).unwrap_or(&[]);
+            copy.starts_with(&self.magic) && take_u64(&mut sequence).is_some_and(|it| it > 1)
+        })
+    }
+
     fn read_copy(self, bytes: &[u8]) -> Slot<'_> {
         self.try_copy(bytes).unwrap_or(Slot::Bad)
     }

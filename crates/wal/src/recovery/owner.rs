@@ -12,7 +12,7 @@
 use super::access::Access;
 use super::standalone::peek;
 use super::{Finding, RecoveryError, open};
-use crate::format::manifest::Manifest;
+use crate::format::manifest::{self, Manifest};
 use crate::format::names::{self, Name};
 use crate::format::segment::{self, HEADER_BYTES, HeaderRead};
 use crate::format::slots::{self, Slots};
@@ -117,7 +117,7 @@ pub(super) fn find<D: Disk>(
     if let Some(found) = misplaced_log_file(access) {
         return Err(RecoveryError::LogElsewhere { found });
     }
-    let Some(mut refusal) = sign_of_use(access) else {
+    let Some(mut refusal) = sign_of_use(access).or(replaced_metadata(access)?) else {
         return Ok(Owner::Nobody);
     };
     // If the whole device fails, its own error says more than "damaged".
@@ -222,6 +222,24 @@ fn sign_of_use<D: Disk>(access: &Access<'_, D>) -> Option<RecoveryError<D::Error
         }
         found => found.map(|found| RecoveryError::IdentityMissing { found }),
     }
+}
+
+/// An error that names the promise or the manifest, if it has changed since the first start.
+fn replaced_metadata<D: Disk>(
+    access: &mut Access<'_, D>,
+) -> Result<Option<RecoveryError<D::Error>>, RecoveryError<D::Error>> {
+    let files = [
+        (promise::kind(0), names::promise()),
+        (manifest::kind(0), names::manifest()),
+    ];
+    for (kind, found) in files {
+        if access.length(&found).is_some()
+            && kind.was_replaced(&access.read(&found, slots::FILE_BYTES)?)
+        {
+            return Ok(Some(RecoveryError::IdentityMissing { found }));
+        }
+    }
+    Ok(None)
 }
 
 /// The storage id in the newest segment that has a header.
