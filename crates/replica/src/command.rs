@@ -20,7 +20,7 @@ pub enum Command {
     SetObserverPort(Option<u16>),
     /// Have all servers sample their load for the next ten seconds; see [`crate::Replica::top`].
     SampleLoad,
-    /// Remove all but this many snapshots, and the log before them, except for what undo needs; see
+    /// Remove all but this many snapshots, and the log before them, even within the undo window; see
     /// [`crate::Replica::is_purging`].
     Purge(u32),
 }

@@ -67,7 +67,7 @@ fn purge(server: &Inspector, kept: u32, stop: &Receiver<()>) -> Option<String> {
         if let (after, false) = progress()? {
             return Some(format!(
                 "freed {} KiB; the remaining {} KiB are the newest snapshots (up to {kept}), the log \
-                 since the oldest of them, preallocated files, and what vivarium.undoWindow keeps",
+                 since the oldest of them, and preallocated files",
                 before.saturating_sub(after) >> 10,
                 after >> 10
             ));

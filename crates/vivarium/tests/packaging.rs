@@ -248,7 +248,7 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
 #[test]
 fn zk_cleanup_frees_space_or_says_why_it_cannot() {
     let home = TestDir::new();
-    let config = home.standalone("autopurge.purgeInterval=0\nvivarium.undoWindow=0\nsnapCount=2");
+    let config = home.standalone("autopurge.purgeInterval=0\nsnapCount=2");
     let directory = home.path().display().to_string();
     let cleanup = |count, seconds| {
         let variables = [("ZOOCFGDIR", &*directory), ("ZOO_CLEANUP_TIMEOUT", seconds)];
@@ -265,8 +265,7 @@ fn zk_cleanup_frees_space_or_says_why_it_cannot() {
     }
     // The next server takes no further snapshot.
     server.stop();
-    let mut server =
-        Process::serve(&home.standalone("autopurge.purgeInterval=0\nvivarium.undoWindow=0"));
+    let mut server = Process::serve(&home.standalone("autopurge.purgeInterval=0"));
     let (code, _, stderr) = cleanup("2", "60");
     assert!(code == 1 && stderr.contains("at least 3"), "{stderr}");
     let (code, out, stderr) = cleanup("4", "60");

@@ -406,8 +406,9 @@ pub(crate) fn spares_go_once_new_segments_have_to_be_shorter() {
     server.wal.try_begin_snapshot(meta).unwrap();
     server.unwritten = Some(server.state_bytes);
     server.append_until(|server| server.spare_files() == 4);
+    while server.step() {}
     // That is no shortage, but less than eight segments.
-    server.disk.foreign = server.disk.free(Directory::Log).bytes - 450 * KIB;
+    server.disk.foreign = server.disk.free(Directory::Log).bytes - 400 * KIB;
     for _ in 0..80 {
         assert!(server.append());
     }

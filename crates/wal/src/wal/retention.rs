@@ -39,16 +39,26 @@ impl Wal {
     pub fn set_undo_point(&mut self, zxid: Zxid) {
         if self.undo.point.replace(zxid) != Some(zxid) {
             mutant!("undo-files-wait-for-a-snapshot", return);
-            self.drop_snapshots_beyond(self.config.snapshots_to_keep());
+            let kept_first_records = self.undo.keeps_first_records;
+            let dropped = self.take_obsolete_snapshots(true);
+            if !dropped.is_empty() || kept_first_records != self.undo.keeps_first_records {
+                self.drop_after_manifest(dropped);
+            }
         }
     }
 
     /// Removes all but the newest `snapshots_kept` snapshots, the log before the oldest remaining
-    /// one, and the spares. The newest snapshot stays, and so does whatever undo needs.
+    /// one, and the spares. The newest snapshot always stays. Undo reaches no further back then.
     pub fn purge(&mut self, snapshots_kept: u32) {
         let kept = snapshots_kept.clamp(1, WalConfig::SNAPSHOTS_KEPT_MAX);
         self.undo.is_purging = true;
-        self.drop_snapshots_beyond(kept as usize);
+        let ids = self.snapshots.ids_mut();
+        if !ids.is_empty() {
+            let old = ids.len().saturating_sub(kept as usize);
+            let dropped = ids.drain(..old).collect();
+            self.undo.keeps_first_records = false;
+            self.drop_after_manifest(dropped);
+        }
     }
 
     /// Whether [`Wal::purge`] has files left to remove. It advances with [`Wal::make_room`].
@@ -98,16 +108,12 @@ impl Wal {
         }
     }
 
-    /// Writes a manifest without the snapshots that neither `kept` nor undo needs. Their files, and
-    /// the log before them, go once it is durable.
-    fn drop_snapshots_beyond(&mut self, kept: usize) {
-        let kept_first_records = self.undo.keeps_first_records;
-        let dropped = self.take_obsolete_snapshots(kept, true);
-        if !dropped.is_empty() || kept_first_records != self.undo.keeps_first_records {
-            self.after_next_manifest
-                .push(AfterManifest::SnapshotsDropped(dropped));
-            self.issue_next();
-        }
+    /// Writes a manifest without these snapshots. Their files, and the log before the remaining
+    /// ones, go once it is durable.
+    fn drop_after_manifest(&mut self, dropped: Vec<SnapshotId>) {
+        self.after_next_manifest
+            .push(AfterManifest::SnapshotsDropped(dropped));
+        self.issue_next();
     }
 
     /// Takes out the snapshots that are no longer needed, after one was added.
@@ -115,11 +121,11 @@ impl Wal {
         let spare = self.segments.spare_bytes();
         let used = self.segments.all_bytes() - spare + self.snapshots.all_bytes();
         let has_room = self.free_bytes().is_none_or(|free| free + spare > used);
-        self.take_obsolete_snapshots(self.config.snapshots_to_keep(), has_room)
+        self.take_obsolete_snapshots(has_room)
     }
 
-    fn take_obsolete_snapshots(&mut self, kept: usize, has_room: bool) -> Vec<SnapshotId> {
-        let ids = self.snapshots.ids_mut();
+    fn take_obsolete_snapshots(&mut self, has_room: bool) -> Vec<SnapshotId> {
+        let (ids, kept) = (self.snapshots.ids_mut(), self.config.snapshots_to_keep());
         let old = ids.len().saturating_sub(kept);
         let Some(point) = self.undo.point else {
             return ids.drain(..old).collect();
