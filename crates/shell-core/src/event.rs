@@ -111,8 +111,9 @@ pub(crate) fn disk_full(f: &mut fmt::Formatter<'_>, error: &DiskError) -> fmt::R
     let (action, path, source) = (error.action, error.path.display(), &error.source);
     write!(
         f,
-        "there is no space to {action} {path} ({source}); free up disk space: snapshots are on hold, and \
-         writes will stop once the log is full"
+        "there is no space to {action} {path} ({source}); {}: snapshots are on hold, and \
+         writes will stop once the log is full",
+        error.remedy_for_space()
     )
 }
 

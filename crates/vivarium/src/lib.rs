@@ -3,6 +3,7 @@
 
 pub mod audit;
 pub mod certs;
+mod cleanup;
 pub mod cli;
 mod compat;
 pub mod dev;

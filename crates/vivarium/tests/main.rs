@@ -11,6 +11,7 @@ mod console;
 mod container;
 mod copies;
 mod ensemble;
+mod interruptions;
 mod members;
 mod members_command;
 mod members_ports;

@@ -70,7 +70,7 @@ pub struct Store {
     set_aside: SetAside,
     scrubbing: Scrubbing,
     /// When each snapshot within reach of the log was complete, oldest first.
-    snapshot_times: Vec<(Instant, Zxid)>,
+    snapshot_times: Vec<undo::SnapshotTime>,
     /// When each sync under way began.
     syncs: BTreeMap<TaskId, Instant>,
     effects: VecDeque<Effect>,
@@ -300,6 +300,7 @@ impl Store {
         let deadlines = [
             self.set_aside.deadline(),
             self.scrubbing.deadline(),
+            self.undo_deadline(),
             self.refused_install.map(|(at, _)| at),
         ];
         deadlines.into_iter().flatten().min()
@@ -309,6 +310,7 @@ impl Store {
     pub fn on_timeout(&mut self, now: Instant) {
         self.set_aside_if_due(now);
         self.scrub_if_due(now);
+        self.track_undo(now);
         if let Some((_, ticket)) = self.refused_install.take_if(|(at, _)| *at <= now) {
             self.effects
                 .push_back(Effect::Zab(ZabInput::InstallFailed { ticket }));

@@ -233,7 +233,7 @@ rules! {
             "a server starts from any state that a crash leaves"
             "every start";
         SnapshotRetention D17 Resource "snapshot retention"
-            "a server keeps the configured snapshots and those that undo needs, and fewer only after its free space fell below three times its files"
+            "a server keeps the configured snapshots and those that undo needs until its window ends, and fewer only after its free space fell below three times its files"
             "every snapshot of an undamaged server; the files of idle servers";
         SnapshotInterval D18 Resource "snapshot interval"
             "a snapshot follows after at most `snapCount` records"
