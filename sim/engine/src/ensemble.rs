@@ -1,10 +1,10 @@
 //! Starts, steps and crashes the servers of one ensemble. After each step, the oracles check their invariants.
 
 mod addresses;
-pub(crate) mod advice;
 mod budget;
 mod mounts;
 mod reasons;
+pub(crate) mod remedies;
 
 use crate::advice;
 use crate::environment::Environment;

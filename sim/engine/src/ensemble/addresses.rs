@@ -4,7 +4,7 @@
 //! Only the copy is simulated, and a dial to an old address counts as a disturbance. A *lost name* no longer resolves.
 
 use super::Ensemble;
-use super::advice::doubts_address;
+use super::remedies::doubts_address;
 use crate::environment::Environment;
 use crate::host::Host;
 use crate::net::{Location, Net};

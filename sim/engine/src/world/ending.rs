@@ -1,7 +1,7 @@
 //! The end of a run: faults heal, service returns, and the ensemble becomes idle.
 
 use super::{Event, Handle, Injector, Phase, World, idle, lend};
-use crate::ensemble::advice::message;
+use crate::ensemble::remedies::message;
 use crate::host::{Host, context};
 use crate::workload::client::ClientMode;
 use replica::Replica;
