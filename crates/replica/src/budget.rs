@@ -60,9 +60,10 @@ impl MemoryBudget {
         (self.bytes / 256).min(32 << 10)
     }
 
-    /// A paused connection is read until this much waits, so that its pings are noticed.
+    /// A paused connection is read until this much waits, so that its pings are noticed. It is at least
+    /// two frames, or 32 KiB.
     pub(crate) fn paused_input(self) -> usize {
-        self.small_output()
+        (self.bytes / 32).min(32 << 10)
     }
 
     /// Requests of at least this size wait for memory.
