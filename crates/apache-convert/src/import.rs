@@ -89,12 +89,8 @@ fn write_myid(directory: &Path, server: ServerId) -> Result<(), MoveError> {
 
 /// Makes a directory and the way to it durable. An interrupted import may have created any part.
 fn sync_with_parents(directory: &Path) -> Result<(), MoveError> {
-    let path = directory.canonicalize();
-    let path = path.map_err(MoveError::file("read", directory))?;
-    // This user has not created a directory that it cannot open, or one on a read-only file system.
-    let parents = path.ancestors().skip(1);
-    parents.for_each(|parent| drop(sync_directory(parent)));
-    sync_directory(&path)
+    wal_fs::sync_parents(directory).map_err(MoveError::file("sync the parents of", directory))?;
+    sync_directory(directory)
 }
 
 /// The ID in `myid`, or 1: a standalone Apache server needs no `myid`.

@@ -182,7 +182,10 @@ fn refound_rejects_an_empty_or_amnesiac_disk() {
     *ensemble.disk(2) = MemoryDisk::default();
     let refound = |ensemble: &mut Ensemble| Wal::refound(ensemble.disk(2), ServerId(3));
     assert_eq!(refound(&mut ensemble), Err(RefoundError::Empty));
-    ensemble.stop_server(1);
+    // It meets a leader, which cannot readmit it without the other follower.
+    ensemble.wait_until_all_serve();
+    let follower = 1 - ensemble.leader();
+    ensemble.set_hung(Some(follower));
     ensemble.start_server(2);
     ensemble.advance(TICK * 4);
     ensemble.stop_server(2);

@@ -119,7 +119,12 @@ pub(crate) fn standalone_data_in_place_of_a_lost_disk_does_not_vote() {
         ensemble.start_server(2);
         ensemble.start_server(0);
         assert_none_serves(&mut ensemble);
-        assert_eq!(ensemble.replica(0).summary().standing, Standing::Amnesiac);
+        // Without a write it counts as empty, and so stays fresh until there is a leader.
+        let expected = match paths {
+            [] => Standing::Fresh,
+            _ => Standing::Amnesiac,
+        };
+        assert_eq!(ensemble.replica(0).summary().standing, expected);
     }
 }
 

@@ -19,7 +19,7 @@ fn restored_without(members_are_logged: bool, change: Option<&str>) -> Ensemble 
         );
     }
     write(&mut ensemble, 0, &mut client, "/kept");
-    let copies = [0, 1].map(|index| ensemble.disk(index).clone());
+    let copies = [0, 1].map(|index| ensemble.copy_of_disk(index));
     if change.is_some() {
         assert_eq!(reconfig(&mut ensemble, 0, &mut client, change, None).0, 0);
     }
@@ -58,6 +58,7 @@ fn the_newest_copy_gives_up_its_vote_and_keeps_its_files_before_it_rejoins() {
     let replica = ensemble.replica(2);
     assert_eq!(replica.summary().standing, Standing::Member);
     assert!(replica.tree().stat("/kept").is_some() && replica.tree().stat("/lost").is_none());
+    ensemble.stop_server(2);
     let mut files = ensemble.disk(2).files.values();
     assert!(files.any(|bytes| bytes.windows(5).any(|window| window == b"/lost")));
 }

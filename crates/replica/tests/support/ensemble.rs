@@ -376,6 +376,11 @@ impl Ensemble {
         self.hung = hung;
     }
 
+    /// A snapshot of a running server's volume.
+    pub(crate) fn copy_of_disk(&self, index: usize) -> MemoryDisk {
+        self.servers[index].disk.clone()
+    }
+
     /// The disk of a server that does not run.
     pub(crate) fn disk(&mut self, index: usize) -> &mut MemoryDisk {
         let server = &mut self.servers[index];
