@@ -149,10 +149,12 @@ impl Outline {
             Some(Conflict::MissingId)
         } else if self.nonces_differ(other) {
             Some(Conflict::Fork)
-        } else if either(Outline::has_writes_lost_by) {
-            Some(Conflict::LostWrites)
         } else if either(Outline::branches_from) {
-            Some(Conflict::Fork)
+            if either(Outline::has_writes_lost_by) {
+                Some(Conflict::LostWrites)
+            } else {
+                Some(Conflict::Fork)
+            }
         } else if either(Outline::is_ahead_of_leader) {
             Some(Conflict::AheadOfLeader)
         } else {

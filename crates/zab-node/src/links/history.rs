@@ -161,8 +161,9 @@ pub(super) fn explain(conflict: Conflict) -> &'static str {
             "unless the leader has just been replaced, the later one ran standalone or in a copy of the ensemble"
         }
         Conflict::LostWrites => {
-            "the one in the later epoch lacks committed writes of the other, as after a restore from an earlier copy; the \
-             other sets its files aside and rejoins once it reaches the leader at an address in its own configuration"
+            "the one in the later epoch lacks committed writes of the other, because it comes from an earlier copy; if a \
+             quorum continues that copy, the other sets its files aside and rejoins once it reaches their leader at an \
+             address in its own configuration"
         }
         Conflict::Fork | _ => {
             "they have diverged, because one ran standalone or in another ensemble, or was restored from an earlier copy"
