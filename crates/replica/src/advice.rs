@@ -50,7 +50,9 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
         Need::Election => "enough servers are reachable on their election ports, but no leader is established; check that \
              they can reach each other's quorum ports, and look for slow disks or errors in their logs"
             .into(),
-        Need::Leader => "this observer has found no leader; the voters' logs say why they have none".into(),
+        Need::Leader => "this observer has found no leader among the voters that it knows. If they have none, their logs \
+             say why. If the voters have changed, add the current ones to its `server.N` lines, and restart it"
+            .into(),
         Need::Disk { hangs } => format!(
             "its disk has not completed a write for {} s; check the disk's load and health",
             hangs.as_secs()

@@ -4,7 +4,7 @@
 //! Only the copy is simulated, and a dial to an old address counts as a disturbance. A *lost name* no longer resolves.
 
 use super::Ensemble;
-use super::remedies::doubts_address;
+use super::remedies::{doubts_address, message};
 use crate::environment::Environment;
 use crate::host::Host;
 use crate::net::{Location, Net};
@@ -63,7 +63,7 @@ impl Ensemble {
         }
     }
 
-    /// If the log lists the leader as `0.0.0.0`, the operator names it in the files of the members that say that they cannot reach it.
+    /// If the log lists the leader as `0.0.0.0`, the operator names it in the files of the members whose messages ask for that.
     pub(crate) fn name_wildcard_leader(&mut self, env: &mut Environment) {
         let Some(leader) = self.leader() else { return };
         let members = self.hosts[leader].replica().expect("it leads").members();
@@ -78,7 +78,7 @@ impl Ensemble {
             replica.role() == Role::Looking
                 && !has_address(current)
                 && !pending.is_some_and(has_address)
-                && doubts_address(replica, id(leader))
+                && message(replica).contains("`server.N` lines")
         };
         let members = members.clone();
         for server in 0..self.hosts.len() {
