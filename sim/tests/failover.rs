@@ -128,7 +128,7 @@ fn the_clients_of_a_server_whose_disk_hangs_wait_at_most_once() {
         let mut servers = (0..3).filter(|server| (*server == leader) == is_leader);
         let bad = servers.find_map(|server| Some((server, client_of(&stage, server)?)));
         let (server, client) = bad.expect("it has a client");
-        let (duration, began) = (SYNC_LIMIT * 3, stage.now());
+        let (duration, began) = (SYNC_LIMIT * 5, stage.now());
         assert!(stage.inject(Fault::StallDisk { server, duration }));
         let mut waits = Vec::new();
         while stage.now() < began + duration {

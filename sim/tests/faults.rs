@@ -66,7 +66,7 @@ fn every_kind_is_injected_and_survived() {
 }
 
 #[test]
-fn a_server_refuses_to_start_without_one_of_its_volumes() {
+fn a_member_starts_without_one_of_its_volumes() {
     for mount in ["data", "log"] {
         let mut stage = Stage::new(
             1,
@@ -80,7 +80,7 @@ fn a_server_refuses_to_start_without_one_of_its_volumes() {
             "unmount s1 {mount} for 1s and crash back 1ms"
         ))));
         stage.work_ms(500);
-        assert!(stage.noted("refuses to start") > 0, "{mount}");
+        assert_eq!(stage.noted("refuses to start"), 0, "{mount}");
         stage.finish();
     }
 }

@@ -335,18 +335,17 @@ proptest! {
 }
 
 /// Server 2 is cut off under a leader with a long tick, whose successor has a short one.
-fn shorter_tick_after_a_cut(tick_ms: [u64; SERVERS]) -> usize {
-    run(Setup {
-        tick_ms,
-        timeout_ms: [6_000; SERVERS],
-        drift: [0; SERVERS],
-        events: vec![(70, Event::Cut, 1), (1, Event::Elect, 2)],
-    })
-}
-
 #[test]
 fn a_successor_keeps_the_longer_grace_that_was_promised() {
-    assert_eq!(shorter_tick_after_a_cut([6_000, 6_000, 500]), 1);
+    for steps in 40..120 {
+        let expiries = run(Setup {
+            tick_ms: [6_000, 6_000, 500],
+            timeout_ms: [6_000; SERVERS],
+            drift: [0; SERVERS],
+            events: vec![(steps, Event::Cut, 1), (1, Event::Elect, 2)],
+        });
+        assert_eq!(expiries, 1);
+    }
 }
 
 #[test]

@@ -211,7 +211,7 @@ fn a_damaged_log_is_refused_with_the_file_and_exit_code_10() {
     for _ in 0..2 {
         let error = expect_exit(10, &["serve", &home.standalone("preAllocSize=1024")]);
         assert!(error.contains("is damaged"), "{error}");
-        assert!(error.contains("from a backup"), "{error}");
+        assert!(error.contains("restore a backup"), "{error}");
     }
 }
 

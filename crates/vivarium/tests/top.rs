@@ -85,6 +85,7 @@ fn one_address_shows_the_whole_ensemble_and_evicts_a_session_anywhere() {
         (code, json!(column(&rows, "serving"))),
         (Some(1), json!([false, null, null]))
     );
+    assert_eq!(rows[0]["reason"]["name"], "quorum");
     assert!(
         rows[0]["error"]
             .as_str()

@@ -1,12 +1,20 @@
 //! An unreadable sector is corruption, and never a torn write.
 
 use crate::support::disk::MemDisk;
-use crate::support::harness::{Harness, config};
+use crate::support::harness::{self, Harness};
 use crate::support::model::{Sink, txn};
 use wal::{Disk, DiskOp, File, Recovered, RecoveryError, Repair, Wal, WalConfig};
 use zk_types::{Epoch, Standing};
 
 const BLOCK: u64 = 4096;
+
+/// A full segment would end with the last batch, and so prove that it was durable.
+fn config() -> WalConfig {
+    WalConfig {
+        segment_bytes: 8 * BLOCK,
+        ..harness::config()
+    }
+}
 
 /// A disk on which reads of one block fail with `error`, until the whole block is written.
 struct BadBlock {
@@ -73,7 +81,8 @@ impl BadBlock {
 
 /// A member's log with two snapshots, whose last batch is the only one after them.
 fn log() -> MemDisk {
-    let mut harness = Harness::without_crash_checks(1);
+    let mut harness = Harness::with_config(1, config());
+    harness.crash_every = usize::MAX / 8;
     harness.begin_epoch();
     for at in 0..2 {
         harness.append_durably(Epoch(1), txn(3_000, at));

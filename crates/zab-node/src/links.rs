@@ -52,7 +52,7 @@ const LEARNER_FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// Size and time limits for a dialling peer's handshake. Notifications are smaller.
 const HANDSHAKE_BYTES_MAX: usize = 1_024;
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+const HANDSHAKE_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 /// The most links that may wait for their handshake.
 const UNADMITTED_MAX: usize = 64;
@@ -81,6 +81,8 @@ pub struct Links {
     member_lists: MemberLists,
     /// An older election link may have died silently, and is replaced before use.
     link_age_max: Duration,
+    /// Long enough for any link whose round trip fits into `sync_limit`.
+    handshake_timeout: Duration,
     buffer_bytes: usize,
     dialled_count: u64,
     links: BTreeMap<LinkId, Link>,
@@ -204,6 +206,7 @@ impl Links {
             admits_non_members: settings.reconfigurable,
             member_lists: MemberLists::default(),
             link_age_max: settings.tick * 2,
+            handshake_timeout: HANDSHAKE_TIMEOUT_MIN.max(settings.tick * settings.sync_limit / 2),
             buffer_bytes: settings.sizes.link_buffer_bytes,
             dialled_count: 0,
             links: BTreeMap::new(),
@@ -368,7 +371,7 @@ impl Links {
             let (_, oldest) = *self.unadmitted.first().expect("the set is full");
             self.close(oldest);
         }
-        self.unadmitted.insert((now + HANDSHAKE_TIMEOUT, id));
+        self.unadmitted.insert((now + self.handshake_timeout, id));
         self.auth.on_accepted(id);
         let purpose = match port {
             PeerPort::Election => Purpose::ElectionIn { from: None },

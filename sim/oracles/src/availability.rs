@@ -43,6 +43,8 @@ struct ServerRecord {
     /// From when it owes its clients service; `None` unless it and its leader are sound.
     owes_from: Option<Micros>,
     has_served: bool,
+    /// When it was last down. A client notices a loss of power only when it next sends.
+    down_at: Option<Micros>,
     isolation: Option<Isolation>,
 }
 
@@ -146,10 +148,16 @@ impl Availability {
                 .excused("because no quorum is sound, or it is slower than the bounds");
         }
         let sync_timeout = settings.longest_sync_timeout();
+        let earlier: Vec<_> = self.servers.iter().map(|record| record.term).collect();
         for (server, record) in self.servers.iter_mut().enumerate() {
             let (before, term) = (record.term, terms[server]);
             record.term = term;
-            let is_sound = |term: &(usize, Epoch)| applies && sound[server] && sound[term.0];
+            record.down_at = roles[server].map_or(Some(now), |_| record.down_at);
+            // A leader may have crashed and recovered before its follower misses it.
+            let is_sound = |term: &(usize, Epoch)| {
+                let is_led = [earlier[term.0], terms[term.0]].contains(&Some(*term));
+                applies && sound[server] && sound[term.0] && is_led
+            };
             if let Some((leader, epoch)) = before.filter(is_sound) {
                 Rule::LeaderKept.checked();
                 if term != before {

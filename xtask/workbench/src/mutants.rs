@@ -345,7 +345,9 @@ fn mutants() -> Result<BTreeMap<String, String>> {
 }
 
 fn mutants_in(text: &str) -> impl Iterator<Item = String> {
-    text.split("mutant!(").skip(1).filter_map(|rest| {
+    text.match_indices("mutant!(").filter_map(|(at, call)| {
+        // The macro's documentation quotes calls.
+        let rest = (!text[..at].ends_with('`')).then_some(&text[at + call.len()..])?;
         let name = rest.trim_start().strip_prefix('"')?.split('"').next()?;
         Some(name.to_owned())
     })

@@ -447,7 +447,8 @@ fn a_clone_of_the_leader_is_refused_for_as_long_as_the_leader_sends() {
     let file = list(&["a", "b", "c"], 0);
     let mut links = Server::start(&file, &file).links;
     links.dial_quorum(LinkId(1), ServerId(2));
-    let Some(Effect::Dial { link, .. }) = links.poll_effect() else {
+    let mut effects = core::iter::from_fn(|| links.poll_effect());
+    let Some(Effect::Dial { link, .. }) = effects.find(|it| !matches!(it, Effect::Zab(_))) else {
         panic!("the leader is not dialled");
     };
     let mut now = Instant::ZERO;

@@ -46,8 +46,12 @@ fn the_newest_copy_gives_up_its_vote_and_keeps_its_files_before_it_rejoins() {
     ensemble.start_server(2);
     ensemble.wait_until_all_serve();
     let notices = ensemble.notices(2);
-    let at =
-        |is_it: &dyn Fn(&Notice) -> bool| notices.iter().position(is_it).expect("it is logged");
+    let at = |is_it: &dyn Fn(&Notice) -> bool| {
+        notices
+            .iter()
+            .position(is_it)
+            .unwrap_or_else(|| panic!("{notices:?}"))
+    };
     let order = [
         at(&|it| matches!(it, Notice::Note(Note::WritesLost { .. }))),
         at(&|it| *it == Notice::Note(Note::Standing(Standing::Damaged))),

@@ -1,5 +1,6 @@
 //! The notices that explain why a server is not serving.
 
+use crate::reconfig::write;
 use crate::support::*;
 use replica::{Need, Notice, advice};
 use std::time::Duration;
@@ -111,8 +112,11 @@ fn refound_is_not_advised_while_a_server_with_newer_data_may_return() {
 fn a_server_with_another_ensembles_disk_names_the_conflict() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     let mut other = Ensemble::start(3, STORAGE, 2);
-    ensemble.stop_server(0);
-    other.stop_server(0);
+    for side in [&mut ensemble, &mut other] {
+        let mut client = connect(side, 0);
+        write(side, 0, &mut client, "/own");
+        side.stop_server(0);
+    }
     *ensemble.disk(0) = std::mem::take(other.disk(0));
     ensemble.start_server(0);
     ensemble.advance(TICK * 60);

@@ -45,9 +45,11 @@ impl Row {
         let availability = report.and_then(|report| report.availability.clone());
         let availability = availability.unwrap_or_default();
         let reason = availability.reason.as_ref().map(|it| it.message.clone());
-        let explain = |why| match reason.or_else(|| view.and_then(EnsembleView::why_out_of_date)) {
-            Some(cause) => format!("{why} ({cause})"),
-            None => why,
+        let causes = view.and_then(EnsembleView::why_out_of_date).into_iter();
+        let causes = causes.chain(reason).collect::<Vec<_>>().join("; ");
+        let explain = |why| match causes.is_empty() {
+            true => why,
+            false => format!("{why} ({causes})"),
         };
         Row {
             server,

@@ -56,8 +56,11 @@ pub(crate) fn recover(config: &WalConfig, disk: &mut MemDisk) -> (Wal, Recovered
 
 impl Harness {
     pub(crate) fn new(seed: u64) -> Self {
+        Harness::with_config(seed, config())
+    }
+
+    pub(crate) fn with_config(seed: u64, config: WalConfig) -> Self {
         let mut disk = MemDisk::default();
-        let config = config();
         let (wal, recovered, _) = recover(&config, &mut disk);
         assert!(recovered.fresh);
         Harness {

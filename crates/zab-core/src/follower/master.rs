@@ -267,8 +267,8 @@ impl Follower {
         let learner = self.master.learners.by_link.get_mut(&link).ok_or(())?;
         let (was_synced, was_backlogged) = (learner.is_synced(), learner.is_backlogged(cx));
         learner.on_ack(cx, zxid)?;
+        learner.progress_at = now;
         if !was_synced {
-            learner.progress_at = now;
             learner.send_uptodate(cx);
             if learner.awaits_record_after().is_some() {
                 // It needs no witness: the leader has confirmed that it is an observer, and every

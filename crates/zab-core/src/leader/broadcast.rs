@@ -132,8 +132,8 @@ impl Leader {
         let learner = self.learners.by_link.get_mut(&link).ok_or(())?;
         let was_synced = learner.is_synced();
         learner.on_ack(cx, zxid)?;
+        learner.progress_at = now;
         if !was_synced {
-            learner.progress_at = now;
             // If the learner had reported a later epoch, it no longer needs a new one: it lost its disk, or the report was false.
             self.locked_out.remove(&learner.server);
             if self.locked_out.is_empty() {

@@ -441,11 +441,13 @@ impl Learner {
         Ok(())
     }
 
-    /// When the oldest unacknowledged record was sent or held back, if the learner is synchronised.
+    /// Since when a synchronised learner has owed an ACK without sending one, or has been held back.
+    /// A slow disk works through a burst, so the age of a record alone shows no fault.
     pub(crate) fn unacked_since(&self) -> Option<Instant> {
         let stream = self.stream().filter(|s| s.handshake >= Handshake::Acked)?;
-        let sent_at = stream.in_flight.front().map(|flight| flight.sent_at);
-        sent_at
+        let oldest = stream.in_flight.front();
+        oldest
+            .map(|flight| flight.sent_at.max(self.progress_at))
             .into_iter()
             .chain(stream.held_back.map(|(_, since)| since))
             .min()

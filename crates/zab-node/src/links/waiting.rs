@@ -64,10 +64,11 @@ struct Peers {
 }
 
 impl Peers {
-    /// The leader that a peer follows or is.
+    /// The leader that a peer with data follows or is. Empty servers also elect leaders that can never begin.
     fn leader(&self) -> Option<ServerId> {
         let all = self.present.iter().map(|(_, said)| said);
-        let decided = all.filter(|said| said.state != PeerState::Looking);
+        let decided = all
+            .filter(|said| said.standing == Standing::Member && said.state != PeerState::Looking);
         Some(decided.max_by_key(|said| said.round)?.vote?.leader)
     }
 

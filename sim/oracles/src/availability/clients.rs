@@ -35,6 +35,8 @@ pub enum Incident {
 #[derive(Clone, Default)]
 pub(super) struct ClientRecord {
     pub(super) is_trickling: bool,
+    /// When it was last seen without its present connection.
+    disconnected_at: Micros,
     /// The global session that it has used ever since its servers have owed it service.
     kept_session: Option<i64>,
     /// Its last session that was global. It may have expired since.
@@ -70,6 +72,10 @@ impl Availability {
             record.global_session = state.session;
         }
         let is_global = record.global_session == state.session;
+        let connected_after = record.disconnected_at;
+        if !state.is_connected || !state.incidents.is_empty() {
+            record.disconnected_at = now;
+        }
         if round_trip == 0 {
             record.early_session = state.session;
         }
@@ -90,6 +96,8 @@ impl Availability {
             let server = (&self.servers[server], settings.timing(server));
             if incident == Incident::RefusedForMemory {
                 check_refusal(settings, &self.servers, time, data_bytes).map_err(blame)?;
+            } else if server.0.down_at >= Some(connected_after) {
+                Rule::LiveClientKept.excused("because the connection is older than its server");
             } else if server.0.owes_at(time) {
                 let what = match incident == Incident::ClosedByServer {
                     true => "was disconnected",

@@ -57,6 +57,7 @@ pub(super) struct Link {
     pub(super) acked: u64,
     pub(super) committed: u64,
     pub(super) unacked: VecDeque<Proposal>,
+    pub(super) acked_at: Micros,
     pub(super) unacked_bytes: usize,
     unanswered: VecDeque<Ping>,
     pub(super) last_ping: Ping,
@@ -183,7 +184,7 @@ impl Link {
             PeerMessage::NewLeader { .. } => self.stage = Stage::Announced,
             PeerMessage::Ack { zxid } => {
                 self.stage = self.stage.max(Stage::Synchronised);
-                self.acked = zxid;
+                (self.acked, self.acked_at) = (zxid, now);
                 self.confirm(zxid);
             }
             PeerMessage::UpToDate { committed } => {

@@ -78,9 +78,10 @@ impl Links {
             format!("a message from {}", link.name())
         })?;
         let (since, limit) = match (link.stage, link.unacked.front()) {
-            (Stage::Synchronised | Stage::Serving, Some(oldest)) => {
-                (oldest.time, self.disk_timeout() + self.ping_interval())
-            }
+            (Stage::Synchronised | Stage::Serving, Some(oldest)) => (
+                oldest.time.max(link.acked_at),
+                self.disk_timeout() + self.ping_interval(),
+            ),
             (Stage::Announced, _) => (link.stage_since, limit + self.limits.sync_timeout),
             _ => return Ok(()),
         };

@@ -306,7 +306,7 @@ rules! {
             "a learner leaves a leader that is silent for `syncLimit`, or for `initLimit` until it is synchronised"
             "every step of a learner";
         SlowLearner L22 Liveness "slow learner"
-            "a leader drops a learner that owes an ACK for 3 `syncLimit`, or that of NEWLEADER for both limits together"
+            "a leader drops a learner that owes an ACK and sends none for 3 `syncLimit`, or that of NEWLEADER for both limits together"
             "every step of a leader or observer master";
         EpochTimeout L23 Liveness "epoch timeout"
             "a candidate gives up when one phase of establishing its epoch exceeds `initLimit`"
