@@ -387,7 +387,7 @@ fn sessions_last_while_nothing_fails() {
 fn the_mutant_of_the_successor_is_killed() {
     let name = "successor-shortens-the-grace";
     zk_types::activate_mutant(name);
-    let outcome = std::panic::catch_unwind(a_successor_keeps_the_longer_grace_that_was_promised);
+    let outcome = std::panic::catch_unwind(a_longer_grace_is_remembered_through_short_terms);
     zk_types::activate_mutant("");
     assert!(outcome.is_err(), "{name} survives");
     println!("{name}: killed");

@@ -4,7 +4,6 @@ use crate::reconfig::{reconfig, server_line, write};
 use crate::stale_members::membership;
 use crate::support::*;
 use replica::Notice;
-use zab_core::io::Note;
 use zk_types::Standing;
 
 /// Servers 1 and 2 were restored and serve. Server 3 is stopped, and has committed `change` and `/lost`.
@@ -41,23 +40,11 @@ fn is_set_aside(notice: &Notice) -> bool {
 }
 
 #[test]
-fn the_newest_copy_gives_up_its_vote_and_keeps_its_files_before_it_rejoins() {
+fn the_newest_copy_keeps_its_files_and_rejoins() {
     let mut ensemble = restored_without(false, None);
     ensemble.start_server(2);
     ensemble.wait_until_all_serve();
     let notices = ensemble.notices(2);
-    let at = |is_it: &dyn Fn(&Notice) -> bool| {
-        notices
-            .iter()
-            .position(is_it)
-            .unwrap_or_else(|| panic!("{notices:?}"))
-    };
-    let order = [
-        at(&|it| matches!(it, Notice::Note(Note::WritesLost { .. }))),
-        at(&|it| *it == Notice::Note(Note::Standing(Standing::Damaged))),
-        at(&is_set_aside),
-    ];
-    assert!(order.is_sorted(), "{notices:?}");
     assert_eq!(notices.iter().filter(|it| is_set_aside(it)).count(), 1);
     let replica = ensemble.replica(2);
     assert_eq!(replica.summary().standing, Standing::Member);
