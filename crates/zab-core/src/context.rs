@@ -496,7 +496,8 @@ impl Context {
         } else {
             standing::Log::Ensemble
         };
-        let becomes = standing::after_contact(self.standing(), log, theirs, state)?;
+        let becomes =
+            standing::after_contact(self.standing(), log, theirs, state != PeerState::Looking)?;
         self.set_standing(becomes);
         Some(becomes)
     }

@@ -27,7 +27,6 @@
 //! Source: `zab.md` §17.
 
 use crate::interface::DiskMark;
-use crate::message::PeerState;
 use crate::quorum::{Quorum, QuorumRule};
 use crate::server_set::ServerSet;
 use zk_types::{ServerId, Standing, mutant};
@@ -139,10 +138,9 @@ pub(crate) fn after_contact(
     mine: Standing,
     log: Log,
     theirs: Standing,
-    state: PeerState,
+    has_leader: bool,
 ) -> Option<Standing> {
     let ensemble_exists = theirs != Standing::Fresh;
-    let has_leader = state != PeerState::Looking;
     mutant!("empty-servers-never-start-over", has_leader = true);
     match (mine, log) {
         // Only a leader can readmit an amnesiac, and the last member may be wiped before one is
@@ -235,7 +233,7 @@ mod tests {
             .flat_map(|mine| ALL.map(|theirs| (mine, theirs)))
         {
             for log in [Log::Empty, Log::MarkedNew, Log::Ensemble] {
-                let becomes = after_contact(mine, log, theirs, PeerState::Following);
+                let becomes = after_contact(mine, log, theirs, true);
                 let changes = mine == Standing::Fresh && theirs != Standing::Fresh;
                 assert_eq!(becomes.is_some(), changes);
             }
@@ -244,20 +242,12 @@ mod tests {
 
     #[test]
     fn only_an_unmarked_empty_server_waits_for_a_leader_before_it_changes_state() {
-        let met = |log, state| after_contact(Standing::Fresh, log, Standing::Member, state);
-        assert_eq!(met(Log::Empty, PeerState::Looking), None);
-        assert_eq!(
-            met(Log::Empty, PeerState::Leading),
-            Some(Standing::Amnesiac)
-        );
-        assert_eq!(
-            met(Log::MarkedNew, PeerState::Looking),
-            Some(Standing::Amnesiac)
-        );
-        assert_eq!(
-            met(Log::Ensemble, PeerState::Looking),
-            Some(Standing::Member)
-        );
+        let met =
+            |log, has_leader| after_contact(Standing::Fresh, log, Standing::Member, has_leader);
+        assert_eq!(met(Log::Empty, false), None);
+        assert_eq!(met(Log::Empty, true), Some(Standing::Amnesiac));
+        assert_eq!(met(Log::MarkedNew, false), Some(Standing::Amnesiac));
+        assert_eq!(met(Log::Ensemble, false), Some(Standing::Member));
     }
 
     #[cfg(mutants)]
@@ -271,8 +261,7 @@ mod tests {
 
     #[test]
     fn the_log_of_a_standalone_server_never_makes_it_a_member() {
-        let met =
-            |theirs| after_contact(Standing::Fresh, Log::Standalone, theirs, PeerState::Looking);
+        let met = |theirs| after_contact(Standing::Fresh, Log::Standalone, theirs, false);
         assert_eq!(ALL.map(met), [None, Some(Standing::Amnesiac), None, None]);
     }
 

@@ -310,3 +310,20 @@ type WithFindings<T> = (T, Vec<Finding>);
 
 /// The payload of a small file, with its sequence number.
 pub(super) type Value = (u64, Vec<u8>);
+
+/// Reads a small file without repairing it: it may belong to another server.
+pub(super) fn peek<D: Disk>(
+    access: &mut Access<'_, D>,
+    kind: SlotKind,
+    file: &File,
+) -> Result<Option<Value>, RecoveryError<D::Error>> {
+    if access.length(file).is_none() {
+        return Ok(None);
+    }
+    Ok(match kind.read(&access.read(file, slots::FILE_BYTES)?) {
+        Slots::Value {
+            sequence, payload, ..
+        } => Some((sequence, payload)),
+        Slots::UnknownVersion(_) | Slots::Lost => None,
+    })
+}

@@ -1,8 +1,7 @@
 //! Reads all the history that a stopped server has kept, from its oldest snapshot on. Writes nothing.
 
-use super::access::Access;
+use super::access::{Access, peek};
 use super::segments::{self, SegmentFile, Status};
-use super::standalone::peek;
 use super::walk::{Log, LogScanner};
 use super::{Finding, RecoveryError, base, open, owner};
 use crate::format::manifest::{self, Manifest};

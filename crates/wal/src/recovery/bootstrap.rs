@@ -1,7 +1,7 @@
 //! Bootstraps a data directory from an imported snapshot. The API calls this *founding*, as in founding a city.
 
 use super::access::Access;
-use super::{RecoveryError, open, owner};
+use super::{RecoveryError, owner};
 use crate::format::manifest::Manifest;
 use crate::format::{RecordId, as_u64, names};
 use crate::snapshot::write_snapshot;
@@ -79,7 +79,7 @@ impl Wal {
             standing: Standing::Fresh,
         };
         // The identity is written last, because the directories are not valid without it.
-        open::initialize(&mut access, identity, promise, &manifest)?;
+        owner::initialize(&mut access, identity, promise, &manifest)?;
         Ok(())
     }
 

@@ -1,8 +1,7 @@
 //! Access to the `history` file while no log is open.
 
 use super::RecoveryError;
-use super::access::Access;
-use super::standalone::peek;
+use super::access::{Access, peek};
 use crate::format::{history, names};
 use crate::{DataIdentity, Disk, Wal, WalConfig};
 use alloc::vec::Vec;

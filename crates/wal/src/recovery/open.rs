@@ -1,12 +1,12 @@
 //! Reads the metadata files `promise` (the accepted epoch and voter state) and `manifest` (which
-//! segments and snapshots are valid), or creates them on the first start.
+//! segments and snapshots are valid).
 
 use super::access::Access;
-use super::{Finding, RecoveryError, owner};
+use super::{Finding, RecoveryError};
+use crate::Disk;
 use crate::format::manifest::{self, Manifest};
 use crate::format::names::Name;
-use crate::format::{names, promise, slots};
-use crate::{DataIdentity, Directory, Disk};
+use crate::format::{names, promise};
 use zk_types::Promise;
 
 /// The manifest, or a substitute for a lost one.
@@ -18,26 +18,6 @@ pub(super) struct LoadedManifest {
 
 /// The promise with its sequence number, `None` when it is lost.
 pub(super) type Promised = Option<(u64, Promise)>;
-
-/// Initializes empty directories. The identity is written last, so a directory with an identity is complete, and one
-/// without was never used.
-pub(super) fn initialize<D: Disk>(
-    access: &mut Access<'_, D>,
-    identity: DataIdentity,
-    first_promise: Promise,
-    first_manifest: &Manifest,
-) -> Result<(), RecoveryError<D::Error>> {
-    let storage_id = identity.storage_id;
-    let (promise, first) = (names::promise(), promise::encode(first_promise));
-    access.run_all(&promise::kind(storage_id).create(&promise, &first))?;
-    let (manifest, first) = (names::manifest(), first_manifest.encode());
-    access.run_all(&manifest::kind(storage_id).create(&manifest, &first))?;
-    access.sync_directory(Directory::Log)?;
-    access.files.insert(promise, slots::FILE_BYTES);
-    access.files.insert(manifest, slots::FILE_BYTES);
-    owner::write_identity(access, identity)?;
-    owner::write_log_identity(access, identity)
-}
 
 pub(super) fn promise<D: Disk>(
     access: &mut Access<'_, D>,

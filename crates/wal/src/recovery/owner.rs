@@ -9,9 +9,8 @@
 //! | `identity` is lost otherwise, or the whole log directory | The promise counts as lost | Refused |
 //! | Another server's data, or two directories that do not match | Refused | Refused |
 
-use super::access::Access;
-use super::standalone::peek;
-use super::{Finding, RecoveryError, open};
+use super::access::{Access, peek};
+use super::{Finding, RecoveryError};
 use crate::format::manifest::{self, Manifest};
 use crate::format::names::{self, Name};
 use crate::format::segment::{self, HEADER_BYTES, HeaderRead};
@@ -19,7 +18,7 @@ use crate::format::slots::{self, Slots};
 use crate::format::{as_u64, identity, promise};
 use crate::{DataIdentity, Directory, Disk, DiskOp, File, Repair};
 use alloc::vec::Vec;
-use zk_types::{ServerId, mutant};
+use zk_types::{Promise, ServerId, mutant};
 
 /// The owner of the directories.
 pub(super) struct Ownership {
@@ -60,7 +59,7 @@ pub(super) fn establish<D: Disk>(
     let (identity, fresh) = match find(access, me)? {
         Owner::Nobody => {
             let identity = mine(new_storage_id);
-            open::initialize(access, identity, promise::FIRST, &Manifest::first())?;
+            initialize(access, identity, promise::FIRST, &Manifest::first())?;
             (identity, true)
         }
         // With another server's promise and log, this one could promise an epoch twice, or vote
@@ -97,6 +96,26 @@ pub(super) fn establish<D: Disk>(
         fresh,
         is_linked,
     })
+}
+
+/// Initializes empty directories. The identity is written last, so a directory with an identity is complete, and one
+/// without was never used.
+pub(super) fn initialize<D: Disk>(
+    access: &mut Access<'_, D>,
+    identity: DataIdentity,
+    first_promise: Promise,
+    first_manifest: &Manifest,
+) -> Result<(), RecoveryError<D::Error>> {
+    let storage_id = identity.storage_id;
+    let (promise, first) = (names::promise(), promise::encode(first_promise));
+    access.run_all(&promise::kind(storage_id).create(&promise, &first))?;
+    let (manifest, first) = (names::manifest(), first_manifest.encode());
+    access.run_all(&manifest::kind(storage_id).create(&manifest, &first))?;
+    access.sync_directory(Directory::Log)?;
+    access.files.insert(promise, slots::FILE_BYTES);
+    access.files.insert(manifest, slots::FILE_BYTES);
+    write_identity(access, identity)?;
+    write_log_identity(access, identity)
 }
 
 /// Reads the owner, and changes nothing. A standalone server's data may be taken by any id, so

@@ -3,10 +3,9 @@
 //! names. The files with one prefix are a *copy*.
 
 use super::RecoveryError;
-use super::access::Access;
+use super::access::{Access, peek};
 use super::open::LoadedManifest;
 use super::segments::SegmentFile;
-use super::standalone::peek;
 use crate::format::manifest::{self, Manifest};
 use crate::format::names::{self, Cause, Name};
 use crate::format::{identity, slots};

@@ -1,13 +1,12 @@
 //! Reassigns or empties directories that no other server relies on: a standalone server's, or unused ones. The
 //! *promise* file holds the accepted epoch, and records whether the server ran standalone.
 
-use super::access::{Access, Value};
+use super::access::{Access, peek};
 use super::owner::{self, Owner};
 use super::{RecoveryError, open};
 use crate::format::manifest::{self, Manifest};
-use crate::format::slots::{self, SlotKind, Slots};
 use crate::format::{names, promise};
-use crate::{DataIdentity, Directory, Disk, DiskOp, File, Wal, WalConfig};
+use crate::{DataIdentity, Directory, Disk, DiskOp, Wal, WalConfig};
 use zk_types::{ServerId, Standing, Zxid, mutant};
 
 impl Wal {
@@ -99,21 +98,4 @@ fn change_owner<D: Disk>(
     access.run(&DiskOp::Remove { file })?;
     access.sync_directory(Directory::Data)?;
     owner::write_identity(access, DataIdentity { server, ..found })
-}
-
-/// Reads a small file without repairing it: it may belong to another server.
-pub(super) fn peek<D: Disk>(
-    access: &mut Access<'_, D>,
-    kind: SlotKind,
-    file: &File,
-) -> Result<Option<Value>, RecoveryError<D::Error>> {
-    if access.length(file).is_none() {
-        return Ok(None);
-    }
-    Ok(match kind.read(&access.read(file, slots::FILE_BYTES)?) {
-        Slots::Value {
-            sequence, payload, ..
-        } => Some((sequence, payload)),
-        Slots::UnknownVersion(_) | Slots::Lost => None,
-    })
 }
