@@ -111,7 +111,10 @@ fn refound_is_not_advised_while_a_server_with_newer_data_may_return() {
 #[test]
 fn a_server_with_another_ensembles_disk_names_the_conflict() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
-    let mut other = Ensemble::start_with(3, STORAGE, 9, |config| config.seed[1] ^= 1);
+    // A second start draws another history id.
+    let mut other = new_ensemble();
+    (0..3).for_each(|index| other.start_server(index));
+    other.wait_until_all_serve();
     for (side, path) in [(&mut ensemble, "/own"), (&mut other, "/other")] {
         let mut client = connect(side, 0);
         write(side, 0, &mut client, path);
