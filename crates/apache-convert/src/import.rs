@@ -1,7 +1,7 @@
 //! `vivarium import`: converts Apache ZooKeeper data to a Vivarium `dataDir`.
 
 use super::directory::{ApacheFiles, data_dir_of};
-use super::new_directory::{NewDirectory, create_file, sync_directory};
+use super::new_directory::{NewDirectory, create_directory, create_file, sync_directory};
 use super::{MoveError, history};
 use crate::arguments::ImportArguments;
 use std::ffi::OsString;
@@ -12,6 +12,9 @@ use vivarium_log::Log;
 use wal::{DataIdentity, Wal};
 use wal_fs::{DataDirectories, FileDisk, WhenMissing};
 use zk_types::{ServerId, Zxid};
+
+/// The name of the server's subdirectory until it has the import's marker.
+const STAGED: &str = "vivarium-1.part";
 
 /// Reads the old files to the end before it writes the first new file. If it is interrupted,
 /// no server starts on the new directory, and the command can be repeated.
@@ -38,9 +41,10 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     let log_path = arguments.to_log_dir.as_deref();
     let logs = log_path.map(claim).transpose()?.flatten();
     let log_path = log_path.unwrap_or(&arguments.to);
+    // From here until the end of `found`, no server starts on these directories.
+    create_marked(&arguments.to)?;
     let directories = DataDirectories::open(&arguments.to, log_path, WhenMissing::Create)?;
     let mut disk = FileDisk::new(directories);
-    // From here until the end of `found`, no server starts on these directories.
     Wal::begin_import(&mut disk)?;
     write_myid(&arguments.to, server)?;
     sync_with_parents(&arguments.to)?;
@@ -69,10 +73,28 @@ fn claim(path: &Path) -> Result<Option<NewDirectory>, MoveError> {
         let is_marker = |name: &OsString| name.to_string_lossy().starts_with(Wal::IMPORT_MARKER);
         names.is_empty() || names.iter().any(is_marker)
     });
-    if was_interrupted {
+    if was_interrupted || path.join(STAGED).exists() {
         return Ok(None);
     }
     NewDirectory::create(path).map(Some)
+}
+
+/// Creates the server's subdirectory together with the import's marker. After a power cut, an empty
+/// one would pass for that of a new server.
+fn create_marked(directory: &Path) -> Result<(), MoveError> {
+    let target = directory.join(DataDirectories::SUBDIRECTORY);
+    if target.exists() {
+        return Ok(());
+    }
+    let staged = directory.join(STAGED);
+    create_directory(&staged)?;
+    let marker = staged.join(Wal::IMPORT_MARKER);
+    // An interrupted import may have left it.
+    let _ = fs::remove_file(&marker);
+    let created = create_file(&marker).and_then(|file| file.sync_all());
+    created.map_err(MoveError::file("write", &marker))?;
+    sync_directory(&staged)?;
+    fs::rename(&staged, &target).map_err(MoveError::file("create", &target))
 }
 
 /// Creates or replaces `myid`.
