@@ -341,7 +341,7 @@ impl Durability {
         // A corrupt file gives a server no reason to cut its log before its next start.
         let is_unknown = self.awaits_repair(server) || is_fault && self.corrupt[server].is_empty();
         self.corrupt[server].retain(|file| disk.durable_file(file).is_some());
-        let (before, base) = (self.images[server].promise, self.images[server].base.0);
+        let before = self.images[server].promise;
         let Some(change) = self.images[server].refresh(disk) else {
             return Ok(());
         };
@@ -350,10 +350,11 @@ impl Durability {
         if is_unknown {
             self.logs[server] = LogState::unknown();
         }
-        // An older snapshot hides the corruption of a newer one only until its undo window ends.
+        // Older files hide the corruption of a snapshot only until their undo window ends.
         let is_snapshot = |file: &File| file.name.starts_with("snapshot.");
-        let has_lost_base =
-            self.images[server].base.0 < base && self.corrupt[server].iter().any(is_snapshot);
+        let has_lost_base = self.images[server].last() == 0
+            && !change.removed.is_empty()
+            && self.corrupt[server].iter().any(is_snapshot);
         if is_unknown || is_fault || has_lost_base {
             excuse_log_rules();
         } else {
