@@ -15,9 +15,6 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use zk_types::{Chain, Promise, SnapshotId, SnapshotMeta, VectoredBytes, Zxid, mutant};
 
-/// A batch counts as a burst if it takes this fraction of what is left of its segment.
-const BURST_DIVISOR: u64 = 16;
-
 /// Whether the front of the queue was issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Issued {
@@ -68,23 +65,14 @@ impl Wal {
         }
     }
 
-    /// A manifest takes two syncs, and a burst of records that does not need it goes first. The
-    /// burst soon fills the segment, and all that has to be listed by then shares one write.
+    /// Listing the next segment takes two syncs. Records that do not need it do not wait for them.
     fn can_append_before_manifest(&self) -> bool {
-        let Some(Work::Append(batch)) = self.queue.front() else {
-            return false;
-        };
-        let can_wait = |after: &AfterManifest| {
-            matches!(
-                after,
-                AfterManifest::SegmentListed(_) | AfterManifest::SnapshotListed { .. }
-            )
-        };
         let room = self.segments.room(self.history.tail().end);
-        self.flush != Flush::Batching
-            && as_u64(batch.bytes) > room / BURST_DIVISOR
-            && batch.fitting(room) > 0
-            && self.after_next_manifest.iter().all(can_wait)
+        matches!(
+            self.after_next_manifest[..],
+            [AfterManifest::SegmentListed(_)]
+        ) && self.flush != Flush::Batching
+            && matches!(self.queue.front(), Some(Work::Append(batch)) if batch.fitting(room) > 0)
     }
 
     pub(super) fn on_log_done(&mut self, step: InFlight) {
