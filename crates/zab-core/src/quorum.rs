@@ -18,6 +18,7 @@ pub trait Quorum {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Majority {
     voters: ServerSet,
+    size: u32,
 }
 
 impl Majority {
@@ -27,16 +28,17 @@ impl Majority {
     /// When there are none.
     pub fn new(voters: ServerSet) -> Self {
         assert!(!voters.is_empty(), "an ensemble has voters");
-        Majority { voters }
+        let size = voters.len();
+        Majority { voters, size }
     }
 }
 
 impl Quorum for Majority {
     fn is_quorum(&self, set: ServerSet) -> bool {
-        let present = set.intersection(self.voters).len();
+        let present = self.voters.count_common(&set);
         mutant!("observers-counted", present = set.len());
-        mutant!("quorum-off-by-one", return 2 * present >= self.voters.len());
-        2 * present > self.voters.len()
+        mutant!("quorum-off-by-one", return 2 * present >= self.size);
+        2 * present > self.size
     }
 }
 
@@ -113,7 +115,7 @@ impl QuorumRule {
         let groups = match &self.kind {
             _ if !self.is_quorum(set) => return None,
             RuleKind::Majority(_) => {
-                let present = set.intersection(self.voters).len();
+                let present = self.voters.count_common(&set);
                 return Some((present - self.voters.len() / 2 - 1) as usize);
             }
             RuleKind::Joint(rules) => return rules.0.spare(set).min(rules.1.spare(set)),

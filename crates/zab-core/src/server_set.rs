@@ -61,6 +61,20 @@ impl ServerSet {
         small + self.large.iter().map(|id| u32::from(*id != 0)).sum::<u32>()
     }
 
+    /// The size of the intersection. Every acknowledgement asks for it, so no set is built.
+    pub(crate) fn count_common(&self, other: &ServerSet) -> u32 {
+        let mut count = 0;
+        for (mine, theirs) in self.small.iter().zip(&other.small) {
+            if *mine != 0 {
+                count += (mine & theirs).count_ones();
+            }
+        }
+        for id in self.large.iter().take_while(|id| **id != 0) {
+            count += u32::from(other.large.contains(id));
+        }
+        count
+    }
+
     /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         *self == ServerSet::EMPTY
@@ -152,5 +166,6 @@ mod tests {
             .collect();
         let both = [64, 256, u64::MAX].map(ServerId).into_iter().collect();
         assert_eq!(set.intersection(other), both);
+        assert_eq!((set.count_common(&other), other.count_common(&set)), (3, 3));
     }
 }

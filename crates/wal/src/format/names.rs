@@ -61,7 +61,12 @@ pub(crate) fn manifest() -> File {
 }
 
 pub(crate) fn segment(generation: u64) -> File {
-    log_file(&format!("log.{generation:016x}"))
+    // Every append names its segment, and `format!` would take several times as long.
+    let mut file = log_file("log.0000000000000000");
+    let digits = format!("{generation:x}");
+    file.name.truncate(file.name.len() - digits.len());
+    file.name.push_str(&digits);
+    file
 }
 
 pub(crate) fn spare(generation: u64) -> File {
