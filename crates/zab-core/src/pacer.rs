@@ -173,7 +173,8 @@ impl Pacer {
         if probe.in_transit <= self.window_min {
             self.round_trip.record(took);
             self.quiet_round_trip.record(took);
-        } else {
+        } else if !self.round_trip.usual.is_zero() {
+            // An answer behind data can lower a known round trip, but cannot stand in for one.
             self.round_trip.usual = self.round_trip.usual.min(took);
             let usual = self.quiet_round_trip.usual.min(took);
             self.quiet_round_trip = RoundTrip { usual, last: usual };
@@ -257,6 +258,30 @@ mod tests {
         assert!(pacer.is_full());
         pacer.on_answer(2, Instant::from_millis(1));
         assert!(!pacer.is_full());
+    }
+
+    #[test]
+    fn a_long_link_whose_first_probe_follows_data_speeds_up_within_a_few_round_trips() {
+        let mut pacer = Pacer::new(Duration::from_millis(500), 2_000);
+        let (mut now, mut id) = (Instant::ZERO, 0);
+        for _ in 0..6 {
+            while !pacer.is_full() {
+                match pacer.needs_probe() {
+                    true => {
+                        id += 1;
+                        pacer.on_probe(id, now);
+                    }
+                    false => pacer.on_sent(10_000, now),
+                }
+            }
+            id += 1;
+            pacer.on_probe(id, now);
+            now = now + Duration::from_millis(750);
+            while let Some(probe) = pacer.probes.front() {
+                pacer.on_answer(probe.id, now);
+            }
+        }
+        assert!(pacer.room() > 1_000_000, "{}", pacer.room());
     }
 
     #[test]
