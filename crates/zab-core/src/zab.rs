@@ -310,8 +310,10 @@ impl Zab {
                 Next::Stay => return,
                 Next::Look { unreachable } => {
                     self.end_role(now);
-                    if self.cx.disk_watch.lags(&self.cx.store, now) {
-                        self.cx.on_disk_stalled();
+                    // An observer gets only committed records, so a slow disk always lags.
+                    let cx = &mut self.cx;
+                    if cx.votes(cx.me) && cx.disk_watch.lags(&cx.store, now) {
+                        cx.on_disk_stalled();
                     }
                     let (role, next) = start_looking(&mut self.cx, now, unreachable);
                     self.role = role;
