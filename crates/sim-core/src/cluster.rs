@@ -52,8 +52,6 @@ pub struct Cluster<M: StateMachine> {
     environment: Environment,
     rng: Rng,
     hosts: Vec<Host<M>>,
-    /// How long each command keeps a node busy.
-    apply_time: Micros,
     oracle: Oracle<M>,
     /// The requests under way, each with its node.
     pending: BTreeMap<RequestId, (usize, Request)>,

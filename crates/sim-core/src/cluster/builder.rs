@@ -87,13 +87,14 @@ impl<M: Checkable> ClusterBuilder<M> {
             }
             (self.settings)(&mut host.settings);
             host.earlier = self.earlier;
+            host.apply_time =
+                (self.apply_time.as_micros().try_into()).expect("the time is too long");
             host
         };
         let mut cluster = Cluster {
             seed,
             environment: Environment::new(seed, nodes),
             hosts: (0..nodes).map(host).collect(),
-            apply_time: (self.apply_time.as_micros().try_into()).expect("the time is too long"),
             rng,
             oracle: Oracle::new(),
             pending: BTreeMap::new(),

@@ -35,6 +35,8 @@ pub(super) struct Host<M: StateMachine> {
     /// Set until the node is upgraded.
     pub(super) earlier: Option<Start<M>>,
     skew_ms: u64,
+    /// How long each command keeps its node busy, in microseconds.
+    pub(super) apply_time: u64,
     /// Kept apart from the disk, like a config file.
     pub(super) settings: Settings,
     /// Whether it may have lost data that it has not fetched again.
@@ -50,6 +52,7 @@ impl<M: StateMachine> Host<M> {
             node: None,
             earlier: None,
             skew_ms: rng.range(0, SKEW_MS_MAX),
+            apply_time: 0,
             settings: Settings::new(server_id(node), members, [0; 32]),
             is_damaged: false,
             accepted: 0,
@@ -200,7 +203,7 @@ impl<M: Checkable> Cluster<M> {
         })?;
         let applied = self.oracle.check_journal(node, running)?;
         self.environment
-            .keep_busy(node, self.apply_time * applied as u64);
+            .keep_busy(node, self.hosts[node].apply_time * applied as u64);
         while let Some(output) = self.hosts[node]
             .node
             .as_mut()

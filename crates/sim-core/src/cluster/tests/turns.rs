@@ -5,12 +5,18 @@ use proptest::prop_assert_eq;
 
 #[test]
 fn a_burst_of_slow_commands_causes_no_election() {
-    for (millis, count) in [(2, 1_000), (30, 200), (300, 30)] {
+    let bursts = [(2, 1_000), (30, 200), (300, 30)].into_iter();
+    for ((millis, count), are_followers_slow) in bursts.flat_map(|it| [(it, true), (it, false)]) {
         // This seed has the default settings.
         let mut cluster = Cluster::<Tickets>::builder(3, 3)
             .apply_time(ms(millis))
             .build();
         let leader = cluster.leader().unwrap();
+        if !are_followers_slow {
+            // Followers that are as busy as their leader would not miss it.
+            cluster.hosts[(leader + 1) % 3].apply_time = 0;
+            cluster.hosts[(leader + 2) % 3].apply_time = 0;
+        }
         let epoch = |cluster: &Cluster<_>| cluster.hosts[leader].get().unwrap().summary().accepted;
         let before = epoch(&cluster);
         let ids: Vec<_> = (0..count).map(|_| cluster.submit(leader, Buy)).collect();
