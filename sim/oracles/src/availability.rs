@@ -3,7 +3,7 @@
 //!
 //! A server is *sound* unless a partition has ever touched it, the data has ever exceeded its
 //! limit, or it has not served since a fault stopped it. A sound server may be slow, within the
-//! bounds of [`Slowness`].
+//! bounds of [`Slowness`]. One that has lost its disk counts for a quorum once it has its vote back.
 
 mod clients;
 mod slowness;
@@ -38,6 +38,8 @@ struct ServerRecord {
     was_partitioned: bool,
     is_recovering: bool,
     was_too_small: bool,
+    /// Until when its leader may not count it.
+    voteless_until: Micros,
     /// Its leader and epoch at the last check.
     term: Option<(usize, Epoch)>,
     /// When it last served, was down, or could not be expected to serve.
@@ -130,6 +132,12 @@ impl Availability {
         }
     }
 
+    /// A server serves, but has no vote. Once it has, it writes that down, behind the records that
+    /// it is logging, and tells its leader.
+    pub fn on_missing_vote(&mut self, now: Micros, server: usize) {
+        self.servers[server].voteless_until = now + 2 * self.slowness.commit_time() + 1;
+    }
+
     /// `roles` has `None` for a server that is down.
     pub fn check_servers(
         &mut self,
@@ -142,7 +150,11 @@ impl Availability {
             record.is_recovering &= term.is_none();
         }
         let sound: Vec<bool> = self.servers.iter().map(ServerRecord::is_sound).collect();
-        let sound_voters = sound[..settings.voters()].iter().filter(|it| **it).count();
+        let counts = |it: &&ServerRecord| it.is_sound() && it.voteless_until <= now;
+        let sound_voters = self.servers[..settings.voters()]
+            .iter()
+            .filter(counts)
+            .count();
         let applies =
             2 * sound_voters > settings.voters() && self.slowness.is_within_bounds(settings);
         if !applies {
@@ -177,7 +189,9 @@ impl Availability {
             }
             record.has_served |= term.is_some();
             let may_stay_out = record.was_partitioned || record.was_too_small;
-            if !applies || term.is_some() || roles[server].is_none() || may_stay_out {
+            let is_down = |server: usize| roles[server].is_none();
+            let lost_leader = joined_by(roles[server]).is_some_and(is_down);
+            if !applies || term.is_some() || is_down(server) || lost_leader || may_stay_out {
                 record.waiting_since = now;
                 continue;
             }
@@ -198,4 +212,12 @@ fn term_of((server, role): (usize, &Option<Role>)) -> Option<(usize, Epoch)> {
         Role::Following { leader, epoch } => Some((usize::try_from(leader.0).ok()? - 1, epoch)),
         Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => None,
     }
+}
+
+/// The leader that a server is synchronising with.
+fn joined_by(role: Option<Role>) -> Option<usize> {
+    let Role::FollowingPrepare { leader } = role? else {
+        return None;
+    };
+    usize::try_from(leader.0).ok()?.checked_sub(1)
 }

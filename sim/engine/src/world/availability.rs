@@ -2,6 +2,7 @@
 
 use super::{Event, World};
 use crate::host::Host;
+use replica::{Need, Replica};
 use sim_oracles::violation::Violation;
 
 const CHECKS_PER_TICK: u64 = 8;
@@ -15,6 +16,12 @@ impl World {
         let largest = replicas.map(|replica| replica.show_memory().data).max();
         self.availability
             .on_data_size(settings, largest.unwrap_or(0));
+        for (server, host) in self.ensemble.hosts.iter().enumerate() {
+            let waiting = host.replica().and_then(Replica::waiting);
+            if waiting.is_some_and(|it| it.need == Need::Vote) {
+                self.availability.on_missing_vote(now, server);
+            }
+        }
         let roles = (0..settings.servers).map(|server| self.ensemble.role(server));
         self.availability
             .check_servers(now, settings, &Vec::from_iter(roles))?;
