@@ -531,8 +531,8 @@ impl Replica {
                     .watch_history_mut()
                     .begin_session(session, applied);
             }
-            clients::Effect::AcceptSession(conn, frame) => {
-                order.on_session_accepted(conn, &frame, &view);
+            clients::Effect::AcceptSession(conn, frame, timeout_ms) => {
+                order.on_session_accepted(conn, &frame, timeout_ms, &view);
             }
             clients::Effect::RejectSession(conn, frame) => order.on_session_rejected(conn, &frame),
         }

@@ -126,7 +126,7 @@ struct ClientPort {
     status: Status,
     role: Option<Role>,
     role_since: Micros,
-    /// Whether a connection that has ended had its handshake answered.
+    /// Whether a connection that has ended had its handshake received and answered in this role.
     has_granted: bool,
     sync_timeout: Micros,
     /// The last epoch whose leader answered a rejoin, or was this server. The answer shows that it
@@ -253,6 +253,7 @@ impl Service {
         let was_read_only = port.may_be_read_only(&self.settings, now);
         port.role = Some(change.role);
         port.role_since = now;
+        port.has_granted = false;
         port.sync_timeout = change.sync_timeout;
         port.read_only_since = None;
         port.must_serve_readers = false;

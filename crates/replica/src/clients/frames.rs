@@ -203,10 +203,10 @@ impl Clients {
         connection.is_some_and(|connection| !connection.paused_input.is_empty())
     }
 
-    /// Whether requests are buffered, and the socket is still read.
-    pub(crate) fn notices_pings(&self, conn: ConnId) -> bool {
+    /// Whether the socket is not being read, so that pings go unnoticed.
+    pub(crate) fn is_unread(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(conn);
-        connection.is_some_and(|it| !it.paused_input.is_empty() && it.reading != Reading::Paused)
+        connection.is_some_and(|it| it.reading == Reading::Paused)
     }
 
     /// Removes the pings from a paused connection's input, and returns their number. They would

@@ -302,7 +302,8 @@ impl Clients {
         if opening.is_new {
             self.effects.push_back(Effect::SessionBegan(session));
         }
-        self.effects.push_back(Effect::AcceptSession(conn, frame));
+        self.effects
+            .push_back(Effect::AcceptSession(conn, frame, timeout_ms));
     }
 
     fn reject_session(&mut self, conn: ConnId, read_only: Option<bool>) {

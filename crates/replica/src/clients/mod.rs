@@ -119,8 +119,8 @@ pub(crate) enum Effect {
     AwaitWrites(ConnId, Zxid),
     /// Report the session as expired, once this zxid is applied and the leader is confirmed.
     ConfirmExpiry(ConnId, Zxid),
-    /// Send this successful connect response.
-    AcceptSession(ConnId, Vec<u8>),
+    /// Send this successful connect response, which grants this timeout in milliseconds.
+    AcceptSession(ConnId, Vec<u8>, i32),
     /// A client got a new session. The log does not show local and read-only ones.
     SessionBegan(SessionId),
     /// Send this connect response, and close the connection.

@@ -86,7 +86,7 @@ impl Clients {
     }
 
     /// Whether a connect request should wait: there may soon be a leader, or this server has just
-    /// started, and does not know yet which timeouts it can grant. Four-letter words do not wait.
+    /// found one, and does not know yet which timeouts it can grant. Four-letter words do not wait.
     #[inline]
     pub(crate) fn must_delay_handshake(
         &self,

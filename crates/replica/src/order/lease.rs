@@ -24,8 +24,6 @@ pub(super) struct Leasing {
     /// follows Apache's leader.
     is_required: bool,
     pub(super) lease: Lease,
-    /// Whether the last report said that this server has clients.
-    had_clients: bool,
     pub(super) withheld: BTreeSet<ConnId>,
     /// No connection needs to be closed before this time.
     check_at: Option<Instant>,
@@ -57,7 +55,6 @@ impl Leasing {
         Leasing {
             is_required: false,
             lease: Lease::new(config.tick, config.tick * config.sync_limit),
-            had_clients: false,
             withheld: BTreeSet::new(),
             check_at: None,
         }
@@ -118,7 +115,7 @@ impl Order {
         }
     }
 
-    /// The client has sent bytes that have to wait.
+    /// The client has sent bytes, or may have: its socket is not being read.
     pub(crate) fn on_client_active(&mut self, now: Instant, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.lease.heard_at = now;
@@ -155,9 +152,6 @@ impl Order {
     /// later.
     pub(crate) fn extend_lease(&mut self, conn: ConnId, renewed_at: Instant, timeout_ms: i32) {
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
-        if let Some(pipeline) = self.pipelines.get_mut(conn) {
-            pipeline.lease.timeout = timeout;
-        }
         self.send_until(conn, self.leasing.lease.send_until(renewed_at, timeout));
     }
 
@@ -205,19 +199,9 @@ impl Order {
         })
     }
 
-    pub(crate) fn has_reported_clients(&self) -> bool {
-        self.leasing.had_clients
-    }
-
     /// Records a report that is being sent, and returns its tag.
-    pub(crate) fn begin_report(
-        &mut self,
-        now: Instant,
-        sessions: Vec<SessionId>,
-        has_clients: bool,
-    ) -> RequestTag {
+    pub(crate) fn begin_report(&mut self, now: Instant, sessions: Vec<SessionId>) -> RequestTag {
         let tag = self.outcomes.next_tag();
-        self.leasing.had_clients = has_clients;
         self.leasing.lease.report(tag.0, now, sessions);
         tag
     }
@@ -261,7 +245,7 @@ impl Order {
             // A local session owns nothing, so its client gains nothing by moving early.
             let is_leased = pipeline.lease.send_until.is_some() || !self.leasing.is_enforced();
             let unconfirmed = is_leased.then(|| lease.close_at(opened_at, timeout));
-            let leaderless = pipeline.held.map(|_| lease.leaderless_close_at(opened_at));
+            let leaderless = pipeline.held.map(|_| lease.leaderless_close_at());
             match unconfirmed.into_iter().chain(leaderless).min() {
                 Some(deadline) if deadline <= now => overdue.push(conn),
                 Some(deadline) => self.leasing.check_by(deadline),

@@ -337,7 +337,7 @@ pub(super) struct ConnectionLease {
     /// `None` if the connection has no session that a leader could expire.
     pub(super) send_until: Option<Instant>,
     pub(super) flushed_at: Instant,
-    /// When a request was last read, or the client last showed that it is alive.
+    /// When the client last showed that it is alive.
     pub(super) heard_at: Instant,
     pub(super) timeout: core::time::Duration,
 }

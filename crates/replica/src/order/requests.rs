@@ -40,7 +40,6 @@ impl Order {
         let op = OpCode::from_code(header.opcode);
         let pipeline = self.pipelines.expect_mut(conn);
         self.cost.charge(&mut pipeline.cost, work::REQUEST);
-        pipeline.lease.heard_at = view.now;
         let extensions = pipeline.extensions;
         if op.is_some_and(|op| !extensions.allows(op)) {
             return self.reject_unknown(conn, header, view);

@@ -7,12 +7,20 @@ use crate::api::ConnId;
 use crate::io::Output;
 use crate::report::{Answers, OrderCounts};
 use crate::view::View;
+use core::time::Duration;
 use zk_types::{Instant, mutant};
 
 impl Order {
-    pub(crate) fn on_session_accepted(&mut self, conn: ConnId, frame: &[u8], view: &View<'_>) {
+    pub(crate) fn on_session_accepted(
+        &mut self,
+        conn: ConnId,
+        frame: &[u8],
+        timeout_ms: i32,
+        view: &View<'_>,
+    ) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.opening = None;
+            pipeline.lease.timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
             pipeline.answers.last_op = "SESS";
             pipeline.answers.last_cxid = 0;
             pipeline.answers.last_zxid = view.applied.0.cast_signed();

@@ -45,17 +45,15 @@ impl Replica {
             let sessions = sessions.clone();
             self.send_to_leader(ToLeader::Touched { sessions });
         }
-        let global = self.state.sessions();
-        let has_clients = self.clients.timeouts(global).next().is_some();
-        // The leader's own reports keep the learners' tables current when no client is connected.
-        let is_needed = has_clients
-            || self.order.has_reported_clients()
-            || !sessions.is_empty()
-            || table.is_some()
-            || self.uplink.is_waiting()
-            || self.leader.leads() && !global.is_empty();
-        if is_needed && self.order.requires_lease() {
-            let tag = self.order.begin_report(now, sessions, has_clients);
+        // Even without clients: the confirmations show the distance to the leader and when it was
+        // last heard, and the leader's own reports keep the voters' tables current.
+        if self.order.requires_lease() {
+            let has_clients = self
+                .clients
+                .timeouts(self.state.sessions())
+                .next()
+                .is_some();
+            let tag = self.order.begin_report(now, sessions);
             self.uplink.pacer.on_probe(tag.0, now);
             let request = ForwardedRequest::of_server(tag, RENEW, &Renewal { has_clients, table });
             self.send_to_leader(ToLeader::Request(request));

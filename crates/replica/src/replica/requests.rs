@@ -17,6 +17,7 @@ use znode_tree::Refusal;
 
 impl Replica {
     pub(super) fn on_client_bytes(&mut self, conn: ConnId, bytes: &[u8]) {
+        self.order.on_client_active(self.now, conn);
         if !self.is_answering_word(conn)
             && let Some(stream) = self.clients.on_bytes(conn, bytes)
         {
@@ -25,7 +26,6 @@ impl Replica {
         }
         self.clients.on_arrival(self.now, conn);
         if self.clients.has_paused_input(conn) {
-            self.order.on_client_active(self.now, conn);
             self.order.on_ping_queued(conn);
         }
         self.enforce_pool(Some(conn));
@@ -73,7 +73,9 @@ impl Replica {
         {
             return;
         }
-        if self.order.is_silent(self.now, conn) && self.clients.notices_pings(conn) {
+        if self.clients.is_unread(conn) {
+            self.order.on_client_active(self.now, conn);
+        } else if self.clients.has_paused_input(conn) && self.order.is_silent(self.now, conn) {
             self.order.give_up_on(conn);
             return self.route_effects();
         }

@@ -30,7 +30,7 @@ impl Uplink {
         self.waiting = VecDeque::new();
     }
 
-    pub(super) fn is_waiting(&self) -> bool {
+    fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
 }

@@ -92,9 +92,10 @@ impl Lease {
         Some((report, lost))
     }
 
-    /// The leader is gone, and its terms with it. Returns the sessions to report to the next one.
+    /// The leader is gone, and the next one has its own terms and distance. Returns the sessions to
+    /// report to it.
     pub fn abandon(&mut self) -> Vec<SessionId> {
-        self.terms = Terms::default();
+        (self.terms, self.latency) = Default::default();
         let reports = self.unconfirmed.drain(..);
         reports.flat_map(|it| it.sessions).collect()
     }
@@ -120,13 +121,13 @@ impl Lease {
         self.confirmed_at.max(opened_at) + wait.max(timeout / 3 + self.tick)
     }
 
-    /// When a server without a leader closes that connection at the latest, whatever its session.
-    pub fn leaderless_close_at(&self, opened_at: Instant) -> Instant {
-        self.heard_at.max(opened_at) + self.sync_timeout
+    /// When a server without a leader closes every connection at the latest.
+    pub fn leaderless_close_at(&self) -> Instant {
+        self.heard_at + self.sync_timeout
     }
 
     /// The shortest session timeout that this server can keep confirmed. It is unknown until the
-    /// first confirmation.
+    /// current leader's first confirmation.
     pub fn timeout_min(&self) -> Option<Duration> {
         Some(self.latency.usual()? * CONFIRMATIONS_PER_TIMEOUT)
     }

@@ -69,16 +69,18 @@ impl ClientPort {
         let Some(handshake_at) = connection.handshake.map(|it| it.arrived) else {
             return false;
         };
-        let mut limit = unconfirmed_max(settings.shortest_tick(), timeout);
-        if !connection.leader_losses.is_empty() {
-            limit = limit.min(self.sync_timeout);
-        }
-        self.clock.may_have_passed(limit, handshake_at, now)
-            && self.clock.may_have_passed(
-                limit.saturating_sub(settings.tick / 2),
-                self.idle_at,
-                now,
-            )
+        let has_waited = |limit, since| self.clock.may_have_passed(limit, since, now);
+        let is_unconfirmed =
+            |limit: Micros| has_waited(limit.saturating_sub(settings.tick / 2), self.idle_at);
+        let limit = unconfirmed_max(settings.shortest_tick(), timeout);
+        has_waited(limit, handshake_at) && is_unconfirmed(limit)
+            || !connection.leader_losses.is_empty() && is_unconfirmed(self.sync_timeout)
+    }
+
+    /// Whether the server has received and granted this handshake in its present role.
+    fn is_new_grant(&self, connection: &Connection) -> bool {
+        let is_new = |it: Handshake| it.arrived > self.role_since;
+        connection.grant.is_some() && connection.handshake.is_some_and(is_new)
     }
 
     /// Whether the server's own state explains a close.
@@ -110,8 +112,8 @@ impl ClientPort {
         let has_given_up =
             is_timed_out || !self.expects_leader || has_waited(LEADER_WAIT, self.leaderless_since);
         // The timeout also runs while a handshake waits for a leader.
-        // After a start, that includes the leader's first confirmation.
-        let is_confirmed = self.has_granted || self.open.values().any(|it| it.grant.is_some());
+        // That includes the leader's first confirmation.
+        let is_confirmed = self.has_granted || self.open.values().any(|it| self.is_new_grant(it));
         let was_delayed = is_timed_out && (handshake.arrived <= self.role_since || !is_confirmed);
         handshake.is_ahead || was_delayed || connection.closed_without_leader && has_given_up
     }
@@ -126,7 +128,7 @@ impl Service {
     ) -> Result<(), Violation> {
         let port = &mut self.ports[server];
         for connection in std::mem::take(&mut port.closing) {
-            port.has_granted |= connection.grant.is_some();
+            port.has_granted |= port.is_new_grant(&connection);
             if connection.other_input == Some(OtherInput::InvalidLength) {
                 Rule::FrameLimit.checked();
             }
