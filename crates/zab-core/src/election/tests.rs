@@ -306,3 +306,21 @@ fn finalize_reports_only_matching_votes_as_support() {
     };
     assert_eq!(server.finalize(best), decided);
 }
+
+#[test]
+fn a_learner_that_last_named_another_leader_does_not_end_the_wait() {
+    let own = vote(1, 1, 2);
+    let mut server = election(2, 3, own);
+    server.receive(1, Leading, 1, vote(1, 1, 1));
+    server.join(ServerId(1));
+    assert_eq!(verdict(&server, 3), Verdict::Leaning(own));
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_any_decision_hurries_is_killed() {
+    crate::tests::assert_killed(
+        "any-decision-ends-the-wait",
+        a_learner_that_last_named_another_leader_does_not_end_the_wait,
+    );
+}

@@ -290,3 +290,29 @@ fn a_waiting_observer_causes_no_new_round_and_stays_connected() {
     let closed = select!(outputs, Output::Close { link, .. } => link);
     assert!(!closed.contains(&link(6)));
 }
+
+#[test]
+fn a_former_voter_whose_term_has_failed_is_not_elected_again() {
+    for (hinted, is_elected) in [([1, 2, 3], true), ([2, 4, 5], false)] {
+        let (mut machine, link) = following();
+        let voters = hinted.map(ServerId).into();
+        machine.step(Input::VotersHinted { voters });
+        machine.recv(link, Message::Diff);
+        assert_eq!(machine.role(), Role::Looking);
+        let mut best = votes(PeerState::Looking, 9, 1);
+        best.vote.as_mut().unwrap().zxid = z(1, 2);
+        for from in [1, 3] {
+            machine.receive_vote(from, best);
+        }
+        assert_eq!(machine.role() != Role::Looking, is_elected);
+    }
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_elects_a_former_voter_is_killed() {
+    crate::tests::assert_killed(
+        "stale-server-elects-a-former-voter",
+        a_former_voter_whose_term_has_failed_is_not_elected_again,
+    );
+}
