@@ -424,6 +424,29 @@ fn an_install_replaces_the_log_and_later_appends_follow_it() {
 }
 
 #[test]
+fn a_record_does_not_wait_for_two_manifests_in_a_row() {
+    let writes =
+        |op: &DiskOp, name| matches!(op, DiskOp::Write { file, .. } if file.name.starts_with(name));
+    let mut log = ManualLog::new();
+    log.append(1, 0);
+    log.wal.flush();
+    while !writes(&log.run_one().unwrap(), "manifest") {}
+    let rest_of_manifest = std::mem::take(&mut log.tasks);
+    let mut meta = State::empty().base;
+    meta.segments.push(log.zxid);
+    (meta.zxid, meta.chain) = (log.zxid, log.chain);
+    log.wal.try_begin_snapshot(meta).unwrap();
+    log.wal.try_finish_snapshot().unwrap();
+    log.append(2, 10);
+    log.flush_and_run();
+    log.tasks = rest_of_manifest;
+    let ops = log.run_all();
+    let record = ops.iter().position(|op| writes(op, "log."));
+    let manifest = ops.iter().rposition(|op| writes(op, "manifest"));
+    assert!(record.unwrap() < manifest.unwrap(), "{ops:?}");
+}
+
+#[test]
 fn a_local_snapshot_from_before_an_install_is_discarded() {
     let leader = leader();
     let (id, meta, bytes) = snapshot_file(&leader);

@@ -31,12 +31,21 @@ impl Wal {
         if self.in_flight.is_some() {
             return;
         }
-        if !self.after_next_manifest.is_empty() && !self.can_append_before_manifest() {
+        // Records that do not need the next segment do not wait for the two syncs that list it.
+        let can_wait = matches!(
+            self.after_next_manifest[..],
+            [AfterManifest::SegmentListed(_)]
+        );
+        if self.after_next_manifest.is_empty() || can_wait && self.has_fitting_append() {
+            self.issue_work();
+        } else {
             let after = core::mem::take(&mut self.after_next_manifest);
             let ops = self.manifest_ops();
             self.issue_log(ops, InFlight::Manifest(after));
-            return;
         }
+    }
+
+    fn issue_work(&mut self) {
         if self.flush == Flush::Batching {
             return;
         }
@@ -65,13 +74,10 @@ impl Wal {
         }
     }
 
-    /// Listing the next segment takes two syncs. Records that do not need it do not wait for them.
-    fn can_append_before_manifest(&self) -> bool {
+    /// Whether the next request is for records that fit into the current segment.
+    fn has_fitting_append(&self) -> bool {
         let room = self.segments.room(self.history.tail().end);
-        matches!(
-            self.after_next_manifest[..],
-            [AfterManifest::SegmentListed(_)]
-        ) && self.flush != Flush::Batching
+        self.flush != Flush::Batching
             && matches!(self.queue.front(), Some(Work::Append(batch)) if batch.fitting(room) > 0)
     }
 
@@ -90,6 +96,10 @@ impl Wal {
             InFlight::Manifest(after) => {
                 for step in after {
                     self.after_manifest(step);
+                }
+                // Otherwise one manifest after another could keep records waiting.
+                if self.in_flight.is_none() && self.has_fitting_append() {
+                    self.issue_work();
                 }
             }
         }
