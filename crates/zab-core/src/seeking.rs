@@ -110,8 +110,13 @@ impl Seeking {
     /// Dials the voters without a link, and those that have kept silent for long: their end of the
     /// link may be gone.
     pub(crate) fn ask(&mut self, cx: &mut Context, now: Instant) {
-        let timeout = cx.dial_timeout() * 2;
-        let is_stale = |asked: &Asked| now.since(asked.at) > timeout;
+        let dial_timeout = cx.dial_timeout() * 2;
+        // A distant leader may take as long to answer as it may take once it is followed.
+        let answer_timeout = dial_timeout.max(cx.ticks(cx.settings.sync_limit));
+        let is_stale = |asked: &Asked| match asked.stage {
+            Stage::Dialling => now.since(asked.at) > dial_timeout,
+            Stage::Connected | Stage::Informed => now.since(asked.at) > answer_timeout,
+        };
         let stale: Vec<LinkId> = self
             .asked
             .iter()
