@@ -177,9 +177,6 @@ pub enum Input {
     /// [`Outline::is_superseded_by`] holds for a peer. The server sets its log aside, and takes
     /// part in the bootstrap as if it were new. Needed only after [`History::begin_standalone`].
     Superseded,
-    /// The server cannot hold the state. It gives up its role, and until the next start it neither
-    /// votes nor follows. Its log and its promise stay as they are, as if it had been stopped.
-    Withdraw,
     /// Makes a leader accept a later epoch and step down, so that the ensemble continues above it.
     /// Other roles ignore this.
     SkipEpochs {
@@ -194,6 +191,9 @@ pub enum Input {
     PingLearners,
     /// The same, but only voters are pinged.
     PingVoters,
+    /// The server cannot hold the state. It gives up its role, and until the next start it neither
+    /// votes nor follows. Its log and its promise stay as they are, as if it had been stopped.
+    Withdraw,
     /// Another server has dialled this one. The link is closed if it has another history.
     Accepted {
         /// The link, with a number that no dialled link has.
