@@ -61,7 +61,12 @@ impl Slowness {
     }
 
     pub(super) fn is_within_bounds(self, settings: &Settings) -> bool {
-        self.commit_time() <= Slowness::commit_time_max(settings)
+        // A server takes no more of a burst than its backlog holds, and then waits for its disk: for
+        // the sync that is running, a manifest, and the records.
+        let memory = settings.memory_limits.iter().min().unwrap_or(&u64::MAX);
+        let backlog = memory.max(&(64 << 20)) / 24;
+        let waits = self.burst_bytes / backlog * 4 * self.sync;
+        self.commit_time() + waits <= Slowness::commit_time_max(settings)
             && self.round_trip <= Slowness::round_trip_max(settings)
     }
 }
