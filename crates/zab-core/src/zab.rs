@@ -288,7 +288,7 @@ impl Zab {
             durable: store.durable(),
             settled: store.log_is_settled()
                 && !store.is_installing()
-                && store.promise() == store.promise_durable(),
+                && store.pending_promise().is_none(),
             committed: store.committed(),
             delivered: store.delivered(),
             window_start: store.log.start(),
