@@ -149,6 +149,12 @@ impl Configs {
         self.bootstrap.is_some() && at > Zxid::ZERO && at < marker
     }
 
+    /// Whether the end of the bootstrap would change the quorums.
+    pub(crate) fn disagrees_with_bootstrap(&self) -> bool {
+        let differs = |it: &Config| self.pending.is_some() || it.rule != self.current.rule;
+        self.bootstrap.as_ref().is_some_and(differs)
+    }
+
     /// The newest configuration in the log, whether committed or pending.
     fn latest(&self) -> &Config {
         self.pending.as_ref().unwrap_or(&self.current)

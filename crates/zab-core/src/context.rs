@@ -514,6 +514,8 @@ impl Context {
             }
         } else if self.settings.ran_standalone {
             standing::Log::Standalone
+        } else if self.store.configs().disagrees_with_bootstrap() {
+            standing::Log::OtherMembers
         } else {
             standing::Log::Ensemble
         };

@@ -17,6 +17,8 @@
 //! - Records of an ensemble: this disk took part in the bootstrap and has lost nothing, so the
 //!   server becomes a member. Otherwise a crash during bootstrap could leave fewer members than a
 //!   quorum for good.
+//! - Records that name other voters than its config file: it has not finished synchronising, and
+//!   becomes [`Standing::Damaged`].
 //! - Empty: the disk may have been wiped. Once the ensemble has a leader, the server becomes
 //!   [`Standing::Amnesiac`], and counts in no quorum until it is readmitted. Until then it stays
 //!   fresh, so that the voters can start over if all of them end up empty.
@@ -157,6 +159,14 @@ pub(crate) fn after_contact(
         // Marked servers need only a quorum, so they could bootstrap a second ensemble beside this.
         (Standing::Fresh, Log::MarkedNew) if ensemble_exists => Some(Standing::Amnesiac),
         (Standing::Fresh, Log::Ensemble) if ensemble_exists => Some(Standing::Member),
+        // These may be the voters of an earlier ensemble, which no record of this one has replaced:
+        // 1. A new ensemble starts from A's data. B gets A's old snapshot, and crashes.
+        // 2. B becomes a member, and takes the voters from that snapshot.
+        // 3. B leads with a quorum of those, which need not meet any quorum of the real voters.
+        (Standing::Fresh, Log::OtherMembers) if ensemble_exists => {
+            mutant!("earlier-voters-trusted", return Some(Standing::Member));
+            Some(Standing::Damaged)
+        }
         // Only a member can readmit this server. Without one, its data may be all that is left.
         (Standing::Fresh, Log::Standalone) if theirs == Standing::Member => {
             Some(Standing::Amnesiac)
@@ -173,6 +183,8 @@ pub(crate) enum Log {
     MarkedNew,
     /// Records of an ensemble.
     Ensemble,
+    /// The same, but they name other voters than the config file.
+    OtherMembers,
     /// Records written in standalone mode.
     Standalone,
 }
