@@ -276,7 +276,7 @@ mod tests {
             }
             id += 1;
             pacer.on_probe(id, now);
-            now = now + Duration::from_millis(750);
+            now += Duration::from_millis(750);
             while let Some(probe) = pacer.probes.front() {
                 pacer.on_answer(probe.id, now);
             }

@@ -101,12 +101,11 @@ impl Ensemble {
             }
             Need::Disk { hangs } => (hangs.is_zero(), "no write is pending"),
             _ if has_leader(own) => (true, "it has a leader"),
-            Need::AllMembers => {
-                // After a cutover, the new ensemble starts for the first time on the old one's data.
-                let is_migrated =
-                    env.settings.migration.is_some() && own.summary().standing == Standing::Fresh;
-                (own.applied().0 != 0 && !is_migrated, "it has data")
-            }
+            // Data proves nothing: after a cutover or a refound, a new ensemble starts on old data.
+            Need::AllMembers => (
+                own.summary().standing != Standing::Fresh,
+                "it has joined one",
+            ),
             Need::Refounding { .. } => {
                 let is_quorum = is_quorum_of(intact.into_iter(), members);
                 (is_quorum, "a quorum has its data")
