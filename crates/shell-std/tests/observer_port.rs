@@ -92,7 +92,7 @@ fn ports(at_quorum_port: DialOutcome, at_observer_port: DialOutcome) -> Vec<u16>
     let mut server = ServerLoop::start(replica, network, peers, Box::new(|_| {}));
     server.set_observer_port(Some(OBSERVER));
     let mut ports = Vec::new();
-    for _ in 0..600 {
+    for _ in 0..2_000 {
         server.around().now += Duration::from_millis(100);
         server.begin_batch();
         for (link, port) in std::mem::take(&mut server.around().dials) {
