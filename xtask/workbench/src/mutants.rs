@@ -117,7 +117,11 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         );
     }
     mutants.retain(|name, _| only.is_empty() || only.contains(name));
-    let simulator = build_mutants()?;
+    let simulator = if options.quick {
+        xtask::build_simulator(xtask::Search::Short, true)?
+    } else {
+        build_mutants()?
+    };
     let mut updated_table = table.clone();
     if !options.json {
         println!(
