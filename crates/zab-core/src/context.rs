@@ -373,7 +373,7 @@ impl Context {
         mutant!("candidate-without-weight", electors = self.voters());
         electors.contains(self.me)
             && may_propose(self.standing())
-            && self.standing() == self.store.promise_durable().standing
+            && self.store.standing_is_settled()
             && !self.disk_is_stalled
     }
 

@@ -172,6 +172,14 @@ impl Store {
         self.promise_writes.is_empty()
     }
 
+    /// Whether a crash now would leave the voter state that memory holds. It may have changed and
+    /// changed back since the last completed write, so every pending one counts.
+    pub(crate) fn standing_is_settled(&self) -> bool {
+        let pending = self.promise_writes.iter().map(|(_, promise)| promise);
+        let mut possible = pending.chain([&self.promise_durable]);
+        possible.all(|promise| promise.standing == self.promise.standing)
+    }
+
     /// The oldest write of the promise that is not durable yet.
     pub(crate) fn pending_promise(&self) -> Option<Ticket> {
         self.promise_writes.front().map(|(ticket, _)| *ticket)

@@ -204,6 +204,37 @@ fn a_fresh_follower_ignores_only_its_leaders_voter_state() {
 }
 
 #[test]
+fn a_server_that_is_fresh_again_votes_once_that_is_durable() {
+    let empty = recovered(&[], promise(0, Standing::Fresh));
+    let mut machine = Machine::new(config(3, 3), empty);
+    machine.take_outputs();
+    machine.disk = Disk::Hangs;
+    for (from, state, standing) in [
+        (1, PeerState::Following, Standing::Amnesiac),
+        (1, PeerState::Looking, Standing::Amnesiac),
+        (2, PeerState::Looking, Standing::Fresh),
+    ] {
+        let notification = Notification {
+            vote: None,
+            round: 1,
+            state,
+            standing: Standing::Amnesiac,
+        };
+        let from = ServerId(from);
+        machine.step(Input::Notification { from, notification });
+        assert_eq!(machine.zab.summary().standing, standing);
+    }
+    let has_voted = |machine: &Machine| {
+        let is_vote = |it: &Output| matches!(it, Output::Notify { notification, .. } if notification.vote.is_some());
+        machine.outputs.iter().any(is_vote)
+    };
+    assert!(!has_voted(&machine));
+    machine.disk = Disk::Works;
+    machine.drain();
+    assert!(has_voted(&machine));
+}
+
+#[test]
 fn readmission_is_confirmed_once_it_is_durable() {
     let lost = recovered(&[], promise(0, Standing::Amnesiac));
     let mut machine = Machine::new(config(2, 3), lost);
