@@ -15,7 +15,7 @@ pub struct Outline {
     pub(crate) is_voter: bool,
     pub(crate) is_leading: bool,
     pub(crate) committed: Zxid,
-    /// The newest epochs of the log, ascending.
+    /// The epochs of the log, ascending. A handshake has only the newest.
     pub(super) epochs: Vec<EpochEnd>,
     /// How many nonces were known when `epochs` was built.
     #[serde(skip)]
@@ -82,8 +82,7 @@ impl Outline {
                     last,
                     nonce: history.nonce_of(last.epoch()),
                 };
-                let lasts = newest(segments.lasts(), self.sizes.kept_epochs);
-                self.epochs = lasts.iter().map(end).collect();
+                self.epochs = segments.lasts().iter().map(end).collect();
             }
         }
         self.label = history.label;
@@ -288,7 +287,7 @@ impl Outline {
         // Each standalone start takes an epoch, so a crash loop can push the branch out of even the
         // full list.
         let is_unverifiable = other.standalone.is_some()
-            && other.epochs.len() == other.sizes.kept_epochs
+            && other.epochs.len() == EpochSegments::LENGTH_MAX
             && own != Zxid::ZERO;
         own <= theirs
             && (is_listed || is_unverifiable)

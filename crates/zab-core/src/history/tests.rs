@@ -117,9 +117,9 @@ fn a_standalone_run_never_displaces_a_members_records() {
 }
 
 #[test]
-fn a_standalone_run_that_has_outlasted_its_nonces_conflicts() {
+fn a_standalone_run_that_has_outlasted_its_list_of_epochs_conflicts() {
     let epochs: Vec<_> = (5..)
-        .take(zk_types::Sizes::SHIPPED.kept_epochs)
+        .take(zk_types::EpochSegments::LENGTH_MAX)
         .map(|epoch| [epoch, 3, epoch])
         .collect();
     let mut run = member(&epochs);
