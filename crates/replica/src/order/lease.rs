@@ -38,11 +38,10 @@ impl Pipeline {
     }
 
     /// Whether a reply that the lease does not cover may ask for a renewal. The C client sends no
-    /// ping while it waits, and the pings of a paused connection may be unread. A client
-    /// that has left earlier replies unread does not need this one yet.
+    /// ping while it waits. The pings of a paused connection may be unread, so its client counts
+    /// as alive while it reads its replies.
     fn may_renew(&self, now: Instant) -> bool {
-        !self.has_connect_reply
-            || self.socket_bytes == 0 && (self.is_paused || !self.is_silent(now))
+        !self.has_connect_reply || !self.is_silent(now) || self.is_paused && self.socket_bytes == 0
     }
 
     fn has_unsent_reply(&self) -> bool {
