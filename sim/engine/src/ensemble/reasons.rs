@@ -126,9 +126,10 @@ impl Ensemble {
     }
 }
 
+/// Asks the protocol, because a server keeps its role in Apache's ensemble beyond the cutover.
 fn has_leader(replica: &Replica) -> bool {
     matches!(
-        replica.role(),
+        replica.summary().role,
         Role::Leading { .. } | Role::Following { .. }
     )
 }
