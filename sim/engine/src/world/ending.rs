@@ -60,6 +60,11 @@ impl World {
                 host.raised_memory_limit = Some(largest.unwrap_or(2 * limit));
                 Injector::restart(server, lend!(self));
                 self.flush()?;
+                // The ensemble was not healthy after all, and must recover from the restart.
+                if let Phase::Quiet { .. } = self.env.phase {
+                    let until = self.env.queue.now() + self.recovery_timeout();
+                    (self.env.phase, self.ending.idle_since) = (Phase::Healed { until }, None);
+                }
             }
         }
         Ok(())
