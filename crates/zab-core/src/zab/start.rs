@@ -75,13 +75,28 @@ fn repair_promise(cx: &mut Context) {
             standing: Standing::Amnesiac,
         };
     }
-    if promise.standing == Standing::Amnesiac && cx.voters() == ServerSet::from_iter([cx.me]) {
+    if promise.standing == Standing::Amnesiac && is_sole_voter(cx) {
         promise.standing = Standing::Member;
     }
     if promise != found {
         cx.store.write_promise(&mut cx.outbox, promise);
         cx.note(Note::Standing(promise.standing));
     }
+}
+
+/// The config file must agree with the data, because the log may have gone with the promise:
+///
+/// 1. A takes a snapshot while it is the only voter. Then B is added.
+/// 2. A loses its log directory, and takes the voters from the snapshot.
+/// 3. A leads alone, without the writes since.
+///
+/// If both name no other voter, the server does not start with a damaged log.
+fn is_sole_voter(cx: &Context) -> bool {
+    let is_listed_alone = match &cx.settings.ensemble {
+        Ensemble::Members(listed) => listed.voters().map(|(id, _)| id).eq([cx.me]),
+        Ensemble::Standalone | Ensemble::Voters(_) => true,
+    };
+    is_listed_alone && cx.voters() == ServerSet::from_iter([cx.me])
 }
 
 /// A standalone server can stop after it has noted its first write, and before it has logged it.

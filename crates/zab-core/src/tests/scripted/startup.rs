@@ -31,6 +31,19 @@ fn a_sole_voter_readmits_itself() {
 }
 
 #[test]
+fn a_snapshot_alone_does_not_make_a_sole_voter() {
+    let members = |text| Membership::parse(text).unwrap();
+    let alone = members("server.1=a:1:2\nversion=100000001");
+    let grown = members("server.1=a:1:2\nserver.2=b:1:2\nversion=100000009");
+    for (listed, standing) in [(&alone, Standing::Member), (&grown, Standing::Amnesiac)] {
+        let mut settings = member_of(1, listed);
+        settings.snapshot_members = Some(alone.clone());
+        let machine = Machine::new(settings, recovered(&[], promise(1, Standing::Amnesiac)));
+        assert_eq!(machine.zab.summary().standing, standing);
+    }
+}
+
+#[test]
 fn the_summary_reports_pending_writes() {
     let member = promise(1, Standing::Member);
     let mut machine = Machine::new(config(2, 3), recovered(&[z(1, 0)], member));
