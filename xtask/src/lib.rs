@@ -56,18 +56,18 @@ pub fn run(command: &mut Command) -> Result<()> {
 }
 
 /// Runs a program to its end and returns the standard output. If the program fails, the error
-/// contains the standard error.
+/// contains all that it printed: Maven, for one, explains failures on standard output.
 pub fn output(command: &mut Command) -> Result<String> {
     let output = command
         .output()
         .with_context(|| format!("cannot start {}", shown(command)))?;
     if !output.status.success() {
-        let stderr_text = String::from_utf8_lossy(&output.stderr);
+        let printed = [output.stdout, output.stderr].concat();
         bail!(
             "{} failed with {}\n{}",
             shown(command),
             output.status,
-            stderr_text.trim_end()
+            String::from_utf8_lossy(&printed).trim_end()
         );
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
@@ -211,4 +211,16 @@ pub fn shown(command: &Command) -> String {
         text.push_str(&argument.to_string_lossy());
     }
     text
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_shows_both_output_streams() {
+        let script = "echo cause; echo detail >&2; false";
+        let error = output(program("sh").args(["-c", script])).unwrap_err();
+        assert!(error.to_string().ends_with("\ncause\ndetail"), "{error}");
+    }
 }
