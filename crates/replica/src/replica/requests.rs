@@ -48,17 +48,23 @@ impl Replica {
             }
             match stream.next() {
                 Ok(Some(Incoming::Frame(frame))) => self.on_frame(conn, frame),
-                Ok(Some(Incoming::Word(word))) => return self.on_four_letter_word(conn, word),
-                Ok(None) => match stream.word_without_argument() {
-                    Some(word) if !report::is_allowed(word, &self.config) => {
-                        return self.on_four_letter_word(conn, word);
+                Ok(Some(Incoming::Word(word))) => {
+                    self.on_four_letter_word(conn, word);
+                    break;
+                }
+                Ok(None) => {
+                    if let Some(word) = stream.word_without_argument()
+                        && !report::is_allowed(word, &self.config)
+                    {
+                        self.on_four_letter_word(conn, word);
                     }
-                    Some(_) | None => break,
-                },
+                    break;
+                }
                 Err(FrameError::Length { length, limit }) => {
                     self.clients
                         .report_unserved(conn, Unserved::Length { length, limit });
-                    return self.order.close(conn);
+                    self.order.close(conn);
+                    break;
                 }
             }
             self.route_effects();
