@@ -318,6 +318,9 @@ impl Links {
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
         self.find_witnesses(quorums);
+        for link in self.links.iter_mut().filter(|link| link.is_learner) {
+            link.on_commit_point(zab.committed.0, self.now);
+        }
         self.check_commit(zab, quorums)?;
         if zab.role == Role::Looking && zab.vote.is_some() {
             self.check_eligibility(zab, quorums)?;

@@ -185,9 +185,8 @@ impl<'t> Connection<'t> {
         if !self.watches.is_empty() {
             Rule::EventBeforeReply.checked();
         }
-        // Between the slices of a long transaction, a ping is answered with the previous zxid.
-        let is_due = |owed: &ExpectedEvent| owed.zxid <= zxid || *request != Request::Ping;
-        if self.owed.front().is_some_and(is_due) {
+        // Between the slices of a long transaction, pings and refusals carry the previous zxid.
+        if self.owed.front().is_some_and(|owed| owed.zxid <= zxid) {
             self.check_no_event_is_missing(&format!("the reply to {}", request.words()))?;
         }
         if let Request::SetWatches(set) = request

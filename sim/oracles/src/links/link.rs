@@ -58,6 +58,8 @@ pub(super) struct Link {
     pub(super) acked: u64,
     pub(super) committed: u64,
     pub(super) unacked: VecDeque<Proposal>,
+    /// The commit points that are beyond `sent`, and when the server reached each.
+    pub(super) held_back: VecDeque<(u64, Micros)>,
     pub(super) acked_at: Micros,
     pub(super) unacked_bytes: usize,
     unanswered: VecDeque<Ping>,
@@ -232,6 +234,14 @@ impl Link {
         if self.stage != stage {
             self.stage_since = now;
         }
+    }
+
+    /// Notes the server's commit point after a step.
+    pub(super) fn on_commit_point(&mut self, committed: u64, now: Micros) {
+        if self.held_back.back().is_none_or(|last| last.0 < committed) {
+            self.held_back.push_back((committed, now));
+        }
+        self.held_back.retain(|(zxid, _)| *zxid > self.sent);
     }
 
     fn await_plan(&mut self, last: u64, now: Micros) {

@@ -1,5 +1,5 @@
 //! Checks that a leader steps down, or a server closes a quorum link, only for a cause in
-//! `docs/zab.md` §4 and §10.
+//! `docs/zab.md` §4, §10 and §18.
 
 use super::link::{ClosedBy, Stage};
 use super::{Link, Links};
@@ -105,9 +105,11 @@ impl Links {
     fn may_drop_learner(&self, link: &Link, zab: &Summary) -> bool {
         let (init, sync) = (self.limits.init_timeout, self.limits.sync_timeout);
         let is_slow = if link.is_synchronised() {
-            link.unacked
-                .front()
-                .is_some_and(|oldest| self.now - oldest.time > sync)
+            // It has not acknowledged a record, or its link has had no room for a committed one.
+            let unacked = link.unacked.front().map(|oldest| oldest.time);
+            let held_back = link.held_back.front().map(|(_, since)| *since);
+            let mut waits = unacked.into_iter().chain(held_back);
+            waits.any(|since| self.now - since > sync)
         } else {
             self.now - link.progress_at > init + sync
         };
