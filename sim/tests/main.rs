@@ -13,6 +13,7 @@ mod helpers;
 mod integrity;
 mod members;
 mod migration;
+mod mistakes;
 mod neighbours;
 mod network_and_clocks;
 mod one_bad_server;

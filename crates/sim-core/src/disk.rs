@@ -5,6 +5,7 @@
 //! directory is synced. A process crash keeps the page cache. After a power loss, the seed decides
 //! how much unsynced data survives. File timestamps are not modelled.
 
+mod by_hand;
 mod corruption;
 mod counters;
 mod inode;
@@ -65,6 +66,8 @@ pub struct SimDisk {
     failed: Option<DiskError>,
     /// Sectors that cannot be read, by file.
     unreadable: BTreeSet<(usize, usize)>,
+    /// Files of which every read fails for a while.
+    failing_reads: BTreeSet<usize>,
     /// One misdirected read: the file, the sector, and the sector that is read instead.
     misread: Option<(File, usize, usize)>,
     lie: Option<Lie>,

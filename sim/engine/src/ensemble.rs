@@ -3,7 +3,7 @@
 
 mod addresses;
 mod budget;
-mod mounts;
+pub(crate) mod mistakes;
 mod reasons;
 pub(crate) mod remedies;
 
@@ -31,6 +31,9 @@ pub(crate) struct Ensemble {
     pub(crate) deployment: AddressChanges,
     /// Whether a disk has lost data that it had reported as durable.
     has_lying_disk: bool,
+    /// Whether disks have lost more data for good than the budget allows.
+    is_over_budget: bool,
+    mistakes: mistakes::Mistakes,
     /// Why the run has left the fault model, if it has.
     pub(crate) void: Option<Void>,
     reasons: Vec<reasons::ReasonChecks>,
@@ -49,6 +52,8 @@ impl Ensemble {
             reconfigs: ReconfigOracle::default(),
             deployment: AddressChanges::default(),
             has_lying_disk: false,
+            is_over_budget: false,
+            mistakes: mistakes::Mistakes::new(settings.servers),
             void: None,
             reasons: vec![reasons::ReasonChecks::default(); settings.servers],
         }
@@ -127,7 +132,13 @@ impl Ensemble {
         if event == HostEvent::Start {
             return self.start(server, env);
         }
-        if self.hosts[server].process != process || !self.is_running(server) {
+        if self.hosts[server].process != process {
+            return Ok(());
+        }
+        if let HostEvent::Disk(_) = event {
+            self.end_if_covered(server, env);
+        }
+        if !self.is_running(server) {
             return Ok(());
         }
         self.step(server, env, |host, cx| match event {
@@ -204,7 +215,8 @@ impl Ensemble {
             return Ok(());
         }
         env.net.power_on(server);
-        self.mount_returning_volume(server, env)?;
+        self.follow_mistakes(env)?;
+        self.recall_mistake(server);
         self.reveal_lost_writes(server, env)?;
         self.reasons[server] = reasons::ReasonChecks::default();
         let host = &mut self.hosts[server];
@@ -244,6 +256,7 @@ impl Ensemble {
     fn replace_disk(&mut self, server: usize) {
         let servers = self.hosts.len();
         self.hosts[server].unmounted = None;
+        self.hosts[server].mistake = None;
         self.hosts[server].replace_disk(self.oracles.on_disk_lost(server), servers);
     }
 
@@ -254,9 +267,9 @@ impl Ensemble {
         let servers = self.hosts.len();
         let host = &mut self.hosts[server];
         let message = host.complaint.take().unwrap_or_default();
-        // Mounting the right disk is the first advice. The fault's end stands for the time it
-        // takes.
-        if host.refusal == Some(Refusal::Foreign) {
+        // The operator undoes a mistake before anything else. The fault's end stands for the time
+        // it takes.
+        if host.refusal == Some(Refusal::Foreign) || host.mistake.is_some() {
             return Ok(());
         }
         if advice::says_to_list_members(&message) && host.config_omits_other_voters() {

@@ -28,10 +28,11 @@ use self::config::config;
 use self::disk_lanes::LaneState;
 pub(crate) use self::disk_lanes::{CUT, LANES};
 use self::files::Files;
-pub(crate) use self::mounts::{Unmounted, Volume};
+pub(crate) use self::mounts::Unmounted;
 use self::records::Records;
 pub(crate) use self::security::{logins, origin};
 use self::text::crash_text;
+use crate::ensemble::mistakes::Mistake;
 use crate::event::Event;
 use crate::event::HostEvent;
 use crate::net::AddressChanges;
@@ -99,8 +100,6 @@ pub(crate) use context;
 pub(crate) enum Refusal {
     /// The disk belongs to another server.
     Foreign,
-    /// The log's volume has returned after the server had run without it.
-    OldLog,
 }
 
 /// Whether the server survived an event. The caller carries out the crash.
@@ -143,6 +142,7 @@ pub(crate) struct Host {
     pub(crate) process: u64,
     pub(crate) disk: SimDisk,
     pub(crate) unmounted: Option<Unmounted>,
+    pub(crate) mistake: Option<Mistake>,
     lanes: [LaneState; LANES],
     inbox: VecDeque<Waiting>,
     /// The client connections that the server has paused, with what has arrived since.
@@ -216,6 +216,7 @@ impl Host {
             process: 0,
             disk: SimDisk::with(settings.disk.volume),
             unmounted: None,
+            mistake: None,
             lanes: Default::default(),
             inbox: VecDeque::new(),
             paused_sockets: SortedMap::default(),
@@ -352,12 +353,13 @@ impl Host {
             Err(error)
                 if self.disk.failed().is_some()
                     || self.refusal.is_some()
+                    || self.mistake.is_some()
                     || (cx.settings.beyond
                         && (self.disk.external_changes() > 0
                             || cx.oracles.is_corrupt(self.index))) =>
             {
                 Rule::Restart
-                    .excused("because the disk fails, is foreign, or is damaged beyond the budget");
+                    .excused("because the disk fails, is foreign, lacks files for a while, or is damaged beyond the budget");
                 return Ok(self.refuse(error.to_string(), cx));
             }
             // The model's image of a disk includes what is behind an unreadable sector.

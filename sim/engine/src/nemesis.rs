@@ -16,6 +16,7 @@ mod disks;
 mod draw;
 mod injector;
 mod members;
+mod mistakes;
 mod network;
 mod processes;
 
@@ -97,6 +98,7 @@ impl Nemesis {
             Family::Processes => processes::draw(kind, draw),
             Family::Network => network::draw(kind, draw),
             Family::Disks => disks::draw(kind, draw)?,
+            Family::Mistakes => Some(mistakes::draw(kind, draw)),
             Family::Members => members::draw(kind, draw),
             Family::Clients => clients::draw(kind, workload.recipe_holder(now), draw),
             Family::Neighbours => unreachable!("the family has no kinds"),

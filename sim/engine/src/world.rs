@@ -150,6 +150,7 @@ impl World {
 
     pub(crate) fn verdict(&self) -> Result<(), Violation> {
         Rule::Termination.checked();
+        self.ensemble.check_nothing_destroyed()?;
         let moves = &self.workload.misbehaving.moves;
         let is_healthy = self.recovery.is_some() || !self.env.settings.beyond;
 
@@ -255,6 +256,7 @@ impl World {
             }
         }
         self.run_effects()?;
+        self.ensemble.follow_mistakes(&mut self.env)?;
         self.ensemble.oracles.check_disks(&self.ensemble.hosts)?;
         self.flush()?;
         if self.profile == Profile::Recipes {

@@ -5,6 +5,7 @@
 //! numbered by *generation*. The manifest lists the snapshots, and counts the log's truncations in
 //! its *incarnation*.
 
+mod copies;
 mod detectable;
 mod files;
 #[cfg(test)]
@@ -13,6 +14,7 @@ mod tests;
 use crate::bytes::Bytes;
 use crate::collections::SortedSet;
 use crate::evidence::DurableDisk;
+pub use copies::Files;
 use files::{
     Manifest, SEGMENT_HEADER_BYTES, SLOT_BYTES, SegmentHeader, manifest_of, parse_record,
     promise_of, segment_header, snapshot_point,

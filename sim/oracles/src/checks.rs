@@ -9,6 +9,7 @@ mod end;
 mod failover;
 mod links;
 mod migration;
+mod mistakes;
 mod operator;
 mod scrubbing;
 mod snapshots;

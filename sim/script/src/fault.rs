@@ -8,7 +8,7 @@ mod syntax;
 mod table;
 
 pub use self::arguments::{
-    Crash, CrashKind, Limits, LoadKind, MemberRole, Mount, Partition, StormKind,
+    Crash, CrashKind, FileSet, Limits, LoadKind, MemberRole, Mount, Partition, StormKind,
 };
 pub use self::in_progress::InProgress;
 use self::syntax::{
@@ -26,6 +26,7 @@ pub enum Family {
     Processes,
     Network,
     Disks,
+    Mistakes,
     Members,
     Clients,
     /// Applied by `sim/neighbours` instead.
@@ -116,8 +117,6 @@ faults! {
         FillDisk = "fill disk" { server: Server, "leaving" free: Number<u64>, "for" duration: Time, crash: AndCrash }
         /// Crashes a server and empties its disk.
         Wipe = "wipe" { server: Server, crash: Crash }
-        /// Restarts a server with an empty mount point in place of a volume, which returns later.
-        Unmount = "unmount" { server: Server, mount: Mount, "for" duration: Time, "and crash" crash: Crash }
         /// Delays the writes of a server's config file, address file and `initialize` file.
         StallFiles = "stall files" { server: Server, "for" duration: Time }
         /// Flips a durable bit, in a place where that cannot be mistaken for a torn write.
@@ -146,6 +145,22 @@ faults! {
         RestoreBackup = "restore backup" { server: Server, crash: AndCrash }
         /// Gives two servers each other's disk.
         SwapDisks = "swap disks" { server: Server, with: Server, "for" duration: Time, crash: AndCrash }
+    }
+    Mistakes {
+        /// Restarts a server with an empty mount point in place of a volume, which returns later.
+        Unmount = "unmount" { server: Server, mount: Mount, "for" duration: Time, "and crash" crash: Crash }
+        /// The same, but the volume arrives under the running server.
+        MountLate = "mount" { server: Server, mount: Mount, "after" duration: Time, "and crash" crash: Crash }
+        /// Restarts a server without some files, which return later.
+        HideFiles = "hide" { server: Server, files: FileSet, "for" duration: Time, "and crash" crash: Crash }
+        /// The same, with only the beginning of each file.
+        CutFiles = "shorten" { server: Server, files: FileSet, "to permille" permille: Number<u32>, "for" duration: Time, "and crash" crash: Crash }
+        /// The same, with files that cannot be read.
+        FailReads = "fail reads" { server: Server, files: FileSet, "for" duration: Time, "and crash" crash: Crash }
+        /// Copies a server's files, for `outdate`.
+        CopyFiles = "copy files" { server: Server }
+        /// Restarts a server with some files from that copy, if its other files contradict them. The current ones return later.
+        OutdateFiles = "outdate" { server: Server, files: FileSet, "for" duration: Time, "and crash" crash: Crash }
     }
     Members {
         /// Makes the first server, if it is looking for a leader, elect the second.
@@ -264,7 +279,6 @@ fault_kinds! {
         StalledDisk = "stalled disk", 3, 1;
         StallAndReset = "stalled disk and reset", 6, 2;
         DiskError = "disk error", 3, 1;
-        EmptyMount = "empty mount point", 5, 1;
         Wipe = "wiped disk", 3, 3;
         BitFlip = "bit rot", 3, 3;
         PromiseLoss = "lost promise", 3, 3;
@@ -280,6 +294,14 @@ fault_kinds! {
         OldBackup = "backup", 5, 3;
         SwappedDisks = "swapped disks", 5, 2;
         FilledVolume = "filled volume", 5, 1;
+    }
+    Mistakes {
+        EmptyMount = "empty mount point", 4, 1;
+        LateMount = "late mount", 2, 2;
+        HiddenFiles = "hidden files", 3, 1;
+        ShortFiles = "short files", 2, 1;
+        OlderFiles = "older files", 2, 1;
+        FailingReads = "failing reads", 2, 1;
     }
     Members {
         Reconfig = "members change", 4, 2;

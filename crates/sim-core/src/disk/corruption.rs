@@ -175,7 +175,7 @@ impl SimDisk {
     /// Whether some sector cannot be read.
     pub fn is_unreadable(&self) -> bool {
         let used = |inode: &usize| self.cached.values().any(|other| other == inode);
-        self.unreadable.iter().any(|(inode, _)| used(inode))
+        self.unreadable.iter().any(|(inode, _)| used(inode)) || self.failing_reads.iter().any(used)
     }
 
     /// Whether a sector of a log segment cannot be read.

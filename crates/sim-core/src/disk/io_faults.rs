@@ -130,6 +130,9 @@ impl SimDisk {
             .unreadable
             .iter()
             .any(|(inode, sector)| Some(inode) == number && read.contains(sector));
+        if number.is_some_and(|number| self.failing_reads.contains(number)) {
+            return Err(DiskError::Device);
+        }
         if is_hit {
             self.counters.count("unreadable sector");
             return Err(DiskError::Device);

@@ -62,6 +62,7 @@ impl Ensemble {
     ) -> Result<(), Violation> {
         if env.settings.beyond && !self.oracles.may_lose(server, &self.hosts)? {
             env.count("beyond the budget");
+            self.is_over_budget = true;
             if self.has_lying_disk {
                 self.leave_fault_model(Void::UndetectableDamage, env);
             }

@@ -16,21 +16,8 @@ pub(crate) enum Unmounted {
     /// One of two volumes is missing, and the server must not run. The volume's files stay in the
     /// host's disk, hidden from the server.
     Directory(Directory),
-    /// A volume is missing, and the server runs on its mount point, which is part of the host's
-    /// disk.
-    Volume(Volume),
-    /// That volume is mounted again at the next start.
-    Returning(Volume),
     /// The next start has a new, empty log directory.
     NewLog,
-}
-
-#[derive(Clone)]
-pub(crate) struct Volume {
-    /// The host's disk when the volume was unmounted.
-    pub(crate) disk: Box<SimDisk>,
-    /// The directory that is on the volume; `None` for both.
-    pub(crate) only: Option<Directory>,
 }
 
 /// A disk on which one directory is an empty mount point.
@@ -75,6 +62,11 @@ impl Disk for PartialDisk<'_> {
 }
 
 impl Host {
+    /// Whether no fault keeps the server's own files from it.
+    pub(crate) fn has_own_files(&self) -> bool {
+        self.refusal.is_none() && self.unmounted.is_none() && self.mistake.is_none()
+    }
+
     /// The server must refuse to start, unless the mounted volume alone has its whole history.
     /// Either way it is stopped again, and the other oracles check what it has done to the mounted
     /// volume.

@@ -10,7 +10,7 @@ use crate::handle::Handle;
 use crate::host::{LANES, Refusal, context};
 use sim_core::internal::{IoFault, LieKind, is_snapshot, metadata_file};
 use sim_oracles::violation::Violation;
-use sim_script::fault::{Crash, CrashKind, Fault, FaultKind, Mount};
+use sim_script::fault::{Crash, CrashKind, Fault, FaultKind};
 
 const FATAL_ERRORS: [IoFault; 3] = [IoFault::WriteError, IoFault::ShortWrite, IoFault::SyncError];
 const ERRORS: [IoFault; 11] = [
@@ -86,17 +86,6 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
             duration: draw.duration() * 3,
             crash: None,
         },
-        FaultKind::EmptyMount => {
-            let duration = draw.duration() * 2;
-            Fault::Unmount {
-                server,
-                mount: draw
-                    .rng
-                    .pick(&[Mount::Data, Mount::Log, Mount::Both, Mount::NewLog]),
-                duration,
-                crash: draw.power_loss().back_after(duration / 8),
-            }
-        }
         FaultKind::Wipe => Fault::Wipe {
             server,
             crash: draw.power_loss(),
@@ -226,10 +215,6 @@ fn loses_data(fault: &Fault) -> bool {
     matches!(
         fault,
         Fault::Wipe { .. }
-            | Fault::Unmount {
-                mount: Mount::Both,
-                ..
-            }
             | Fault::FlipBit { .. }
             | Fault::LosePromise { .. }
             | Fault::MisdirectWrite { .. }
@@ -262,12 +247,6 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
         | Fault::StallQueue { .. }
         | Fault::DiskError { .. } => is_running,
         Fault::Wipe { .. } => ensemble.is_remembered_without(server, cx.env)?,
-        Fault::Unmount { .. } => {
-            host.unmounted.is_none()
-                && disk.lies().is_none()
-                && oracles.is_intact(server, host)?
-                && ensemble.is_remembered_without(server, cx.env)?
-        }
         Fault::LosePromise { .. } => disk.has_promise() && !oracles.has_forgotten(server),
         Fault::FlipBit {
             file, offset, bit, ..
@@ -291,15 +270,16 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
         Fault::CorruptCopies { file, .. } => is_stopped && disk.has_two_copies(file),
         // Without an identity file, stray files cannot be told from the remains of lost data.
         Fault::AddStrayFiles { .. } => is_stopped && disk.has_two_copies("identity"),
-        Fault::LyingDisk { .. } => disk.lies().is_none() && disk.has_promise(),
+        Fault::LyingDisk { .. } => {
+            host.mistake.is_none() && disk.lies().is_none() && disk.has_promise()
+        }
         Fault::RestoreBackup { .. } => is_stopped && disk.lies() == Some(LieKind::OldBackup),
         Fault::SwapDisks { with, .. } => {
             let other = &ensemble.hosts[*with];
             is_stopped
                 && *with != server
-                && other.refusal.is_none()
-                && host.unmounted.is_none()
-                && other.unmounted.is_none()
+                && host.has_own_files()
+                && other.has_own_files()
                 && disk.lies().is_none()
                 && other.disk.lies().is_none()
                 && oracles.is_intact(server, host)?
@@ -311,17 +291,7 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
 
 pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Violation> {
     let server = fault.servers()[0];
-    // A server with peers runs without one of its volumes, and so loses data. Where the budget
-    // forbids that, it has `datadir.autocreate=false`.
-    let runs_without_volume = matches!(
-        fault,
-        Fault::Unmount {
-            mount: Mount::Data | Mount::Log,
-            ..
-        }
-    ) && cx.ensemble.hosts[server].lists_other_voters()
-        && cx.ensemble.may_lose_data(server, cx.env)?;
-    if loses_data(fault) || runs_without_volume {
+    if loses_data(fault) {
         cx.ensemble.count_data_loss(server, cx.env)?;
     }
     // The oracles note what the intact log proves, before the crash changes it.
@@ -364,13 +334,6 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
         for server in fault.servers() {
             cx.ensemble.crash(server, crash, cx.env);
         }
-    }
-    if let Fault::Unmount {
-        mount, duration, ..
-    } = *fault
-    {
-        cx.ensemble.unmount(server, mount, runs_without_volume);
-        return Ok(Some(duration));
     }
     Ok(apply_after_crash(fault, server, cx))
 }
@@ -464,7 +427,6 @@ pub(super) fn heal(fault: &Fault, cx: &mut Handle<'_>) {
         Fault::SlowDisk { server, .. } => hosts[server].slow_disk(1),
         Fault::SlowSyncs { server, .. } => hosts[server].slow_syncs(0),
         Fault::IoErrors { server, .. } => hosts[server].disk.set_io_fault(None),
-        Fault::Unmount { server, .. } => cx.ensemble.remount(server, cx.env),
         Fault::StallFiles { server, .. } => hosts[server].release_files(context!(cx)),
         Fault::FillDisk { server, .. } => hosts[server].disk.unfill(),
         Fault::SwapDisks { server, with, .. } => cx.ensemble.swap_disks(server, with, None),

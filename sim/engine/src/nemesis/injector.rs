@@ -1,7 +1,7 @@
 //! Applies faults and heals them. Nothing here is random, apart from the keys in the faults
 //! themselves.
 
-use super::{clients, disks, members, network, processes};
+use super::{clients, disks, members, mistakes, network, processes};
 use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;
@@ -60,6 +60,7 @@ impl Injector {
             Family::Processes => processes::apply(&fault, cx),
             Family::Network => network::apply(&fault, conn, &mut cx.env.net),
             Family::Disks => disks::apply(&fault, cx)?,
+            Family::Mistakes => mistakes::apply(&fault, cx)?,
             Family::Members => members::apply(&fault, cx)?,
             Family::Clients => clients::apply(&fault, workload, cx)?,
             Family::Neighbours => unreachable!("`{fault}` needs a second ensemble"),
@@ -93,6 +94,7 @@ impl Injector {
             Family::Processes => processes::heal(&fault, cx),
             Family::Network => network::heal(&fault, conn, &mut cx.env.net),
             Family::Disks => disks::heal(&fault, cx),
+            Family::Mistakes => mistakes::heal(&fault, cx),
             Family::Members | Family::Clients | Family::Neighbours => {
                 unreachable!("`{fault}` needs no healing")
             }
@@ -118,6 +120,7 @@ fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
         Family::Processes => processes::is_possible(fault, cx),
         Family::Network => Ok(network::is_possible(fault, &cx.env.net)),
         Family::Disks => disks::is_possible(fault, cx),
+        Family::Mistakes => mistakes::is_possible(fault, cx),
         Family::Members => members::is_possible(fault, cx),
         Family::Clients => Ok(clients::is_possible(fault, &cx.env.settings)),
         Family::Neighbours => Ok(false),

@@ -100,8 +100,7 @@ impl Operator {
     ) -> Result<bool, Violation> {
         let ensemble = &mut *cx.ensemble;
         let hosts = &ensemble.hosts;
-        let can_start = |host: &Host| host.refusal.is_none() && host.unmounted.is_none();
-        Ok(hosts.iter().all(can_start)
+        Ok(hosts.iter().all(Host::has_own_files)
             && hosts.len() > 1
             && ensemble.reconfigs.open_requests().next().is_none()
             && hosts[server].may_be_refounded()

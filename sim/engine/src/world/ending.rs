@@ -109,6 +109,9 @@ impl World {
                 ] {
                     rule.checked();
                 }
+                if self.ensemble.owes_recovery_from_mistakes() {
+                    Rule::UndoneLeavesNoTrace.checked();
+                }
                 self.recovery = Some(elapsed);
                 self.ending.epochs = self.ensemble.oracles.epochs();
                 self.env.phase = Phase::Quiet {
@@ -122,6 +125,16 @@ impl World {
                 if now > deadline {
                     let seen = format!("{}, after the advice was followed", violation.seen);
                     return Err(Rule::WorkingAdvice.violated(seen));
+                }
+            }
+            Err(violation)
+                if self.ensemble.owes_recovery_from_mistakes()
+                    && matches!(violation.rule, Rule::Recovery | Rule::EveryServerServes) =>
+            {
+                if now > deadline {
+                    self.ensemble.check_nothing_destroyed()?;
+                    let seen = format!("{}, after all mistakes were undone", violation.seen);
+                    return Err(Rule::UndoneLeavesNoTrace.violated(seen));
                 }
             }
             Err(violation) if self.env.settings.beyond => {

@@ -44,7 +44,7 @@ impl Oracles {
     }
 
     /// The servers that have lost data, or are about to.
-    fn lost_servers(&mut self, hosts: &[impl Server]) -> Result<Servers, Violation> {
+    pub(super) fn lost_servers(&mut self, hosts: &[impl Server]) -> Result<Servers, Violation> {
         for (other, host) in hosts.iter().enumerate() {
             self.durability.check_disk(other, host.disk())?;
         }

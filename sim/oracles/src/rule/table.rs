@@ -250,6 +250,12 @@ rules! {
         WorkingAdvice B2 Liveness "working advice"
             "an operator who does what the servers' messages say restores service, and loses no write"
             "the end of such a run, if the servers advise `refound` and some disk has every committed write";
+        NothingDestroyed B3 Safety "nothing is destroyed"
+            "after a mistake on any number of servers, the files of some server still hold every committed write, even if they are hidden or set aside; a spare does not count"
+            "every undo; the end of a run with a mistake";
+        UndoneLeavesNoTrace B4 Liveness "undone leaves no trace"
+            "once all mistakes are undone, every server serves again without an operator"
+            "the last undo, if nothing was committed meanwhile: no quorum has given up its files; as L1";
     }
     Liveness {
         Recovery L1 Liveness "recovery"

@@ -175,3 +175,21 @@ pub enum Mount {
     /// A log disk that was just added. The log is still in the snapshot directory.
     NewLog,
 }
+
+/// The files that a mistake strikes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FileSet {
+    Snapshots,
+    NewestSnapshot,
+    Segments,
+    /// The last segment that has a record.
+    NewestSegment,
+    /// The segment before that, if recovery reads it.
+    MiddleSegment,
+    Manifest,
+    Promise,
+    History,
+    Identity,
+    LogIdentity,
+}

@@ -1,7 +1,7 @@
 //! How each kind of argument of a fault is printed and parsed.
 
 use super::table::join;
-use super::{Crash, CrashKind, Limits, LoadKind, MemberRole, Mount, Partition, StormKind};
+use super::{Crash, CrashKind, FileSet, Limits, LoadKind, MemberRole, Mount, Partition, StormKind};
 use crate::names::{ConnName, Machine, client_name, server_name};
 use crate::words::{self, Parsed, Quoted, Words, from_keyword, invalid, keyword, numbered};
 use core::fmt::Display;
@@ -186,6 +186,7 @@ macro_rules! keywords {
 
 keywords! {
     Mount = "data|log|both|new-log",
+    FileSet = "FILES",
     Port = "PORT",
     Side = "dialler|accepter",
     Dials = "refused|ignored",

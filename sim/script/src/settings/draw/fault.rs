@@ -80,16 +80,13 @@ impl Settings {
         let may_lie = rng.percent(50);
         for &kind in FaultKind::ALL {
             let is_power_loss = matches!(kind, FaultKind::PowerLoss | FaultKind::PowerLossOfAll);
-            if (is_power_loss || kind.family() == Family::Disks) && rng.percent(70) {
+            let harms_files = matches!(kind.family(), Family::Disks | Family::Mistakes);
+            if (is_power_loss || harms_files) && rng.percent(70) {
                 self.set_weight(kind, rng.pick(&[4, 8, 16]));
             }
         }
         self.faults.retain(|(kind, _)| {
-            may_lie
-                || !matches!(
-                    kind,
-                    FaultKind::LyingDisk | FaultKind::OldBackup | FaultKind::EmptyMount
-                )
+            may_lie || !matches!(kind, FaultKind::LyingDisk | FaultKind::OldBackup)
         });
     }
 

@@ -135,6 +135,14 @@ const MECHANISMS: &[Mechanism] = &[
         patterns: &[],
     },
     Mechanism {
+        name: "undone mistakes",
+        defaults_percent: 20,
+        faults: &[HiddenFiles, ShortFiles, OlderFiles, FailingReads, EmptyMount, LateMount, CrashAtFile],
+        applies: |it| it.has_defaults || it.segment_bytes < 8_192,
+        adjust: |it| it.work.long = 8,
+        patterns: &[],
+    },
+    Mechanism {
         name: "slow disks",
         defaults_percent: 40,
         faults: &[StalledDisk, SlowDisk, StalledLane, StallAndReset, PowerLoss, Pipeline],
