@@ -1,16 +1,16 @@
 //! The directories of one server: created if missing, and locked against a second process.
 
-use crate::file_disk::advice;
-use crate::retry::{pause, retry_interrupted};
-use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
+use crate::file_disk::{DiskError, advice, locked};
+use crate::locked_directory::{LOCK, LockedDirectory, Place};
+use crate::retry::retry_interrupted;
+use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use wal::Directory;
 
-/// The mode of new data files. Znodes hold secrets, and reading the files bypasses their ACLs.
-pub(crate) const FILE_MODE: u32 = 0o640;
 const DIRECTORY_MODE: u32 = 0o750;
 
 /// The data directories of a server, locked against other servers.
@@ -23,7 +23,7 @@ pub struct DataDirectories {
     data: PathBuf,
     pub(crate) is_writable: bool,
     /// Of `data`, and then of `log` if that is another directory.
-    locks: Arc<Mutex<Vec<Lock>>>,
+    locks: Arc<Mutex<Vec<Arc<LockedDirectory>>>>,
 }
 
 /// Why a server's directories cannot be used.
@@ -107,16 +107,8 @@ impl DataDirectories {
     ) -> Result<DataDirectories, DirectoryError> {
         let data = prepare(data_dir, when_missing)?;
         let log = prepare(data_log_dir, when_missing)?;
-        let mut locks = vec![lock(&data, &mut timeout)?];
-        if log != data {
-            locks.push(lock(&log, &mut timeout)?);
-        }
-        Ok(DataDirectories {
-            log,
-            data,
-            is_writable: true,
-            locks: Arc::new(Mutex::new(locks)),
-        })
+        let lock = |path: &Path| LockedDirectory::exclusive(path, || timeout(path));
+        DataDirectories::lock(data, log, true, lock)
     }
 
     /// Opens the directories of a stopped server, or a copy of them, and changes nothing in them.
@@ -130,39 +122,99 @@ impl DataDirectories {
         data_log_dir: &Path,
     ) -> Result<DataDirectories, DirectoryError> {
         let (data, log) = (locate(data_dir)?, locate(data_log_dir)?);
-        let locks = [lock_shared(&data)?, lock_shared(&log)?];
+        DataDirectories::lock(data, log, false, LockedDirectory::shared)
+    }
+
+    fn lock(
+        data: PathBuf,
+        log: PathBuf,
+        is_writable: bool,
+        mut lock: impl FnMut(&Path) -> io::Result<LockedDirectory>,
+    ) -> Result<DataDirectories, DirectoryError> {
+        let mut locks = Vec::new();
+        for path in [&data].into_iter().chain((log != data).then_some(&log)) {
+            let path = path.clone();
+            match lock(&path) {
+                Ok(directory) => locks.push(Arc::new(directory)),
+                Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
+                    return Err(DirectoryError::InUse(path));
+                }
+                Err(source) => return Err(DirectoryError::Unusable { path, source }),
+            }
+        }
         Ok(DataDirectories {
             log,
             data,
-            is_writable: false,
-            locks: Arc::new(Mutex::new(locks.into_iter().flatten().collect())),
+            is_writable,
+            locks: Arc::new(Mutex::new(locks)),
         })
     }
 
-    pub(crate) fn has_lost_a_lock(&self) -> bool {
-        self.locks().iter().any(|lock| lock.name() != Name::Own)
+    /// Checks that the paths still lead to the directories that were locked. Call it before you
+    /// write to a file in or beside them by its path.
+    ///
+    /// # Errors
+    /// When a directory was moved or unmounted, or its path leads to other data.
+    pub fn check_paths(&self) -> Result<(), DiskError> {
+        self.visit(|held| match held.place()? {
+            Place::Moved => Err(io::Error::new(
+                io::ErrorKind::ResourceBusy,
+                "it was moved or unmounted while it was in use",
+            )),
+            place @ (Place::Intact | Place::Unlocked | Place::Deleted) => Ok(place),
+        })
+        .map(drop)
     }
 
-    /// Whether a lock file was deleted and another has its name.
-    pub(crate) fn has_foreign_lock(&self) -> bool {
-        self.locks().iter().any(|lock| lock.name() == Name::Taken)
+    /// Fails if a path leads to other data. It takes one system call for each intact directory.
+    pub(crate) fn check_locks(&self) -> Result<(), DiskError> {
+        self.visit(|held| match held.is_lock_in_place() {
+            true => Ok(Place::Intact),
+            false => held.place(),
+        })
+        .map(drop)
     }
 
-    /// Puts back the directories and locks that another program has deleted. Fails if another
-    /// server has started there.
-    pub(crate) fn lock_again(&self) -> Result<(), DirectoryError> {
-        for (held, directory) in self.locks().iter_mut().zip([&self.data, &self.log]) {
-            if held.name() != Name::Own {
-                // Locking reports a failure.
-                let _ = create_durably(directory);
-                *held = lock(directory, &mut |_| Duration::ZERO)?;
+    /// Puts back the directories and locks that another program has deleted, and returns the worst
+    /// that it found. Fails if a path leads to other data.
+    pub(crate) fn lock_again(&self) -> Result<Place, DiskError> {
+        self.visit(|held| {
+            let place = held.place()?;
+            let again = match place {
+                Place::Intact | Place::Moved => return Ok(place),
+                Place::Unlocked => held.with_new_lock(),
+                Place::Deleted => held.recreated(),
+            };
+            match again {
+                Ok(again) => *held = Arc::new(again),
+                Err(error) if error.kind() == io::ErrorKind::ResourceBusy => return Err(error),
+                // The next call tries again.
+                Err(_) => {}
+            }
+            Ok(place)
+        })
+    }
+
+    fn visit(
+        &self,
+        visit: impl Fn(&mut Arc<LockedDirectory>) -> io::Result<Place>,
+    ) -> Result<Place, DiskError> {
+        let mut worst = Place::Intact;
+        if self.is_writable {
+            for (held, path) in locked(&self.locks).iter_mut().zip([&self.data, &self.log]) {
+                worst = worst.max(visit(held).map_err(DiskError::at("use", path))?);
             }
         }
-        Ok(())
+        Ok(worst)
     }
 
-    fn locks(&self) -> MutexGuard<'_, Vec<Lock>> {
-        self.locks.lock().unwrap_or_else(PoisonError::into_inner)
+    /// 0 or 1. It is the same for both if they are one directory.
+    pub(crate) fn index(&self, directory: Directory) -> usize {
+        usize::from(directory == Directory::Log && self.log.as_os_str() != self.data.as_os_str())
+    }
+
+    pub(crate) fn get(&self, directory: Directory) -> Arc<LockedDirectory> {
+        Arc::clone(&locked(&self.locks)[self.index(directory)])
     }
 
     /// The directory of the log and its metadata.
@@ -173,58 +225,6 @@ impl DataDirectories {
     /// The snapshot directory.
     pub fn data(&self) -> &Path {
         &self.data
-    }
-}
-
-/// A locked file. Every sync checks its name, which takes one system call because the identity is
-/// kept.
-#[derive(Debug)]
-struct Lock {
-    _file: File,
-    path: PathBuf,
-    identity: (u64, u64),
-}
-
-impl Lock {
-    fn new(file: File, path: PathBuf) -> io::Result<Lock> {
-        Ok(Lock {
-            identity: identity(&file.metadata()?),
-            _file: file,
-            path,
-        })
-    }
-
-    fn name(&self) -> Name {
-        name_of(self.identity, &self.path)
-    }
-}
-
-/// What has become of the name of an open file.
-#[derive(PartialEq, Eq)]
-enum Name {
-    Own,
-    Deleted,
-    Taken,
-}
-
-fn identity(metadata: &fs::Metadata) -> (u64, u64) {
-    (metadata.dev(), metadata.ino())
-}
-
-fn name_of(file: (u64, u64), path: &Path) -> Name {
-    match fs::metadata(path) {
-        Ok(named) if identity(&named) != file => Name::Taken,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Name::Deleted,
-        Ok(_) | Err(_) => Name::Own,
-    }
-}
-
-/// Whether an open file was deleted from `path`, or replaced there.
-pub(crate) fn has_lost_name(handle: &File, path: &Path) -> bool {
-    match handle.metadata() {
-        Ok(open) => name_of(identity(&open), path) != Name::Own,
-        // NFS has no metadata for a file that another machine has deleted.
-        Err(_) => path.try_exists().is_ok_and(|exists| !exists),
     }
 }
 
@@ -247,7 +247,7 @@ fn prepare(configured: &Path, when_missing: WhenMissing) -> Result<PathBuf, Dire
     // 1. A first start creates the directory, and fails before it syncs the parent.
     // 2. The next start finds the directory, and acknowledges writes in it.
     // 3. The power fails, and takes the directory's name with all its files.
-    if !subdirectory.join("lock").exists() {
+    if !subdirectory.join(LOCK).exists() {
         create_durably(&subdirectory).map_err(unusable)?;
     }
     deny_others(&subdirectory);
@@ -310,24 +310,6 @@ fn locate(given: &Path) -> Result<PathBuf, DirectoryError> {
     }
 }
 
-/// `None` for a copy without the lock file.
-fn lock_shared(directory: &Path) -> Result<Option<Lock>, DirectoryError> {
-    let path = directory.to_path_buf();
-    let name = directory.join("lock");
-    let file = match File::open(&name) {
-        Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(source) => return Err(DirectoryError::Unusable { path, source }),
-    };
-    match file.try_lock_shared() {
-        Ok(()) => Lock::new(file, name)
-            .map(Some)
-            .map_err(|source| DirectoryError::Unusable { path, source }),
-        Err(TryLockError::WouldBlock) => Err(DirectoryError::InUse(path)),
-        Err(TryLockError::Error(source)) => Err(DirectoryError::Unusable { path, source }),
-    }
-}
-
 /// Removes the permissions of other users, which earlier versions granted.
 fn deny_others(path: &Path) {
     let mode = fs::metadata(path).map_or(0, |metadata| metadata.permissions().mode());
@@ -353,41 +335,6 @@ fn refuse_apache_data(version_2: &Path) -> Result<(), DirectoryError> {
     Ok(())
 }
 
-fn lock(
-    directory: &Path,
-    timeout: &mut impl FnMut(&Path) -> Duration,
-) -> Result<Lock, DirectoryError> {
-    let unusable = |source| DirectoryError::Unusable {
-        path: directory.to_path_buf(),
-        source,
-    };
-    let path = directory.join("lock");
-    let file = File::options()
-        .create(true)
-        .mode(FILE_MODE)
-        .truncate(false)
-        .write(true)
-        .open(&path)
-        .map_err(unusable)?;
-    let mut time_left = None;
-    loop {
-        match file.try_lock() {
-            Ok(()) => return Lock::new(file, path).map_err(unusable),
-            Err(TryLockError::Error(source)) => return Err(unusable(source)),
-            Err(TryLockError::WouldBlock) => {}
-        }
-        let time_left = time_left.get_or_insert_with(|| timeout(directory));
-        if time_left.is_zero() {
-            return Err(DirectoryError::InUse(directory.to_path_buf()));
-        }
-        pause(LOCK_RETRY_INTERVAL);
-        *time_left = time_left.saturating_sub(LOCK_RETRY_INTERVAL);
-    }
-}
-
-/// The time between two attempts to take a lock.
-const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(50);
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -398,15 +345,49 @@ mod tests {
         let open = || DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
         let first = open().unwrap();
         fs::remove_dir_all(first.log()).unwrap();
-        assert!(first.has_lost_a_lock() && !first.has_foreign_lock());
-        first.lock_again().unwrap();
-        assert!(!first.has_lost_a_lock());
+        assert_eq!(first.lock_again().unwrap(), Place::Deleted);
+        fs::remove_file(first.log().join(LOCK)).unwrap();
+        assert_eq!(first.lock_again().unwrap(), Place::Unlocked);
+        assert_eq!(first.lock_again().unwrap(), Place::Intact);
         assert!(matches!(open(), Err(DirectoryError::InUse(_))));
 
         fs::remove_dir_all(first.log()).unwrap();
         let _second = open().unwrap();
-        assert!(first.has_foreign_lock());
-        assert!(matches!(first.lock_again(), Err(DirectoryError::InUse(_))));
+        assert!(first.check_locks().is_err() && first.lock_again().is_err());
+    }
+
+    #[test]
+    fn deleting_the_lock_file_admits_nobody() {
+        let root = tempfile::tempdir().unwrap();
+        let open = || DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
+        let first = open().unwrap();
+        for _ in 0..2 {
+            fs::remove_file(first.log().join(LOCK)).unwrap();
+            assert!(matches!(open(), Err(DirectoryError::InUse(_))));
+            let reader = DataDirectories::open_read_only(root.path(), root.path());
+            assert!(matches!(reader, Err(DirectoryError::InUse(_))));
+            first.lock_again().unwrap();
+        }
+    }
+
+    #[test]
+    fn a_release_that_locks_only_the_file_excludes_and_is_excluded() {
+        let root = tempfile::tempdir().unwrap();
+        let open = || DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
+        let first = open().unwrap();
+        let path = first.log().join(LOCK);
+        let old = File::open(&path).unwrap();
+        assert!(old.try_lock_shared().is_err());
+        drop(first);
+        old.try_lock().unwrap();
+        assert!(matches!(open(), Err(DirectoryError::InUse(_))));
+        drop(old);
+
+        // It starts after the lock file was deleted, and may have changed any file.
+        let second = open().unwrap();
+        fs::remove_file(&path).unwrap();
+        File::create(&path).unwrap();
+        assert!(second.check_locks().is_err());
     }
 
     #[test]

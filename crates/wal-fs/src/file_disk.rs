@@ -1,32 +1,38 @@
 //! Implements the log's [`Disk`] trait with real files in the log and snapshot directories.
 
 mod error;
+mod own_files;
 mod scrub;
 
 pub use error::DiskError;
 pub(crate) use error::advice;
 
 use crate::allocation::{LARGE_SYNC_BYTES, SyncSizes};
-use crate::data_directory::{DataDirectories, FILE_MODE};
-use crate::retry::{pause, retry_interrupted};
+use crate::data_directory::DataDirectories;
+use crate::locked_directory::Place;
+use crate::retry::pause;
 use error::lacks_descriptors;
-use rustix::fs::statvfs;
-use rustix::io::{pwritev, retry_on_intr};
-use std::collections::{BTreeMap, BTreeSet};
+use own_files::OwnFiles;
+use rustix::fs::fstatvfs;
+use rustix::io::{Errno, pwritev, retry_on_intr};
 use std::fs;
 use std::io::{self, IoSlice};
 use std::mem;
 use std::num::NonZeroU64;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 use std::{panic, thread};
 use wal::{Directory, Disk, DiskOp, File, FreeSpace, VectoredBytes};
 
 /// Runs [`DiskOp`]s on the files of one server. Clones share the open files: each disk thread has a
 /// clone.
+///
+/// It changes only files that it has created, or that the latest [`Disk::list`] returned. An
+/// operation fails with [`io::ErrorKind::ResourceBusy`] if it would change another file, or if the
+/// path of a directory now leads to other data.
 #[derive(Clone, Debug)]
 pub struct FileDisk {
     shared: Arc<Shared>,
@@ -39,16 +45,12 @@ pub struct FileDisk {
 #[derive(Debug)]
 struct Shared {
     directories: DataDirectories,
-    open: Mutex<BTreeMap<File, Arc<fs::File>>>,
-    /// Every operation shares this lock. Copying a deleted file back takes it exclusively.
+    /// By [`DataDirectories::index`].
+    files: [Mutex<OwnFiles>; 2],
+    /// Every operation shares this lock. Listing, and copying a deleted file back, take it
+    /// exclusively.
     operations: RwLock<()>,
-    /// The files that were copied back, until the scrub has reported them.
-    lost: Mutex<BTreeSet<File>>,
-    /// The lengths of the files that were listed or allocated.
-    lengths: Mutex<BTreeMap<File, u64>>,
     stopping: AtomicBool,
-    /// A directory that was deleted, and in which another server has started since.
-    taken_over: OnceLock<PathBuf>,
     log_syncs: SyncSizes,
 }
 
@@ -57,12 +59,9 @@ impl FileDisk {
     pub fn new(directories: DataDirectories) -> FileDisk {
         let shared = Shared {
             directories,
-            open: Mutex::default(),
+            files: Default::default(),
             operations: RwLock::default(),
-            lost: Mutex::default(),
-            lengths: Mutex::default(),
             stopping: AtomicBool::new(false),
-            taken_over: OnceLock::new(),
             log_syncs: SyncSizes::default(),
         };
         FileDisk {
@@ -111,27 +110,9 @@ impl FileDisk {
         }
     }
 
-    /// The open file, created if `create` asks for it; `None` for a missing file.
-    fn handle(&self, file: &File, create: Create) -> io::Result<Option<Arc<fs::File>>> {
-        if let Some(handle) = self.open_files().get(file) {
-            return Ok(Some(Arc::clone(handle)));
-        }
-        let mut options = fs::File::options();
-        options.mode(FILE_MODE);
-        options.read(true).create(create == Create::Yes);
-        options.write(self.shared.directories.is_writable);
-        match self.open(|| options.open(self.path(file))) {
-            Ok(handle) => Ok(Some(self.cache_handle(file, handle))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound && create == Create::No => {
-                Ok(None)
-            }
-            Err(error) => Err(error),
-        }
-    }
-
     /// Opens a file. A burst of connections may use up the process's file descriptors for a few
     /// seconds, and that must not fail the log.
-    fn open(&self, mut try_once: impl FnMut() -> io::Result<fs::File>) -> io::Result<fs::File> {
+    fn open<T>(&self, mut try_once: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         for _ in 0..DESCRIPTOR_ATTEMPTS {
             match try_once() {
                 Err(error) if lacks_descriptors(&error) && !self.is_stopping() => {
@@ -143,36 +124,14 @@ impl FileDisk {
         try_once()
     }
 
-    fn cache_handle(&self, file: &File, handle: fs::File) -> Arc<fs::File> {
-        let handle = Arc::new(handle);
-        let mut open = self.open_files();
-        if open.len() >= OPEN_FILES_MAX {
-            scrub::retain_essential(&mut open);
-        }
-        open.insert(file.clone(), Arc::clone(&handle));
-        handle
-    }
-
-    fn drop_handle(&self, file: &File) {
-        self.open_files().remove(file);
-    }
-
-    fn open_files(&self) -> MutexGuard<'_, BTreeMap<File, Arc<fs::File>>> {
-        locked(&self.shared.open)
-    }
-
     /// Creates a file of zeros. One that would not fit is refused before it takes the remaining
     /// space.
     fn allocate(&self, file: &File, bytes: u64) -> io::Result<()> {
-        self.drop_handle(file);
         let free = self.free_bytes(file.directory);
         if free.is_ok_and(|free| free < bytes) {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        let mut options = fs::File::options();
-        options.mode(FILE_MODE);
-        options.read(true).write(true).create(true).truncate(true);
-        let handle = self.open(|| options.open(self.path(file)))?;
+        let handle = self.open_empty(file)?;
         let method = self.shared.log_syncs.choose();
         let filled = method.apply(&handle, bytes, || self.is_stopping());
         if filled.is_err() {
@@ -180,13 +139,12 @@ impl FileDisk {
             let _ = handle.set_len(0);
         }
         filled?;
-        locked(&self.shared.lengths).insert(file.clone(), bytes);
-        self.cache_handle(file, handle);
-        self.sync_directory(self.directory(file.directory))
+        self.update(file, |own| own.length = Some(bytes));
+        self.sync_directory(file.directory)
     }
 
-    fn sync_directory(&self, path: &Path) -> io::Result<()> {
-        self.open(|| fs::File::open(path))?.sync_all()
+    fn sync_directory(&self, directory: Directory) -> io::Result<()> {
+        self.shared.directories.get(directory).handle.sync_all()
     }
 
     fn write(
@@ -195,9 +153,7 @@ impl FileDisk {
         mut offset: u64,
         mut slices: &mut [IoSlice<'_>],
     ) -> io::Result<()> {
-        let handle = self
-            .handle(file, Create::Yes)?
-            .expect("the file was created");
+        let handle = self.open_or_create(file)?;
         if file.directory == Directory::Log {
             let length = slices.iter().map(|slice| slice.len()).sum();
             self.shared.log_syncs.on_write(length);
@@ -219,9 +175,7 @@ impl FileDisk {
     }
 
     fn sync(&mut self, file: &File) -> io::Result<()> {
-        let handle = self
-            .handle(file, Create::No)?
-            .ok_or(io::ErrorKind::NotFound)?;
+        let handle = self.open_own(file)?;
         if file.directory == Directory::Log {
             self.shared.log_syncs.on_sync();
         }
@@ -236,9 +190,7 @@ impl FileDisk {
 
     /// Returns the file, which is not synced yet.
     fn truncate(&self, file: &File, bytes: u64) -> io::Result<Arc<fs::File>> {
-        let handle = self
-            .handle(file, Create::No)?
-            .ok_or(io::ErrorKind::NotFound)?;
+        let handle = self.open_own(file)?;
         let mut length = handle.metadata()?.len();
         while length > bytes {
             // In steps, because a sync of the log waits until a file system has freed the blocks.
@@ -249,39 +201,37 @@ impl FileDisk {
     }
 
     fn rename(&self, from: &File, to: &File) -> io::Result<()> {
-        let length = locked(&self.shared.lengths).get(from).copied();
+        let length = (self.own_files(from.directory).get(&from.name)).and_then(|own| own.length);
         let is_spare = [from, to].iter().any(|it| it.name.starts_with("spare."));
-        let renamed = retry_interrupted(|| fs::rename(self.path(from), self.path(to)));
-        match (renamed, length) {
+        match (self.rename_own(from, to), length) {
             // A spare segment has no contents, so one that was deleted is easy to replace.
             (Err(error), Some(bytes)) if is_spare && error.kind() == io::ErrorKind::NotFound => {
                 self.allocate(to, bytes)?;
+                self.remove(from)
             }
-            (renamed, _) => renamed?,
+            (renamed, _) => renamed,
         }
-        let mut open = self.open_files();
-        open.remove(to);
-        let handle = open.remove(from).filter(|_| scrub::is_metadata(to));
-        open.extend(handle.map(|handle| (to.clone(), handle)));
-        let mut lengths = locked(&self.shared.lengths);
-        lengths.remove(from);
-        lengths.extend(length.map(|bytes| (to.clone(), bytes)));
-        Ok(())
     }
 
     fn recycle(&self, from: &File, to: &File) -> io::Result<()> {
-        match retry_interrupted(|| fs::metadata(self.path(from))) {
-            // A backup has a hard link to the file.
-            Ok(metadata) if metadata.nlink() > 1 => self.remove(from),
-            Ok(_) => self.rename(from, to),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            Err(error) => Err(error),
+        match self.stat_own(from)? {
+            Some(named) if named.st_nlink <= 1 => self.rename(from, to),
+            // It is missing, or a backup has a hard link to it.
+            _ => self.remove(from),
+        }
+    }
+
+    fn rename_error(&self, from: &File, to: &File, source: io::Error) -> DiskError {
+        match self.stat_own(to) {
+            Ok(_) => self.error_context("rename", from)(source),
+            Err(_) => self.error_context("rename a file to", to)(source),
         }
     }
 
     /// The free space in a directory, encoded as an answer; empty if there is no limit.
     fn free_space(&self, directory: Directory) -> Vec<u8> {
-        let volume = fs::metadata(self.directory(directory)).map(|metadata| metadata.dev());
+        let held = self.shared.directories.get(directory);
+        let volume = held.handle.metadata().map(|metadata| metadata.dev());
         match (volume, self.free_bytes(directory)) {
             (Ok(volume), Ok(bytes)) if bytes < u64::MAX => {
                 FreeSpace::new(directory, volume, bytes).to_bytes()
@@ -291,7 +241,7 @@ impl FileDisk {
     }
 
     fn free_bytes(&self, directory: Directory) -> io::Result<u64> {
-        let system = statvfs(self.directory(directory))?;
+        let system = fstatvfs(&self.shared.directories.get(directory).handle)?;
         if system.f_blocks == 0 {
             // A file system without a limit reports no size.
             return Ok(u64::MAX);
@@ -299,34 +249,26 @@ impl FileDisk {
         Ok(system.f_bavail.saturating_mul(system.f_frsize))
     }
 
-    fn remove(&self, file: &File) -> io::Result<()> {
-        self.drop_handle(file);
-        locked(&self.shared.lengths).remove(file);
-        match retry_interrupted(|| fs::remove_file(self.path(file))) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            other => other,
-        }
-    }
-
     fn read(&mut self, file: &File, offset: u64, bytes_max: u32) -> io::Result<Vec<u8>> {
-        let Some(handle) = self.handle(file, Create::No)? else {
-            return Ok(Vec::new());
+        let handle = match self.open_any(file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            opened => opened?.0,
         };
         let rest = handle.metadata()?.len().saturating_sub(offset);
         let length = u64::from(bytes_max).min(rest);
         let mut bytes = mem::take(&mut self.buffer);
         bytes.resize(usize::try_from(length).expect("a u32 fits in usize"), 0);
-        let mut filled = 0;
-        while filled < bytes.len() {
-            match handle.read_at(&mut bytes[filled..], offset + filled as u64) {
-                Ok(0) => break,
-                Ok(more) => filled += more,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
-        }
+        let filled = read_precisely(&*handle, &mut bytes, offset)?;
         bytes.truncate(filled);
         Ok(bytes)
+    }
+
+    /// Puts back the lock, and then the files, if another program has deleted it.
+    fn before_using_names(&self) -> Result<(), DiskError> {
+        match self.shared.directories.lock_again()? {
+            Place::Intact => Ok(()),
+            Place::Unlocked | Place::Moved | Place::Deleted => self.copy_back_lost_files(),
+        }
     }
 
     /// Runs `operation`, and again if its file was deleted. Stopping would lose the data in memory,
@@ -338,18 +280,11 @@ impl FileDisk {
         let shared = Arc::clone(&self.shared);
         let mut once = |disk: &mut Self| {
             let _running = shared.operations.read();
-            match shared.taken_over.get() {
-                None => operation(disk),
-                Some(path) => Err(DiskError {
-                    action: "lock",
-                    path: path.clone(),
-                    source: io::ErrorKind::ResourceBusy.into(),
-                }),
-            }
+            operation(disk)
         };
         match once(self) {
             Err(error) if error.source.kind() == io::ErrorKind::NotFound => {
-                self.copy_back_lost_files();
+                self.copy_back_lost_files()?;
                 once(self)
             }
             outcome => outcome,
@@ -380,25 +315,20 @@ impl FileDisk {
             }
             DiskOp::Recycle { from, to } => {
                 self.recycle(from, to)
-                    .map_err(self.error_context("rename", from))?;
+                    .map_err(|source| self.rename_error(from, to, source))?;
             }
             DiskOp::Rename { from, to } => {
                 self.rename(from, to)
-                    .map_err(self.error_context("rename", from))?;
+                    .map_err(|source| self.rename_error(from, to, source))?;
             }
             DiskOp::Remove { file } => self
                 .remove(file)
                 .map_err(self.error_context("remove", file))?,
             DiskOp::SyncDirectory { directory } => {
-                let path = self.directory(*directory);
-                self.sync_directory(path).map_err(|source| {
-                    let path = path.to_path_buf();
-                    DiskError {
-                        action: "sync the directory",
-                        path,
-                        source,
-                    }
-                })?;
+                self.sync_directory(*directory).map_err(DiskError::at(
+                    "sync the directory",
+                    self.directory(*directory),
+                ))?;
                 return Ok(self.free_space(*directory));
             }
             DiskOp::Read {
@@ -413,21 +343,45 @@ impl FileDisk {
         }
         Ok(Vec::new())
     }
+}
 
-    fn list_directory(&self, directory: Directory) -> io::Result<Vec<(File, u64)>> {
-        let mut files = Vec::new();
-        for entry in fs::read_dir(self.directory(directory))? {
-            let entry = entry?;
-            let metadata = entry.metadata()?;
-            let Ok(name) = entry.file_name().into_string() else {
-                continue;
-            };
-            if metadata.is_file() && name != "lock" {
-                files.push((File { directory, name }, metadata.len()));
+/// Fills `bytes` up to the end of the file, and returns their number.
+///
+/// Linux reads ahead, and caches a file in pieces of up to megabytes, each of which fails as a
+/// whole. So after an error this reads again in single pages, and a bad sector costs only its own.
+fn read_precisely(file: &impl CachedFile, bytes: &mut [u8], offset: u64) -> io::Result<usize> {
+    let (mut filled, mut has_failed) = (0, false);
+    while filled < bytes.len() {
+        match file.read_at(&mut bytes[filled..], offset + filled as u64) {
+            Ok(0) => break,
+            Ok(more) => filled += more,
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) if is_bad_sector(&error) && !has_failed => {
+                has_failed = true;
+                file.cache_single_pages();
             }
+            Err(error) => return Err(error),
         }
-        Ok(files)
     }
+    Ok(filled)
+}
+
+/// Lets tests stand in for the system's cache.
+trait CachedFile: FileExt {
+    fn cache_single_pages(&self);
+}
+
+impl CachedFile for fs::File {
+    fn cache_single_pages(&self) {
+        evict(self, None);
+        #[cfg(target_os = "linux")]
+        let _ = rustix::fs::fadvise(self, 0, None, rustix::fs::Advice::Random);
+    }
+}
+
+/// File systems with checksums report a mismatch as `EIO` or `EBADMSG`.
+fn is_bad_sector(error: &io::Error) -> bool {
+    matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::BADMSG))
 }
 
 /// Advises the system to drop a file from the page cache, up to `end` or as a whole.
@@ -442,41 +396,35 @@ impl Disk for FileDisk {
     type Error = DiskError;
 
     fn is_unreadable(error: &DiskError) -> bool {
-        // File systems with checksums report a mismatch as `EIO` or `EBADMSG`.
-        let codes = [rustix::io::Errno::IO, rustix::io::Errno::BADMSG];
-        rustix::io::Errno::from_io_error(&error.source).is_some_and(|code| codes.contains(&code))
+        is_bad_sector(&error.source)
     }
 
     fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
+        let _exclusive = self.shared.operations.write();
+        self.shared.directories.lock_again()?;
+        self.shared.directories.check_paths()?;
         let mut files = Vec::new();
         for directory in [Directory::Log, Directory::Data] {
-            let path = self.directory(directory).to_path_buf();
-            let listed = retry_interrupted(|| self.list_directory(directory));
-            let listed = listed.map_err(|source| DiskError {
-                action: "list the directory",
-                path,
-                source,
-            })?;
-            files.extend(listed);
+            let failed = DiskError::at("list the directory", self.directory(directory));
+            files.extend(self.adopt_files(directory).map_err(failed)?);
         }
-        locked(&self.shared.lengths).extend(files.iter().cloned());
         files.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name).then(a.cmp(b)));
         Ok(files)
     }
 
     fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
-        let directories = &self.shared.directories;
-        let must_lock = if let DiskOp::Sync { .. } = op {
-            // A sync leads to an acknowledgement, but these files can never be put back if another
-            // server has the directory.
-            directories.has_foreign_lock()
-        } else {
-            // The others go by name, and could destroy that server's files.
-            !matches!(op, DiskOp::Read { .. } | DiskOp::Write { offset: 1.., .. })
-                && directories.has_lost_a_lock()
-        };
-        if must_lock {
-            self.copy_back_lost_files();
+        match op {
+            DiskOp::Read { .. } | DiskOp::Write { offset: 1.., .. } => {}
+            // A sync leads to an acknowledgement, but no restart would find these files if the
+            // path leads to others.
+            DiskOp::Sync { .. } => self.shared.directories.check_locks()?,
+            DiskOp::Allocate { .. }
+            | DiskOp::Write { .. }
+            | DiskOp::Truncate { .. }
+            | DiskOp::Rename { .. }
+            | DiskOp::Recycle { .. }
+            | DiskOp::Remove { .. }
+            | DiskOp::SyncDirectory { .. } => self.before_using_names()?,
         }
         self.attempt(|disk| disk.run_once(op))
     }
@@ -487,8 +435,8 @@ impl Disk for FileDisk {
         offset: u64,
         bytes: &VectoredBytes,
     ) -> Result<(), DiskError> {
-        if offset == 0 && self.shared.directories.has_lost_a_lock() {
-            self.copy_back_lost_files();
+        if offset == 0 {
+            self.before_using_names()?;
         }
         self.attempt(|disk| {
             let mut slices: Vec<_> = bytes.slices().map(IoSlice::new).collect();
@@ -532,22 +480,14 @@ impl Disk for FileDisk {
 }
 
 /// A panic cannot leave any of the collections inconsistent.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Create {
-    Yes,
-    No,
 }
 
 /// The attempts to open a file while there is no descriptor, and the time between them. Listeners
 /// retry less often, so that the file gets the next free descriptor.
 const DESCRIPTOR_ATTEMPTS: u32 = 3_000;
 const DESCRIPTOR_RETRY_INTERVAL: Duration = Duration::from_millis(10);
-/// The size of the open file cache; more than a server ever uses at once.
-const OPEN_FILES_MAX: usize = 64;
 /// How much of a file is freed at once.
 const TRUNCATE_STEP_BYTES: u64 = 8 << 20;
 

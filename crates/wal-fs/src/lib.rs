@@ -4,6 +4,7 @@
 mod allocation;
 mod data_directory;
 mod file_disk;
+mod locked_directory;
 mod log;
 mod retry;
 mod runner;

@@ -27,8 +27,21 @@ impl Log {
     /// [`ErrorKind::ResourceBusy`] if the log is open already, [`ErrorKind::InvalidData`] if the
     /// files are corrupt or a server's, and otherwise the kind of the system's error.
     pub fn open(directory: impl AsRef<Path>) -> io::Result<(Log, Replay)> {
-        let directory = directory.as_ref();
-        let locked = DataDirectories::open(directory, directory, WhenMissing::Create)
+        Log::open_in(directory.as_ref(), WhenMissing::Create)
+    }
+
+    /// As [`Log::open`], but never creates the directory. Use it after the first start, so that a
+    /// volume that is not mounted cannot pass for an empty log.
+    ///
+    /// # Errors
+    /// [`ErrorKind::NotFound`] if `directory` is missing or has never held a log, and those of
+    /// [`Log::open`].
+    pub fn open_existing(directory: impl AsRef<Path>) -> io::Result<(Log, Replay)> {
+        Log::open_in(directory.as_ref(), WhenMissing::Refuse)
+    }
+
+    fn open_in(directory: &Path, when_missing: WhenMissing) -> io::Result<(Log, Replay)> {
+        let locked = DataDirectories::open(directory, directory, when_missing)
             .map_err(|error| directory_error(directory, error))?;
         let random = RandomState::new().hash_one(directory);
         let (log, replay) = BlockingLog::open(FileDisk::new(locked), random)
@@ -101,7 +114,10 @@ fn directory_error(directory: &Path, error: DirectoryError) -> io::Error {
             "it is open in this or another process; close it there first".to_owned(),
         ),
         DirectoryError::HoldsApacheData(_) => return log_error(directory, LogError::Foreign),
-        DirectoryError::Missing(_) => unreachable!("a missing directory is created"),
+        DirectoryError::Missing(_) => (
+            ErrorKind::NotFound,
+            "there is no log; check the path, and that its disk is mounted".to_owned(),
+        ),
         DirectoryError::Unusable { source, .. } => (
             source.kind(),
             format!("{source}; check that this user can write to a directory at that path"),
@@ -181,6 +197,35 @@ mod tests {
         let error = Log::open(home.path()).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidData);
         assert!(error.to_string().contains("not valid from byte"), "{error}");
+    }
+
+    #[test]
+    fn open_existing_refuses_a_missing_directory_and_an_empty_mount_point() {
+        let home = tempfile::tempdir().unwrap();
+        for directory in [&home.path().join("missing"), home.path()] {
+            let error = Log::open_existing(directory).unwrap_err();
+            assert_eq!(error.kind(), ErrorKind::NotFound);
+        }
+        assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0);
+        Log::open(home.path()).unwrap().0.append(b"a").unwrap();
+        assert_eq!(Log::open_existing(home.path()).unwrap().1.entries.len(), 1);
+    }
+
+    #[test]
+    fn a_volume_that_arrives_under_an_open_log_keeps_its_entries() {
+        let home = tempfile::tempdir().unwrap();
+        let [path, volume, hidden] = ["path", "volume", "hidden"].map(|it| home.path().join(it));
+        Log::open(&volume).unwrap().0.append(b"kept").unwrap();
+        let (mut log, _) = Log::open(&path).unwrap();
+        fs::rename(&path, hidden).unwrap();
+        fs::rename(volume, &path).unwrap();
+        let error = log.append(b"late").and_then(|()| log.sync()).unwrap_err();
+        assert!(error.to_string().contains("other data"), "{error}");
+        drop(log);
+        assert_eq!(
+            Log::open(&path).unwrap().1.entries,
+            [b"kept".to_vec().into()]
+        );
     }
 
     #[test]

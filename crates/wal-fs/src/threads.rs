@@ -101,10 +101,13 @@ impl Worker {
             if is_stopping && task.lane != Lane::Log {
                 return;
             }
-            let attempt = if task.is_scrub() && !self.runner.disk.prepare_scrub(&task.op) {
-                self.runner.complete(task, Ok(Vec::new()))
-            } else {
-                self.runner.run(task, !is_stopping)
+            let is_readable = match task.is_scrub() {
+                true => self.runner.disk.prepare_scrub(&task.op),
+                false => Ok(true),
+            };
+            let attempt = match is_readable {
+                Ok(true) => self.runner.run(task, !is_stopping),
+                lost => self.runner.complete(task, lost.map(|_| Vec::new())),
             };
             let may_continue = match attempt {
                 Attempt::Done => true,
@@ -251,13 +254,15 @@ mod tests {
         let directory = directories.log().to_path_buf();
         let (reports, reported) = mpsc::channel();
         let report = move |report| drop(reports.send(report));
-        let threads = DiskThreads::start(&FileDisk::new(directories), report).unwrap();
+        let disk = FileDisk::new(directories);
+        let threads = DiskThreads::start(&disk, report).unwrap();
         for (lane, name) in [
             (Lane::Background(Directory::Log), "segment"),
             (Lane::Log, "other"),
         ] {
             let path = directory.join(name);
             std::os::unix::fs::symlink("/dev/full", &path).unwrap();
+            disk.adopt(&log_file(name));
             let op = DiskOp::Allocate {
                 file: log_file(name),
                 bytes: 10,
@@ -281,6 +286,7 @@ mod tests {
             }
             let old = directory.join("old");
             std::fs::write(&old, b"old").unwrap();
+            disk.adopt(&log_file("old"));
             let op = DiskOp::Remove {
                 file: log_file("old"),
             };

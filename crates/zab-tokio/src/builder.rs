@@ -27,6 +27,7 @@ const STACK_BYTES: usize = 64 << 20;
 pub struct Builder {
     settings: Settings,
     directory: PathBuf,
+    when_missing: WhenMissing,
     listen: Option<MemberAddress>,
     #[cfg(feature = "tls")]
     tls: Option<tls::TlsOptions>,
@@ -50,6 +51,7 @@ impl Builder {
         Builder {
             settings,
             directory: directory.into(),
+            when_missing: WhenMissing::Create,
             listen: None,
             #[cfg(feature = "tls")]
             tls: None,
@@ -65,6 +67,17 @@ impl Builder {
     /// member yet needs this.
     pub fn listen(mut self, address: MemberAddress) -> Builder {
         self.listen = Some(address);
+        self
+    }
+
+    /// Whether a directory that is missing, or that no node has used, is set up as a new one. If
+    /// not, the start fails with [`StartError::Directory`]. Pass `false` after a node's first
+    /// start, so that a volume that is not mounted cannot pass for a lost disk. Default: `true`.
+    pub fn create_directory(mut self, create: bool) -> Builder {
+        self.when_missing = match create {
+            true => WhenMissing::Create,
+            false => WhenMissing::Refuse,
+        };
         self
     }
 
@@ -161,11 +174,11 @@ impl Builder {
         }));
 
         let ((started, recovered), ports_in_use) = (oneshot::channel(), stopped.clone());
-        let (settings, directory) = (self.settings, self.directory);
+        let (settings, directory, missing) = (self.settings, self.directory, self.when_missing);
         thread::Builder::new()
             .name(format!("zab-node-{id}"))
             .stack_size(STACK_BYTES)
-            .spawn(move || driver::run(settings, directory, channels, started, &stopped))
+            .spawn(move || driver::run(settings, directory, missing, channels, started, &stopped))
             .map_err(StartError::Thread)?;
         recovered.await.expect("the thread catches panics")?;
 

@@ -68,6 +68,7 @@ struct Driver<'a, M: StateMachine> {
 pub(crate) fn run<M>(
     settings: Settings,
     directory: PathBuf,
+    missing: WhenMissing,
     mut channels: Channels<M>,
     started: oneshot::Sender<Result<(), StartError>>,
     stopped: &watch::Sender<Option<StopReason>>,
@@ -76,7 +77,7 @@ pub(crate) fn run<M>(
 {
     let (clock, unsent_bytes_max) = (Clock::start(), unsent_bytes_max(&settings));
     let recover = || -> Result<_, StartError> {
-        let mut disk = open_disk(&directory, WhenMissing::Create)?;
+        let mut disk = open_disk(&directory, missing)?;
         let node = Node::<M>::start(settings, &mut disk, clock.now())?;
         let events = channels.events.clone();
         let threads = DiskThreads::start(&disk, move |it| drop(events.send(Event::Disk(it))));

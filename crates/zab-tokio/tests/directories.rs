@@ -1,13 +1,13 @@
 //! Data directories of an earlier release, of another cluster, and of a cluster that has lost its
 //! quorum.
 
-use crate::cluster::{Cluster, Command, Node, run, values};
+use crate::cluster::{Cluster, Command, List, Node, run, values};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use tokio::sync::mpsc;
-use zab_tokio::{Notice, StateMachine, zab_node};
+use zab_tokio::{Notice, StartError, StateMachine, zab_node};
 
 fn copy_files(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
@@ -174,5 +174,21 @@ fn one_survivor_refounds_a_cluster_that_lost_its_quorum() {
         for node in &cluster.start_all(|it| it).await {
             assert_eq!(values(node).await, [1]);
         }
+    });
+}
+
+#[test]
+fn a_node_can_refuse_a_missing_directory() {
+    run(async {
+        let cluster = Cluster::new(1);
+        let strict = |node| cluster.builder(node).create_directory(false);
+        let spare = strict(1).listen(cluster.address(1)).start::<List>().await;
+        assert!(matches!(spare, Err(StartError::Directory(_))));
+        assert!(!cluster.home.path().join("1").exists());
+
+        let node = cluster.start(0).await;
+        node.submit(Command::Push(7)).await.unwrap();
+        node.shutdown().await.unwrap();
+        assert_eq!(values(&strict(0).start().await.unwrap()).await, [7]);
     });
 }

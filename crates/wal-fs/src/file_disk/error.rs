@@ -18,6 +18,14 @@ pub struct DiskError {
 }
 
 impl DiskError {
+    pub(crate) fn at(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> DiskError {
+        move |source| DiskError {
+            action,
+            path: path.to_path_buf(),
+            source,
+        }
+    }
+
     /// Whether the operation would succeed with more free space.
     pub fn is_lack_of_space(&self) -> bool {
         matches!(
@@ -72,7 +80,8 @@ pub(crate) fn advice(path: &Path, error: &io::Error) -> &'static str {
 const ADVICE: [(io::ErrorKind, &str); 7] = [
     (
         io::ErrorKind::ResourceBusy,
-        "another process is using it: give each server its own directory, and stop a server before you move or delete its files",
+        "a mount or a copy has changed it, or another process is using it: check the mounts, give each \
+         server its own directory, then start the server again",
     ),
     (
         io::ErrorKind::StorageFull,

@@ -1,94 +1,118 @@
 //! Makes the scrub see what a restart would find: the file that has the name now, and its bytes on
 //! the device.
 
-use super::{Create, FileDisk, evict, locked};
-use crate::data_directory::{DirectoryError, FILE_MODE, has_lost_name};
-use crate::retry::retry_interrupted;
-use std::collections::BTreeMap;
-use std::fs;
+use super::own_files::OwnFiles;
+use super::{DiskError, FileDisk, evict};
+use crate::locked_directory::Place;
 use std::io::{self, Seek};
-use std::os::unix::fs::OpenOptionsExt;
 use std::sync::Arc;
-use wal::{DiskOp, File};
+use std::{fs, mem};
+use wal::{Directory, DiskOp, File};
 
 /// Whether this is one of the small files, such as the identity or the manifest.
-pub(super) fn is_metadata(file: &File) -> bool {
-    !file.name.contains('.')
+pub(super) fn is_metadata(name: &str) -> bool {
+    !name.contains('.')
 }
 
 /// Closes all files but the metadata, unfinished snapshots, and the current and the next segment.
-pub(super) fn retain_essential(open: &mut BTreeMap<File, Arc<fs::File>>) {
-    let is_segment = |file: &File| file.name.starts_with("log.");
-    let current = open.keys().filter(|it| is_segment(it)).nth_back(1).cloned();
-    open.retain(|file, _| match file.name.rsplit_once('.') {
-        None | Some((_, "tmp")) => true,
-        Some(_) => is_segment(file) && Some(file) >= current.as_ref(),
-    });
+pub(super) fn close_inessential(files: &mut OwnFiles) {
+    let mut segments = 0;
+    for (name, own) in files
+        .iter_mut()
+        .rev()
+        .filter(|(_, own)| own.handle.is_some())
+    {
+        let is_segment = name.starts_with("log.");
+        segments += usize::from(is_segment);
+        let is_unfinished = matches!(name.rsplit_once('.'), Some((_, "tmp")));
+        if !(is_metadata(name) || is_unfinished || is_segment && segments <= 2) {
+            own.handle = None;
+        }
+    }
 }
 
 impl FileDisk {
-    /// Prepares a read of the scrub. Returns false if another program had deleted or replaced its
-    /// file.
-    pub(crate) fn prepare_scrub(&self, read: &DiskOp) -> bool {
+    /// Prepares a read of the scrub. Returns false if another program had deleted its file, or has
+    /// moved its directory. Fails if a name leads to other data.
+    pub(crate) fn prepare_scrub(&self, read: &DiskOp) -> Result<bool, DiskError> {
         let DiskOp::Read { file, offset, .. } = read else {
-            return true;
+            return Ok(true);
         };
+        let mut was_lost = false;
         if *offset == 0 {
-            self.copy_back_lost_files();
+            self.copy_back_lost_files()?;
+            was_lost =
+                self.shared.directories.get(file.directory).place().ok() == Some(Place::Moved);
             // All of it: Linux keeps a large cached piece that a shorter range covers only in part.
-            if let Ok(Some(handle)) = self.handle(file, Create::No) {
+            if let Ok(handle) = self.open_own(file) {
                 evict(&handle, None);
             }
         }
-        !locked(&self.shared.lost).remove(file)
+        self.update(file, |own| was_lost |= mem::take(&mut own.was_lost));
+        Ok(!was_lost)
     }
 
     /// An open file that has lost its name still accepts writes, but no restart would find them.
     /// This holds up the log, so it copies only the essential files. The scrub finds the others
-    /// missing, and a new snapshot replaces them.
-    pub(super) fn copy_back_lost_files(&self) {
+    /// missing, and a new snapshot replaces them. Fails if a name leads to other data.
+    pub(super) fn copy_back_lost_files(&self) -> Result<(), DiskError> {
         let directories = &self.shared.directories;
-        if !directories.is_writable {
-            return;
-        }
-        let relocked = directories.lock_again();
-        if let Err(DirectoryError::InUse(path)) = &relocked {
-            self.shared.taken_over.get_or_init(|| path.clone());
-        }
-        // After any other failure, the scrub tries again with its next file.
-        if relocked.is_err() || self.nameless_files().is_empty() {
-            return;
+        directories.lock_again()?;
+        // Another lane may be renaming a file, so only the second look counts.
+        if !directories.is_writable || self.nameless_files().is_ok_and(|it| it.is_empty()) {
+            return Ok(());
         }
         let _exclusive = self.shared.operations.write();
-        retain_essential(&mut self.open_files());
-        for (file, handle) in self.nameless_files() {
-            let _ = self.copy_back(&file, &handle);
-            locked(&self.shared.lost).insert(file);
+        self.nameless_files()?;
+        for directory in [Directory::Log, Directory::Data] {
+            close_inessential(&mut self.own_files(directory));
         }
+        for (file, handle) in self.nameless_files()? {
+            // After a failure, the scrub tries again with its next file.
+            let _ = self.copy_back(&file, &handle);
+            self.update(&file, |own| own.was_lost = true);
+        }
+        Ok(())
     }
 
-    fn nameless_files(&self) -> Vec<(File, Arc<fs::File>)> {
-        let open = self.open_files().clone().into_iter();
-        open.filter(|(file, handle)| has_lost_name(handle, &self.path(file)))
-            .collect()
+    /// The open files that were deleted. Fails if one was replaced.
+    fn nameless_files(&self) -> Result<Vec<(File, Arc<fs::File>)>, DiskError> {
+        let count = self.shared.directories.index(Directory::Log) + 1;
+        let mut open = Vec::new();
+        for directory in [Directory::Log, Directory::Data].into_iter().take(count) {
+            for (name, own) in self.own_files(directory).iter() {
+                let file = || File {
+                    directory,
+                    name: name.clone(),
+                };
+                open.extend(own.handle.clone().map(|handle| (file(), handle)));
+            }
+        }
+        let mut nameless = Vec::new();
+        for (file, handle) in open {
+            match self.stat_own(&file) {
+                Ok(None) => nameless.push((file, handle)),
+                Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
+                    return Err(self.error_context("use", &file)(error));
+                }
+                Ok(Some(_)) | Err(_) => {}
+            }
+        }
+        Ok(nameless)
     }
 
     fn copy_back(&self, file: &File, mut handle: &fs::File) -> io::Result<()> {
-        let directory = self.directory(file.directory);
-        let temporary = directory.join("copy-in-progress");
-        let mut options = fs::File::options();
-        options
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(FILE_MODE);
-        let mut copy = self.open(|| options.open(&temporary))?;
-        handle.rewind()?;
-        let copied = io::copy(&mut handle, &mut copy).and_then(|_| copy.sync_all());
-        copied.inspect_err(|_| drop(fs::remove_file(&temporary)))?;
-        retry_interrupted(|| fs::rename(&temporary, self.path(file)))?;
-        self.cache_handle(file, copy);
+        let (directory, name) = (file.directory, "copy-in-progress".to_owned());
+        let temporary = File { directory, name };
+        let copy = self.open_empty(&temporary)?;
+        let copied = (handle.rewind())
+            .and_then(|()| io::copy(&mut handle, &mut &*copy))
+            .and_then(|length| copy.sync_all().map(|()| length))
+            .and_then(|length| self.rename_own(&temporary, file).map(|()| length));
+        let length = copied.inspect_err(|_| drop(self.remove(&temporary)))?;
+        self.update(file, |own| {
+            (own.handle, own.length) = (Some(copy), Some(length));
+        });
         self.sync_directory(directory)
     }
 }

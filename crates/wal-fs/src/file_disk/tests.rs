@@ -4,7 +4,8 @@ use super::error::advice;
 use super::*;
 use crate::allocation;
 use crate::data_directory::WhenMissing;
-use rustix::io::Errno;
+use std::cell::Cell;
+use std::collections::BTreeMap;
 
 fn disk() -> (tempfile::TempDir, FileDisk) {
     let home = tempfile::tempdir().unwrap();
@@ -192,7 +193,7 @@ fn a_file_is_opened_once_there_is_a_descriptor_again() {
     assert!(opened.is_ok() && tries.next().is_none());
     disk.stop();
     let lacking = || io::Error::from_raw_os_error(Errno::MFILE.raw_os_error());
-    let refused = disk.open(|| Err(lacking())).unwrap_err();
+    let refused = disk.open::<()>(|| Err(lacking())).unwrap_err();
     assert!(advice(home.path(), &refused).contains("LimitNOFILE"));
 }
 
@@ -225,7 +226,7 @@ fn the_scrub_reports_a_deleted_file_once_and_later_writes_reach_its_name() {
         bytes_max,
     };
     assert_eq!(
-        [disk.prepare_scrub(&read), disk.prepare_scrub(&read)],
+        [(); 2].map(|()| disk.prepare_scrub(&read).unwrap()),
         [false, true]
     );
     for file in [&scrubbed, &other] {
@@ -295,4 +296,190 @@ fn files_keep_the_contract_in_one_directory_or_two() {
         let checked = wal::check_disk(&mut disk, |disk| *disk = FileDisk::new(directories.clone()));
         assert!(checked.is_ok(), "{checked:?}");
     }
+}
+
+fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = fs::read_dir(directory)
+        .unwrap()
+        .map(|it| it.unwrap().path());
+    paths
+        .map(|path| (path.clone(), fs::read(path).unwrap()))
+        .collect()
+}
+
+/// Every operation that changes `file`, with `other` as the second name.
+fn changes_of(file: &File, other: &File) -> Vec<DiskOp> {
+    let (file, other) = (|| file.clone(), || other.clone());
+    let bytes = b"new".to_vec();
+    vec![
+        DiskOp::Write {
+            file: file(),
+            offset: 0,
+            bytes,
+        },
+        DiskOp::Allocate {
+            file: file(),
+            bytes: 9,
+        },
+        DiskOp::Truncate {
+            file: file(),
+            bytes: 0,
+        },
+        DiskOp::Rename {
+            from: other(),
+            to: file(),
+        },
+        DiskOp::Rename {
+            from: file(),
+            to: other(),
+        },
+        DiskOp::Recycle {
+            from: other(),
+            to: file(),
+        },
+        DiskOp::Recycle {
+            from: file(),
+            to: other(),
+        },
+        DiskOp::Remove { file: file() },
+    ]
+}
+
+fn scrub_of(file: &File) -> DiskOp {
+    DiskOp::Read {
+        file: file.clone(),
+        offset: 0,
+        bytes_max: 1,
+    }
+}
+
+#[test]
+fn a_volume_that_arrives_later_is_never_changed_and_fails_the_disk() {
+    for names in [&["log.1", "lock"][..], &["log.1"], &[]] {
+        let (home, mut disk) = disk();
+        let (file, other) = (log_file("log.1"), log_file("log.2"));
+        write(&mut disk, &file, 0, b"ours");
+        let path = disk.directory(Directory::Log).to_path_buf();
+        fs::rename(&path, home.path().join("hidden")).unwrap();
+        fs::create_dir(&path).unwrap();
+        for name in names {
+            fs::write(path.join(name), b"theirs").unwrap();
+        }
+        let before = contents(&path);
+        let mut ops = changes_of(&file, &other);
+        ops.push(DiskOp::Sync { file: file.clone() });
+        for op in ops {
+            let error = disk.run(&op).unwrap_err().to_string();
+            assert!(error.contains("leads to other data"), "{op:?}: {error}");
+        }
+        assert!(disk.list().is_err() && disk.prepare_scrub(&scrub_of(&file)).is_err());
+        assert!(disk.shared.directories.check_paths().is_err());
+        assert_eq!(contents(&path), before);
+    }
+}
+
+#[test]
+fn a_file_that_arrives_later_is_changed_only_after_a_listing() {
+    let (file, other) = (log_file("log.1"), log_file("log.2"));
+    for op in changes_of(&file, &other) {
+        for replaces_ours in [false, true] {
+            let (home, mut disk) = disk();
+            write(&mut disk, &other, 0, b"ours");
+            if replaces_ours {
+                write(&mut disk, &file, 0, b"ours");
+                disk.update(&file, |own| own.handle = None);
+            }
+            fs::write(home.path().join("copy"), b"theirs").unwrap();
+            fs::rename(home.path().join("copy"), disk.path(&file)).unwrap();
+            let error = disk.run(&op).unwrap_err();
+            assert_eq!(error.source.kind(), io::ErrorKind::ResourceBusy, "{op:?}");
+            assert_eq!(error.path, disk.path(&file));
+            assert_eq!(read(&mut disk, &file, 0, 9), b"theirs");
+            disk.list().unwrap();
+            disk.run(&op).unwrap();
+        }
+    }
+}
+
+#[test]
+fn putting_back_never_replaces_a_name() {
+    let (_home, mut disk) = disk();
+    let file = log_file("manifest");
+    write(&mut disk, &file, 0, b"ours");
+    fs::remove_file(disk.path(&file)).unwrap();
+    fs::write(disk.path(&file), b"theirs").unwrap();
+    let error = disk.prepare_scrub(&scrub_of(&file)).unwrap_err();
+    assert!(
+        error
+            .to_string()
+            .contains("manifest: the path now leads to other data"),
+        "{error}"
+    );
+    assert_eq!(fs::read(disk.path(&file)).unwrap(), b"theirs");
+}
+
+#[test]
+fn a_listing_forgets_files_that_were_replaced_or_deleted() {
+    let (_home, mut disk) = disk();
+    let (replaced, deleted) = (log_file("manifest"), log_file("promise"));
+    for file in [&replaced, &deleted] {
+        write(&mut disk, file, 0, b"old");
+    }
+    fs::remove_dir_all(disk.directory(Directory::Log)).unwrap();
+    assert_eq!(disk.list().unwrap(), []);
+    for bytes in [b"one", b"two"] {
+        let _ = fs::remove_file(disk.path(&replaced));
+        fs::write(disk.path(&replaced), bytes).unwrap();
+        assert_eq!(disk.list().unwrap(), [(replaced.clone(), 3)]);
+        assert_eq!(read(&mut disk, &replaced, 0, 9), bytes);
+        assert_eq!(read(&mut disk, &deleted, 0, 9), b"");
+    }
+}
+
+#[test]
+fn a_directory_that_is_unmounted_keeps_all_writes_and_the_scrub_reports_it() {
+    let (home, mut disk) = disk();
+    let (path, volume) = (home.path().join("log"), home.path().join("volume"));
+    let file = log_file("log.1");
+    fs::rename(&path, &volume).unwrap();
+    write(&mut disk, &file, 0, b"kept");
+    disk.run(&DiskOp::Sync { file: file.clone() }).unwrap();
+    assert!(!disk.prepare_scrub(&scrub_of(&file)).unwrap());
+    assert!(disk.list().is_err() && !path.exists());
+    fs::rename(&volume, &path).unwrap();
+    assert_eq!(disk.list().unwrap(), [(file, 4)]);
+}
+
+/// A file of four pages, which are cached as one piece. The third has a bad sector.
+#[derive(Default)]
+struct BadSector {
+    has_single_pages: Cell<bool>,
+}
+
+impl FileExt for BadSector {
+    fn read_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<usize> {
+        match self.has_single_pages.get() && offset / 4096 != 2 {
+            true => Ok(bytes.len().min(4096)),
+            false => Err(Errno::IO.into()),
+        }
+    }
+
+    fn write_at(&self, _: &[u8], _: u64) -> io::Result<usize> {
+        Err(Errno::ROFS.into())
+    }
+}
+
+impl CachedFile for BadSector {
+    fn cache_single_pages(&self) {
+        self.has_single_pages.set(true);
+    }
+}
+
+#[test]
+fn a_bad_sector_fails_only_the_reads_of_its_own_page() {
+    let read = |page: u64| read_precisely(&BadSector::default(), &mut [0; 4096], page * 4096).ok();
+    assert_eq!(
+        [0, 1, 2, 3].map(read),
+        [Some(4096), Some(4096), None, Some(4096)]
+    );
 }
