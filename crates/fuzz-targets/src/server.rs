@@ -13,7 +13,7 @@ use replica::{
 use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
-use wal::{Disk, DiskTask};
+use wal::{DiskTask};
 use zab_core::LinkId;
 use zk_types::{Instant, ServerId, WallTime};
 
@@ -193,7 +193,7 @@ impl Server {
             let Some(task) = self.tasks.pop_front() else {
                 return;
             };
-            let Ok(bytes) = self.disk.run(&task.op);
+            let Ok(bytes) = task.run(&mut self.disk);
             if let Some(id) = task.id {
                 self.input(Input::DiskDone { id, bytes });
             }

@@ -4,11 +4,22 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::fmt::Display;
 use zab_node::links::Need;
 use zk_types::{ServerId, mutant};
 
 /// The cause of a wait and its remedy, as a sentence about "this server".
 pub fn advice(need: &Need, unreachable: &[ServerId]) -> String {
+    if let Need::NotWhole {
+        defect, besides, ..
+    } = need
+    {
+        let otherwise = advice(besides, unreachable);
+        return format!(
+            "{}. Otherwise it needs a leader: {otherwise}",
+            advice_for_defect(defect)
+        );
+    }
     let cause = cause(need, unreachable);
     if unreachable.is_empty() || mutant!("unreachable-servers-not-named", false, true) {
         return cause;
@@ -18,6 +29,15 @@ pub fn advice(need: &Need, unreachable: &[ServerId]) -> String {
         servers(unreachable),
         cause[..1].to_uppercase(),
         &cause[1..]
+    )
+}
+
+/// What to check first if a server's files are not whole. `defect` is a [`wal::Defect`].
+pub fn advice_for_defect(defect: &dyn Display) -> String {
+    format!(
+        "{defect}, so this server runs without its data, and has changed nothing. First check that its disks are \
+         mounted, that `dataDir` and `dataLogDir` are right, and that any copy has finished: it starts from its \
+         files once they are whole"
     )
 }
 
@@ -37,13 +57,13 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
                 .into()
         }
         Need::Refounding { intact } if intact.is_empty() => {
-            "no server has all of this ensemble's data; start a new ensemble and restore a backup, or put back a copy \
-             of one data directory and run `vivarium refound` there"
+            "no server has all of this ensemble's data. If it is lost for good, start a new ensemble and restore a \
+             backup, or put back a copy of one data directory and run `vivarium refound` there"
                 .into()
         }
         Need::Refounding { intact } => format!(
-            "a quorum of servers must have the data, but it is left only on {}; stop all servers and run \
-             `vivarium refound zoo.cfg` on each, move everything except `myid` out of the data directories where \
+            "a quorum of servers must have the data, but it is left only on {}; first check the others' mounts and \
+             paths. If their data is lost for good, stop all servers and run `vivarium refound zoo.cfg` on each, move everything except `myid` out of the data directories where \
              that fails, and start all servers",
             servers(intact)
         ),
@@ -82,6 +102,9 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
             used.div_ceil(1 << 20),
             limit >> 20
         ),
+        Need::Space => "the leader's data does not fit beside the `replaced-*` files, which may hold writes that no other \
+             server has; enlarge the volume, or move those files to another disk and restart this server"
+            .into(),
         Need::Migration => "it has yet to get the data of the ensemble that it replaces; `vivarium migrate status` says why".into(),
         _ => format!("it waits for {}", need.name()),
     }

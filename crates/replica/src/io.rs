@@ -226,8 +226,8 @@ pub enum Output {
         /// The change.
         update: FileUpdate,
     },
-    /// Append a task to its disk queue. If the task fails for any reason but lack of space, stop
-    /// the server.
+    /// Append a task to its disk queue, and carry it out with [`DiskTask::run`]. If it fails for any
+    /// reason but lack of space, stop the server.
     Disk(DiskTask),
     /// Stop the server: its log cannot advance until this directory has space, and the other
     /// members can go on without it. Follows an [`Input::DiskFull`].
@@ -256,6 +256,9 @@ pub enum Output {
     },
     /// As [`Output::Disk`]. Only [`crate::Replica::poll_vectored`] returns it.
     DiskVectored(VectoredTask),
+    /// Stop the server, and start it again: its files were not whole, and have changed. Follows an
+    /// [`Input::DiskDone`].
+    Restart,
 }
 
 /// Why a session was not evicted.

@@ -40,7 +40,7 @@ mod watch_history;
 mod work;
 
 pub use addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress, PortRole};
-pub use advice::advice;
+pub use advice::{advice, advice_for_defect};
 pub use api::{Config, ConnId, Facts, FourLetterWords, Reading, Unproven};
 pub use audit_entry::{AuditEntry, AuditResult};
 pub use auth;

@@ -172,7 +172,7 @@ pub enum Notice {
         /// The digest of each server that answered.
         digests: Vec<(ServerId, u64)>,
     },
-    /// The log and the snapshots were quarantined (renamed) after [`Notice::Diverged`].
+    /// The log and the snapshots were renamed after [`Notice::Diverged`] or [`Notice::NotWhole`].
     FilesSetAside {
         /// The prefix of their new names.
         prefix: String,
@@ -212,6 +212,9 @@ pub enum Notice {
     /// The leader's snapshot is intact, but could not be loaded for this reason. The server asks
     /// for another after a pause.
     SnapshotRefused(String),
+    /// The files are not whole, so the server has started empty and without a vote. It has changed
+    /// nothing.
+    NotWhole(wal::Defect),
 }
 
 impl Notice {

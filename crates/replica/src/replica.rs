@@ -363,6 +363,7 @@ impl Replica {
         self.renew_leases();
         self.send_proposals();
         self.report.on_batch_end(self.now);
+        self.state.compare_old_files(self.now, &mut self.links);
         self.state.flush();
         self.links.flush();
         self.order.flush(self.now);

@@ -2,7 +2,7 @@
 
 use crate::ports::BindError;
 use std::io;
-use wal_fs::DiskError;
+use wal_fs::{DataDirectories, DiskError};
 
 /// Why a server did not start.
 #[derive(Debug, thiserror::Error)]
@@ -44,3 +44,37 @@ pub enum ServerFailure {
     )]
     Panicked,
 }
+
+impl ServerFailure {
+    /// Whether the server should be started again at once: its files were not whole, and have
+    /// changed.
+    pub fn asks_for_restart(&self) -> bool {
+        match self {
+            ServerFailure::Disk(error) => error
+                .source
+                .get_ref()
+                .is_some_and(|it| it.is::<FilesChanged>()),
+            ServerFailure::Panicked => false,
+        }
+    }
+
+    pub(crate) fn restart() -> ServerFailure {
+        ServerFailure::Disk(DiskError {
+            action: "go on without",
+            path: DataDirectories::SUBDIRECTORY.into(),
+            source: io::Error::other(FilesChanged),
+        })
+    }
+
+    pub(crate) fn unreadable(snapshot: String) -> ServerFailure {
+        ServerFailure::Disk(DiskError {
+            action: "load",
+            path: snapshot.into(),
+            source: io::ErrorKind::InvalidData.into(),
+        })
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("its files were not whole at the start, and have changed since")]
+struct FilesChanged;

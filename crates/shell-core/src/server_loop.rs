@@ -50,7 +50,8 @@ pub struct ServerLoop<I: Io> {
     /// Whether the replica has asked to stop for lack of disk space. The next `DiskReport::Full`
     /// supplies the error.
     is_out_of_space: bool,
-    unreadable_snapshot: Option<String>,
+    /// Why the replica has asked to stop, after the disk report that is being handled.
+    failure: Option<ServerFailure>,
     sockets: SocketMap<I::Connection>,
     dialling: BTreeMap<LinkId, (ServerId, PeerPort)>,
     /// Sockets that may have more to read, and get no further readiness event for it.
@@ -98,7 +99,7 @@ impl<I: Io> ServerLoop<I> {
             queries: Vec::new(),
             has_waiting_clients: false,
             is_out_of_space: false,
-            unreadable_snapshot: None,
+            failure: None,
             sockets: SocketMap::default(),
             dialling: BTreeMap::new(),
             to_read: Vec::new(),
@@ -293,14 +294,7 @@ impl<I: Io> ServerLoop<I> {
             }
             DiskReport::Failed(error) => return Err(error.into()),
         }
-        if let Some(name) = self.unreadable_snapshot.take() {
-            return Err(ServerFailure::Disk(wal_fs::DiskError {
-                action: "load",
-                path: name.into(),
-                source: io::ErrorKind::InvalidData.into(),
-            }));
-        }
-        Ok(())
+        self.failure.take().map_or(Ok(()), Err)
     }
 
     /// Handles the result of [`Io::ask_kerberos`].
@@ -477,7 +471,10 @@ impl<I: Io> ServerLoop<I> {
             },
             Output::Disk(task) => self.io.push(task),
             Output::DiskVectored(task) => self.io.push_vectored(task),
-            Output::SnapshotUnreadable(file) => self.unreadable_snapshot = Some(file.name),
+            Output::SnapshotUnreadable(file) => {
+                self.failure = Some(ServerFailure::unreadable(file.name));
+            }
+            Output::Restart => self.failure = Some(ServerFailure::restart()),
             Output::OutOfSpace(_) => self.is_out_of_space = true,
             Output::ClientsWaiting(is_waiting) => self.has_waiting_clients = is_waiting,
             Output::ClientKerberos(token) => {

@@ -6,7 +6,8 @@ use apache_convert::{MoveError, export, import, run_inspect};
 use std::env;
 use std::fmt::Display;
 use std::io::{self, Write};
-use std::process::ExitCode;
+use std::os::unix::process::CommandExt;
+use std::process::{self, ExitCode};
 use vivarium::certs::certs;
 use vivarium::cli::{AnyCommand, Command, parse};
 use vivarium::outcome::ServeError;
@@ -72,7 +73,14 @@ fn outlive_file_size_limit() {
 
 fn run(command: Command, session: &SessionOptions, log: Log) -> ExitCode {
     match command {
-        Command::Serve(arguments) => finish(log, serve::serve(&arguments, log)),
+        Command::Serve(arguments) => {
+            let outcome = serve::serve(&arguments, log);
+            if matches!(&outcome, Err(ServeError::Failure(it)) if it.asks_for_restart()) {
+                log.info("its files have changed, and may be whole now: starting again");
+                log.error(format_args!("cannot start again: {}", execute_again()));
+            }
+            finish(log, outcome)
+        }
         Command::Refound(arguments) => finish(log, refound::refound(&arguments, log)),
         Command::Dev(arguments) => finish(log, dev::dev_with(&arguments, session.tls.on, log)),
         Command::Shell(arguments) => zkcli::run(&arguments, session, &version::apache_form()),
@@ -88,6 +96,20 @@ fn run(command: Command, session: &SessionOptions, log: Log) -> ExitCode {
             );
             ExitCode::SUCCESS
         }
+    }
+}
+
+/// Replaces this process by a new one with the same id and arguments, so that a supervisor notices
+/// nothing. Returns only if that fails.
+fn execute_again() -> io::Error {
+    let mut arguments = env::args_os();
+    let name = arguments.next().unwrap_or_default();
+    match env::current_exe() {
+        Ok(binary) => process::Command::new(binary)
+            .arg0(name)
+            .args(arguments)
+            .exec(),
+        Err(error) => error,
     }
 }
 

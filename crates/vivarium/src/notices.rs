@@ -266,6 +266,7 @@ impl EventFormatter {
                 );
                 (Level::Error, text)
             }
+            Notice::NotWhole(defect) => (Level::Warn, replica::advice_for_defect(defect)),
             Notice::FilesSetAside { prefix } => {
                 let text = format!(
                     "set its log and snapshots aside as `{prefix}*` in their directories; delete these files when you no \

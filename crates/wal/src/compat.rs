@@ -5,11 +5,10 @@ use alloc::vec::Vec;
 use zk_types::{Record, ServerId, SnapshotId, SnapshotMeta, Zxid};
 
 impl WalConfig {
-    /// The usual sizes, with [`Repair::Peers`]: recovery discards corrupt records and expects a
-    /// peer to supply them.
-    #[deprecated(note = "use `with_repair`: without peers, `Repair::Peers` loses data silently")]
+    /// The usual sizes, with [`Repair::Nobody`]: recovery refuses damaged files.
+    #[deprecated(note = "use `with_repair`, which says whether the log has peers")]
     pub fn new(me: ServerId) -> Self {
-        WalConfig::with_repair(me, Repair::Peers)
+        WalConfig::with_repair(me, Repair::Nobody)
     }
 }
 

@@ -28,7 +28,9 @@ pub use format::identity::DataIdentity;
 pub use free_space::FreeSpace;
 pub use memory_disk::{MemoryDisk, MemoryDiskError};
 pub use misuse::Misuse;
-pub use recovery::{Archive, Finding, FoundError, Recovered, RecoveryError, RefoundError, Span};
+pub use recovery::{
+    Archive, Defect, Finding, FoundError, Recovered, RecoveryError, RefoundError, Span,
+};
 pub use segment_reader::{NoSegment, SegmentReader};
 pub use settled::{Repair, Settled, Ticket, WalConfig};
 pub use snapshot::{
@@ -36,7 +38,7 @@ pub use snapshot::{
     snapshot_file, write_snapshot,
 };
 pub use vectored::VectoredTask;
-pub use wal::{Scrubbed, Wal};
+pub use wal::{Replacement, Scrubbed, Wal};
 pub use zk_types::{
     Bytes, Chain, Epoch, EpochSegments, Promise, Record, RecordBody, ServerId, SnapshotId,
     SnapshotMeta, Standing, VectoredBytes, Zxid,

@@ -31,9 +31,9 @@ pub struct WalConfig {
 /// Where damaged records can be restored from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Repair {
-    /// A leader: recovery succeeds without the damaged part, acknowledged records included, and
-    /// reports it in [`crate::Recovered::findings`]. The server does not vote until it has caught
-    /// up.
+    /// A leader. If the files are not whole, recovery changes nothing, and returns an empty log
+    /// with an amnesiac promise and a [`crate::Wal::defect`]. The first write renames the old files
+    /// aside, so write only for a leader that has all committed records.
     Peers,
     /// There is no other copy: recovery fails and changes nothing, so that an operator can still
     /// restore a file.

@@ -52,7 +52,7 @@ impl VectoredTask {
         self.task
     }
 
-    /// Runs the operation, as [`Disk::run`] does.
+    /// As [`DiskTask::run`].
     ///
     /// # Errors
     /// Those of the disk.
@@ -61,7 +61,7 @@ impl VectoredTask {
             (Some(bytes), DiskOp::Write { file, offset, .. }) => disk
                 .write_vectored(file, *offset, bytes)
                 .map(|()| Vec::new()),
-            (_, op) => disk.run(op),
+            _ => self.task.run(disk),
         }
     }
 }

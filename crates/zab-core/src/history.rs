@@ -137,6 +137,11 @@ impl History {
         self.standalone.is_some_and(|run| !run.has_writes())
     }
 
+    /// Whether a client has written since [`History::begin_standalone`].
+    pub fn has_standalone_writes(&self) -> bool {
+        self.standalone.is_some_and(StandaloneRun::has_writes)
+    }
+
     pub(crate) fn nonce_of(&self, epoch: Epoch) -> Option<u32> {
         let at = self
             .nonces

@@ -14,6 +14,7 @@ mod invariants;
 mod member_lists;
 mod mesh;
 mod need;
+mod outlines;
 mod processes;
 mod receiving;
 mod routes;
@@ -67,6 +68,7 @@ pub struct Links {
     mark: DiskMark,
     /// This server's history, if the caller reports it.
     outline: Option<Outline>,
+    leader_outline: Option<Outline>,
     /// The members whose last handshake showed a fork, with their outlines.
     forks: BTreeMap<ServerId, Outline>,
     members: Membership,
@@ -199,6 +201,7 @@ impl Links {
             storage: storage_id,
             mark: settings.mark,
             outline: None,
+            leader_outline: None,
             forks: BTreeMap::new(),
             members: Membership::default(),
             newest: Membership::default(),
@@ -503,6 +506,19 @@ impl Links {
         self.links.insert(id, link);
         self.effects.push_back(Effect::Dial { link: id, to, port });
         id
+    }
+
+    /// Closes all links for good. Returns how many were ever dialled, for [`Links::number_after`].
+    pub(crate) fn close_all(&mut self) -> u64 {
+        let links = core::mem::take(&mut self.links).into_keys();
+        self.effects
+            .extend(links.map(|link| Effect::Close { link }));
+        self.dialled_count
+    }
+
+    /// Avoids the numbers of a predecessor's links, whose events may still be on their way.
+    pub(crate) fn number_after(&mut self, dialled_count: u64) {
+        self.dialled_count += dialled_count;
     }
 
     /// Closes a link as if the peer had.

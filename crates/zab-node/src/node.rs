@@ -37,7 +37,7 @@ use requests::{Requests, Retry};
 use state::{State, StateLoader};
 use wal::{Disk, FreeSpace};
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
-use zab_core::{HistoryId, Role, Summary, Zab};
+use zab_core::{Ensemble, HistoryId, Role, Summary, Zab};
 use zk_types::{Instant, Membership, ServerId, Zxid};
 
 /// One node of a cluster that replicates the state machine `M`. It does no I/O.
@@ -82,14 +82,49 @@ enum Work {
 impl<M: StateMachine> Node<M> {
     /// Recovers from `disk`, which may be empty, and starts. Outputs are waiting.
     ///
-    /// If the data is corrupt, a node with other voters discards the corrupt part and fetches it
-    /// from the leader. It does not vote until then. A sole voter refuses to start, and leaves its
-    /// files as they are.
+    /// If its files are not whole, a node with other voters starts empty and without a vote, and
+    /// sets them aside once there is a leader. A sole voter refuses to start. Neither changes its
+    /// files meanwhile.
     ///
     /// # Errors
     /// When a setting is invalid, the disk fails, or it holds data that this node must not start
     /// from.
     pub fn start<D: Disk>(
+        settings: Settings,
+        disk: &mut D,
+        now: Instant,
+    ) -> Result<Self, StartError<D::Error>> {
+        Node::start_after(0, settings, disk, now)
+    }
+
+    /// Replaces this node after [`Output::Restart`] by one that has recovered from `disk`. Events
+    /// of earlier links are ignored.
+    ///
+    /// # Errors
+    /// Those of [`Node::start`].
+    ///
+    /// # Panics
+    /// If the node has not stopped.
+    pub fn start_again<D: Disk>(
+        &mut self,
+        disk: &mut D,
+        now: Instant,
+    ) -> Result<(), StartError<D::Error>> {
+        assert!(self.is_stopped, "a node starts again after it has stopped");
+        let mut settings = self.settings.clone();
+        settings.seed = ChaCha8Rng::from_rng(&mut ChaCha8Rng::from_seed(settings.seed)).get_seed();
+        let dialled_count = self.links.close_all();
+        self.drain_links();
+        let mut next = Node::start_after(dialled_count, settings, disk, now)?;
+        self.outputs.append(&mut next.outputs);
+        next.outputs = core::mem::take(&mut self.outputs);
+        next.wall_clock = self.wall_clock;
+        *self = next;
+        Ok(())
+    }
+
+    fn start_after<D: Disk>(
+        dialled_count: u64,
         settings: Settings,
         disk: &mut D,
         now: Instant,
@@ -105,9 +140,14 @@ impl<M: StateMachine> Node<M> {
         let (store, recovered) = Store::open(log, policy, disk, rng.next_u64(), &mut loader)?;
         let state = loader.loaded.take().unwrap_or_default();
 
-        let members = state.members.as_ref().unwrap_or(&listed);
+        let former = store.former_members(&listed);
+        if let Some(former) = former {
+            protocol.ensemble = Ensemble::Members(former.clone());
+        }
+        let members = state.members.as_ref().or(former).unwrap_or(&listed);
         let auth = (PeerAuthRules::default(), ChaCha8Rng::from_rng(&mut rng));
-        let links = Links::new(&protocol, recovered.identity.storage_id, members, auth, now);
+        let mut links = Links::new(&protocol, recovered.identity.storage_id, members, auth, now);
+        links.number_after(dialled_count);
         protocol.history = Some(store.recovered_history());
         protocol.snapshot_members.clone_from(&state.members);
         let history = zab_core::Recovered {
@@ -117,6 +157,7 @@ impl<M: StateMachine> Node<M> {
             committed: recovered.committed,
         };
         let findings = recovered.findings.into_iter().map(Notice::Recovery);
+        let findings = findings.chain(store.wal().defect().cloned().map(Notice::NotWhole));
         // The log and the id keep senders apart even if the caller reuses a seed.
         let position = history
             .records
@@ -274,6 +315,7 @@ impl<M: StateMachine> Node<M> {
         if has_peers_enough && self.store.awaits_snapshot() {
             waiting.need = Need::Snapshot;
         }
+        waiting.need = self.store.explain(waiting.need);
         Some(waiting)
     }
 
@@ -304,6 +346,7 @@ impl<M: StateMachine> Node<M> {
             }
             self.links.announce_members(self.now);
         }
+        self.store.compare_old_files(self.now, &mut self.links);
         self.store.flush();
         self.links.flush();
         if !self.backlog.is_empty() {
@@ -526,6 +569,14 @@ impl<M: StateMachine> Node<M> {
                 (self.state, self.backlog) = (State::default(), Backlog::default());
                 self.report_installed_snapshot();
                 self.notify(Notice::FilesSetAside { prefix });
+            }
+            store::Effect::OldFilesSetAside { prefix } => {
+                self.notify(Notice::FilesSetAside { prefix });
+            }
+            store::Effect::Restart => {
+                // The node has never served, so it has sent none of these.
+                self.fail_retried(u64::MAX, RequestError::NoLeader);
+                self.stop(Output::Restart);
             }
             store::Effect::BaseWritten { .. } => unreachable!("a node begins no base"),
         }

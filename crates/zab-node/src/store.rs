@@ -8,6 +8,7 @@ mod copies;
 mod history;
 mod installing;
 mod invariants;
+mod not_whole;
 mod reloading;
 mod scrubbing;
 mod set_aside;
@@ -24,6 +25,7 @@ use alloc::vec::Vec;
 use backoff::Backoff;
 use core::time::Duration;
 use installing::Staged;
+use not_whole::NotWhole;
 use reloading::{RELOAD_TICKET, Reload};
 use scrubbing::Scrubbing;
 use set_aside::SetAside;
@@ -34,7 +36,9 @@ use wal::{
 };
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
 use zab_core::{Role, Ticket};
-use zk_types::{Bytes, Chain, EpochSegments, Instant, Record, SnapshotId, SnapshotMeta, Zxid};
+use zk_types::{
+    Bytes, Chain, EpochSegments, Instant, Membership, Record, SnapshotId, SnapshotMeta, Zxid,
+};
 
 /// The `expect` message for log calls that fail only on misuse.
 const CONTRACT: &str = "the protocol and the store keep the log's contract";
@@ -71,6 +75,8 @@ pub struct Store {
     unloaded: Option<SnapshotId>,
     reload: Option<Reload>,
     set_aside: SetAside,
+    not_whole: NotWhole,
+    former_members: Option<Membership>,
     scrubbing: Scrubbing,
     /// When each snapshot within reach of the log was complete, oldest first.
     snapshot_times: Vec<undo::SnapshotTime>,
@@ -128,6 +134,14 @@ pub enum Effect {
     /// The [`Loader`] refused a leader's snapshot for this reason. The protocol asks for another
     /// after a pause.
     SnapshotRefused(String),
+    /// A leader is there, so the files that were not whole have been renamed.
+    #[non_exhaustive]
+    OldFilesSetAside {
+        /// The prefix of their new names.
+        prefix: String,
+    },
+    /// The files that were not whole have changed. Drop the server, and start it again.
+    Restart,
 }
 
 impl Store {
@@ -148,8 +162,11 @@ impl Store {
         if policy.undo_window.is_some() {
             recovery.snapshots_kept = WalConfig::SNAPSHOTS_KEPT_MAX;
         }
-        let (mut wal, recovered) =
-            copies::recover(&recovery, copies, disk, new_storage_id, loader)?;
+        let copies::Found {
+            mut wal,
+            recovered,
+            former_members,
+        } = copies::recover(&recovery, copies, disk, new_storage_id, loader)?;
         if policy.undo_window.is_some() {
             wal.enable_undo(config.snapshots_kept);
         }
@@ -174,6 +191,8 @@ impl Store {
             unloaded: None,
             reload: None,
             set_aside: SetAside::default(),
+            not_whole: NotWhole::default(),
+            former_members,
             scrubbing: Scrubbing::default(),
             snapshot_times: Vec::new(),
             syncs: BTreeMap::new(),
@@ -311,6 +330,7 @@ impl Store {
     pub fn next_deadline(&self) -> Option<Instant> {
         let deadlines = [
             self.set_aside.deadline(),
+            self.not_whole.next_verdict,
             self.scrubbing.deadline(),
             self.undo_deadline(),
             self.refused_install.map(|(at, _)| at),
@@ -321,6 +341,7 @@ impl Store {
     /// Starts the disk work that is due.
     pub fn on_timeout(&mut self, now: Instant) {
         self.set_aside_if_due(now);
+        self.repeat_verdict_if_due(now);
         self.scrub_if_due(now);
         self.track_undo(now);
         if let Some((_, ticket)) = self.refused_install.take_if(|(at, _)| *at <= now) {
@@ -347,6 +368,7 @@ impl Store {
 
     /// Turns completed writes and reads into effects.
     pub fn settle(&mut self, now: Instant, loader: &dyn Loader) {
+        self.poll_replacement(now);
         while let Some(settled) = self.wal.poll_settled() {
             let input = match settled {
                 // These two writes come from `begin_base`, so the protocol is not waiting for them.

@@ -56,6 +56,7 @@ struct Driver<'a, M: StateMachine> {
     node: Node<M>,
     clock: Clock,
     directory: PathBuf,
+    files: FileDisk,
     disk: &'a DiskThreads,
     disk_notices: Throttled,
     links: BTreeMap<LinkId, Outbox>,
@@ -81,9 +82,9 @@ pub(crate) fn run<M>(
         let node = Node::<M>::start(settings, &mut disk, clock.now())?;
         let events = channels.events.clone();
         let threads = DiskThreads::start(&disk, move |it| drop(events.send(Event::Disk(it))));
-        Ok((node, threads.map_err(StartError::Thread)?))
+        Ok((node, disk, threads.map_err(StartError::Thread)?))
     };
-    let (node, disk) = match catch_panic(recover).unwrap_or_else(|panic| Err(panic.into())) {
+    let (node, files, disk) = match catch_panic(recover).unwrap_or_else(|panic| Err(panic.into())) {
         Ok(recovered) => recovered,
         Err(error) => return drop(started.send(Err(error))),
     };
@@ -95,6 +96,7 @@ pub(crate) fn run<M>(
         node,
         clock,
         directory,
+        files,
         disk: &disk,
         disk_notices: Throttled::new(&notify),
         links: BTreeMap::new(),
@@ -285,6 +287,11 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
                 }
                 Output::Stop(command) => return Err(StopReason::UnknownCommand(command)),
                 Output::OutOfSpace => return Err(StopReason::OutOfSpace(self.directory.clone())),
+                Output::Restart if self.is_shutting_down => return Err(StopReason::ShutDown),
+                Output::Restart => {
+                    let restarted = self.node.start_again(&mut self.files, self.clock.now());
+                    restarted.map_err(|error| StopReason::Recovery(Arc::new(error)))?;
+                }
                 Output::ShutDown => return Err(StopReason::ShutDown),
                 Output::Changed(_) | _ => {}
             }

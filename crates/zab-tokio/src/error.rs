@@ -46,6 +46,9 @@ pub enum StopReason {
     /// A file operation failed.
     #[error("the node stopped because its disk failed: {0}")]
     Disk(Arc<DiskError>),
+    /// The files were not whole at the start, have changed since, and cannot be recovered.
+    #[error("the node stopped when it read its files again: {0}")]
+    Recovery(Arc<zab_node::StartError<DiskError>>),
     /// The runtime that served the node's sockets is gone.
     #[error(
         "the node stopped because its tokio runtime was shut down; start it on a runtime that outlives it"

@@ -21,7 +21,9 @@ impl Replica {
             Need::Membership
         } else {
             let sync_age = self.state.sync_age(self.now);
-            return (self.links).waiting(self.now, &self.zab, is_serving, sync_age);
+            let mut waiting = (self.links).waiting(self.now, &self.zab, is_serving, sync_age)?;
+            waiting.need = self.state.store().explain(waiting.need);
+            return Some(waiting);
         };
         Some(self.links.waiting_for(self.now, need))
     }

@@ -191,7 +191,8 @@ impl Replica {
         state.publish_members(&members, wall);
         state.date_snapshots(now, wall, disk, &recovered.records);
         let listed = members;
-        let members = match state.members() {
+        let former = state.store().former_members(&listed).cloned();
+        let members = match state.members().or(former.as_ref()) {
             Some(logged) if !listed.is_empty() => logged.clone(),
             Some(_) | None => listed.clone(),
         };
@@ -218,7 +219,8 @@ impl Replica {
             let mut settings = base_settings.clone();
             settings.snapshot_members = state.members().cloned();
             settings.ran_standalone = ran_standalone;
-            start_zab(&config, settings, &listed, zab_recovered, rng, now)
+            let first = former.as_ref().unwrap_or(&listed);
+            start_zab(&config, settings, first, zab_recovered, rng, now)
         };
         let migrator = is_migrating.then(|| {
             state.begin_migration();
@@ -296,6 +298,9 @@ impl Replica {
         };
         if !migrate_from.is_empty() && !is_migrating {
             replica.notify(Notice::Migration(Migration::Forgettable));
+        }
+        if let Some(defect) = replica.state.store().wal().defect().cloned() {
+            replica.notify(Notice::NotWhole(defect));
         }
         if !replica.may_serve() {
             replica.notify(Notice::Removed);

@@ -17,6 +17,7 @@ use wal::{Directory, Disk, FreeSpace, Recovered, RecoveryError, TaskId, Vectored
 use watch::WatchTable;
 use zab_core::Role;
 use zab_core::io::Output as ZabOutput;
+use zab_node::links::Links;
 use zab_node::store::{self, Copies, SnapshotPolicy, Store};
 use zk_types::{Instant, Record, SnapshotId, WallTime, mutant};
 use znode_tree::{Tree, TreeConfig};
@@ -150,6 +151,15 @@ impl State {
         self.store.sync_age(now)
     }
 
+    pub(crate) fn store(&self) -> &Store {
+        &self.store
+    }
+
+    /// See [`Store::compare_old_files`].
+    pub(crate) fn compare_old_files(&mut self, now: Instant, links: &mut Links) {
+        self.store.compare_old_files(now, links);
+    }
+
     pub(crate) fn flush(&mut self) {
         self.store.flush();
     }
@@ -236,6 +246,10 @@ impl State {
                     self.emit(Output::Notice(Notice::FilesSetAside { prefix }));
                     self.effects.push_back(Effect::Replaced);
                 }
+                store::Effect::OldFilesSetAside { prefix, .. } => {
+                    self.emit(Output::Notice(Notice::FilesSetAside { prefix }));
+                }
+                store::Effect::Restart => self.emit(Output::Restart),
                 store::Effect::ReplacedFilesKept { prefix } => {
                     self.emit(Output::Notice(Notice::ReplacedFilesKept { prefix }));
                 }

@@ -2,7 +2,7 @@
 
 use super::names;
 use super::slots::SlotKind;
-use crate::{Directory, DiskOp};
+use crate::DiskOp;
 use alloc::vec::Vec;
 
 pub(crate) fn kind(storage_id: u64) -> SlotKind {
@@ -12,12 +12,12 @@ pub(crate) fn kind(storage_id: u64) -> SlotKind {
     }
 }
 
-/// The operations that write a value. The one with sequence number 1 creates the file.
+/// The operations that write a value. The one with sequence number 1 creates the file, atomically:
+/// a torn file would look like a lost id, on all servers after one power failure.
 pub(crate) fn write(storage_id: u64, sequence: u64, payload: &[u8]) -> Vec<DiskOp> {
-    let mut ops = kind(storage_id).replace(&names::history(), sequence, payload);
-    if sequence == 1 {
-        let directory = Directory::Log;
-        ops.push(DiskOp::SyncDirectory { directory });
+    let (kind, file) = (kind(storage_id), names::history());
+    match sequence {
+        1 => kind.create_atomically(names::history_unfinished(), file, payload),
+        _ => kind.replace(&file, sequence, payload),
     }
-    ops
 }

@@ -56,6 +56,10 @@ pub(crate) fn history() -> File {
     log_file("history")
 }
 
+pub(crate) fn history_unfinished() -> File {
+    log_file("history.tmp")
+}
+
 pub(crate) fn manifest() -> File {
     log_file("manifest")
 }
@@ -146,6 +150,12 @@ pub(crate) fn copy_of(file: &File) -> Option<CopyId> {
         .then_some(CopyId { cause, incarnation })
 }
 
+/// The last zxid that a copy's files show, from the name of one of them.
+pub(crate) fn last_zxid_of_copy(file: &File) -> Option<Zxid> {
+    let digits = file.name.split('-').nth(1)?;
+    u64::from_str_radix(digits, 16).ok().map(Zxid)
+}
+
 /// The new name of a file that is set aside. [`parse`] treats it as foreign.
 pub(crate) fn set_aside(prefix: &str, file: &File) -> File {
     File {
@@ -171,7 +181,7 @@ pub(crate) fn parse(file: &File) -> Option<Name> {
     match file.directory {
         Directory::Log => match name {
             "identity" | "promise" | "manifest" | "history" => Some(Name::Metadata),
-            "identity.tmp" => Some(Name::Unfinished),
+            "identity.tmp" | "history.tmp" => Some(Name::Unfinished),
             _ => name
                 .strip_prefix("log.")
                 .and_then(hex)

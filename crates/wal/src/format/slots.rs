@@ -103,6 +103,18 @@ impl SlotKind {
         alloc::vec![write, DiskOp::Sync { file: file.clone() }]
     }
 
+    /// Creates or replaces a file, durably, by way of the temporary name `from`.
+    pub(crate) fn create_atomically(self, from: File, to: File, payload: &[u8]) -> Vec<DiskOp> {
+        let directory = to.directory;
+        let mut ops = alloc::vec![DiskOp::Remove { file: from.clone() }];
+        ops.extend(self.create(&from, payload));
+        ops.extend([
+            DiskOp::Rename { from, to },
+            DiskOp::SyncDirectory { directory },
+        ]);
+        ops
+    }
+
     /// Decodes a file, preferring the newer valid copy.
     pub(crate) fn read(self, bytes: &[u8]) -> Slots {
         let second = bytes.get(SLOT_BYTES..).unwrap_or(&[]);

@@ -27,6 +27,8 @@ pub(super) struct Access<'a, D: Disk> {
     pub(super) room: DiskSpace,
     /// The offsets of the blocks that could not be read.
     unreadable: BTreeSet<(File, u64)>,
+    /// The metadata files that were read, each with its valid copy and the state of the other.
+    slots: Vec<(File, Vec<u8>, Option<Stale>)>,
 }
 
 impl<'a, D: Disk> Access<'a, D> {
@@ -76,6 +78,7 @@ impl<'a, D: Disk> Access<'a, D> {
             findings: Vec::new(),
             room: DiskSpace::default(),
             unreadable: BTreeSet::new(),
+            slots: Vec::new(),
         }
     }
 
@@ -254,9 +257,8 @@ impl<'a, D: Disk> Access<'a, D> {
         Ok(all)
     }
 
-    /// Reads a metadata file, which stores its value twice, and rewrites both copies: after a
-    /// failed sync, the value may exist only in cached pages that are marked clean. Each copy is
-    /// synced separately, so a crash cannot tear both.
+    /// Reads a metadata file, which stores its value twice, and notes it for
+    /// [`Access::rewrite_slots`].
     pub(super) fn read_slots(
         &mut self,
         kind: SlotKind,
@@ -265,36 +267,14 @@ impl<'a, D: Disk> Access<'a, D> {
         if self.length(file).is_none() {
             return Ok(None);
         }
-        let bytes = self.read(file, slots::FILE_BYTES)?;
-        match kind.read(&bytes) {
+        match kind.read(&self.read(file, slots::FILE_BYTES)?) {
             Slots::Value {
                 sequence,
                 payload,
                 stale,
             } => {
-                // Rewrite the copy that has the value first. In the other order:
-                // 1. A process writes a new value to one copy, and is killed before it syncs.
-                // 2. Recovery overwrites the other copy, which is the only durable one.
-                // 3. The power fails and tears both, so the file is lost.
-                let first = match stale {
-                    Some(Stale { slot: 0, .. }) => 1,
-                    Some(_) | None => 0,
-                };
-                for slot in [first, 1 - first] {
-                    let copy = kind.encode(sequence, &payload);
-                    self.run_all(&slots::write_copy(file, slot, copy))?;
-                }
-                if let Some(Stale {
-                    slot,
-                    why: StaleReason::Bad,
-                }) = stale
-                {
-                    let offset = slots::offset(slot);
-                    self.findings.push(Finding::CopyRepaired {
-                        file: file.clone(),
-                        offset,
-                    });
-                }
+                let copy = kind.encode(sequence, &payload);
+                self.slots.push((file.clone(), copy, stale));
                 Ok(Some((sequence, payload)))
             }
             Slots::UnknownVersion(version) => Err(RecoveryError::UnknownVersion {
@@ -304,6 +284,27 @@ impl<'a, D: Disk> Access<'a, D> {
             Slots::Lost => Ok(None),
         }
     }
+
+    /// Rewrites both copies in the metadata files that were read: after a failed sync, a value may
+    /// exist only in cached pages that are marked clean. Each copy is synced separately, so a crash
+    /// cannot tear both.
+    pub(super) fn rewrite_slots(&mut self) -> Result<(), RecoveryError<D::Error>> {
+        for (file, copy, stale) in core::mem::take(&mut self.slots) {
+            // Rewrite the copy that has the value first. In the other order:
+            // 1. A process writes a new value to one copy, and is killed before it syncs.
+            // 2. Recovery overwrites the other copy, which is the only durable one.
+            // 3. The power fails and tears both, so the file is lost.
+            let first = usize::from(stale.is_some_and(|stale| stale.slot == 0));
+            for slot in [first, 1 - first] {
+                self.run_all(&slots::write_copy(&file, slot, copy.clone()))?;
+            }
+            if let Some(stale) = stale.filter(|stale| stale.why == StaleReason::Bad) {
+                let offset = slots::offset(stale.slot);
+                self.findings.push(Finding::CopyRepaired { file, offset });
+            }
+        }
+        Ok(())
+    }
 }
 
 type WithFindings<T> = (T, Vec<Finding>);
@@ -311,7 +312,7 @@ type WithFindings<T> = (T, Vec<Finding>);
 /// The payload of a small file, with its sequence number.
 pub(super) type Value = (u64, Vec<u8>);
 
-/// Reads a small file without repairing it: it may belong to another server.
+/// Reads a small file that recovery will not rewrite: it may belong to another server.
 pub(super) fn peek<D: Disk>(
     access: &mut Access<'_, D>,
     kind: SlotKind,

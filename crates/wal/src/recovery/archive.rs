@@ -49,7 +49,7 @@ impl<'d, D: Disk> Archive<'d, D> {
         let storage_id = identity.storage_id;
         let config = WalConfig::with_repair(identity.server, crate::Repair::Nobody);
         let mut access = Access::new(disk, config.read_bytes)?;
-        owner::has_log_identity(&mut access, identity)?;
+        owner::check_pairing(&mut access, identity)?;
         let promised = peek(&mut access, promise::kind(storage_id), &names::promise())?;
         let manifest = peek(&mut access, manifest::kind(storage_id), &names::manifest())?
             .and_then(|(_, payload)| Manifest::decode(&payload))

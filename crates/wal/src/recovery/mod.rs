@@ -2,10 +2,11 @@
 //! *promise* (the accepted epoch and voter state), the *base* (the newest usable snapshot) and the
 //! records after the base.
 //!
-//! The order matters. Data is synced before anything claims that it is durable. A downgraded voter
-//! state is durable before the evidence of damage is removed. A file is removed only when nothing
-//! refers to it. Recovery therefore reaches the same result if it crashes at any point and runs
-//! again.
+//! It first only reads, for a verdict (`verdict.rs`). Files that are *whole* are then made durable
+//! (`persist.rs`): data is synced before anything claims that it is, and a file is removed only
+//! when nothing refers to it. Recovery therefore reaches the same result if it crashes at any point
+//! and runs again. Other files stay as they are: a server with peers starts without them
+//! (`not_whole.rs`), and one without refuses to start.
 //!
 //! # Invariants
 //!
@@ -21,10 +22,6 @@
 //! | A fallback snapshot is complete | `recover` |
 //! | New directories hold no data | `check_outcome` |
 //! | The log's epoch is promised | `check_outcome` |
-//! | A reported loss costs the vote | `check_outcome` |
-//! | A damaged log costs the vote | `persist::check_promise` |
-//! | A promise never decreases | `persist::check_promise` |
-//! | A stored voter state is never upgraded | `persist::check_promise` |
 //!
 //! Recovery cannot check by itself that it tells a torn write from corruption, or that what it
 //! keeps is durable. The simulator does: see rules D1 to D6 in `sim/oracles.md`.
@@ -34,8 +31,10 @@ mod archive;
 mod base;
 mod bootstrap;
 mod cursor;
+mod defect;
 mod history;
 mod import;
+mod not_whole;
 mod open;
 mod outcome;
 mod owner;
@@ -44,21 +43,23 @@ mod refound;
 mod segments;
 mod set_aside;
 mod standalone;
+pub(crate) mod verdict;
 mod walk;
 
 use crate::format::manifest::Manifest;
-use crate::format::names::{self, Cause};
-use crate::format::promise;
-use crate::wal::{Copies, Opened, Wal};
-use crate::{Disk, Repair, SnapshotSink, WalConfig};
+use crate::format::names;
+use crate::format::{identity, promise};
+use crate::wal::{Opened, Wal};
+use crate::{DataIdentity, Disk, DiskOp, Repair, SnapshotSink, WalConfig};
 use access::Access;
 use base::Base;
-use open::LoadedManifest;
-use walk::{Log, LogScanner, ScannedLog};
-use zk_types::{Promise, Record, ServerId, Zxid, mutant};
+use verdict::Verdict;
+use walk::ScannedLog;
+use zk_types::{Promise, Record, ServerId, Standing, Zxid, mutant};
 
 pub use archive::{Archive, Span};
 pub use bootstrap::FoundError;
+pub use defect::Defect;
 pub use outcome::{Finding, Recovered, RecoveryError};
 pub use refound::RefoundError;
 
@@ -66,7 +67,7 @@ impl Wal {
     /// Opens the directories of `config.me`, and initializes them if they are empty. Loads the
     /// newest usable snapshot, the records after it and the promise, checks whether the log ends in
     /// a torn write or in corruption, and syncs everything that it keeps. It is idempotent, even if
-    /// interrupted by a crash.
+    /// interrupted by a crash. For files that are not whole, see [`Repair`].
     ///
     /// `new_storage_id` should be random; it is used when the directories are empty. The contents
     /// of the base snapshot go to `state`. Source: `zab.md` §17.
@@ -81,9 +82,7 @@ impl Wal {
     ) -> Result<(Wal, Recovered), RecoveryError<D::Error>> {
         config.segment_bytes = config.segment_bytes.max(WalConfig::SEGMENT_BYTES_MIN);
         let (opened, recovered) = recover(&config, disk, new_storage_id, state)?;
-        let mut wal = Wal::open(config, opened);
-        wal.remove_excess_copies(Cause::Replaced);
-        Ok((wal, recovered))
+        Ok((Wal::open(config, opened), recovered))
     }
 
     /// Prepares a stopped server's data to bootstrap a new ensemble, after its ensemble was lost or
@@ -117,166 +116,175 @@ fn recover<D: Disk>(
     state: &mut dyn SnapshotSink,
 ) -> Result<(Opened, Recovered), RecoveryError<D::Error>> {
     let mut access = Access::new(disk, config.read_bytes)?;
-    let ownership = owner::establish(&mut access, config.me, config.repair, new_storage_id)?;
-    let storage_id = ownership.identity.storage_id;
-    let promised = open::promise(&mut access, storage_id)?;
-    let loaded = open::manifest(&mut access, storage_id)?;
-    // These come first: recovery would otherwise delete the files that were not renamed yet.
-    set_aside::keep_returned_snapshots(&mut access, &loaded.manifest, storage_id)?;
-    set_aside::finish(&mut access, &loaded.manifest)?;
-    let files = segments::list(&mut access, storage_id)?;
-    let log = Log {
-        storage_id,
-        manifest: &loaded.manifest,
-        files: &files,
+    let mut fresh = false;
+    let mut verdict = loop {
+        if let Some(verdict) = verdict::examine(&mut access, config.me, state)? {
+            break verdict;
+        }
+        let identity = DataIdentity {
+            server: config.me,
+            storage_id: new_storage_id,
+        };
+        owner::initialize(&mut access, identity, promise::FIRST, &Manifest::first())?;
+        fresh = true;
     };
-    let (base, scanned) = load_base_and_log(&mut access, &loaded, state, log)?;
+    let (promised, defect) = (verdict.promised, verdict.defect(&access));
+    mutant!(
+        "damaged-log-is-cut",
+        promised = promised.map(|(sequence, mut promise)| {
+            if verdict.scanned.damaged {
+                promise.standing = Standing::Damaged;
+            }
+            (sequence, promise)
+        })
+    );
+    mutant!(
+        "damaged-log-is-cut",
+        defect = defect.filter(|_| !verdict.scanned.damaged || promised.is_none())
+    );
+    if let Some(defect) = &defect {
+        // The config file alone does not show that a server has no peers: a reconfiguration may
+        // have added voters. Scenario: `a-promise-is-lost-where-only-the-log-names-voters`.
+        if state.has_other_voters(&verdict.scanned.records) || config.repair == Repair::Peers {
+            state.discard();
+            return not_whole::open(access, config, &verdict, defect.clone(), new_storage_id);
+        }
+    }
+    if config.repair == Repair::Nobody {
+        refuse_losses(&mut access, &mut verdict, state)?;
+    }
 
+    let Verdict {
+        identity,
+        ref loaded,
+        ref base,
+        ref scanned,
+        ..
+    } = verdict;
     let mut older = base.usable.iter().rev().skip(1);
     assert!(
         older.all(|id| access.length(&names::snapshot(*id)) == Some(id.bytes)),
         "a fallback snapshot is complete"
     );
-    let damaged = scanned.damaged || loaded.lost;
-    let last_epoch = scanned.history.tail().zxid.epoch();
-    // The snapshots' disk may not be mounted. A server without peers would go on without the writes
-    // on it, and the start after the mount would remove those snapshots as strays.
-    let lacks_snapshots = base::all_snapshots_missing(&access, &loaded);
-    if lacks_snapshots && !ownership.is_linked && config.repair == Repair::Nobody {
-        return Err(RecoveryError::SnapshotsMissing {
-            found: names::manifest(),
-        });
+    if verdict.lacks_identity {
+        access.run_all(&owner::replace_identity(identity))?;
+        access.files.remove(&names::identity_unfinished());
+    } else {
+        access.read_slots(identity::KIND, &names::identity())?;
     }
-    // A server with peers goes on, but keeps the log that it cannot use. Otherwise:
-    // 1. The snapshots' disk is not mounted on any server.
-    // 2. Each finds no base, takes its log for damaged, and discards it.
-    // 3. The writes since the last snapshot are gone, although no disk has failed.
-    // Scenario: `a-manifest-is-lost-while-the-snapshots-are-unmounted`.
-    let keeps_log = lacks_snapshots && damaged && config.repair == Repair::Peers;
-    mutant!("log-without-snapshots-discarded", keeps_log = false);
-    if keeps_log && !files.is_empty() {
-        persist::write_promise(&mut access, storage_id, promised, last_epoch, damaged)?;
-        set_aside::begin(&mut access, ownership.identity, &loaded, &files)?;
-        if !ownership.is_linked {
-            owner::write_log_identity(&mut access, ownership.identity)?;
-        }
-        let mut findings = access.findings;
-        let (opened, mut recovered) = recover(config, disk, new_storage_id, state)?;
-        findings.append(&mut recovered.findings);
-        return Ok((
-            opened,
-            Recovered {
-                findings,
-                ..recovered
-            },
-        ));
+    // A removal in the background could hit the next file of that name.
+    let file = names::history_unfinished();
+    if access.files.remove(&file).is_some() {
+        access.run(&DiskOp::Remove { file })?;
     }
-    if !ownership.is_linked {
-        owner::write_log_identity(&mut access, ownership.identity)?;
+    access.rewrite_slots()?;
+    if !verdict.is_linked {
+        access.run_all(&owner::create_log_identity(identity))?;
     }
-    // An earlier recovery discarded the whole log as damaged, including any records that listed
-    // other voters.
-    let lost_all = scanned.records.is_empty()
-        && base.newest.is_none()
-        && loaded.manifest.incarnation > Manifest::first().incarnation;
-    // Without this check:
-    // 1. A reconfiguration adds voters that the config file does not list.
-    // 2. The log is lost. Only the promise now records that the server is damaged.
-    // 3. The promise is lost too. The server takes itself for standalone, replaces the promise,
-    //    and leads alone without any data.
-    // Scenario: `a-promise-is-lost-after-the-log`.
-    let voters_unknown = config.repair == Repair::Nobody && promised.is_none() && lost_all;
-    if voters_unknown {
-        let file = names::promise();
-        access.findings.push(Finding::Missing { file });
-    }
-    // No peer can resend what a repair discards. Going on would cut the only copy of the log at the
-    // damage, and remove the intact segments after it.
-    let is_invalid = |it: &Finding| matches!(it, Finding::SnapshotInvalid { .. });
-    let lost_state = !state.can_rebuild_from_log() && access.findings.iter().any(is_invalid);
-    if config.repair == Repair::Nobody && (damaged || lost_state) || voters_unknown {
-        return Err(RecoveryError::Damaged {
-            findings: access.findings,
-        });
-    }
-    persist::sync(&mut access, &base, &scanned)?;
-    // A standalone server can replace a lost promise, because no peer relies on the old one.
-    // The config file alone does not show that: a reconfiguration may have added voters, which
-    // do rely on it. Scenario: `a-promise-is-lost-where-only-the-log-names-voters`.
-    let promised = match promised {
-        None if config.repair == Repair::Nobody && !state.has_other_voters(&scanned.records) => {
+    // These come first: the next steps would delete the files that were not renamed yet.
+    let storage_id = identity.storage_id;
+    set_aside::keep_returned_snapshots(&mut access, &loaded.manifest, storage_id)?;
+    set_aside::finish(&mut access, &loaded.manifest)?;
+    let mut files = verdict.files.clone();
+    files.retain(|it| access.length(&names::segment(it.id.generation)).is_some());
+    persist::sync(&mut access, base, scanned)?;
+    let (promise_sequence, mut promise) = match promised {
+        Some(promised) => promised,
+        // No peer relies on the old one.
+        None => {
             let file = names::promise();
             access.findings.push(Finding::Missing { file });
-            Some(refound::replace_lost_promise(
-                &mut access,
-                storage_id,
-                last_epoch,
-            )?)
+            refound::replace_lost_promise(&mut access, storage_id, verdict.last_epoch())?
         }
-        known => known,
     };
-    // The promise must be durable before the manifest. In the other order:
-    // 1. Durable records are missing, and the new manifest cuts the log before them.
-    // 2. The server crashes before it writes the promise.
-    // 3. The next start finds a log that ends cleanly at the cut, so the server keeps its vote
-    //    although it has lost records that it acknowledged.
-    let (promise, promise_sequence) = match promised {
-        // A log without peers need not write promises. The file stays as it is, so that a later
-        // epoch does not outlive it, and a start with peers still costs the vote.
-        Some((sequence, promise::FIRST))
-            if config.repair == Repair::Nobody && !state.has_other_voters(&scanned.records) =>
-        {
-            let accepted = last_epoch;
-            (
-                Promise {
-                    accepted,
-                    ..promise::FIRST
-                },
-                sequence,
-            )
+    // A log without peers need not write promises. The file stays as it is, so that a start with
+    // peers still finds it older than the log.
+    if promise.accepted < verdict.last_epoch() {
+        if defect.is_some() && promise != promise::FIRST {
+            access.findings.push(Finding::PromiseLost);
+            promise.standing = Standing::Amnesiac;
         }
-        _ => persist::write_promise(&mut access, storage_id, promised, last_epoch, damaged)?,
-    };
-    // An unreadable block is evidence of damage too, so it stays until the promise is durable.
+        promise.accepted = verdict.last_epoch();
+    }
     access.overwrite_unreadable()?;
     let kept = persist::write_manifest(
         &mut access,
         config,
         storage_id,
-        &loaded,
-        &base,
+        loaded,
+        base,
         &files,
-        &scanned,
+        scanned,
     )?;
-    let kind = crate::format::history::kind(storage_id);
-    let (history_sequence, recovered_history) = access
-        .read_slots(kind, &names::history())?
-        .unwrap_or_default();
-    let recovered = Recovered {
-        identity: ownership.identity,
-        promise,
-        committed: committed(&base, &scanned),
-        base: base.newest.clone(),
-        records: scanned.records,
-        findings: access.findings,
-        fresh: ownership.fresh,
-    };
+    let committed = committed(base, scanned);
+    let (history_sequence, recovered_history) = verdict.history.unwrap_or_default();
     let opened = Opened {
         storage_id,
         manifest_sequence: kept.manifest_sequence,
         promise_sequence,
         history_sequence,
         recovered_history,
-        history: scanned.history,
+        history: verdict.scanned.history,
         segments: kept.segments,
-        newest: base.newest,
+        newest: verdict.base.newest.clone(),
         snapshots: kept.snapshots,
         unfinished: kept.unfinished,
         room: access.room,
-        copies: Copies::among(access.files.into_keys()),
+        copies: not_whole::copies(&mut access)?,
+        old_files: None,
+    };
+    let recovered = Recovered {
+        identity,
+        promise,
+        committed,
+        base: verdict.base.newest,
+        records: verdict.scanned.records,
+        findings: access.findings,
+        fresh,
     };
     check_outcome(&opened, &recovered);
     Ok((opened, recovered))
+}
+
+/// Fails if a server without peers lacks data. Nobody could resend it, and going on would cut the
+/// only copy of the log at the damage.
+fn refuse_losses<D: Disk>(
+    access: &mut Access<'_, D>,
+    verdict: &mut Verdict<D::Error>,
+    state: &dyn SnapshotSink,
+) -> Result<(), RecoveryError<D::Error>> {
+    if let Some((_, refusal)) = verdict.mismatch.take() {
+        return Err(refusal);
+    }
+    // An earlier start gave up the log, with any records that listed other voters. Without this:
+    // 1. A reconfiguration adds voters that the config file does not list.
+    // 2. The log is lost, and the server restarts before it has all of a leader's.
+    // 3. It takes itself for the only voter, and leads without the data.
+    // Scenario: `a-promise-is-lost-after-the-log`.
+    let records = &verdict.scanned.records;
+    let lost_all = records.is_empty()
+        && verdict.base.newest.is_none()
+        && verdict.loaded.manifest.incarnation > Manifest::first().incarnation;
+    let has_rejoined = access.files.keys().any(not_whole::is_from_a_rejoin);
+    let voters_unknown = match verdict.promised {
+        None => lost_all,
+        Some((_, Promise { standing, .. })) => {
+            standing == Standing::Amnesiac && has_rejoined && !state.has_other_voters(records)
+        }
+    };
+    if voters_unknown {
+        access.findings.push(Finding::PromiseLost);
+    }
+    if verdict.scanned.has_later_incarnation {
+        access.findings.push(Finding::ManifestLost);
+    }
+    let is_invalid = |it: &Finding| matches!(it, Finding::SnapshotInvalid { .. });
+    let lost_state = !state.can_rebuild_from_log() && access.findings.iter().any(is_invalid);
+    if voters_unknown || lost_state || verdict.lost_records(access).is_some() {
+        let findings = core::mem::take(&mut access.findings);
+        return Err(RecoveryError::Damaged { findings });
+    }
+    Ok(())
 }
 
 /// Whatever the disk held, the caller and the log must start from the same records.
@@ -309,40 +317,6 @@ fn check_outcome(opened: &Opened, recovered: &Recovered) {
         last.epoch() <= recovered.promise.accepted,
         "the log's epoch is promised"
     );
-    let is_loss = |it: &Finding| matches!(it, Finding::PromiseLost | Finding::ManifestLost);
-    let may_vote = refound::is_intact(recovered.promise.standing);
-    assert!(
-        !may_vote || !recovered.findings.iter().any(is_loss),
-        "a reported loss costs the vote"
-    );
-}
-
-/// Loads the base and reads the log in parallel, starting at the zxid in the newest snapshot's
-/// header. If that snapshot turns out to be unusable, the log is read again from the actual base.
-fn load_base_and_log<D: Disk>(
-    access: &mut Access<'_, D>,
-    loaded: &LoadedManifest,
-    state: &mut dyn SnapshotSink,
-    log: Log<'_>,
-) -> Result<(Base, ScannedLog), RecoveryError<D::Error>> {
-    let expected = base::expected_end(access, loaded)?;
-    let ((base, base_findings), (speculative, log_findings)) = access.both(
-        |access| Base::load(access, loaded, state),
-        |access| expected.map(|end| LogScanner::new(access, log).run(end)),
-    );
-    let base = base?;
-    access.findings.extend(base_findings);
-    let scanned = match speculative {
-        Some(scanned) if expected == Some(base.end()) => {
-            access.findings.extend(log_findings);
-            scanned?
-        }
-        stale => {
-            drop(stale);
-            LogScanner::new(access, log).run(base.end())?
-        }
-    };
-    Ok((base, scanned))
 }
 
 /// The highest zxid that is known to be committed. The end of the log is no substitute:

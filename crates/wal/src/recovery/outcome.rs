@@ -11,12 +11,12 @@ use alloc::vec::Vec;
 use core::fmt;
 use zk_types::{Promise, Record, ServerId, SnapshotId, SnapshotMeta, Zxid, mutant};
 
-/// The result of recovery; durable.
+/// The result of recovery. It is durable, unless there is a [`crate::Wal::defect`].
 #[derive(Clone, Debug)]
 pub struct Recovered {
     /// The owner of the data.
     pub identity: DataIdentity,
-    /// The promise. Recovery downgrades its voter state if data was lost.
+    /// The promise. Its voter state is amnesiac if the files are not whole.
     pub promise: Promise,
     /// The snapshot that was handed to the sink, if the disk has a usable one.
     pub base: Option<(SnapshotId, SnapshotMeta)>,
@@ -85,7 +85,7 @@ pub enum Finding {
     /// Both copies of the promise are lost, or the log has a later epoch than the promise. With
     /// [`crate::Repair::Nobody`], a promise that was never written is no loss.
     PromiseLost,
-    /// Both copies of the manifest are lost.
+    /// Both copies of the manifest are lost, or it is older than the log.
     ManifestLost,
     /// An obsolete file was removed.
     StrayRemoved {
@@ -145,10 +145,13 @@ impl fmt::Display for Finding {
             }
             Finding::PromiseLost => write!(
                 f,
-                "the file `promise` is lost: this server does not vote until a leader readmits it"
+                "the file `promise` is lost or outdated: this server does not vote until a leader readmits it"
             ),
             Finding::ManifestLost => {
-                write!(f, "the file `manifest` is lost: the log counts as damaged")
+                write!(
+                    f,
+                    "the file `manifest` is lost or outdated, so the log cannot be used"
+                )
             }
             Finding::StrayRemoved { file } => {
                 write!(f, "{file} had no use any more and was removed")

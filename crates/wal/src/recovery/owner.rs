@@ -1,32 +1,17 @@
 //! Establishes whose data the directories hold. `identity` in the log directory names the server
 //! and a random *storage id*, which seeds the checksums of the log's files. `log-identity` in the
 //! snapshot directory is a copy of it. The *promise* is the accepted epoch and voter state.
-//!
-//! | Found | With peers | Without |
-//! | --- | --- | --- |
-//! | No data | A new server | A new server |
-//! | `identity` is lost, and other files prove what it was | It is restored | It is restored |
-//! | `identity` is lost otherwise, or the whole log directory | The promise counts as lost | Refused |
-//! | Another server's data, or two directories that do not match | Refused | Refused |
 
+use super::RecoveryError;
 use super::access::{Access, peek};
-use super::{Finding, RecoveryError};
 use crate::format::manifest::{self, Manifest};
 use crate::format::names::{self, Name};
 use crate::format::segment::{self, HEADER_BYTES, HeaderRead};
 use crate::format::slots::{self, Slots};
 use crate::format::{as_u64, identity, promise};
-use crate::{DataIdentity, Directory, Disk, DiskOp, File, Repair};
+use crate::{DataIdentity, Directory, Disk, DiskOp, File};
 use alloc::vec::Vec;
-use zk_types::{Promise, ServerId, mutant};
-
-/// The owner of the directories.
-pub(super) struct Ownership {
-    pub(super) identity: DataIdentity,
-    pub(super) fresh: bool,
-    /// Whether `log-identity` in the data directory names this log.
-    pub(super) is_linked: bool,
-}
+use zk_types::{Promise, ServerId};
 
 /// What the files say about their owner.
 pub(super) enum Owner<E> {
@@ -45,59 +30,6 @@ pub(super) enum Owner<E> {
     },
 }
 
-/// Makes sure that `identity` names server `me`.
-pub(super) fn establish<D: Disk>(
-    access: &mut Access<'_, D>,
-    me: ServerId,
-    repair: Repair,
-    new_storage_id: u64,
-) -> Result<Ownership, RecoveryError<D::Error>> {
-    let mine = |storage_id| DataIdentity {
-        server: me,
-        storage_id,
-    };
-    let (identity, fresh) = match find(access, me)? {
-        Owner::Nobody => {
-            let identity = mine(new_storage_id);
-            initialize(access, identity, promise::FIRST, &Manifest::first())?;
-            (identity, true)
-        }
-        // With another server's promise and log, this one could promise an epoch twice, or vote
-        // without records that it has acknowledged.
-        Owner::Named(found) | Owner::Proven(found) if found.server != me => {
-            let found = found.server;
-            return Err(RecoveryError::OtherServer { found, me });
-        }
-        Owner::Named(identity) => {
-            access.read_slots(identity::KIND, &names::identity())?;
-            (identity, false)
-        }
-        Owner::Proven(identity) => {
-            write_identity(access, identity)?;
-            access.findings.push(Finding::Missing {
-                file: names::identity(),
-            });
-            (identity, false)
-        }
-        Owner::Unknown { refusal, .. } if repair == Repair::Nobody => return Err(refusal),
-        Owner::Unknown { storage_id, .. } => {
-            let identity = mine(storage_id.unwrap_or(new_storage_id));
-            mutant!(
-                "lost-log-keeps-its-storage-id",
-                identity = read_identity(access, &names::log_identity())?.unwrap_or(identity)
-            );
-            adopt(access, identity)?;
-            (identity, false)
-        }
-    };
-    let is_linked = fresh || has_log_identity(access, identity)?;
-    Ok(Ownership {
-        identity,
-        fresh,
-        is_linked,
-    })
-}
-
 /// Initializes empty directories. The identity is written last, so a directory with an identity is
 /// complete, and one without was never used.
 pub(super) fn initialize<D: Disk>(
@@ -106,16 +38,36 @@ pub(super) fn initialize<D: Disk>(
     first_promise: Promise,
     first_manifest: &Manifest,
 ) -> Result<(), RecoveryError<D::Error>> {
+    access.run_all(&first_files(identity, first_promise, first_manifest))?;
+    access.files.remove(&names::identity_unfinished());
+    let files = [
+        names::promise(),
+        names::manifest(),
+        names::identity(),
+        names::log_identity(),
+    ];
+    access
+        .files
+        .extend(files.map(|file| (file, slots::FILE_BYTES)));
+    Ok(())
+}
+
+/// The operations of [`initialize`].
+pub(super) fn first_files(
+    identity: DataIdentity,
+    first_promise: Promise,
+    first_manifest: &Manifest,
+) -> Vec<DiskOp> {
     let storage_id = identity.storage_id;
-    let (promise, first) = (names::promise(), promise::encode(first_promise));
-    access.run_all(&promise::kind(storage_id).create(&promise, &first))?;
-    let (manifest, first) = (names::manifest(), first_manifest.encode());
-    access.run_all(&manifest::kind(storage_id).create(&manifest, &first))?;
-    access.sync_directory(Directory::Log)?;
-    access.files.insert(promise, slots::FILE_BYTES);
-    access.files.insert(manifest, slots::FILE_BYTES);
-    write_identity(access, identity)?;
-    write_log_identity(access, identity)
+    let directory = Directory::Log;
+    [
+        promise::kind(storage_id).create(&names::promise(), &promise::encode(first_promise)),
+        manifest::kind(storage_id).create(&names::manifest(), &first_manifest.encode()),
+        alloc::vec![DiskOp::SyncDirectory { directory }],
+        replace_identity(identity),
+        create_log_identity(identity),
+    ]
+    .concat()
 }
 
 /// Reads the owner, and changes nothing. A standalone server's data may be taken by any id, so
@@ -159,12 +111,15 @@ pub(super) fn find<D: Disk>(
         (Some(recorded), _) if promised.is_some() || logged == Some(recorded.storage_id) => {
             Ok(Owner::Proven(recorded))
         }
-        (Some(_), Some(_)) => Err(RecoveryError::OtherLog {
-            found: names::log_identity(),
-        }),
-        (Some(DataIdentity { server: found, .. }), None) if found != me => {
+        (Some(DataIdentity { server: found, .. }), _) if found != me => {
             Err(RecoveryError::OtherServer { found, me })
         }
+        (Some(_), Some(_)) => Ok(Owner::Unknown {
+            storage_id: logged,
+            refusal: RecoveryError::OtherLog {
+                found: names::log_identity(),
+            },
+        }),
         (None, Some(storage_id)) if is_standalone => Ok(Owner::Proven(DataIdentity {
             server: me,
             storage_id,
@@ -174,32 +129,6 @@ pub(super) fn find<D: Disk>(
             refusal,
         }),
     }
-}
-
-/// Gives the remaining files to `identity`, without a promise. Recovery then makes the server
-/// amnesiac. It is never fresh: with the other voters in the same state, it would bootstrap an
-/// ensemble from old snapshots, and silently drop the writes after them.
-///
-/// A lost log gets a new storage id, because its disk may only be unmounted. With the old one:
-///
-/// 1. The server starts on the mount point, regains its vote, and acknowledges a write.
-/// 2. The disk is mounted again. Its log matches `log-identity`, so the server starts from it.
-/// 3. It votes with an old promise, and without that write.
-///
-/// `identity` is written last, so that a crash at any step leads here again.
-fn adopt<D: Disk>(
-    access: &mut Access<'_, D>,
-    identity: DataIdentity,
-) -> Result<(), RecoveryError<D::Error>> {
-    access.findings.push(Finding::Missing {
-        file: names::identity(),
-    });
-    let file = names::promise();
-    access.files.remove(&file);
-    access.run(&DiskOp::Remove { file })?;
-    access.sync_directory(Directory::Log)?;
-    write_log_identity(access, identity)?;
-    write_identity(access, identity)
 }
 
 /// A file of the log that is in the snapshot directory, and not in the log directory.
@@ -282,16 +211,40 @@ fn storage_id_of_segments<D: Disk>(
     Ok(None)
 }
 
-/// Whether `log-identity` in the data directory names this log; an error when it names another log.
-pub(super) fn has_log_identity<D: Disk>(
+/// What `log-identity` in the data directory says about a log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pairing {
+    Linked,
+    /// The file is missing or corrupt.
+    Unknown,
+    /// It names another log of the same server.
+    OtherLog,
+}
+
+/// Compares `log-identity` with the log's identity. Another server's snapshots are an error.
+pub(super) fn pairing<D: Disk>(
     access: &mut Access<'_, D>,
     identity: DataIdentity,
-) -> Result<bool, RecoveryError<D::Error>> {
+) -> Result<Pairing, RecoveryError<D::Error>> {
     let file = names::log_identity();
     match read_identity(access, &file)? {
-        Some(recorded) if recorded == identity => Ok(true),
+        Some(recorded) if recorded == identity => Ok(Pairing::Linked),
+        Some(recorded) if recorded.server == identity.server => Ok(Pairing::OtherLog),
         Some(_) => Err(RecoveryError::OtherLog { found: file }),
-        None => Ok(false),
+        None => Ok(Pairing::Unknown),
+    }
+}
+
+/// Fails if the snapshots belong to another log.
+pub(super) fn check_pairing<D: Disk>(
+    access: &mut Access<'_, D>,
+    identity: DataIdentity,
+) -> Result<(), RecoveryError<D::Error>> {
+    match pairing(access, identity)? {
+        Pairing::Linked | Pairing::Unknown => Ok(()),
+        Pairing::OtherLog => Err(RecoveryError::OtherLog {
+            found: names::log_identity(),
+        }),
     }
 }
 
@@ -314,34 +267,17 @@ pub(super) fn read_identity<D: Disk>(
     }
 }
 
-/// Creates or replaces `identity`, atomically.
-pub(super) fn write_identity<D: Disk>(
-    access: &mut Access<'_, D>,
-    identity: DataIdentity,
-) -> Result<(), RecoveryError<D::Error>> {
-    let unfinished = names::identity_unfinished();
-    access.run(&DiskOp::Remove {
-        file: unfinished.clone(),
-    })?;
-    access.run_all(&identity::KIND.create(&unfinished, &identity::encode(identity)))?;
-    access.run(&DiskOp::Rename {
-        from: unfinished.clone(),
-        to: names::identity(),
-    })?;
-    access.files.remove(&unfinished);
-    access.files.insert(names::identity(), slots::FILE_BYTES);
-    access.sync_directory(Directory::Log)
+/// The operations that create or replace `identity`, atomically.
+pub(super) fn replace_identity(identity: DataIdentity) -> Vec<DiskOp> {
+    let (from, to) = (names::identity_unfinished(), names::identity());
+    identity::KIND.create_atomically(from, to, &identity::encode(identity))
 }
 
-/// Writes `log-identity` into the data directory. Without it, a server whose log disk is not
-/// mounted would start as a new server, and could vote against its own promises.
-pub(super) fn write_log_identity<D: Disk>(
-    access: &mut Access<'_, D>,
-    identity: DataIdentity,
-) -> Result<(), RecoveryError<D::Error>> {
-    let file = names::log_identity();
-    access.run_all(&identity::KIND.create(&file, &identity::encode(identity)))?;
-    access.sync_directory(Directory::Data)?;
-    access.files.insert(file, slots::FILE_BYTES);
-    Ok(())
+/// The operations that write `log-identity` into the data directory. Without it, a server whose log
+/// disk is not mounted would start as a new server, and could vote against its own promises.
+pub(super) fn create_log_identity(identity: DataIdentity) -> Vec<DiskOp> {
+    let mut ops = identity::KIND.create(&names::log_identity(), &identity::encode(identity));
+    let directory = Directory::Data;
+    ops.push(DiskOp::SyncDirectory { directory });
+    ops
 }

@@ -1,23 +1,21 @@
-//! The last step of recovery: makes the recovered data durable, updates the *promise* (accepted
-//! epoch and voter state) and the *manifest* (the list of valid files), and *retires* obsolete
-//! segments by deleting them or keeping them as spares. Every start *cuts* the log, which
-//! invalidates anything after its last valid record.
+//! The last step of recovery, for files that are whole: makes them durable, updates the *manifest*
+//! (the list of valid files), and *retires* obsolete segments by deleting them or keeping them as
+//! spares. Every start *cuts* the log, which invalidates anything after its last valid record.
 
 use super::access::Access;
 use super::base::Base;
-use super::open::{LoadedManifest, Promised};
-use super::refound::is_intact;
+use super::open::LoadedManifest;
 use super::segments::{SegmentFile, Status};
 use super::walk::ScannedLog;
 use super::{Finding, RecoveryError};
+use crate::format::RecordId;
 use crate::format::manifest::{self, Manifest, SegmentId};
 use crate::format::names::{self, Name};
-use crate::format::{RecordId, promise as promise_format};
 use crate::wal::segments::{Next, SPARES_MAX, Segment, Segments, UnusedSpace};
 use crate::{Disk, DiskOp, File, WalConfig};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use zk_types::{Epoch, Promise, SnapshotId, Standing, mutant};
+use zk_types::{SnapshotId, mutant};
 
 /// Syncs the recovered files, because a crashed process may have left its last writes in the page
 /// cache. After a failed sync those pages may be marked clean, so records that are not known to be
@@ -79,72 +77,6 @@ fn rewrite_unsynced<D: Disk>(
         })?;
     }
     Ok(())
-}
-
-/// Durably downgrades the voter state if the promise was lost or the log is damaged. Returns the
-/// promise and its sequence number.
-pub(super) fn write_promise<D: Disk>(
-    access: &mut Access<'_, D>,
-    storage_id: u64,
-    promised: Promised,
-    last_epoch: Epoch,
-    damaged: bool,
-) -> Result<(Promise, u64), RecoveryError<D::Error>> {
-    // The log's last epoch cannot replace a lost promise. If the server kept its vote:
-    // 1. It promises epoch 5 to candidate A, while its log still ends in epoch 4.
-    // 2. It loses the promise, and takes epoch 4 from the log.
-    // 3. It promises epoch 5 to candidate B too, so both can collect a quorum for one epoch.
-    let standing_if_lost = Standing::Amnesiac;
-    mutant!("promise-from-log", standing_if_lost = Standing::Member);
-    // An epoch is promised before its records are logged. If the log has a later epoch than the
-    // promise, a newer promise was lost, and it may have been for any later epoch.
-    let is_outlived = promised.is_some_and(|(_, promise)| promise.accepted < last_epoch);
-    mutant!(
-        "outlived-promise-kept",
-        is_outlived = promised.is_some_and(|(_, promise)| promise.accepted > last_epoch)
-    );
-    mutant!("damage-keeps-its-vote", damaged = false);
-    let standing = match promised {
-        Some(_) if is_outlived => standing_if_lost,
-        // If a damaged server kept its vote:
-        // 1. Of three servers, A and B log z, and z is committed.
-        // 2. B loses z to corruption, and A goes down.
-        // 3. B and C elect a leader that lacks z, so an acknowledged write is lost.
-        Some((_, promise)) if damaged && is_intact(promise.standing) => Standing::Damaged,
-        Some((_, promise)) => promise.standing,
-        None => standing_if_lost,
-    };
-    let accepted = promised.map_or(last_epoch, |(_, promise)| promise.accepted.max(last_epoch));
-    let promise = Promise { accepted, standing };
-    check_promise(promised, promise, damaged);
-    let sequence = promised.map_or(0, |(sequence, _)| sequence);
-    if promised.is_some_and(|(_, before)| before == promise) {
-        return Ok((promise, sequence));
-    }
-    if standing == standing_if_lost {
-        access.findings.push(Finding::PromiseLost);
-    }
-    let payload = promise_format::encode(promise);
-    let kind = promise_format::kind(storage_id);
-    access.run_all(&kind.replace(&names::promise(), sequence + 1, &payload))?;
-    access.sync_directories()?;
-    Ok((promise, sequence + 1))
-}
-
-/// Whatever the disk held, recovery may only tighten the promise.
-fn check_promise(before: Promised, after: Promise, damaged: bool) {
-    let may_vote = is_intact(after.standing);
-    assert!(!(damaged && may_vote), "a damaged log costs the vote");
-    if let Some((_, before)) = before {
-        assert!(
-            before.accepted <= after.accepted,
-            "a promise never decreases"
-        );
-        assert!(
-            is_intact(before.standing) || !may_vote,
-            "a stored voter state is never upgraded"
-        );
-    }
 }
 
 /// The files that remain after recovery.

@@ -3,7 +3,7 @@
 
 use super::access::Access;
 use super::owner::{self, Owner};
-use super::{Recovered, RecoveryError, open, recover};
+use super::{Recovered, RecoveryError, recover, verdict};
 use crate::format::{names, promise};
 use crate::snapshot::Unread;
 use crate::wal::Opened;
@@ -111,26 +111,26 @@ fn recover_intact<D: Disk>(
     disk: &mut D,
     me: ServerId,
 ) -> Result<(Opened, Recovered), RefoundError<D::Error>> {
-    let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-    if matches!(owner::find(&mut access, me)?, Owner::Nobody) {
-        return Err(RefoundError::Empty);
-    }
-    let ownership = owner::establish(&mut access, me, Repair::Nobody, 0)?;
-    let promised = open::promise(&mut access, ownership.identity.storage_id)?;
-    if promised.is_none_or(|(_, promise)| !is_intact(promise.standing)) {
-        return Err(RefoundError::NotWhole);
-    }
-    // Nothing is repaired here: damaged files stay unchanged, so that an expert may still restore
-    // them.
     let config = WalConfig {
         snapshots_kept: WalConfig::SNAPSHOTS_KEPT_MAX,
         ..WalConfig::with_repair(me, Repair::Nobody)
     };
-    let (opened, recovered) = recover(&config, disk, 0, &mut Unread)?;
-    // This is a server's data, so a log that is ahead of its promise shows a loss.
-    if promised.is_none_or(|(_, promise)| promise != recovered.promise) {
+    let mut access = Access::new(disk, config.read_bytes)?;
+    let Some(verdict) = verdict::examine(&mut access, me, &mut Unread)? else {
+        return Err(RefoundError::Empty);
+    };
+    // Recovery refuses lost records and mismatched directories below, and says which.
+    let may_vote = verdict
+        .promised
+        .is_some_and(|(_, it)| is_intact(it.standing));
+    let lacks_records = verdict.lost_records(&access).is_some();
+    if verdict.mismatch.is_none()
+        && (!may_vote || !lacks_records && verdict.defect(&access).is_some())
+    {
         return Err(RefoundError::NotWhole);
     }
+    drop(verdict);
+    let (opened, recovered) = recover(&config, disk, 0, &mut Unread)?;
     // Probably a server on a new disk. The ensemble's data is then on the other servers, whose
     // directories the operator is about to empty.
     if recovered.is_empty() {

@@ -1,49 +1,15 @@
-//! *Sets files aside* during recovery, in the steps of [`crate::Wal::set_aside`]: empties the log's
-//! manifest (its list of valid files), and then preserves the old files by adding a prefix to their
-//! names. The files with one prefix are a *copy*.
+//! Completes a [`crate::Wal::set_aside`] that a crash or an unmounted disk has interrupted. The
+//! files with one prefix are a *copy*.
 
 use super::RecoveryError;
 use super::access::{Access, peek};
-use super::open::LoadedManifest;
-use super::segments::SegmentFile;
 use crate::format::manifest::{self, Manifest};
-use crate::format::names::{self, Cause, Name};
-use crate::format::{identity, slots};
+use crate::format::names::{self, Name};
+use crate::format::slots;
 use crate::wal::set_aside::renames;
-use crate::{DataIdentity, Directory, Disk, DiskOp, File};
+use crate::{Directory, Disk, DiskOp, File};
 use alloc::string::String;
 use alloc::vec::Vec;
-
-/// Copies the metadata and empties the manifest. The next recovery then calls [`finish`].
-pub(super) fn begin<D: Disk>(
-    access: &mut Access<'_, D>,
-    owner: DataIdentity,
-    loaded: &LoadedManifest,
-    files: &[SegmentFile],
-) -> Result<(), RecoveryError<D::Error>> {
-    let (old, kind) = (&loaded.manifest, manifest::kind(owner.storage_id));
-    let prefix = names::set_aside_prefix(Cause::Replaced, old.durable_upto, old.incarnation);
-    let copy = names::set_aside(&prefix, &names::identity());
-    access.run_all(&identity::KIND.create(&copy, &identity::encode(owner)))?;
-    access.run_all(&kind.create(&names::set_aside_unfinished(&prefix), &old.encode()))?;
-    access.sync_directory(Directory::Log)?;
-
-    let unused = files
-        .iter()
-        .map(|file| file.id.generation.saturating_add(1));
-    let unused = unused.fold(old.next_generation, u64::max);
-    let empty = Manifest {
-        floor_generation: unused,
-        next_generation: unused,
-        incarnation: old
-            .incarnation
-            .checked_add(1)
-            .expect("the log is cut rarely"),
-        ..Manifest::first()
-    };
-    access.run_all(&kind.replace(&names::manifest(), loaded.sequence + 1, &empty.encode()))?;
-    access.sync_directory(Directory::Log)
-}
 
 /// Adds to each copy the snapshots that it lists, and that were on an unmounted disk when it was
 /// made. They would otherwise be removed as strays, and the copy's log is useless without them.

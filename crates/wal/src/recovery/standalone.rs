@@ -94,10 +94,9 @@ fn change_owner<D: Disk>(
     found: DataIdentity,
     server: ServerId,
 ) -> Result<(), RecoveryError<D::Error>> {
-    // This fails if the snapshots belong to another log.
-    owner::has_log_identity(access, found)?;
+    owner::check_pairing(access, found)?;
     let file = names::log_identity();
     access.run(&DiskOp::Remove { file })?;
     access.sync_directory(Directory::Data)?;
-    owner::write_identity(access, DataIdentity { server, ..found })
+    access.run_all(&owner::replace_identity(DataIdentity { server, ..found }))
 }

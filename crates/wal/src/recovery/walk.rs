@@ -27,6 +27,8 @@ pub(super) struct ScannedLog {
     pub(super) durable_upto: Zxid,
     /// Whether durable records are missing.
     pub(super) damaged: bool,
+    /// Whether something was written after a later manifest than the one that was read.
+    pub(super) has_later_incarnation: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -41,6 +43,8 @@ pub(super) struct LogScanner<'w, 'a, D: Disk> {
     log: Log<'w>,
     /// The file and the offset of damage before the base.
     damage: Option<(usize, u64)>,
+    /// The highest incarnation in a header, or in a frame after the end of the log.
+    incarnation: u32,
 }
 
 /// A record that continues the log.
@@ -54,10 +58,13 @@ struct Continuation {
 
 impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
     pub(super) fn new(access: &'w mut Access<'a, D>, log: Log<'w>) -> Self {
+        let valid = (log.files.iter()).filter(|it| it.status(log.manifest) != Status::Dead);
+        let headers = valid.filter_map(|file| file.header);
         LogScanner {
             access,
             log,
             damage: None,
+            incarnation: headers.map(|it| it.incarnation).max().unwrap_or(0),
         }
     }
 
@@ -83,6 +90,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 live: Vec::new(),
                 durable_upto: end.zxid,
                 damaged,
+                has_later_incarnation: self.has_later_incarnation(),
             });
         };
         let mut position = cursor.offset() - as_u64(HEADER_BYTES);
@@ -96,6 +104,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 .max(self.log.manifest.durable_upto)
                 .max(self.log.manifest.cut.zxid),
             damaged: false,
+            has_later_incarnation: false,
         };
         let mut last = end;
         loop {
@@ -132,6 +141,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             }
         }
         scanned.damaged = self.classify_end(Some(&mut cursor), last)?;
+        scanned.has_later_incarnation = self.has_later_incarnation();
         mutant!(
             "snapshot-without-log-suffix",
             if end.zxid > Zxid::ZERO {
@@ -140,6 +150,33 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             }
         );
         Ok(scanned)
+    }
+
+    fn has_later_incarnation(&self) -> bool {
+        mutant!("outdated-manifest-trusted", return false);
+        self.incarnation > self.log.manifest.incarnation
+    }
+
+    /// The highest zxid in any frame or header, whatever is missing before it.
+    pub(super) fn last_zxid_shown(self) -> Result<Zxid, RecoveryError<D::Error>> {
+        let (mut last, mut budget) = (Zxid::ZERO, SEARCH_BYTES_MAX);
+        for (at, file) in self.log.files.iter().enumerate().rev() {
+            let mut cursor = self.cursor_at_start(at);
+            loop {
+                cursor.fill_buffer(self.access)?;
+                if let Some(frame) = cursor.frame_within(&mut budget) {
+                    last = last.max(frame.zxid);
+                    cursor.advance(frame.bytes());
+                } else if !cursor.skip() {
+                    break;
+                }
+            }
+            // All earlier segments end before this one begins.
+            if let Some(header) = file.header {
+                return Ok(last.max(header.previous.zxid));
+            }
+        }
+        Ok(last)
     }
 
     /// Returns a cursor just after the base, and the index of the oldest segment that is contiguous
@@ -549,7 +586,10 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         }
         loop {
             cursor.fill_buffer(self.access)?;
-            match cursor.later_frame(current, last.zxid, &mut budget) {
+            let later = cursor.later_frame(current, last.zxid, &mut budget);
+            let incarnation = later.as_ref().map_or(0, |frame| frame.incarnation);
+            self.incarnation = self.incarnation.max(incarnation);
+            match later {
                 Some(frame) if frame.durable_upto > last.zxid => {
                     return Ok(Trailing::ClaimedDurable);
                 }

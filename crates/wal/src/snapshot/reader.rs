@@ -33,9 +33,9 @@ pub trait SnapshotSink {
     /// Discards everything loaded so far, because the snapshot is corrupt.
     fn discard(&mut self);
 
-    /// Whether the snapshot or the log after it lists other voters. Called if the accepted epoch is
-    /// lost under [`crate::Repair::Nobody`], because it may have been promised to a server that
-    /// appears only in the log.
+    /// Whether the snapshot or the log after it lists other voters. Called if the files are not
+    /// whole, with as much as could be read. If so, recovery follows [`crate::Repair::Peers`],
+    /// because a server that appears only in the log may rely on this one.
     fn has_other_voters(&self, _log: &[Record]) -> bool {
         false
     }

@@ -7,6 +7,7 @@ use crate::{Directory, DiskOp, File};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use zk_types::Zxid;
 
 /// How many copies are kept for each cause.
 const COPIES_MAX: usize = 3;
@@ -14,10 +15,34 @@ const COPIES_MAX: usize = 3;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Copies {
     files: BTreeMap<CopyId, Vec<File>>,
+    /// The copies of files that were not whole, if their history is known.
+    pub(crate) origins: Vec<Origin>,
     /// See [`Wal::keep_replaced_files`].
     pub(super) is_requested: bool,
     /// See [`Wal::take_replaced_prefix`].
     pub(super) replaced_prefix: Option<String>,
+}
+
+/// Where the records of a copy come from, and how far they reach.
+#[derive(Clone, Debug)]
+pub(crate) struct Origin {
+    pub(crate) id: CopyId,
+    /// The value of its `history` file.
+    history: Vec<u8>,
+    last: Zxid,
+    /// See [`Wal::release_old_files`].
+    is_released: bool,
+}
+
+impl Origin {
+    pub(crate) fn new(id: CopyId, history: Vec<u8>, last: Zxid) -> Origin {
+        Origin {
+            id,
+            history,
+            last,
+            is_released: false,
+        }
+    }
 }
 
 impl Copies {
@@ -29,7 +54,7 @@ impl Copies {
         copies
     }
 
-    pub(super) fn add(&mut self, file: File) {
+    pub(crate) fn add(&mut self, file: File) {
         if let Some(id) = names::copy_of(&file) {
             self.files.entry(id).or_default().push(file);
         }
@@ -46,6 +71,37 @@ impl Copies {
 }
 
 impl Wal {
+    /// Whether [`Wal::release_old_files`] could have an effect.
+    pub fn keeps_old_files(&self) -> bool {
+        self.copies.origins.iter().any(|it| !it.is_released)
+    }
+
+    /// Allows the removal of files that were not whole, if the new ones do not fit beside them.
+    /// `has_all` gets their value of [`Wal::write_history`] and their last zxid, and says whether
+    /// an established leader has committed that much of that history. Otherwise they may hold the
+    /// last copy of an acknowledged write.
+    pub fn release_old_files(&mut self, has_all: &dyn Fn(&[u8], Zxid) -> bool) {
+        for origin in &mut self.copies.origins {
+            origin.is_released |= has_all(&origin.history, origin.last);
+        }
+    }
+
+    /// Whether a snapshot or the next records do not fit, while `replaced-*` files take space.
+    pub fn is_crowded_by_old_files(&self) -> bool {
+        let mut ids = self.copies.files.keys();
+        self.old_files.is_none()
+            && ids.any(|id| id.cause == Cause::Replaced)
+            && self.is_out_of_room()
+    }
+
+    pub(super) fn remove_released_copy(&mut self) {
+        if let Some(origin) = self.copies.origins.iter().find(|it| it.is_released)
+            && self.is_crowded_by_old_files()
+        {
+            self.remove_copy(origin.id);
+        }
+    }
+
     /// The oldest copy stays: it has the data from before the first incident, and later ones only
     /// what a leader sent since.
     pub(crate) fn remove_excess_copies(&mut self, cause: Cause) {
@@ -63,7 +119,7 @@ impl Wal {
     /// same state without them.
     pub(super) fn trim_replaced_copies(&mut self) {
         // An install may still be renaming the files.
-        if self.is_writing_install() {
+        if self.is_writing_install() || self.old_files.is_some() {
             return;
         }
         let is_snapshot = |file: &File| file.name.contains(".snapshot.");
@@ -82,6 +138,7 @@ impl Wal {
     }
 
     fn remove_copy(&mut self, id: CopyId) {
+        self.copies.origins.retain(|origin| origin.id != id);
         let files = self.copies.files.remove(&id).unwrap_or_default();
         self.remove_files(&files);
     }

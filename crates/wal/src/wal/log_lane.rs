@@ -89,6 +89,7 @@ impl Wal {
             | InFlight::SetAside(ticket) => {
                 self.settled.push_back(Settled::Written(ticket));
             }
+            InFlight::OldFiles => unreachable!("its tasks are reported separately"),
             InFlight::Truncate { ticket, new_spares } => {
                 self.segments.spares.extend(new_spares);
                 self.settled.push_back(Settled::Written(ticket));

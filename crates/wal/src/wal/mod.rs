@@ -18,6 +18,7 @@ mod dating;
 pub(crate) mod history;
 mod invariants;
 mod log_lane;
+mod old_files;
 mod retention;
 mod room;
 mod scrub;
@@ -26,15 +27,19 @@ pub(crate) mod set_aside;
 mod snapshots;
 mod work;
 
+use crate::format::names::Cause;
 use crate::format::{RecordId, as_u64, slots};
 use crate::{
     DiskOp, DiskTask, File, FreeSpace, Lane, Misuse, Settled, TaskId, Ticket, VectoredTask,
     WalConfig,
 };
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-pub(crate) use copies::Copies;
+pub(crate) use copies::{Copies, Origin};
 use history::History;
+pub(crate) use old_files::OldFiles;
+pub use old_files::Replacement;
 pub(crate) use room::DiskSpace;
 use scrub::Scrub;
 pub use scrub::Scrubbed;
@@ -79,6 +84,10 @@ pub struct Wal {
     scrub: Scrub,
     undo: retention::Undo,
     copies: Copies,
+    /// Files that are not whole, and still have their names. Until they are set aside, `tasks`
+    /// wait.
+    old_files: Option<Box<OldFiles>>,
+    replacement: Option<Replacement>,
 }
 
 /// The largest returned buffer that is kept: enough for a few thousand small records.
@@ -114,6 +123,7 @@ pub(crate) struct Opened {
     pub(crate) unfinished: Vec<File>,
     pub(crate) room: DiskSpace,
     pub(crate) copies: Copies,
+    pub(crate) old_files: Option<Box<OldFiles>>,
 }
 
 impl Wal {
@@ -145,10 +155,22 @@ impl Wal {
             scrub: Scrub::default(),
             undo: retention::Undo::default(),
             copies: opened.copies,
+            old_files: opened.old_files,
+            replacement: None,
         };
-        wal.remove_files(&opened.unfinished);
-        wal.prepare_segment(0);
+        if wal.old_files.is_some() {
+            wal.hold_writes();
+        } else {
+            wal.remove_files(&opened.unfinished);
+            wal.begin();
+        }
         wal
+    }
+
+    /// The first work on a log's own files.
+    fn begin(&mut self) {
+        self.prepare_segment(0);
+        self.remove_excess_copies(Cause::Replaced);
     }
 
     /// Queues a record for the next [`Wal::flush`]. Once it is durable, it settles as
@@ -267,6 +289,7 @@ impl Wal {
     pub fn flush(&mut self) {
         if !self.queue.is_empty() {
             self.flush = Flush::Wanted;
+            self.replace_old_files();
         }
         self.issue_next();
     }
@@ -278,7 +301,10 @@ impl Wal {
 
     /// As [`Wal::poll_task`], without copying large records.
     pub fn poll_vectored(&mut self) -> Option<VectoredTask> {
-        self.tasks.pop_front()
+        match &mut self.old_files {
+            None => self.tasks.pop_front(),
+            Some(old) => old.poll_task().map(Into::into),
+        }
     }
 
     /// Completes a task with the `bytes` that the disk returned. After a write, the caller may
@@ -291,6 +317,10 @@ impl Wal {
             other if id == FreeSpace::TASK => {
                 self.in_flight = other;
                 self.measure(&bytes);
+            }
+            other if self.old_files.is_some() => {
+                self.in_flight = other;
+                self.on_old_files_task(id, &bytes)?;
             }
             Some((expected, kind)) if expected == id => {
                 self.room.log_waits = false;

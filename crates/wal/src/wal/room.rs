@@ -11,7 +11,8 @@
 //! is larger than that share. The policy then removes spare segments, then older snapshots one by
 //! one, and finally asks for a new snapshot. Spares usually go earlier: once new segments have to
 //! be shorter, a spare cannot become one. Files that an install set aside lose only their older
-//! snapshots: they may be the last copy of another history.
+//! snapshots: they may be the last copy of another history. Files that were not whole go last, and
+//! only after [`Wal::release_old_files`].
 
 use super::segments::{Next, SPARES_MAX};
 use super::work::{AfterManifest, Background, InFlight, Work};
@@ -167,6 +168,7 @@ impl Wal {
             return false;
         }
         self.trim_replaced_copies();
+        self.remove_released_copy();
         !self.snapshots.is_under_way()
             && budget.has_room_for_snapshot()
             && self.segments.can_purge(applied)
@@ -234,6 +236,20 @@ impl Wal {
     /// left for it.
     pub fn is_log_space_short(&self) -> bool {
         self.budget().is_some_and(|space| space.is_log_short())
+    }
+
+    /// Whether a snapshot or the next records do not fit, and no space is being freed.
+    pub(super) fn is_out_of_room(&self) -> bool {
+        let is_full = |budget: Budget| {
+            let needed = match self.segments.next {
+                Next::Preparing(next) => next.bytes,
+                Next::None | Next::AwaitingManifest(_) | Next::Ready(_) => 0,
+            };
+            !budget.has_room_for_snapshot() || !budget.has_room_for_segment(needed)
+        };
+        self.room.removals == 0
+            && !self.drops_snapshots()
+            && (self.room.log_waits || self.budget().is_some_and(is_full))
     }
 
     /// Whether a leader's snapshot of this size would not fit beside the unfinished snapshots.

@@ -296,6 +296,7 @@ impl Wal {
     /// corruption.
     pub fn stage(&mut self, id: SnapshotId, offset: u64, bytes: &[u8]) {
         if offset == 0 {
+            self.replace_old_files();
             self.recycle_for_staging();
             self.snapshots.incoming = Some(Incoming {
                 id,

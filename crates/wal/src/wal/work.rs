@@ -111,6 +111,8 @@ pub(crate) enum InFlight {
     Promise(Ticket),
     History(Ticket),
     SetAside(Ticket),
+    /// Takes the lane until the files that are not whole have been replaced.
+    OldFiles,
     Manifest(Vec<AfterManifest>),
     Truncate {
         ticket: Ticket,

@@ -124,6 +124,16 @@ impl Outline {
         may_propose(self.standing)
     }
 
+    /// Whether the server leads an established epoch.
+    pub fn is_leading(&self) -> bool {
+        self.is_leading
+    }
+
+    /// Whether the server has committed at least up to `zxid`, in the history `id`.
+    pub fn has_committed(&self, id: HistoryId, zxid: Zxid) -> bool {
+        self.id() == Some(id) && self.committed >= zxid
+    }
+
     /// The last record of the log.
     pub fn last(&self) -> Zxid {
         self.epochs.last().map_or(Zxid::ZERO, |end| end.last)

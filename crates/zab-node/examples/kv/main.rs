@@ -73,6 +73,7 @@ fn run(me: u16, home: &Path) -> Result<(), Box<dyn Error>> {
                 Output::Disk(task) => disk.push(task),
                 Output::Stop(error) => return Err(error.into()),
                 Output::OutOfSpace => return Err("the disk is full".into()),
+                Output::Restart => return Err("the files have changed: start again".into()),
                 Output::Notice(notice) => eprintln!("{notice}"),
                 // The members of this cluster never change.
                 Output::Reconfigured { .. } | Output::Members(_) | _ => {}

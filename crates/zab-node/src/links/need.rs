@@ -1,5 +1,7 @@
 //! Why a server does not serve, or has no vote.
 
+use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -73,6 +75,16 @@ pub enum Need {
     },
     /// This server must get its data from the ensemble that it replaces.
     Migration,
+    /// This server's files are not whole. It needs the rest of them, or a leader's data.
+    #[non_exhaustive]
+    NotWhole {
+        /// See [`wal::Defect`].
+        defect: String,
+        /// What it needs if the rest is lost.
+        besides: Box<Need>,
+    },
+    /// The leader's data does not fit beside files that this server has set aside.
+    Space,
 }
 
 impl Need {
@@ -93,6 +105,8 @@ impl Need {
             Need::History { .. } => "history",
             Need::Memory { .. } => "memory",
             Need::Migration => "migration",
+            Need::NotWhole { .. } => "not-whole",
+            Need::Space => "space",
         }
     }
 
@@ -121,6 +135,11 @@ impl Need {
             Need::History { servers },
             Need::Memory { used, limit },
             Need::Migration,
+            Need::NotWhole {
+                defect: "`manifest` in the log directory is missing".into(),
+                besides: Box::new(Need::Majority { missing: 1 }),
+            },
+            Need::Space,
         ]
     }
 }

@@ -113,6 +113,7 @@ impl Links {
             ) => self.on_handshake(now, id, &handshake)?,
             (Purpose::Callback { to }, PeerFrame::Handshake(reply)) => {
                 self.close(id);
+                self.note_outline(to, &reply);
                 self.on_callback_reply(now, to, &reply);
             }
             (Purpose::ElectionIn { from: Some(from) }, PeerFrame::Notification(notification)) => {

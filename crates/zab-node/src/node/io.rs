@@ -188,6 +188,10 @@ pub enum Output<R> {
     /// The answer to [`Input::ShutDown`]. Close all links, finish the disk tasks, and drop the
     /// node.
     ShutDown,
+    /// The files that were not whole have changed, and the node has stopped. Call
+    /// [`crate::Node::start_again`], or end the process and start it again. Requires that disk
+    /// tasks are carried out with [`DiskTask::run`].
+    Restart,
 }
 
 /// A command that was applied, or a snapshot that has replaced the state.

@@ -3,7 +3,7 @@
 use crate::links::{Need, Rejection, Waiting};
 use alloc::string::String;
 use core::fmt;
-use wal::{File, Finding};
+use wal::{Defect, File, Finding};
 use zab_core::Role;
 use zab_core::io::Note;
 use zk_types::{ServerId, Standing, Zxid};
@@ -42,8 +42,10 @@ pub enum Notice {
     FileCorrupt(File),
     /// An event of the protocol.
     Protocol(Note),
-    /// After [`Note::WritesLost`], the log and the snapshots were renamed. The state is empty until
-    /// the node has synchronised.
+    /// The files are not whole, so the node has started empty and without a vote.
+    NotWhole(Defect),
+    /// After [`Note::WritesLost`] or [`Notice::NotWhole`], the log and the snapshots were renamed.
+    /// The state is empty until the node has synchronised.
     #[non_exhaustive]
     FilesSetAside {
         /// The prefix of their new names.
@@ -103,9 +105,13 @@ impl fmt::Display for Notice {
                 for server in &waiting.unreachable {
                     write!(f, "; node {server} is unreachable")?;
                 }
+                if let Need::NotWhole { defect, .. } = &waiting.need {
+                    write!(f, "; {defect}")?;
+                }
                 write!(f, "; {}", advice(&waiting.need))
             }
             Notice::Recovery(finding) => finding.fmt(f),
+            Notice::NotWhole(defect) => write!(f, "{defect}; {NOT_WHOLE}"),
             Notice::PeerRejected(why) => write!(f, "rejected a connection: {why}"),
             Notice::MembersDiffer(server) => write!(
                 f,
@@ -147,6 +153,9 @@ impl fmt::Display for Notice {
     }
 }
 
+const NOT_WHOLE: &str = "nothing was changed; check the directory's mount and path first. This node starts from \
+     its files once they are whole, or sets them aside once the others have a leader";
+
 fn advice(need: &Need) -> &'static str {
     match need {
         Need::AllMembers => "a new cluster starts once all of its members are running",
@@ -171,6 +180,11 @@ fn advice(need: &Need) -> &'static str {
         }
         Need::Memory { .. } => "the state has outgrown this node's memory",
         Need::Migration => "this node has yet to get the data of the cluster that it replaces",
+        Need::NotWhole { .. } => NOT_WHOLE,
+        Need::Space => {
+            "the leader's state does not fit beside the `replaced-*` files, which may hold commands that no other node \
+             has; move them to another disk, and restart this node"
+        }
     }
 }
 

@@ -42,6 +42,6 @@ pub(super) fn encode(history: &History) -> Vec<u8> {
 }
 
 /// Data of an earlier release has no bytes.
-fn decode(bytes: &[u8]) -> History {
+pub(super) fn decode(bytes: &[u8]) -> History {
     postcard::from_bytes(bytes).unwrap_or_default()
 }
