@@ -26,7 +26,7 @@ pub use self::volume::Volume;
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use wal::{Disk, DiskOp, File};
+use wal::{Disk, DiskOp, DiskTask, File};
 
 /// The unit of atomic writes.
 const SECTOR: usize = 512;
@@ -64,6 +64,7 @@ pub struct SimDisk {
     io_fault: Option<IoFault>,
     /// The error of the last recovery operation.
     failed: Option<DiskError>,
+    failed_reads: u64,
     /// Sectors that cannot be read, by file.
     unreadable: BTreeSet<(usize, usize)>,
     /// Files of which every read fails for a while.
@@ -216,6 +217,29 @@ impl SimDisk {
             | DiskOp::Remove { .. } => {}
         }
         Vec::new()
+    }
+
+    /// As [`SimDisk::begin`]. A verdict does all its work when it is finished.
+    ///
+    /// # Errors
+    /// When the task's operation fails.
+    pub fn begin_task(&mut self, task: &DiskTask) -> Result<(), DiskError> {
+        if task.is_verdict() {
+            return Ok(());
+        }
+        self.begin(&task.op)
+    }
+
+    /// As [`SimDisk::finish`].
+    pub fn finish_task(&mut self, task: &DiskTask, last_write: u64) -> Vec<u8> {
+        if !task.is_verdict() {
+            return self.finish(&task.op, last_write);
+        }
+        // A planned crash counts the operations of the next recovery.
+        let crash_after = self.crash_after.take();
+        let verdict = task.run(self);
+        self.crash_after = crash_after;
+        verdict.unwrap_or_default()
     }
 
     /// The process crashed while `running` was in progress. The page cache survives.
@@ -443,6 +467,7 @@ impl Disk for SimDisk {
         let begun = self.begin(op);
         let outcome = if dies { Err(DiskError::Died) } else { begun };
         self.failed = outcome.err();
+        self.failed_reads += u64::from(begun.is_err() && matches!(op, DiskOp::Read { .. }));
         outcome.map(|()| self.finish(op, self.next_write))
     }
 }

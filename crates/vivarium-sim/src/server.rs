@@ -7,7 +7,7 @@ use replica::{ConnId, PeerPort, Reading, Replica, Settings, accepted_link};
 use sim_core::internal::{Environment, Event, Incoming, Port, SocketId};
 use std::time::Duration;
 use zab_core::LinkId;
-use zk_types::{Membership, ServerId};
+use zk_types::{Membership, ServerId, Standing};
 
 pub(crate) struct Server {
     machine: usize,
@@ -124,7 +124,9 @@ impl Server {
         self.step(Input::BatchEnd, environment);
         if let Some(replica) = &self.replica {
             environment.set_timer(self.machine, replica.next_deadline());
-            if replica.is_serving() {
+            // A server that has lost data serves before it has its vote back.
+            let summary = replica.summary();
+            if replica.is_serving() && summary.standing == Standing::Member && summary.settled {
                 environment.repaired(self.machine);
             }
         }
@@ -171,6 +173,10 @@ impl Server {
                 Output::PeerClose { link } => environment.close(machine, SocketId::Peer(link.0)),
                 Output::Disk(task) => environment.submit_disk(machine, task),
                 Output::UpdateFile { ticket, .. } => file_updates.push(ticket),
+                Output::Restart => {
+                    self.replica = None;
+                    return environment.replace_process(machine);
+                }
                 _ => {}
             }
         }

@@ -219,9 +219,15 @@ impl Ensemble {
         self.recall_mistake(server);
         self.reveal_lost_writes(server, env)?;
         self.reasons[server] = reasons::ReasonChecks::default();
+        let may_start = self.may_start_without_directory(server, env)?;
         let host = &mut self.hosts[server];
         self.oracles.before_start(server, env.queue.now(), &*host)?;
-        let step = host.start(context!(env, self))?;
+        let step = if may_start {
+            host.start(context!(env, self))?
+        } else {
+            let message = "a directory cannot be opened".to_owned();
+            host.refuse(message, context!(env, self))
+        };
         if let Some(replica) = host.replica() {
             for finding in replica.findings() {
                 env.note(&server_name(server), finding.to_string());

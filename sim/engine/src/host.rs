@@ -184,6 +184,8 @@ pub(crate) struct Host {
     /// The error message of a refused start, until the operator has read it.
     pub(crate) complaint: Option<String>,
     disk_slowdown: u64,
+    /// When the server last read its disk to find out whether it is whole.
+    pub(crate) last_verdict: Micros,
     /// The least time that an fsync takes.
     sync_time_min: Micros,
     /// By lane.
@@ -251,6 +253,7 @@ impl Host {
             refusal: None,
             complaint: None,
             disk_slowdown: 1,
+            last_verdict: 0,
             sync_time_min: 0,
             disk_stalled_until: [0; LANES],
             batches: 0,
@@ -322,7 +325,10 @@ impl Host {
         }
         cx.oracles
             .on_configured(self.index, observation::limits(&server), self.clock);
+        let has_mixed_directories = self.has_mixed_directories();
+        let failed_reads = self.disk.failed_reads();
         let disk = &mut self.disk;
+        self.last_verdict = now;
         self.accepted_peers = 0;
         self.accepted_clients = 0;
         let started = panics::catch(|| self.records.start(server, disk, local, wall));
@@ -376,6 +382,14 @@ impl Host {
                 return Err(Rule::Restart.violated(seen).server(self.index));
             }
         };
+        let has_read_failed = self.disk.failed_reads() > failed_reads;
+        let (zab, is_whole) = (replica.summary(), replica.hooks().is_whole());
+        if is_whole && has_mixed_directories {
+            let what = "starts from two directories that name different logs";
+            return Err(Rule::OwnDisk.violated_by(self.index, what));
+        }
+        cx.oracles
+            .check_verdict(self.index, &zab, is_whole, has_read_failed)?;
         replica.hooks().record_applied();
         self.charged_work = replica.work();
         self.replica = Some(replica);
@@ -401,7 +415,7 @@ impl Host {
         self.schedule_next_step(step, cx)
     }
 
-    fn refuse(&mut self, message: String, cx: &mut Context<'_>) -> Step {
+    pub(crate) fn refuse(&mut self, message: String, cx: &mut Context<'_>) -> Step {
         let text = format!("refuses to start: {message}");
         cx.notes.add(cx.queue.now(), server_name(self.index), text);
         self.complaint = Some(message);

@@ -237,10 +237,6 @@ impl Image {
         }
     }
 
-    pub fn has_manifest(&self) -> bool {
-        self.manifest.is_some()
-    }
-
     /// How many snapshots the manifest lists.
     pub fn snapshot_count(&self) -> usize {
         self.manifest

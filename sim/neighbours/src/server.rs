@@ -325,6 +325,10 @@ impl Server {
                 Output::PeerClose { link } => machines.env.close(machine, SocketId::Peer(link.0)),
                 Output::Disk(task) => machines.env.submit_disk(machine, task),
                 Output::UpdateFile { ticket, update } => updates.push((ticket, update)),
+                Output::Restart => {
+                    self.replica = None;
+                    return machines.env.replace_process(machine);
+                }
                 Output::Notice(notice) => self.log(&notice, machines),
                 _ => {}
             }

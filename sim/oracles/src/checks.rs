@@ -14,6 +14,7 @@ mod operator;
 mod scrubbing;
 mod snapshots;
 pub mod views;
+mod wholeness;
 
 use self::digests::Divergence;
 pub use self::end::RunEnd;
@@ -57,9 +58,6 @@ pub struct Oracles {
     /// diverged.
     expired_epochs: SortedSet<u32>,
     snapshots_taken: Vec<SnapshotsTaken>,
-    /// By server: the snapshot files at a start without a manifest. It may keep them all until its
-    /// next snapshot.
-    snapshots_without_manifest: Vec<usize>,
     votes: Votes,
     divergence: Divergence,
     scrubs: Vec<Scrub>,
@@ -97,7 +95,6 @@ impl Oracles {
             confirmations: Confirmations::default(),
             expired_epochs: SortedSet::new(),
             snapshots_taken: vec![SnapshotsTaken::default(); servers],
-            snapshots_without_manifest: vec![0; servers],
             votes: Votes::new(servers),
             divergence: Divergence::new(settings),
             scrubs: vec![Scrub::default(); servers],
@@ -146,9 +143,7 @@ impl Oracles {
         self.divergence.on_start(server, may_be_copy);
         self.scrubs[server].on_start();
         let cached = host.disk().as_cached();
-        self.durability.before_start(server, host.disk(), &cached)?;
-        self.note_missing_manifest(server, host);
-        Ok(())
+        self.durability.before_start(server, host.disk(), &cached)
     }
 
     pub fn on_leader_suggested(&mut self, server: usize) {

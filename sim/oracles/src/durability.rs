@@ -11,10 +11,12 @@ mod set_aside;
 #[cfg(test)]
 mod tests;
 mod voter_states;
+mod wholeness;
 
 pub(crate) use self::commits::Commit;
 use self::commits::Commits;
 use self::logs::{LogState, excuse_log_rules};
+use self::wholeness::Wholeness;
 use crate::log_matching::Chains;
 use crate::quorum_model::{QuorumModel, QuorumRule, Servers, bit};
 use crate::replication::DiskState;
@@ -52,7 +54,8 @@ pub(crate) struct Durability {
     detectable_upto: Vec<Option<u64>>,
     /// By server: damage that is not tied to an existing file, such as a lost write.
     damage: Vec<Damage>,
-    /// Servers that lost their promise while they were down.
+    wholeness: Vec<Wholeness>,
+    /// Servers that lost their promise, and have no new one yet.
     lost_promise: Vec<bool>,
     /// Stopped servers with the disk of another server.
     exchanged: Vec<bool>,
@@ -107,6 +110,7 @@ impl Durability {
             repairing: 0,
             detectable_upto: vec![None; servers],
             damage: vec![Damage::None; servers],
+            wholeness: vec![Wholeness::Whole; servers],
             lost_promise: vec![false; servers],
             exchanged: vec![false; servers],
             expected: vec![None; servers],
@@ -135,6 +139,7 @@ impl Durability {
         self.logs[server] = LogState::unknown();
         self.damage[server] = Damage::None;
         self.detectable_upto[server] = None;
+        self.wholeness[server] = Wholeness::Whole;
     }
 
     /// A stopped server lost its promise. After its readmission it may promise a lower epoch than
@@ -176,6 +181,7 @@ impl Durability {
         self.corrupt.swap(one, other);
         self.detectable_upto.swap(one, other);
         self.damage.swap(one, other);
+        self.wholeness.swap(one, other);
         self.lost_promise.swap(one, other);
         self.logs.swap(one, other);
         self.compared.swap(one, other);
@@ -205,6 +211,7 @@ impl Durability {
         applied: u64,
     ) -> Result<(), Violation> {
         self.check_disk(server, disk)?;
+        self.check_empty(server, zab)?;
         self.logged_commit[server] =
             self.logged_commit[server].max(self.images[server].committed());
         if self.is_corrupt(server) || self.emptying & bit(server) != 0 {
@@ -278,19 +285,29 @@ impl Durability {
         DiskState {
             image: &self.images[server],
             is_corrupt: self.is_corrupt(server),
+            standing: self.standing(server),
         }
     }
 
-    /// Whether a disk was corrupt at its last check.
+    /// The voter state on a disk. A server that is not whole is amnesiac, whatever its disk states.
+    fn standing(&self, server: usize) -> Option<VoterState> {
+        if !self.is_whole(server) {
+            return Some(VoterState::Amnesiac);
+        }
+        self.images[server].promise.map(|promise| promise.standing)
+    }
+
+    /// Whether a disk was corrupt at its last check, or its server was not whole.
     pub(crate) fn is_corrupt(&self, server: usize) -> bool {
-        !self.corrupt[server].is_empty() || self.damage[server] != Damage::None
+        !self.corrupt[server].is_empty()
+            || self.damage[server] != Damage::None
+            || !self.is_whole(server)
     }
 
     /// Whether the disk states that its server was part of an ensemble.
     pub(crate) fn remembers(&self, server: usize) -> bool {
-        self.images[server]
-            .promise
-            .is_some_and(|promise| promise.standing != VoterState::Fresh)
+        self.standing(server)
+            .is_some_and(|standing| standing != VoterState::Fresh)
     }
 
     /// Whether the disk states the loss of acknowledged records.

@@ -111,7 +111,7 @@ pub enum Notice<'s> {
     LearnerDiverged(ServerId),
     /// Trees differ, and no majority decides between them.
     DigestMismatch,
-    /// A diverged server has moved its log and snapshots away, to resynchronise from the leader.
+    /// A server that has diverged or is not whole has moved its files away, to resynchronise.
     FilesSetAside,
     SnapshotTaken,
     FileCorrupt(&'s File),

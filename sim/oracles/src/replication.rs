@@ -44,6 +44,8 @@ pub(crate) struct DiskState<'i> {
     pub(crate) image: &'i Image,
     /// Whether corruption may hide records.
     pub(crate) is_corrupt: bool,
+    /// The voter state that the disk gives its server.
+    pub(crate) standing: Option<VoterState>,
 }
 
 impl DiskState<'_> {
@@ -137,6 +139,7 @@ impl Peers {
                 let rules = disks.quorums.rules_of(sending.from);
                 let votes = rules.iter().any(|rule| rule.votes(sending.to));
                 link.is_of_master = !votes && self.leaders.is_led_by_another(epoch, sending.from);
+                disks.on_epoch_offered(sending.to);
                 Ok(())
             }
             PeerMessage::AckEpoch {
@@ -151,8 +154,7 @@ impl Peers {
                 };
                 check_promise(epoch, sending, &disk)?;
                 check_reported_history(segments, sending, &disk)?;
-                let standing = disk.image.promise.map(|promise| promise.standing);
-                if matches!(standing, Some(VoterState::Damaged | VoterState::Amnesiac)) {
+                if let Some(VoterState::Damaged | VoterState::Amnesiac) = disk.standing {
                     self.leaders.on_lost_voter(sending.to, epoch, sending.from);
                 }
                 if counted {
@@ -272,8 +274,7 @@ impl Peers {
         sending: &Sending<'_>,
         disk: &DiskState<'_>,
     ) -> Result<(), Violation> {
-        let standing = disk.image.promise.map(|promise| promise.standing);
-        if !matches!(standing, Some(VoterState::Fresh | VoterState::Member)) {
+        if !matches!(disk.standing, Some(VoterState::Fresh | VoterState::Member)) {
             let seen = format!(
                 "{} promises epoch {epoch}, although it lost data",
                 name(sending)

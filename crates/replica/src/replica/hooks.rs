@@ -89,6 +89,11 @@ impl Hooks<'_> {
         self.0.state.misapply_next_write(mtime);
     }
 
+    /// Whether recovery found the files whole, or their replacement has begun.
+    pub fn is_whole(self) -> bool {
+        self.0.state.store().wal().defect().is_none()
+    }
+
     /// Keeps every applied record for [`Hooks::take_applied`].
     pub fn record_applied(self) {
         self.0.state.record_applied();

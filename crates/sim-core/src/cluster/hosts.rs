@@ -284,6 +284,10 @@ impl<M: Checkable> Cluster<M> {
             Output::Disk(task) => self.environment.submit_disk(node, task),
             Output::Stop(error) => return Err(format!("encoding: node {node} stopped: {error}")),
             Output::ShutDown | Output::OutOfSpace => self.environment.crash(node),
+            Output::Restart => {
+                self.hosts[node].node = None;
+                self.environment.replace_process(node);
+            }
             Output::Notice(notice) => self.on_notice(node, &notice)?,
             Output::Changed(_) | _ => {}
         }

@@ -4,8 +4,8 @@
 use super::{FAULT_STREAM, SECTOR, SimDisk};
 use crate::rng::Rng;
 use std::cmp::Reverse;
-use wal::{Directory, File, Repair, Unread, Wal, WalConfig};
-use zk_types::{Standing, Zxid};
+use wal::{Directory, File, Recovered, Repair, Unread, Wal, WalConfig};
+use zk_types::{ServerId, Zxid};
 
 /// How many places are tried for a corruption that recovery can detect.
 const CORRUPTION_ATTEMPTS: u32 = 8;
@@ -40,25 +40,37 @@ impl SimDisk {
             let mut corrupt = self.clone();
             corrupt.flip_bit(file, rng.index(*length), rng.pick(&[0, 3, 7]));
             let found = corrupt.recovered();
-            if found.is_some_and(|(end, standing)| end == last || standing == Standing::Damaged) {
+            if found.is_some_and(|(end, is_whole)| end == last || !is_whole) {
                 *self = corrupt;
                 return;
             }
         }
     }
 
-    /// The end of the log and the voter state that a server with peers would recover, if it can
-    /// start.
-    fn recovered(&self) -> Option<(Zxid, Standing)> {
+    /// The end of the log that a server with peers would recover and whether it would be whole, if
+    /// it can start.
+    fn recovered(&self) -> Option<(Zxid, bool)> {
         let mut copy = self.clone();
         copy.stop_faults();
+        let me = Wal::identity(&mut copy).ok()??.server;
+        let (wal, found) = copy.recover(me)?;
+        let last = found.records.last().map(|record| record.zxid);
+        Some((last.unwrap_or(found.committed), wal.defect().is_none()))
+    }
+
+    /// Whether a server with peers would start from this disk, and not be whole.
+    pub fn has_defect(&self, me: ServerId) -> bool {
+        let recovered = self.clone().recover(me);
+        recovered.is_some_and(|(wal, _)| wal.defect().is_some())
+    }
+
+    fn recover(mut self, me: ServerId) -> Option<(Wal, Recovered)> {
+        self.crash_after(None);
         let config = WalConfig {
             segment_bytes: WalConfig::SEGMENT_BYTES_MIN,
-            ..WalConfig::with_repair(Wal::identity(&mut copy).ok()??.server, Repair::Peers)
+            ..WalConfig::with_repair(me, Repair::Peers)
         };
-        let (_, found) = Wal::recover(config, &mut copy, 0, &mut Unread).ok()?;
-        let last = found.records.last().map(|record| record.zxid);
-        Some((last.unwrap_or(found.committed), found.promise.standing))
+        Wal::recover(config, &mut self, 0, &mut Unread).ok()
     }
 
     /// Whether the disk has a valid promise. The identity file is written last, and earlier files
@@ -172,9 +184,12 @@ impl SimDisk {
         }
     }
 
-    /// Whether some sector cannot be read.
+    /// Whether some sector cannot be read, other than in a file that was set aside.
     pub fn is_unreadable(&self) -> bool {
-        let used = |inode: &usize| self.cached.values().any(|other| other == inode);
+        let used = |inode: &usize| {
+            let mut files = self.cached.iter();
+            files.any(|(file, other)| other == inode && !file.name.starts_with("replaced-"))
+        };
         self.unreadable.iter().any(|(inode, _)| used(inode)) || self.failing_reads.iter().any(used)
     }
 

@@ -95,6 +95,19 @@ impl SimDisk {
         self.failed
     }
 
+    /// How many reads of recoveries and verdicts have failed.
+    pub fn failed_reads(&self) -> u64 {
+        self.failed_reads
+    }
+
+    /// Whether a whole directory is inaccessible.
+    pub fn has_lost_directory(&self) -> bool {
+        matches!(
+            self.io_fault,
+            Some(IoFault::LogGone | IoFault::SnapshotsGone)
+        )
+    }
+
     /// Fails an operation that the current fault affects, and applies its partial effect.
     pub(super) fn fail(&mut self, op: &DiskOp) -> Result<(), DiskError> {
         self.fail_to_read(op)?;

@@ -76,7 +76,7 @@ impl Environment {
             CACHED_LATENCY
         };
         queue.running = Some(Running {
-            has_failed: disk.begin(&task.op).is_err(),
+            has_failed: disk.begin_task(&task).is_err(),
             last_write: disk.last_write(),
             is_overdue: false,
             task,
@@ -104,7 +104,7 @@ impl Environment {
         if running.has_failed {
             return self.crash(machine);
         }
-        let bytes = disk.finish(&running.task.op, running.last_write);
+        let bytes = disk.finish_task(&running.task, running.last_write);
         if let Some(id) = slot.take().and_then(|running| running.task.id) {
             self.deliver(machine, Waiting::Event(Event::DiskDone { id, bytes }));
         }

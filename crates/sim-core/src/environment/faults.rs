@@ -48,6 +48,13 @@ impl Environment {
         }
     }
 
+    /// Ends a process and starts a new one at once. The caller must not carry out any further output
+    /// of the old one.
+    pub fn replace_process(&mut self, machine: usize) {
+        self.crash(machine);
+        self.start(machine);
+    }
+
     fn applies(&self, fault: Fault) -> bool {
         match fault {
             Fault::Crash(machine) | Fault::ResetConnections(machine) => {

@@ -70,6 +70,23 @@ impl Ensemble {
         Ok(())
     }
 
+    /// A member that cannot read a directory is not whole, and may give up all its data. Where the
+    /// budget forbids that, the directory cannot even be opened, and the shell refuses to start.
+    pub(super) fn may_start_without_directory(
+        &mut self,
+        server: usize,
+        env: &mut Environment,
+    ) -> Result<bool, Violation> {
+        if self.hosts.len() == 1 || !self.hosts[server].disk.has_lost_directory() {
+            return Ok(true);
+        }
+        let is_allowed = self.may_lose_data(server, env)?;
+        if is_allowed {
+            self.count_data_loss(server, env)?;
+        }
+        Ok(is_allowed)
+    }
+
     /// Whether a disk may return to an earlier state. Its server cannot detect that, so no quorum
     /// may rely on the difference.
     pub(super) fn may_roll_back(

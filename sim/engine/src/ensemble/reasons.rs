@@ -17,12 +17,17 @@ use zk_types::{ServerId, Standing};
 /// A connection attempt from before the faults ended can hang for so long.
 const DIAL_TIMEOUT: Micros = 5 * SECOND;
 
+/// The longest back-off between two verdicts, with some room for a slow clock.
+const VERDICT_INTERVAL_MAX: Micros = 62 * SECOND;
+
 /// The checks of one server's reason, which are at least a tick apart.
 #[derive(Clone, Default)]
 pub(super) struct ReasonChecks {
     due: Micros,
     /// How many in a row have found it false.
     failed: u32,
+    /// Since when the disk of a server that says that it is not whole has had no defect.
+    whole_since: Option<Micros>,
 }
 
 impl Ensemble {
@@ -57,6 +62,17 @@ impl Ensemble {
         }
     }
 
+    /// Whether a disk has no defect, and its server has read it since or should have.
+    fn has_overlooked_whole_disk(&mut self, server: usize, now: Micros) -> bool {
+        let (host, since) = (&self.hosts[server], &mut self.reasons[server].whole_since);
+        if host.disk.has_defect(id(server)) {
+            *since = None;
+            return false;
+        }
+        let since = *since.get_or_insert(now);
+        host.last_verdict > since || now > since + VERDICT_INTERVAL_MAX
+    }
+
     /// A fact that contradicts the reason.
     fn refutation(
         &mut self,
@@ -64,8 +80,15 @@ impl Ensemble {
         waiting: &Waiting,
         env: &Environment,
     ) -> Result<Option<&'static str>, Violation> {
+        let mut need = &waiting.need;
+        if let Need::NotWhole { besides, .. } = need {
+            if self.has_overlooked_whole_disk(server, env.queue.now()) {
+                return Ok(Some("its disk is whole"));
+            }
+            need = besides;
+        }
         let mut intact = Vec::new();
-        if let Need::Refounding { .. } = waiting.need {
+        if let Need::Refounding { .. } = need {
             for (other, host) in self.hosts.iter().enumerate() {
                 intact.extend(self.oracles.is_intact(other, host)?.then(|| id(other)));
             }
@@ -85,7 +108,7 @@ impl Ensemble {
         if is_healed && has_redialled && waiting.unreachable.iter().any(agrees) {
             return Ok(Some("it can reach one of them"));
         }
-        let (is_false, truth) = match &waiting.need {
+        let (is_false, truth) = match need {
             Need::Vote => {
                 let learners = leader.map(|it| it.summary().learners).unwrap_or_default();
                 let is_counted = learners.iter().any(|it| it.server == me && it.counted);
@@ -93,6 +116,11 @@ impl Ensemble {
             }
             Need::Membership => (own.members().get(me).is_some(), "it is a member"),
             Need::Memory { used, limit } => (used < limit, "the data fits"),
+            Need::Space => {
+                let mut files = self.hosts[server].disk.durable_files();
+                let has_copy = files.any(|(file, _)| file.name.starts_with("replaced-"));
+                (!has_copy, "it has set no files aside")
+            }
             Need::Migration => (env.settings.migration.is_none(), "it does not migrate"),
             _ if own.is_serving() && !own.is_read_only() && has_leader(own) => (true, "it serves"),
             Need::CatchUp { leader } => {
@@ -155,6 +183,7 @@ fn counter(need: &Need) -> &'static str {
         Need::Listing { .. } => "reason: listing",
         Need::History { .. } => "reason: history",
         Need::Memory { .. } => "reason: memory",
+        Need::NotWhole { .. } => "reason: not-whole",
         Need::Migration => "reason: migration",
         Need::Snapshot | _ => "reason: other",
     }

@@ -117,8 +117,11 @@ impl Host {
             }
             Vec::new()
         } else {
-            self.disk.finish(&task.op, last_write)
+            self.disk.finish_task(&task, last_write)
         };
+        if task.is_verdict() {
+            self.last_verdict = cx.queue.now();
+        }
         if let Some(crash) = self.planned_crash(lane, &task.op) {
             return Ok(Step::Crashes(crash));
         }
@@ -160,7 +163,7 @@ impl Host {
         {
             cx.oracles.check_removal(self.index, &self.disk, file)?;
         }
-        let failure = self.disk.begin(&task.op).err();
+        let failure = self.disk.begin_task(&task).err();
         self.check_copies(&task.op)?;
         let settings = &cx.settings.disk;
         let (low, high) = if is_sync(&task.op) {

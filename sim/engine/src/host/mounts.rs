@@ -5,6 +5,7 @@ use super::{Context, Host, Step};
 use crate::{advice, panics};
 use replica::{Replica, Settings, StartError};
 use sim_core::internal::{DiskError, SimDisk};
+use sim_model::image::newest_slot;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Crash;
@@ -65,6 +66,21 @@ impl Host {
     /// Whether no fault keeps the server's own files from it.
     pub(crate) fn has_own_files(&self) -> bool {
         self.refusal.is_none() && self.unmounted.is_none() && self.mistake.is_none()
+    }
+
+    /// Whether a volume has returned after the server had made new files without it. Its promise
+    /// and its records are then outdated.
+    pub(super) fn has_mixed_directories(&self) -> bool {
+        let owner = |name| {
+            let bytes = self.disk.durable_file(&self.disk.durable_named(name)?)?;
+            newest_slot(bytes, b"VIVIDENT", 0).ok()
+        };
+        let owners = owner("identity").zip(owner("log-identity"));
+        let is_mixed = owners.is_some_and(|(log, snapshots)| log != snapshots);
+        if is_mixed {
+            Rule::OwnDisk.checked();
+        }
+        is_mixed
     }
 
     /// The server must refuse to start, unless the mounted volume alone has its whole history.

@@ -49,6 +49,7 @@ pub fn notice_text(notice: &Notice) -> String {
             format!("finds no majority digest at {}", zxid_name(zxid.0))
         }
         Notice::ReplacedFilesKept { prefix } => format!("kept its replaced files as {prefix}"),
+        Notice::NotWhole(defect) => format!("is not whole: {defect}"),
         Notice::FilesSetAside { prefix } => format!("set its files aside as {prefix}"),
         Notice::FileCorrupt(file) => format!("found the corrupt file {file}"),
         Notice::SlowSync { took } => format!("took {} ms for an fsync", took.as_millis()),
@@ -147,6 +148,7 @@ fn need_text(need: &Need) -> &'static str {
         Need::Leader => "a leader",
         Need::Disk { .. } => "its disk",
         Need::CatchUp { .. } => "the elected leader",
+        Need::NotWhole { .. } => "its files, or a leader",
         Need::Vote => "its vote",
         Need::Membership => "its admission",
         _ => "other servers",

@@ -148,7 +148,10 @@ impl Host {
             Notice::Diverged { .. } => Observed::Diverged,
             Notice::LearnerDiverged { server, .. } => Observed::LearnerDiverged(*server),
             Notice::DigestMismatch { .. } => Observed::DigestMismatch,
-            Notice::FilesSetAside { .. } => Observed::FilesSetAside,
+            Notice::FilesSetAside { .. } => {
+                cx.oracles.on_files_set_aside(self.index, &self.disk)?;
+                Observed::FilesSetAside
+            }
             Notice::SnapshotTaken { .. } => Observed::SnapshotTaken,
             Notice::FileCorrupt(file) => Observed::FileCorrupt(file),
             _ => return Ok(()),

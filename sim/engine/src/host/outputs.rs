@@ -12,6 +12,7 @@ use sim_oracles::observation::PeerLink;
 use sim_oracles::replication::Sending;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
+use sim_script::fault::Crash;
 use sim_script::names::server_name;
 use sim_trace::trace::Kind;
 use wal::{Directory, Lane};
@@ -38,9 +39,22 @@ impl Host {
                 }
                 self.effects += 1;
             }
+            if matches!(output, Output::Restart) {
+                return self.restart(cx);
+            }
             self.observe_output(&output, cx)?;
             self.apply_output(output, cx)?;
         }
+    }
+
+    /// Only a server that is not whole has a reason to start again: its disk has changed.
+    fn restart(&self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        if cx.oracles.is_whole(self.index) {
+            return Err(Rule::Restart.violated_by(self.index, "is whole, and asks for a restart"));
+        }
+        let text = "asks for a restart, because its disk has changed".to_owned();
+        cx.notes.add(cx.queue.now(), server_name(self.index), text);
+        Ok(Step::Crashes(Crash::process().back_after(0)))
     }
 
     /// Logs a notice that is not part of the trace hash.
@@ -129,6 +143,9 @@ impl Host {
                 };
                 cx.notes
                     .record(|recorder| recorder.disk_asked(self.index, lane));
+                if !task.is_verdict() {
+                    cx.oracles.check_disk_task(self.index)?;
+                }
                 self.check_staging(&task)?;
                 cx.oracles
                     .check_snapshot_read(self.index, &task, &self.disk)?;

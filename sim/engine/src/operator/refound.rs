@@ -23,7 +23,8 @@ impl Operator {
         let mut copy = after_power_loss(&host.disk, &mut self.rng);
         let me = id_of(server + usize::from(self.rng.percent(20)));
         let ensemble = &mut *cx.ensemble;
-        let is_incomplete = ensemble.oracles.knows_of_a_loss(server, &ensemble.hosts)?;
+        let is_incomplete = ensemble.oracles.knows_of_a_loss(server, &ensemble.hosts)?
+            || copy.has_defect(id_of(server));
         Rule::Refound.checked();
         match Wal::refound(&mut copy, me) {
             Ok(()) if is_incomplete => {

@@ -27,7 +27,9 @@ impl Oracles {
         hosts: &[impl Server],
     ) -> Result<bool, Violation> {
         let (rule, lost) = (QuorumRule::of(members), self.lost_servers(hosts)?);
-        let seem_intact = (0..hosts.len()).filter(|server| self.durability.is_member(*server));
+        let disks = &self.durability;
+        let seems_intact = |server: &usize| disks.is_member(*server) && disks.is_whole(*server);
+        let seem_intact = (0..hosts.len()).filter(seems_intact);
         let seem_intact = seem_intact.fold(0, |set, server| set | bit(server));
         Ok(rule.is_quorum(rule.voters & seem_intact) && !rule.is_quorum(rule.voters & !lost))
     }
@@ -126,7 +128,7 @@ impl Oracles {
         Ok(rule.is_quorum(rule.voters & !lost))
     }
 
-    /// Whether a server lost its promise while it was down.
+    /// Whether a server lost its promise, and has no new one yet.
     pub fn has_forgotten(&self, server: usize) -> bool {
         self.durability.has_forgotten(server)
     }

@@ -23,7 +23,8 @@ impl Oracles {
     ) -> Result<bool, Violation> {
         self.check_disks(hosts)?;
         let disks = &self.durability;
-        Ok(disks.has_forgotten(server) || disks.remembers(server) && !disks.is_member(server))
+        let has_stored_loss = disks.remembers(server) && !disks.is_member(server);
+        Ok(disks.has_forgotten(server) || disks.is_whole(server) && has_stored_loss)
     }
 
     /// Whether a running voter has every committed record on a sound disk, and no reconfiguration

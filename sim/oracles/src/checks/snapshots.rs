@@ -49,12 +49,6 @@ fn snapshot_files(host: &impl Server) -> usize {
 }
 
 impl Oracles {
-    pub(super) fn note_missing_manifest(&mut self, server: usize, host: &impl Server) {
-        if !self.durability.disk(server).image.has_manifest() {
-            self.snapshots_without_manifest[server] = snapshot_files(host);
-        }
-    }
-
     /// Restarts the count, because a server that runs out of space deletes its older snapshots.
     pub fn on_out_of_space(&mut self, server: usize) {
         if !std::mem::take(&mut self.snapshots_taken[server])
@@ -97,7 +91,6 @@ impl Oracles {
         if !matches!(notice, Notice::SnapshotTaken) {
             return Ok(());
         }
-        self.snapshots_without_manifest[server] = 0;
         let limits = self.links(server).limits;
         let taken = &mut self.snapshots_taken[server].list;
         let is_new = |zxid: &Zxid| taken.last().is_none_or(|(_, last)| last != zxid);
@@ -149,7 +142,7 @@ impl Oracles {
         }
         let (name, limits) = (server_name(server), self.links(server).limits);
         let files = snapshot_files(host);
-        let files_max = idle_snapshots_max(&limits).max(self.snapshots_without_manifest[server]);
+        let files_max = idle_snapshots_max(&limits);
         if files > files_max {
             let seen =
                 format!("{name} has {files} snapshot files, and should keep at most {files_max}");

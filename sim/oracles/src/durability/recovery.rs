@@ -55,8 +55,9 @@ impl Durability {
         self.on_start(server, zab.delivered.0);
         self.recovered |= bit(server);
         let name = server_name(server);
-        if std::mem::take(&mut self.lost_promise[server]) {
+        if self.lost_promise[server] {
             self.check_amnesia_detected(server, zab)?;
+            self.lost_promise[server] = !self.is_whole(server);
         }
         if self.damage[server] == Damage::Hidden {
             self.damage[server] = Damage::Started;

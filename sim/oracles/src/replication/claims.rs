@@ -217,8 +217,7 @@ pub(super) fn check_voter_state(
     sending: &Sending<'_>,
     disk: &DiskState<'_>,
 ) -> Result<(), Violation> {
-    let durable = disk.image.promise.map(|promise| promise.standing);
-    let Some(durable @ (VoterState::Damaged | VoterState::Amnesiac)) = durable else {
+    let Some(durable @ (VoterState::Damaged | VoterState::Amnesiac)) = disk.standing else {
         return Ok(());
     };
     Rule::Abstention.checked();
@@ -252,8 +251,7 @@ pub(super) fn check_vote(
         );
         return Err(violation(Rule::Abstention, seen, sending));
     }
-    let durable = disk.image.promise.map(|promise| promise.standing);
-    let is_entitled = match durable {
+    let is_entitled = match disk.standing {
         Some(VoterState::Member) => true,
         Some(VoterState::Fresh) => notification.standing == VoterState::Fresh,
         Some(VoterState::Damaged | VoterState::Amnesiac) | None => false,
