@@ -109,7 +109,9 @@ impl Votes {
         } else if has_decided {
             inbox.check_decision(zab, links, quorums)?;
         }
-        if matches!(zab.role, Role::Leading { .. } | Role::Following { .. }) {
+        // A follower may hear of a loss before it notices that its leader is gone.
+        let serves = matches!(zab.role, Role::Leading { .. } | Role::Following { .. });
+        if serves && previous_role != Some(zab.role) {
             inbox.lost = 0;
         }
         inbox.has_joined = zab.standing != Standing::Fresh;

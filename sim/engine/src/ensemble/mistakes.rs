@@ -7,7 +7,8 @@ pub(crate) use self::files::{Change, Harm};
 
 use self::files::struck;
 use super::Ensemble;
-use crate::environment::Environment;
+use crate::environment::{Environment, Phase};
+use crate::host::Host;
 use sim_model::image::{Files, Image, is_snapshot};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -79,15 +80,15 @@ impl Ensemble {
         (0..self.hosts.len()).filter(is_mistaken).collect()
     }
 
-    pub(crate) fn has_target(&mut self, server: usize, harm: Harm) -> Result<bool, Violation> {
+    pub(crate) fn has_target(&self, server: usize, harm: Harm) -> bool {
         let host = &self.hosts[server];
         if let Harm::Unmounted { .. } = harm {
             // Empty directories alone are a consistent earlier copy: a new installation.
-            return Ok(host.lists_other_voters()
+            return host.lists_other_voters()
                 && (harm != Harm::Unmounted { only: None }
-                    || self.oracles.is_remembered_without(server, &self.hosts)?));
+                    || self.oracles.has_other_member(server, self.hosts.len()));
         }
-        Ok(!struck(harm, &host.disk.files(), &self.mistakes.copies[server]).is_empty())
+        !struck(harm, &host.disk.files(), &self.mistakes.copies[server]).is_empty()
     }
 
     pub(crate) fn copy_files(&mut self, server: usize) {
@@ -135,8 +136,7 @@ impl Ensemble {
     /// and a late volume arrives under any.
     pub(crate) fn begin_undo(&mut self, server: usize, is_late_mount: bool, env: &mut Environment) {
         let host = &mut self.hosts[server];
-        let reason = host.replica().and_then(|it| it.availability().reason);
-        let only_waits = reason.is_some_and(|it| it.name == "not-whole") && host.queues() == (0, 0);
+        let only_waits = is_not_whole(host) && host.queues() == (0, 0);
         let Some(mistake) = &mut host.mistake else {
             return;
         };
@@ -154,11 +154,9 @@ impl Ensemble {
     /// disk operation, and a supervisor restarts it.
     pub(super) fn end_if_covered(&mut self, server: usize, env: &mut Environment) {
         let mistake = self.hosts[server].mistake.as_ref();
-        if mistake.is_some_and(|it| it.undo == Undo::Covering) {
-            env.note(
-                &server_name(server),
-                "finds its directory covered".to_owned(),
-            );
+        if self.is_running(server) && mistake.is_some_and(|it| it.undo == Undo::Covering) {
+            let text = "is restarted, because a volume covers its directory";
+            env.note(&server_name(server), text.to_owned());
             self.restart(server, env);
         }
     }
@@ -166,6 +164,10 @@ impl Ensemble {
     /// Follows the servers with a mistake, and completes each undo that can happen now.
     pub(crate) fn follow_mistakes(&mut self, env: &mut Environment) -> Result<(), Violation> {
         for server in self.mistaken() {
+            // An idle server that is whole has no reason to look at its disk.
+            if env.phase != Phase::Faults && !is_not_whole(&self.hosts[server]) {
+                self.end_if_covered(server, env);
+            }
             let host = &mut self.hosts[server];
             let standing = host.replica().map(|replica| replica.summary().standing);
             let is_due = |mistake: &mut Mistake| {
@@ -278,4 +280,9 @@ impl Ensemble {
     pub(crate) fn owes_recovery_from_mistakes(&self) -> bool {
         self.mistakes.committed_before.is_some() && !self.is_over_budget && self.void.is_none()
     }
+}
+
+fn is_not_whole(host: &Host) -> bool {
+    let reason = host.replica().and_then(|it| it.availability().reason);
+    reason.is_some_and(|reason| reason.name == "not-whole")
 }

@@ -177,7 +177,7 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
         _ if refused_mount(fault, cx)?.is_some() => true,
         _ => {
             cx.ensemble.may_make_mistake(server, cx.env)?
-                && cx.ensemble.has_target(server, harm(fault).0)?
+                && cx.ensemble.has_target(server, harm(fault).0)
         }
     })
 }

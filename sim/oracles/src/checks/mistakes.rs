@@ -38,6 +38,13 @@ impl Oracles {
         self.durability.is_member(server)
     }
 
+    /// Whether another server is a member, and votes under every possible list of members.
+    pub fn has_other_member(&self, server: usize, servers: usize) -> bool {
+        let rules = self.durability.possible_rules();
+        let votes = |other| rules.iter().all(|rule| rule.votes(other));
+        (0..servers).any(|other| other != server && votes(other) && self.is_member(other))
+    }
+
     /// `withheld` has, by server, the files that mistakes have kept from it.
     pub fn check_nothing_destroyed(
         &self,
