@@ -61,7 +61,7 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
 
     /// Runs a task once. Without `may_retry`, a full disk is a failure.
     pub fn run(&mut self, task: DiskTask, may_retry: bool) -> Attempt {
-        let result = self.disk.run(&task.op);
+        let result = task.run(&mut self.disk);
         self.on_result(task, result, may_retry)
     }
 

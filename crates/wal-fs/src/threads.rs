@@ -195,6 +195,45 @@ mod tests {
     }
 
     #[test]
+    fn a_repeated_verdict_sees_a_file_that_has_returned() {
+        let home = tempfile::tempdir().unwrap();
+        let directories =
+            DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
+        let (manifest, hidden) = (
+            directories.log().join("manifest"),
+            home.path().join("hidden"),
+        );
+        let recover = |disk: &mut FileDisk| {
+            let config = wal::WalConfig::with_repair(zk_types::ServerId(1), wal::Repair::Peers);
+            wal::Wal::recover(config, disk, 1, &mut wal::Unread)
+                .unwrap()
+                .0
+        };
+        recover(&mut FileDisk::new(directories.clone()));
+        std::fs::rename(&manifest, &hidden).unwrap();
+        let mut disk = FileDisk::new(directories);
+        let mut wal = recover(&mut disk);
+        assert!(wal.defect().is_some());
+
+        let (reports, reported) = mpsc::channel();
+        let threads =
+            DiskThreads::start(&disk, move |report| reports.send(report).unwrap()).unwrap();
+        let mut verdict = || {
+            wal.repeat_verdict();
+            threads.push(wal.poll_task().unwrap());
+            match reported.recv().unwrap() {
+                DiskReport::Done { id, bytes } => wal.try_on_done(id, bytes).unwrap(),
+                other @ (DiskReport::Full(..) | DiskReport::Failed(_)) => panic!("{other:?}"),
+            }
+            wal.poll_replacement()
+        };
+        assert_eq!(verdict(), None);
+        std::fs::rename(hidden, manifest).unwrap();
+        assert_eq!(verdict(), Some(wal::Replacement::Outdated));
+        threads.finish();
+    }
+
+    #[test]
     fn a_lane_keeps_its_order_and_stops_at_the_first_failure() {
         let home = tempfile::tempdir().unwrap();
         let directories =
