@@ -321,12 +321,12 @@ impl Image {
         found.cloned()
     }
 
-    /// The records from the start of the log to the first gap, even if no snapshot precedes them.
-    pub fn first_records(&self, disk: &impl DurableDisk) -> Vec<LogPoint> {
+    /// The records from the start of the log to the first gap, unless it starts after `base`.
+    pub fn first_records(&self, disk: &impl DurableDisk, base: u64) -> Vec<LogPoint> {
         let manifest = self.manifest.as_ref();
         let first =
             manifest.and_then(|manifest| segments(disk, manifest, self.storage_id, 0).next());
-        let Some((generation, header)) = first else {
+        let Some((generation, header)) = first.filter(|(_, it)| it.previous.0 <= base) else {
             return Vec::new();
         };
         let mut image = Image {

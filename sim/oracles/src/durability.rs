@@ -55,6 +55,8 @@ pub(crate) struct Durability {
     /// By server: damage that is not tied to an existing file, such as a lost write.
     damage: Vec<Damage>,
     wholeness: Vec<Wholeness>,
+    /// By server that is not whole: the latest epoch that it found in its files.
+    kept_epoch: Vec<u32>,
     /// Servers that lost their promise, and have no new one yet.
     lost_promise: Vec<bool>,
     /// Stopped servers with the disk of another server.
@@ -111,6 +113,7 @@ impl Durability {
             detectable_upto: vec![None; servers],
             damage: vec![Damage::None; servers],
             wholeness: vec![Wholeness::Whole; servers],
+            kept_epoch: vec![0; servers],
             lost_promise: vec![false; servers],
             exchanged: vec![false; servers],
             expected: vec![None; servers],
@@ -286,6 +289,7 @@ impl Durability {
             image: &self.images[server],
             is_corrupt: self.is_corrupt(server),
             standing: self.standing(server),
+            accepted: self.accepted(server),
         }
     }
 
@@ -413,8 +417,8 @@ impl Durability {
         Err(Rule::SegmentRemoval.violated_by(server, &what).at(zxid))
     }
 
-    /// Whether a disk names another voter, in its newest usable snapshot or in the log before the
-    /// first gap.
+    /// Whether a disk names another voter, in its newest usable snapshot or in the log from there
+    /// to the first gap.
     pub(crate) fn names_another_voter(
         &mut self,
         server: usize,
@@ -422,8 +426,8 @@ impl Durability {
     ) -> Result<bool, Violation> {
         self.check_disk(server, disk)?;
         let image = &self.images[server];
-        let records = image.first_records(disk);
         let base = image.newest_sound_snapshot(disk, &self.corrupt[server]);
+        let records = image.first_records(disk, base);
         let members = self.quorums.newest_named(base, &records);
         Ok(members.voters & !bit(server) != 0)
     }

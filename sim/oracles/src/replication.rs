@@ -46,6 +46,8 @@ pub(crate) struct DiskState<'i> {
     pub(crate) is_corrupt: bool,
     /// The voter state that the disk gives its server.
     pub(crate) standing: Option<VoterState>,
+    /// The latest epoch that the disk shows to be promised.
+    pub(crate) accepted: u32,
 }
 
 impl DiskState<'_> {

@@ -346,7 +346,8 @@ impl Host {
             return Ok(());
         };
         let has_copies = ["promise", "manifest"].contains(&file.name.as_str());
-        if !has_copies {
+        // A new file has no value to lose.
+        if !has_copies || self.disk.durable_file(file).is_none() {
             return Ok(());
         }
         Rule::OneIntactCopy.checked();

@@ -44,6 +44,7 @@ impl Durability {
             return Err(Rule::CrashRecovery.violated_by(server, what));
         }
         self.wholeness[server] = Wholeness::Waiting;
+        self.kept_epoch[server] = zab.accepted.0;
         self.check_empty(server, zab)
     }
 
@@ -53,7 +54,9 @@ impl Durability {
             return Ok(());
         }
         Rule::AmnesiaDetected.checked();
-        if zab.standing == Standing::Amnesiac && zab.last == Zxid::ZERO {
+        // A leader's records wait in memory for the new files.
+        let is_empty = zab.last == Zxid::ZERO || self.wholeness[server] == Wholeness::Offered;
+        if zab.standing == Standing::Amnesiac && is_empty && zab.durable == Zxid::ZERO {
             return Ok(());
         }
         let (standing, last) = (super::promise_of(zab).standing, zab.last);
@@ -63,6 +66,16 @@ impl Durability {
 
     pub(crate) fn is_whole(&self, server: usize) -> bool {
         self.wholeness[server] == Wholeness::Whole
+    }
+
+    /// The epoch that a server need not store before it uses it.
+    pub(super) fn accepted(&self, server: usize) -> u32 {
+        let stored = self.images[server].promise.map_or(0, |it| it.accepted);
+        if self.is_whole(server) {
+            stored
+        } else {
+            stored.max(self.kept_epoch[server])
+        }
     }
 
     pub(crate) fn on_epoch_offered(&mut self, server: usize) {

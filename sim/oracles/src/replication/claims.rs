@@ -109,7 +109,7 @@ pub(super) fn check_promise(
     disk: &DiskState<'_>,
 ) -> Result<(), Violation> {
     Rule::TruePosition.checked();
-    let accepted = disk.image.promise.map_or(0, |promise| promise.accepted);
+    let accepted = disk.accepted;
     if accepted >= epoch {
         return Ok(());
     }
