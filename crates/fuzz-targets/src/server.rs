@@ -13,7 +13,7 @@ use replica::{
 use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
-use wal::{DiskTask};
+use wal::DiskTask;
 use zab_core::LinkId;
 use zk_types::{Instant, ServerId, WallTime};
 

@@ -1,13 +1,12 @@
 //! Recovery reports corruption, never returns a corrupt record, and never mistakes it for a torn
 //! write. The *promise* holds the accepted epoch and the voter state, or `Standing`: `Member`
-//! normally, `Damaged` after losing records, and `Amnesiac` after losing the promise itself. The
+//! normally, and `Amnesiac` with an empty log if the files are not whole. The
 //! *base* is the snapshot that recovery loads.
-#![cfg_attr(mutants, allow(dead_code, reason = "the test of mutants calls them"))]
 
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, recover, snapshot_name};
-use crate::support::model::{Sink, State, member, txn};
-use wal::{Directory, File, Finding, Recovered, Wal};
+use crate::support::model::{State, member, txn};
+use wal::{Directory, File, Finding, Recovered};
 use zk_types::{Epoch, RecordBody, Standing};
 
 /// Unoptimised tests try every third byte.
@@ -118,7 +117,7 @@ fn misdirected(disk: &MemDisk, file: &File, from: usize, sector: usize) -> Optio
     Some(disk)
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_misdirected_write_loses_nothing_silently() {
     let mut found = 0;
     for before in 0..16 {
@@ -139,7 +138,7 @@ pub(crate) fn a_misdirected_write_loses_nothing_silently() {
                 let lost_records = tail(&recovered) < before_last;
                 assert_eq!(
                     lost_records,
-                    recovered.promise.standing == Standing::Damaged,
+                    recovered.promise.standing == Standing::Amnesiac,
                     "{before} before, {file:?}, {sector} at {from}: {:?}",
                     recovered.findings
                 );
@@ -150,7 +149,7 @@ pub(crate) fn a_misdirected_write_loses_nothing_silently() {
     assert!(found > 0);
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_misdirected_base_record_does_not_make_the_last_record_look_torn() {
     let mut checked = 0;
     for before in 0..80 {
@@ -189,7 +188,7 @@ pub(crate) fn a_misdirected_base_record_does_not_make_the_last_record_look_torn(
             for mut disk in [flipped(&moved, &file, 9), moved] {
                 let (_, recovered, _) = recover(&harness.config, &mut disk);
                 assert!(
-                    tail(&recovered) == last || recovered.promise.standing == Standing::Damaged,
+                    tail(&recovered) == last || recovered.promise.standing == Standing::Amnesiac,
                     "{before} before, {file:?}: {:?}",
                     recovered.findings
                 );
@@ -213,7 +212,7 @@ fn fake_frame_headers() -> RecordBody {
     RecordBody::Txn(body.into())
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn fake_frame_headers_do_not_hide_damage() {
     let mut harness = Harness::without_crash_checks(7);
     harness.config.segment_bytes = 8 << 20;
@@ -235,10 +234,10 @@ pub(crate) fn fake_frame_headers_do_not_hide_damage() {
     let log = logs.last().unwrap();
     let (_, recovered, _) = recover(&harness.config, &mut flipped(&harness.disk, log, 5_000));
     assert!(reports_damage(&recovered), "{:?}", recovered.findings);
-    assert_eq!(recovered.promise.standing, Standing::Damaged);
+    assert_eq!(recovered.promise.standing, Standing::Amnesiac);
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_bit_flip_before_the_last_record_is_reported() {
     let harness = durable_log(0);
     let state = harness.model.last();
@@ -262,7 +261,7 @@ pub(crate) fn a_bit_flip_before_the_last_record_is_reported() {
                 recovered.findings
             );
             let standing = if lost_records {
-                Standing::Damaged
+                Standing::Amnesiac
             } else {
                 Standing::Member
             };
@@ -278,7 +277,7 @@ pub(crate) fn a_bit_flip_before_the_last_record_is_reported() {
     );
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_corrupt_first_header_is_reported_with_its_file() {
     let harness = durable_log(0);
     let file = log_files(&harness.disk).remove(0);
@@ -291,7 +290,7 @@ pub(crate) fn a_corrupt_first_header_is_reported_with_its_file() {
     );
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn corruption_in_the_last_batch_is_detected_after_a_restart() {
     let mut harness = durable_log(0);
     harness.restart(Crash::PowerLost);
@@ -309,7 +308,7 @@ pub(crate) fn corruption_in_the_last_batch_is_detected_after_a_restart() {
     }
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_bit_flip_in_the_newest_snapshot_falls_back_to_an_older_one() {
     let harness = durable_log(2);
     let (id, meta) = harness.wal.newest_snapshot().unwrap();
@@ -325,7 +324,7 @@ pub(crate) fn a_bit_flip_in_the_newest_snapshot_falls_back_to_an_older_one() {
 }
 
 /// A server removes it itself when the volume is full.
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_missing_older_snapshot_is_not_damage() {
     let mut harness = durable_log(2);
     let file = harness.disk.snapshots().remove(0);
@@ -336,7 +335,7 @@ pub(crate) fn a_missing_older_snapshot_is_not_damage() {
     assert_eq!(recovered.findings, [Finding::StrayRemoved { file }]);
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_bit_flip_below_the_newest_snapshot_loses_nothing() {
     let harness = durable_log(3);
     for file in log_files(&harness.disk) {
@@ -359,7 +358,7 @@ pub(crate) fn a_bit_flip_below_the_newest_snapshot_loses_nothing() {
     }
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn damage_before_the_newest_snapshot_loses_no_later_record() {
     for before in 1..8 {
         let harness = with_records_around_a_snapshot(before, 12);
@@ -388,7 +387,7 @@ fn with_prefix_zeroed(earlier: &Harness, harness: &Harness) -> MemDisk {
     disk
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_segment_zeroed_up_to_the_snapshot_yields_the_later_records() {
     for before in 1..8 {
         let up_to_base = with_records_around_a_snapshot(before, 0);
@@ -406,7 +405,7 @@ pub(crate) fn a_segment_zeroed_up_to_the_snapshot_yields_the_later_records() {
     }
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_segment_zeroed_past_the_snapshot_is_damaged() {
     for before in 1..8 {
         let up_to_next = with_records_around_a_snapshot(before, 1);
@@ -414,7 +413,7 @@ pub(crate) fn a_segment_zeroed_past_the_snapshot_is_damaged() {
         let mut disk = with_prefix_zeroed(&up_to_next, &harness);
         let (_, recovered, _) = recover(&harness.config, &mut disk);
         assert!(is_prefix(harness.model.last(), &recovered));
-        assert_eq!(recovered.promise.standing, Standing::Damaged, "{before}");
+        assert_eq!(recovered.promise.standing, Standing::Amnesiac, "{before}");
     }
 }
 
@@ -440,7 +439,7 @@ fn with_a_snapshot_at_the_end_of_a_segment() -> (Harness, File) {
     panic!("the log never rolled");
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn damage_at_the_newest_snapshot_does_not_affect_the_next_segment() {
     let (harness, segment) = with_a_snapshot_at_the_end_of_a_segment();
     let bytes = harness.disk.contents(&segment).unwrap();
@@ -450,7 +449,7 @@ pub(crate) fn damage_at_the_newest_snapshot_does_not_affect_the_next_segment() {
     assert_eq!(recovered.promise.standing, Standing::Member);
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_bit_flip_in_a_small_file_is_repaired() {
     let harness = durable_log(2);
     for name in ["identity", "promise", "manifest"] {
@@ -482,7 +481,7 @@ pub(crate) fn a_bit_flip_in_a_small_file_is_repaired() {
     }
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_lost_promise_makes_the_server_amnesiac_across_restarts() {
     let mut harness = durable_log(1);
     harness.disk.lose(&metadata_file("promise"));
@@ -490,10 +489,7 @@ pub(crate) fn a_lost_promise_makes_the_server_amnesiac_across_restarts() {
         let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
         assert_eq!(recovered.promise.standing, Standing::Amnesiac);
         assert_eq!(recovered.promise.accepted, Epoch(3));
-        assert!(
-            harness.model.last().matches(&recovered),
-            "the log is still of use"
-        );
+        assert!(recovered.is_empty());
     }
     harness
         .disk
@@ -503,7 +499,7 @@ pub(crate) fn a_lost_promise_makes_the_server_amnesiac_across_restarts() {
     assert!(recovered.findings.contains(&Finding::PromiseLost));
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_promise_older_than_the_log_counts_as_lost() {
     let mut harness = durable_log(0);
     let promise = harness
@@ -519,7 +515,7 @@ pub(crate) fn a_promise_older_than_the_log_counts_as_lost() {
     assert_eq!(recovered.promise.accepted, Epoch(4));
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_lost_segment_is_damage_wherever_it_was() {
     let harness = durable_log(0);
     let files = log_files(&harness.disk);
@@ -529,16 +525,15 @@ pub(crate) fn a_lost_segment_is_damage_wherever_it_was() {
         disk.lose(&file);
         let (_, recovered, _) = recover(&harness.config, &mut disk);
         assert!(is_prefix(harness.model.last(), &recovered), "{file:?}");
-        assert_eq!(recovered.promise.standing, Standing::Damaged, "{file:?}");
+        assert_eq!(recovered.promise.standing, Standing::Amnesiac, "{file:?}");
         assert!(reports_damage(&recovered), "{file:?}");
-        // The damage is reported once, but the voter state persists.
         let (_, again, _) = recover(&harness.config, &mut disk);
         assert_eq!(again.promise, recovered.promise);
         assert_eq!(again.records, recovered.records);
     }
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_segment_that_was_cut_short_is_damage() {
     let harness = durable_log(0);
     for file in log_files(&harness.disk) {
@@ -553,49 +548,11 @@ pub(crate) fn a_segment_that_was_cut_short_is_damage() {
             );
             let whole = tail(&recovered) == harness.model.last().tail().0;
             assert!(whole || reports_damage(&recovered), "{file:?} {length}");
-            let (_, again, _) = recover(&harness.config, &mut disk);
-            assert!(!reports_damage(&again), "{file:?} {length}: reported twice");
         }
     }
 }
 
-#[cfg_attr(not(mutants), test)]
-pub(crate) fn without_a_manifest_no_record_is_trusted_but_snapshots_are() {
-    let mut harness = durable_log(2);
-    let (newest, _) = harness.wal.newest_snapshot().unwrap();
-    harness.disk.lose(&metadata_file("manifest"));
-    let (_, recovered, sink) = recover(&harness.config, &mut harness.disk);
-    assert_eq!(recovered.base.as_ref().map(|(id, _)| *id), Some(newest));
-    assert!(recovered.records.is_empty() && sink.contents().is_some());
-    assert_eq!(recovered.promise.standing, Standing::Damaged);
-}
-
-/// The generation seeds a segment's checksums, so reusing one would make stale frames valid.
-#[cfg_attr(not(mutants), test)]
-pub(crate) fn without_a_manifest_no_generation_is_reused_even_if_recovery_crashes() {
-    let mut harness = durable_log(2);
-    let used = log_files(&harness.disk).pop().unwrap();
-    harness.disk.lose(&metadata_file("manifest"));
-    for ops in 0.. {
-        let mut disk = harness.disk.clone();
-        disk.ops_left = Some(ops);
-        let began = Wal::recover(harness.config.clone(), &mut disk, 1, &mut Sink::default());
-        let mut disk = disk.crash(Crash::PowerLost, &mut harness.rng, None);
-        let (wal, recovered, _) = recover(&harness.config, &mut disk);
-        let mut again = on_disk(&harness, disk);
-        let mut state = harness.model.last().clone();
-        state.truncate(tail(&recovered));
-        again.reopen(wal, state, recovered.promise);
-        again.run_all();
-        let files = log_files(&again.disk);
-        assert!(!files.is_empty() && files[0] > used, "{files:?}, {ops}");
-        if began.is_ok() {
-            return;
-        }
-    }
-}
-
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn without_snapshots_only_a_complete_log_is_replayed() {
     let harness = durable_log(3);
     let mut disk = harness.disk.clone();
@@ -609,10 +566,10 @@ pub(crate) fn without_snapshots_only_a_complete_log_is_replayed() {
     disk.lose(&log_files(&disk)[0]);
     let (_, recovered, _) = recover(&harness.config, &mut disk);
     assert!(recovered.base.is_none() && recovered.records.is_empty());
-    assert_eq!(recovered.promise.standing, Standing::Damaged);
+    assert_eq!(recovered.promise.standing, Standing::Amnesiac);
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_log_with_damage_below_its_base_can_be_truncated_and_appended_to() {
     let harness = durable_log(3);
     let base = harness.wal.newest_snapshot().unwrap().0.zxid;
@@ -636,7 +593,7 @@ pub(crate) fn a_log_with_damage_below_its_base_can_be_truncated_and_appended_to(
     }
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn recovery_from_a_corrupt_header_is_repeatable() {
     for snapshots in 1..=3 {
         let harness = durable_log(snapshots);
@@ -650,25 +607,4 @@ pub(crate) fn recovery_from_a_corrupt_header_is_repeatable() {
             }
         }
     }
-}
-
-#[cfg_attr(not(mutants), test)]
-pub(crate) fn records_after_damage_never_reappear_after_new_appends() {
-    let mut harness = durable_log(0);
-    let files = log_files(&harness.disk);
-    harness.disk = flipped(&harness.disk, &files[1], 300);
-    let (wal, recovered, _) = recover(&harness.config, &mut harness.disk);
-    let mut state = harness.model.last().clone();
-    let all = state.records.clone();
-    state.truncate(tail(&recovered));
-    let at = state.records.len();
-    harness.reopen(wal, state, recovered.promise);
-    // The leader resends the same records that the log held before.
-    for record in &all[at..at + 2] {
-        harness.append(record.zxid.epoch(), record.body.clone());
-    }
-    harness.run_all();
-    let found = harness.restart(Crash::PowerLost);
-    assert_eq!(tail(&found), all[at + 1].zxid);
-    assert_eq!(found.promise.standing, Standing::Damaged);
 }

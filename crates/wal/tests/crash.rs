@@ -1,5 +1,4 @@
 //! Runs random workloads, and checks recovery from crashes between disk operations.
-#![cfg_attr(mutants, allow(dead_code, reason = "the test of mutants calls them"))]
 
 use crate::support::disk::Crash;
 use crate::support::harness::{Harness, recover, summary};
@@ -35,7 +34,7 @@ pub(crate) fn run_with_crashes(seed: u64) -> u64 {
     harness.crashes
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn recovery_finds_every_settled_write_and_invents_none() {
     for seed in seeds(5) {
         let result = std::panic::catch_unwind(|| run_with_crashes(seed));
@@ -43,7 +42,7 @@ pub(crate) fn recovery_finds_every_settled_write_and_invents_none() {
     }
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn a_promise_torn_anywhere_is_the_old_one_or_the_new_one() {
     let mut harness = Harness::without_crash_checks(3);
     harness.promise(1);
@@ -64,7 +63,7 @@ pub(crate) fn a_promise_torn_anywhere_is_the_old_one_or_the_new_one() {
     assert_eq!(harness.model.promise_settled, 2);
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn data_recovered_after_failed_syncs_survives_a_power_loss() {
     for seed in seeds(8) {
         let mut harness = Harness::without_crash_checks(seed);
@@ -88,7 +87,7 @@ pub(crate) fn data_recovered_after_failed_syncs_survives_a_power_loss() {
     }
 }
 
-#[cfg_attr(not(mutants), test)]
+#[test]
 pub(crate) fn recovered_directory_entries_survive_a_power_loss() {
     let mut harness = Harness::without_crash_checks(3);
     harness.begin_epoch();

@@ -138,7 +138,7 @@ fn the_deprecated_functions_work_and_panic_on_misuse() {
         segment_bytes: 0,
         ..WalConfig::new(ME)
     };
-    assert_eq!(config.repair, Repair::Peers);
+    assert_eq!(config.repair, Repair::Nobody);
     let (mut wal, _) = Wal::recover(config, &mut MemDisk::default(), 1, &mut Unread).unwrap();
     let marker = queued_log().model.last().records[0].clone();
     wal.append(Ticket(1), marker);

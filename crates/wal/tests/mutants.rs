@@ -12,7 +12,9 @@
 mod corruption;
 mod crash;
 mod lost_files;
+mod not_whole;
 mod scrub;
+mod set_aside;
 mod standalone;
 mod support;
 mod truncation;
@@ -21,8 +23,13 @@ mod volume;
 
 use std::panic::catch_unwind;
 
-const MUTANTS: [&str; 29] = [
+const MUTANTS: [&str; 33] = [
     "any-disk-is-claimed",
+    "damaged-log-is-cut",
+    "files-set-aside-at-the-start",
+    "outdated-manifest-trusted",
+    "returned-files-ignored",
+    "unreadable-history-is-none",
     "claims-ignored",
     "copies-torn-together",
     "corrupt-snapshot-sent",
@@ -31,7 +38,6 @@ const MUTANTS: [&str; 29] = [
     "durable-overclaimed",
     "last-snapshot-goes-for-space",
     "log-takes-the-place-of-the-snapshot",
-    "log-without-snapshots-discarded",
     "newest-named-snapshot-goes-for-space",
     "no-fsync-before-ack",
     "old-files-fill-the-volume",
@@ -57,7 +63,7 @@ type Check = (&'static str, fn());
 
 const CHECKS: [Check; 21] = [
     ("an unreadable block", unreadable::a_bad_block_costs_the_vote_if_and_only_if_it_may_cost_a_record),
-    ("missing snapshots", lost_files::a_member_without_its_snapshots_sets_its_log_aside_and_adds_them_when_they_return),
+    ("not whole", not_whole::files_that_are_not_whole_are_only_read_and_the_defect_names_one),
     (
         "corrupt snapshot",
         scrub::a_corrupt_snapshot_is_not_read_until_it_is_written_again,
@@ -130,10 +136,7 @@ const CHECKS: [Check; 21] = [
         "crash on a full volume",
         volume::a_crash_on_a_full_volume_leaves_the_snapshot_that_the_manifest_names,
     ),
-    (
-        "append after corruption",
-        corruption::records_after_damage_never_reappear_after_new_appends,
-    ),
+    ("files return", not_whole::files_that_return_before_the_first_write_are_not_set_aside),
 ];
 
 #[test]

@@ -121,7 +121,7 @@ fn recovery_returns_the_highest_logged_commit_point() {
         wal.try_append(Ticket(ticket), record).unwrap();
     }
     run(&mut wal, &mut disk);
-    let (_, recovered, _) = recover(&config(), &mut disk);
+    let (_, recovered, _) = recover(&without_peers(&config()), &mut disk);
     assert_eq!(recovered.records.len(), 3);
     assert_eq!(recovered.committed, marker);
 }
@@ -250,18 +250,7 @@ fn run_log_lane(wal: &mut Wal, disk: &mut MemDisk) {
 #[test]
 fn the_second_copy_wins_if_the_write_of_the_first_was_lost() {
     let mut harness = durable_log();
-    let log = harness.disk.files().into_iter().find(is_segment).unwrap();
-    flip_bits(&mut harness.disk, &log, &[4096 / 8]);
-    let before = harness.disk.clone();
-    let (mut wal, damaged, _) = recover(&harness.config, &mut harness.disk);
-    assert_eq!(damaged.promise.standing, Standing::Damaged);
-    let found = |disk: &MemDisk, before: &MemDisk, name: &str| {
-        let mut mixed = with_old_first_copy(disk, before, &in_log(name));
-        recover(&harness.config, &mut mixed).1
-    };
-    let mixed = found(&harness.disk, &before, "promise");
-    assert_eq!(mixed.promise, damaged.promise);
-
+    let (mut wal, ..) = recover(&harness.config, &mut harness.disk);
     let before = harness.disk.clone();
     let promise = Promise {
         accepted: Epoch(9),
@@ -269,8 +258,8 @@ fn the_second_copy_wins_if_the_write_of_the_first_was_lost() {
     };
     wal.write_promise(Ticket(1000), promise);
     run_log_lane(&mut wal, &mut harness.disk);
-    let mixed = found(&harness.disk, &before, "promise");
-    assert_eq!(mixed.promise, promise);
+    let mut mixed = with_old_first_copy(&harness.disk, &before, &in_log("promise"));
+    assert_eq!(recover(&harness.config, &mut mixed).1.promise, promise);
 }
 
 #[test]
@@ -368,7 +357,7 @@ fn a_segment_header_reveals_missing_earlier_records() {
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
     flip_bits(&mut harness.disk, before, &[end]);
     let recovered = harness.restart_damaged(Crash::PowerLost);
-    assert_eq!(recovered.promise.standing, Standing::Damaged);
+    assert_eq!(recovered.promise.standing, Standing::Amnesiac);
 }
 
 #[test]
@@ -509,7 +498,8 @@ fn a_missing_or_mismatched_log_is_rejected() {
     let other = RecoveryError::OtherLog {
         found: found.clone(),
     };
-    assert_eq!(try_recover(&harness.config, &mut swapped), Err(other));
+    let alone = without_peers(&harness.config);
+    assert_eq!(try_recover(&alone, &mut swapped), Err(other));
 
     for lost in [true, false] {
         let mut disk = harness.disk.clone();

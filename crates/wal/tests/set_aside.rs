@@ -6,11 +6,17 @@ use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, config, recover, snapshot_file};
 use crate::support::model::State;
 use crate::truncation::queued_log;
-use wal::{Directory, Disk, File, FreeSpace, Settled, Ticket, Wal};
+use wal::{Directory, Disk, File, FreeSpace, Repair, Settled, Ticket, Wal, WalConfig};
 use zk_types::{Epoch, RecordBody, Zxid};
 
+/// A copy has no promise, so only a log without peers can use it.
+pub(crate) fn alone() -> WalConfig {
+    let repair = Repair::Nobody;
+    WalConfig { repair, ..config() }
+}
+
 /// The files with a prefix, as a directory of their own.
-fn without_prefix(disk: &MemDisk, prefix: &str) -> MemDisk {
+pub(crate) fn without_prefix(disk: &MemDisk, prefix: &str) -> MemDisk {
     let mut kept = MemDisk::default();
     for file in disk.files() {
         if let Some(name) = file.name.strip_prefix(prefix) {
@@ -55,7 +61,7 @@ fn after_any_crash_the_whole_history_is_in_the_log_or_set_aside() {
                 "{how:?} at {:?}",
                 task.op
             );
-            let (_, kept, _) = recover(&config(), &mut crashed);
+            let (_, kept, _) = recover(&alone(), &mut crashed);
             assert_eq!(kept.records.last().unwrap().zxid, LAST);
         }
         let bytes = disk.run(&task.op).unwrap();
@@ -135,12 +141,12 @@ fn after_any_crash_of_an_install_the_old_history_is_in_the_log_or_set_aside() {
     while let Some(task) = wal.poll_task() {
         for how in [Crash::PowerLost, Crash::ProcessKilled, Crash::Torn] {
             let mut crashed = disk.crash(how, &mut rng, Some(&task.op));
-            let is_installed = recover(&config(), &mut crashed).1.committed.epoch() == Epoch(9);
+            let is_installed = recover(&alone(), &mut crashed).1.committed.epoch() == Epoch(9);
             outcomes[usize::from(is_installed)] += 1;
             if is_installed {
                 crashed = without_prefix(&crashed, &replaced_prefixes(&crashed)[0]);
             }
-            let (_, kept, _) = recover(&config(), &mut crashed);
+            let (_, kept, _) = recover(&alone(), &mut crashed);
             assert_eq!(kept.records.last().unwrap().zxid, LAST);
         }
         let bytes = disk.run(&task.op).unwrap();
@@ -193,6 +199,6 @@ fn a_full_volume_takes_only_the_older_snapshots_of_a_replaced_copy() {
         .into_iter()
         .filter(|file| file.name.starts_with("snapshot."));
     assert_eq!(snapshots.count(), 1);
-    let (_, kept, _) = recover(&config(), &mut copy);
+    let (_, kept, _) = recover(&alone(), &mut copy);
     assert_eq!(kept.records.last().unwrap().zxid, LAST);
 }

@@ -107,11 +107,14 @@ pub(crate) fn a_bad_block_costs_the_vote_if_and_only_if_it_may_cost_a_record() {
             let mut bad = BadBlock::new(&disk, &file, block);
             let recovered = bad.recover(Repair::Peers).unwrap();
             let alone = BadBlock::new(&disk, &file, block).recover(Repair::Nobody);
-            if recovered.promise.standing == Standing::Damaged {
+            if recovered.promise.standing == Standing::Amnesiac {
                 assert!(file.name.starts_with("log."), "{file} has another copy");
                 assert!(matches!(alone, Err(RecoveryError::Damaged { .. })));
-                assert_eq!(bad.bad, None, "appends to the block would fail");
-                losses += usize::from(last(&recovered) != last(&whole));
+                assert!(
+                    bad.bad.is_some(),
+                    "the error may pass, so the block is left alone"
+                );
+                losses += 1;
             } else {
                 assert_eq!(recovered.promise, whole.promise, "{file} at {block}");
                 assert_eq!(last(&recovered), last(&whole), "{file} at {block}");

@@ -107,7 +107,7 @@ fn config() -> WalConfig {
     WalConfig {
         segment_bytes: 64 * KIB,
         snapshots_kept: WalConfig::SNAPSHOTS_KEPT_MAX,
-        ..WalConfig::with_repair(ServerId(1), Repair::Peers)
+        ..WalConfig::with_repair(ServerId(1), Repair::Nobody)
     }
 }
 

@@ -599,7 +599,7 @@ impl Ensemble {
         let Some(task) = next.and_then(|next| server.tasks.remove(next)) else {
             return;
         };
-        let Ok(bytes) = server.disk.run(&task.op);
+        let Ok(bytes) = task.run(&mut server.disk);
         if let Some(id) = task.id {
             self.input(index, Input::DiskDone { id, bytes });
         }
@@ -641,6 +641,10 @@ impl Ensemble {
                     server
                         .inbox
                         .push_back(PeerEvent::Kerberos(token.link, answer));
+                }
+                Output::Restart => {
+                    self.stop_server(index);
+                    return self.launch_server(index);
                 }
                 Output::Restored(outcome) => server.restored = Some(outcome),
                 Output::Notice(notice) if !is_routine(&notice) => server.notices.push(notice),

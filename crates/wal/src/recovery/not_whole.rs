@@ -161,7 +161,7 @@ fn name_copy<D: Disk>(
         let reach = names::last_zxid_of_copy(file).unwrap_or_default();
         let prefix = names::set_aside_prefix(Cause::Replaced, reach, id.incarnation);
         let has = |file: &File| access.length(&names::set_aside(&prefix, file)).is_some();
-        let is_unfinished = has(&names::manifest()) && !has(&names::identity());
+        let is_unfinished = id.cause == Cause::Replaced && !has(&names::identity());
         if is_unfinished && reach >= last && !access.files.keys().any(has) {
             return (prefix, id.incarnation);
         }

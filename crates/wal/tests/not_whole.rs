@@ -1,0 +1,271 @@
+//! A member whose files are not whole starts empty, and leaves them alone until its first write.
+
+use crate::lost_files::{last, without};
+use crate::set_aside::{alone, without_prefix};
+use crate::support::disk::{Crash, MemDisk};
+use crate::support::harness::{Harness, config, recover};
+use crate::support::model::txn;
+use crate::support::rng::Rng;
+use wal::{Directory, DiskTask, File, FreeSpace, Replacement, Settled, Ticket, Wal};
+use zk_types::{Epoch, Promise, Standing, Zxid};
+
+const HISTORY: &[u8] = b"our history";
+const OFFERED: Promise = Promise {
+    accepted: Epoch(7),
+    standing: Standing::Amnesiac,
+};
+
+/// A member's files, and an earlier copy of them. The log no longer reaches back to the first
+/// record, and has three segments after the last snapshot.
+fn member() -> (MemDisk, MemDisk) {
+    let mut harness = Harness::without_crash_checks(1);
+    harness.begin_epoch();
+    for at in 0..4 {
+        harness.append_durably(Epoch(1), txn(3_000, at));
+        harness.snapshot_durably();
+    }
+    let earlier = harness.disk.clone();
+    harness.restart(Crash::PowerLost);
+    harness.begin_epoch();
+    for at in 0..3 {
+        harness.append_durably(Epoch(2), txn(3_000, at));
+    }
+    harness
+        .wal
+        .write_history(Ticket(u64::MAX), HISTORY.to_vec());
+    run(&mut harness.wal, &mut harness.disk, |_, _| {});
+    (harness.disk, earlier)
+}
+
+/// Runs all tasks, and shows each to `before`.
+fn run(wal: &mut Wal, disk: &mut MemDisk, mut before: impl FnMut(&MemDisk, &DiskTask)) {
+    wal.flush();
+    while let Some(task) = wal.poll_task() {
+        before(disk, &task);
+        let answer = task.run(disk).unwrap();
+        if let Some(id) = task.id {
+            wal.try_on_done(id, answer).unwrap();
+        }
+    }
+}
+
+fn contents(disk: &MemDisk) -> Vec<(File, Vec<u8>)> {
+    let read = |file: File| (file.clone(), disk.contents(&file).unwrap().to_vec());
+    disk.files().into_iter().map(read).collect()
+}
+
+fn in_log(name: &str) -> File {
+    File {
+        directory: Directory::Log,
+        name: name.into(),
+    }
+}
+
+fn middle_segment(disk: &MemDisk) -> File {
+    let is_used =
+        |file: &File| file.name.starts_with("log.") && disk.contents(file).unwrap()[0] != 0;
+    disk.files()
+        .into_iter()
+        .filter(is_used)
+        .nth_back(1)
+        .unwrap()
+}
+
+/// The files after each kind of mistake, and the start of the name that the defect gives.
+fn mistakes() -> Vec<(MemDisk, &'static str)> {
+    let (whole, earlier) = member();
+    let replaced = |file: &File, bytes: &[u8]| {
+        let mut disk = whole.clone();
+        disk.replace(file, bytes.to_vec());
+        disk
+    };
+    let outdated = |name| replaced(&in_log(name), earlier.contents(&in_log(name)).unwrap());
+    let (middle, link) = (
+        middle_segment(&whole),
+        File {
+            directory: Directory::Data,
+            name: "log-identity".into(),
+        },
+    );
+    let mut other = MemDisk::default();
+    Wal::recover(config(), &mut other, 1, &mut wal::Unread).unwrap();
+    vec![
+        (without(&whole, |file| *file == middle), "log."),
+        (
+            replaced(&middle, &whole.contents(&middle).unwrap()[..500]),
+            "log.",
+        ),
+        (without(&whole, |file| file.name == "manifest"), "manifest"),
+        (outdated("manifest"), "manifest"),
+        (without(&whole, |file| file.name == "promise"), "promise"),
+        (outdated("promise"), "promise"),
+        (replaced(&in_log("history"), b"VIV"), "history"),
+        (
+            without(&whole, |file| file.name.starts_with("snapshot.")),
+            "snapshot.",
+        ),
+        (
+            without(&whole, |file| file.directory == Directory::Data),
+            "log-identity",
+        ),
+        (
+            without(&whole, |file| file.directory == Directory::Log),
+            "identity",
+        ),
+        (
+            replaced(&link, other.contents(&link).unwrap()),
+            "log-identity",
+        ),
+    ]
+}
+
+#[test]
+pub(crate) fn files_that_are_not_whole_are_only_read_and_the_defect_names_one() {
+    for (mut disk, name) in mistakes() {
+        let before = contents(&disk);
+        let (mut wal, recovered, sink) = recover(&config(), &mut disk);
+        wal.repeat_verdict();
+        run(&mut wal, &mut disk, |_, task| assert!(task.is_verdict()));
+        assert!(contents(&disk) == before, "{name}");
+        let defect = wal.defect().expect(name);
+        assert!(defect.file.name.starts_with(name), "{name}: {defect}");
+        assert_eq!(recovered.promise.standing, Standing::Amnesiac);
+        assert!(recovered.is_empty() && !recovered.fresh && sink.contents().is_none());
+        assert_eq!(wal.poll_replacement(), None);
+        let keeps_history = !["history", "identity"].contains(&name);
+        assert_eq!(wal.recovered_history() == HISTORY, keeps_history, "{name}");
+        assert_eq!(
+            recovered.promise.accepted,
+            Epoch(if name == "identity" { 1 } else { 2 })
+        );
+    }
+}
+
+#[test]
+fn refound_refuses_what_is_not_whole_and_changes_nothing() {
+    for (mut disk, name) in mistakes() {
+        let before = contents(&disk);
+        assert!(Wal::refound(&mut disk, config().me).is_err(), "{name}");
+        assert!(contents(&disk) == before, "{name}");
+    }
+}
+
+#[test]
+pub(crate) fn files_that_return_before_the_first_write_are_not_set_aside() {
+    let (whole, _) = member();
+    for ((mut disk, name), is_offered) in mistakes()
+        .into_iter()
+        .zip([true, false].into_iter().cycle())
+    {
+        let (mut wal, ..) = recover(&config(), &mut disk);
+        wal.repeat_verdict();
+        if is_offered {
+            run(&mut wal, &mut disk, |_, _| {});
+            wal.write_promise(Ticket(1), OFFERED);
+        }
+        let mut disk = whole.clone();
+        run(&mut wal, &mut disk, |_, task| {
+            assert!(task.is_verdict(), "{name}")
+        });
+        assert_eq!(wal.poll_replacement(), Some(Replacement::Outdated));
+        assert_eq!(wal.poll_settled(), None);
+    }
+}
+
+/// Starts on `disk`, accepts an epoch, and returns the prefix of the old files.
+fn rejoin(disk: &mut MemDisk, before: impl FnMut(&MemDisk, &DiskTask)) -> (Wal, Option<String>) {
+    let (mut wal, ..) = recover(&config(), disk);
+    wal.write_promise(Ticket(1), OFFERED);
+    run(&mut wal, disk, before);
+    assert_eq!(wal.poll_settled(), Some(Settled::Written(Ticket(1))));
+    let prefix = match wal.poll_replacement() {
+        Some(Replacement::Done { prefix, .. }) => Some(prefix),
+        _ => None,
+    };
+    (wal, prefix)
+}
+
+#[test]
+fn the_first_write_sets_every_file_aside_and_no_crash_loses_one() {
+    for (mut disk, name) in mistakes() {
+        let mut old = contents(&disk);
+        old.retain(|(file, _)| !file.name.starts_with("spare.") && !file.name.ends_with(".tmp"));
+        let (mut rng, mut crashed) = (Rng::new(1), Vec::new());
+        let (wal, prefix) = rejoin(&mut disk, |disk, task| {
+            for how in [Crash::PowerLost, Crash::ProcessKilled, Crash::Torn] {
+                crashed.push(disk.crash(how, &mut rng, Some(&task.op)));
+            }
+        });
+        let (prefix, history) = (prefix.unwrap(), wal.recovered_history().to_vec());
+        assert!(contents(&without_prefix(&disk, &prefix)) == old, "{name}");
+        let (wal, recovered, _) = recover(&config(), &mut disk);
+        assert_eq!((wal.defect(), recovered.promise), (None, OFFERED));
+        assert_eq!(wal.recovered_history(), history);
+
+        for mut disk in crashed {
+            let (_, recovered, _) = recover(&config(), &mut disk.clone());
+            assert!(recovered.is_empty() && recovered.promise.standing != Standing::Member);
+            rejoin(&mut disk, |_, _| {});
+            let copy = contents(&without_prefix(&disk, &prefix));
+            let is_data = |file: &File| file.name.contains('.') || file.name == "manifest";
+            let mut data = old.iter().filter(|(file, _)| is_data(file));
+            assert!(
+                data.all(|file| copy.contains(file)),
+                "{name}: {:?}",
+                disk.files()
+            );
+        }
+    }
+}
+
+#[test]
+fn a_copy_has_all_records_once_the_missing_file_is_added() {
+    let (whole, _) = member();
+    let middle = middle_segment(&whole);
+    let mut disk = without(&whole, |file| *file == middle);
+    let prefix = rejoin(&mut disk, |_, _| {}).1.unwrap();
+    let expected = last(&recover(&config(), &mut whole.clone()).1);
+    assert!(
+        prefix.starts_with(&format!("replaced-{:x}-", expected.0)),
+        "{prefix}"
+    );
+    let mut copy = without_prefix(&disk, &prefix);
+    copy.replace(&middle, whole.contents(&middle).unwrap().to_vec());
+    assert_eq!(last(&recover(&alone(), &mut copy).1), expected);
+}
+
+#[test]
+fn an_old_log_that_returns_after_a_rejoin_is_not_whole() {
+    let (whole, _) = member();
+    let mut disk = without(&whole, |file| file.directory == Directory::Log);
+    rejoin(&mut disk, |_, _| {});
+    let mut disk = without(&disk, |file| file.directory == Directory::Log);
+    for (file, bytes) in contents(&without(&whole, |file| file.directory == Directory::Data)) {
+        disk.replace(&file, bytes);
+    }
+    assert!(recover(&config(), &mut disk).0.defect().is_some());
+}
+
+#[test]
+fn old_files_make_way_only_on_a_full_volume_and_only_once_they_are_released() {
+    let (whole, _) = member();
+    let end = last(&recover(&config(), &mut whole.clone()).1);
+    let mut disk = without(&whole, |file| file.name == "manifest");
+    let prefix = rejoin(&mut disk, |_, _| {}).1.unwrap();
+    let (mut wal, ..) = recover(&config(), &mut disk);
+    let mut is_kept_with = |wal: &mut Wal, free| {
+        for _ in 0..3 {
+            for directory in [Directory::Log, Directory::Data] {
+                wal.on_free_space(FreeSpace::new(directory, 1, free));
+            }
+            wal.make_room(Zxid::ZERO, 1_000);
+            run(wal, &mut disk, |_, _| {});
+        }
+        !without_prefix(&disk, &prefix).files().is_empty()
+    };
+    wal.release_old_files(&|_, _| false);
+    assert!(is_kept_with(&mut wal, 0) && wal.is_crowded_by_old_files());
+    wal.release_old_files(&|history, last| (history, last) == (HISTORY, end));
+    assert!(is_kept_with(&mut wal, 1 << 30) && !wal.keeps_old_files());
+    assert!(!is_kept_with(&mut wal, 0));
+}
