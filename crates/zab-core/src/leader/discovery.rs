@@ -77,6 +77,16 @@ impl Leader {
         if !counts {
             self.supporters.remove(server);
         }
+        // A voter whose files are not whole gives them up for an epoch. Its new link has replaced
+        // one that counted, so without this check:
+        // 1. Two of three servers restart without a disk, before the leader misses them.
+        // 2. It offers its epoch to both, and both set their files aside.
+        // 3. The disks return, but only the leader has its data.
+        let may_give_up_files = votes && !counts;
+        mutant!("epoch-offered-without-a-quorum", may_give_up_files = false);
+        if may_give_up_files && self.check_support(cx) != Next::Stay {
+            return Next::LOOK;
+        }
         match self.stage {
             Stage::Choosing => {
                 if counts {
