@@ -109,6 +109,7 @@ impl World {
                 self.handle(to, Input::Notification { from, notification });
             }
             Event::Written(id, kind) => {
+                self.replace_files(id);
                 let waiting = self.nodes[&id].disk.pending_writes();
                 let count = if self.healed {
                     waiting
@@ -124,6 +125,7 @@ impl World {
                 self.persisted(id, &tickets);
             }
             Event::Staged(id) => {
+                self.replace_files(id);
                 self.node(id).disk.pending_chunks -= 1;
                 self.handle(id, Input::Staged);
             }
@@ -192,6 +194,7 @@ impl World {
     }
 
     fn install(&mut self, id: ServerId) {
+        self.replace_files(id);
         let ended = self.node(id).disk.complete_install();
         let (ticket, end, meta) = ended.expect("an install is under way");
         match end {

@@ -3,6 +3,7 @@
 mod events;
 mod explore;
 mod faults;
+mod not_whole;
 mod script;
 mod walk;
 
@@ -73,6 +74,8 @@ struct App {
 struct Node {
     zab: Option<Zab>,
     disk: Disk,
+    /// The files of a server that is not whole, which its next start may find whole again.
+    untouched: Option<Rc<Image>>,
     app: App,
     starts: u32,
     wipes: u32,
@@ -201,6 +204,7 @@ impl World {
             let node = Node {
                 zab: None,
                 disk: Disk::new(image.clone()),
+                untouched: None,
                 app: App::new(),
                 starts: 0,
                 wipes: 0,
@@ -282,7 +286,10 @@ impl World {
         let node = Rc::make_mut(self.nodes.get_mut(&id).unwrap());
         node.zab = None;
         let disk = core::mem::replace(&mut node.disk, Disk::new(Image::empty()));
-        node.disk = Disk::new(disk.crash(&mut self.random));
+        node.disk = Disk::new(match node.untouched.take() {
+            Some(files) => Rc::unwrap_or_clone(files),
+            None => disk.crash(&mut self.random),
+        });
         self.check_disks();
         self.dials.retain(|(from, _, _)| *from != id);
         self.mesh.retain(|(_, to, _)| *to != id);
@@ -584,14 +591,24 @@ impl World {
     fn images(&self) -> Vec<(&Image, bool)> {
         self.nodes
             .values()
-            .map(|node| (&node.disk.image, node.lost))
+            .map(|node| (&node.disk.image, node.lost || node.untouched.is_some()))
             .collect()
     }
 
     pub(crate) fn check_disks(&self) {
-        let images = self.images();
-        self.oracle.check_durable(&images, &self.listed);
-        self.oracle.check_survival(&images, &self.listed);
+        let check = |images: &[(&Image, bool)]| {
+            self.oracle.check_durable(images, &self.listed);
+            self.oracle.check_survival(images, &self.listed);
+        };
+        let mut images = self.images();
+        check(&images);
+        // The same must hold if the servers that are not whole get their files back, one by one.
+        for (index, node) in self.nodes.values().enumerate() {
+            if let Some(files) = &node.untouched {
+                images[index] = (files, node.lost);
+                check(&images);
+            }
+        }
     }
 
     fn find(&self, end: End) -> Option<(usize, usize)> {

@@ -1,6 +1,7 @@
 //! The states of the search, and the moves between them.
 
 use super::super::events::Event;
+use super::super::not_whole::OldPromise;
 use super::super::{Node, World};
 use super::scopes::{Budget, Scope};
 use crate::interface::Role;
@@ -38,6 +39,10 @@ pub(super) enum Move {
     /// A crash that loses the last record, but not the promise.
     Damage(ServerId),
     Wipe(ServerId),
+    /// A restart at which the server is not whole.
+    Hide(ServerId, OldPromise),
+    /// A restart at which it is whole again. It costs nothing.
+    Undo(ServerId),
 }
 
 #[derive(Clone)]
@@ -142,6 +147,14 @@ impl State {
             allow(true, budget.crashes, Move::Crash(id));
             allow(may_damage, budget.damages, Move::Damage(id));
             allow(image.promise.accepted.0 > 0, budget.wipes, Move::Wipe(id));
+            for promise in [OldPromise::Readable, OldPromise::Unreadable] {
+                allow(
+                    may_damage,
+                    budget.incomplete_starts,
+                    Move::Hide(id, promise),
+                );
+            }
+            allow(node.untouched.is_some(), 1, Move::Undo(id));
         }
         moves
     }
@@ -168,7 +181,8 @@ impl State {
             Move::Reconfigure(id) => {
                 world.propose_members(id, Membership::parse(scope.new_members).unwrap());
             }
-            Move::Crash(id) => world.restart(id, |_, _| {}),
+            Move::Crash(id) | Move::Undo(id) => world.restart(id, |_, _| {}),
+            Move::Hide(id, promise) => world.restart(id, |world, id| world.hide_files(id, promise)),
             Move::Damage(id) => world.restart(id, |world, id| {
                 world.damage(id, world.nodes[&id].disk.image.records.len() - 1);
             }),
@@ -187,7 +201,7 @@ impl State {
     fn spend(&mut self, step: Move) {
         let budget = &mut self.budget;
         let left = match step {
-            Move::Run(_) | Move::Resume(_) => return,
+            Move::Run(_) | Move::Resume(_) | Move::Undo(_) => return,
             Move::Cut(index, side) if !self.world.connections[index].open[1 - side] => return,
             Move::Cut(..) => &mut budget.lost_links,
             Move::Delay(_) => budget.delays.as_mut().expect("reorderings are bounded"),
@@ -200,6 +214,7 @@ impl State {
             Move::Crash(_) => &mut budget.crashes,
             Move::Damage(_) => &mut budget.damages,
             Move::Wipe(_) => &mut budget.wipes,
+            Move::Hide(..) => &mut budget.incomplete_starts,
         };
         *left -= 1;
     }

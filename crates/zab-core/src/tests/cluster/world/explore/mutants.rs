@@ -61,6 +61,8 @@ const KILLS: &[(&str, &[&str])] = &[
     ),
     ("bootstrap", &["fresh-acknowledges"]),
     ("leader-changes", &["promise-given-twice"]),
+    ("not-whole-3", &["forgetful-disks-counted"]),
+    ("not-whole-4", &["absent-voters-ignored"]),
     ("readmission-3", &["votes-after-synchronising"]),
     (
         "readmission-5",

@@ -3,6 +3,7 @@
 use super::super::super::disk::Image;
 use super::super::super::random::Random;
 use super::super::super::runs::fault_free;
+use super::super::not_whole::OldPromise;
 use super::super::{Setup, World};
 use crate::interface::Role;
 use core::fmt;
@@ -50,6 +51,8 @@ pub(super) struct Budget {
     pub(super) crashes: u8,
     pub(super) damages: u8,
     pub(super) wipes: u8,
+    /// A member restarts and is not whole. Until it writes, it may restart and be whole again.
+    pub(super) incomplete_starts: u8,
     /// `None` for every order of events. Otherwise they run in a fixed order, except that this many
     /// times a disk or one direction between two servers stalls. Everything above then happens,
     /// and a stall ends, only when no event is left.
@@ -57,7 +60,7 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    pub(super) fn counts(&self) -> [(u8, &'static str); 10] {
+    pub(super) fn counts(&self) -> [(u8, &'static str); 11] {
         [
             (self.candidacies, "candidacies"),
             (self.joins, "joins"),
@@ -69,6 +72,7 @@ impl Budget {
             (self.crashes, "crashes"),
             (self.damages, "damaged logs"),
             (self.wipes, "wipes"),
+            (self.incomplete_starts, "incomplete starts"),
         ]
     }
 }
@@ -285,6 +289,31 @@ pub(super) fn all() -> Vec<Scope> {
             },
         ),
         scope(
+            "not-whole-3",
+            "s1 leads s2; s3 lacks a committed write",
+            || lagging(3, S3),
+            has_readmitted,
+            Budget {
+                candidacies: 1,
+                joins: 3,
+                writes: 1,
+                incomplete_starts: 1,
+                ..stalls(1)
+            },
+        ),
+        scope(
+            "not-whole-4",
+            "four looking servers; s2 lacks a committed write, s3 and s4 are not whole, and s4 cannot read its promise",
+            half_not_whole,
+            has_readmitted,
+            Budget {
+                candidacies: 2,
+                joins: 3,
+                writes: 1,
+                ..stalls(1)
+            },
+        ),
+        scope(
             "readmission-3",
             "s1 has not noticed that both followers have left; s2 has elected s3",
             rival,
@@ -477,11 +506,26 @@ fn outdated_promise() -> World {
     world
 }
 
-fn half_wiped() -> World {
-    let mut world = established(fault_free(4));
-    world.restart(S2, |_, _| {});
+/// s1 leads, and has committed a write without `absent`.
+fn lagging(size: u64, absent: ServerId) -> World {
+    let mut world = established(fault_free(size));
+    world.restart(absent, |_, _| {});
     world.propose(S1, 1);
     settle(&mut world);
+    world
+}
+
+fn half_not_whole() -> World {
+    let mut world = lagging(4, S2);
+    for (id, promise) in [(S3, OldPromise::Readable), (S4, OldPromise::Unreadable)] {
+        world.restart(id, |world, id| world.hide_files(id, promise));
+    }
+    world.restart(S1, |_, _| {});
+    world
+}
+
+fn half_wiped() -> World {
+    let mut world = lagging(4, S2);
     wipe(&mut world, S3);
     world.restart(S4, |world, id| world.damage(id, 0));
     world.restart(S1, |_, _| {});

@@ -64,6 +64,13 @@ fn describe(world: &World, step: Move) -> String {
         Move::Crash(id) => format!("{} crashes and restarts", name(id)),
         Move::Damage(id) => format!("{} restarts without its last record", name(id)),
         Move::Wipe(id) => format!("{} restarts with an empty disk", name(id)),
+        Move::Hide(id, promise) => {
+            format!(
+                "{} restarts and is not whole (promise: {promise:?})",
+                name(id)
+            )
+        }
+        Move::Undo(id) => format!("{} restarts and is whole again", name(id)),
     }
 }
 
