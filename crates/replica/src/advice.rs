@@ -67,6 +67,15 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
              that fails, and start all servers",
             servers(intact)
         ),
+        Need::StandaloneRun { servers: voters } => format!(
+            "too few servers have a vote, because some have run standalone, and the newest writes may be on those. Stop \
+             all servers. Start {} once with only its own `server.N` line and `standaloneEnabled=true`, and let no \
+             client write. Then undo that edit, and start all servers: they continue from the most recent data",
+            match voters.len() {
+                1 => servers(voters),
+                _ => format!("each of {}", servers(voters)),
+            }
+        ),
         Need::Election => "enough servers are reachable on their election ports, but no leader is established; check that \
              they can reach each other's quorum ports, and look for slow disks or errors in their logs"
             .into(),

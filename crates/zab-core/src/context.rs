@@ -509,8 +509,10 @@ impl Context {
             mutant!("standalone-writes-lose-the-election", keeps_vote = false);
             if keeps_vote {
                 standing::Log::Ensemble
-            } else {
+            } else if run.has_writes() {
                 standing::Log::Standalone
+            } else {
+                standing::Log::Replaceable
             }
         } else if self.settings.ran_standalone {
             standing::Log::Standalone

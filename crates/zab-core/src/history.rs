@@ -131,6 +131,11 @@ impl History {
         });
     }
 
+    /// Whether this data has run standalone, and no ensemble has adopted or replaced it since.
+    pub fn has_standalone_run(&self) -> bool {
+        self.standalone.is_some()
+    }
+
     /// Whether no client has written since [`History::begin_standalone`]. The ensemble's history
     /// may then replace this one.
     pub fn is_replaceable(&self) -> bool {

@@ -220,6 +220,7 @@ pub enum Input {
     ///
     /// Pass this only if that server was dialled at an address in this server's configuration. An
     /// address from a log or a peer may lead to a test ensemble that was restored from a backup.
+    /// That server must also have the same voters: a quorum of others proves no loss.
     Refused {
         /// The server that was dialled.
         by: ServerId,

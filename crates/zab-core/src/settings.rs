@@ -41,7 +41,7 @@ pub struct Settings {
     /// server. Such a disk is passed as [`zk_types::Standing::Fresh`]: it can bootstrap an
     /// ensemble, but remembers nothing of an existing one.
     pub ran_standalone: bool,
-    /// Whether no other server relies on this one now.
+    /// Whether no other server relies on this one at its start. That ends when it logs members.
     pub runs_standalone: bool,
     /// The value of the last [`crate::io::Output::WriteHistory`], or the default. With `None`, the
     /// history gets no id.

@@ -23,7 +23,8 @@
 //!   [`Standing::Amnesiac`], and counts in no quorum until it is readmitted. Until then it stays
 //!   fresh, so that the voters can start over if all of them end up empty.
 //! - Written in standalone mode: also amnesiac, unless it is this member's own log, extended by
-//!   clients' writes. (Among fresh voters, such a server bootstraps an ensemble with its data.)
+//!   clients' writes. (Among fresh voters, such a server bootstraps an ensemble with its data.) A
+//!   member's log without such writes waits for a leader, like an empty one.
 //!
 //! A [`Standing::Damaged`] server lost records but kept its promise. It still rejects old epochs,
 //! so it counts again once it acknowledges `NEWLEADER`. A diverged server marks itself damaged
@@ -171,6 +172,12 @@ pub(crate) fn after_contact(
         (Standing::Fresh, Log::Standalone) if theirs == Standing::Member => {
             Some(Standing::Amnesiac)
         }
+        // Without a leader, this log may have the only copy of a write. It must stay able to
+        // bootstrap the ensemble, once the remaining members have run standalone too.
+        (Standing::Fresh, Log::Replaceable) if theirs == Standing::Member => {
+            mutant!("standalone-run-yields-to-no-leader", has_leader = true);
+            has_leader.then_some(Standing::Amnesiac)
+        }
         (Standing::Fresh | Standing::Member | Standing::Damaged | Standing::Amnesiac, _) => None,
     }
 }
@@ -187,6 +194,8 @@ pub(crate) enum Log {
     OtherMembers,
     /// Records written in standalone mode.
     Standalone,
+    /// Records of an ensemble, and then of a standalone run without writes.
+    Replaceable,
 }
 
 #[cfg(test)]

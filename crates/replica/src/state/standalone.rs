@@ -2,6 +2,9 @@
 //!
 //! No other server relies on such data, so it may change its server id, and it may bootstrap an
 //! ensemble. If it never had a write, it counts as empty.
+//!
+//! A sole voter that may be reconfigured also runs standalone, until it logs its members. Only its
+//! history records that, and not its promise, because it can gain peers without a restart.
 
 use super::stored::{derived_id, transaction_of};
 use super::{Randomness, State, StateConfig};
@@ -56,11 +59,18 @@ impl State {
         };
         let open = |disk: &mut D| State::open(Arc::clone(config), parts, copies, disk, random);
         let (mut state, mut recovered) = open(disk)?;
-        let runs_standalone =
-            listed.is_empty() || is_only_member(config, listed, &state, &recovered);
+        let is_unlogged = !names_members(&state, &recovered);
+        let may_grow = !listed.is_empty() && config.reconfig != ReconfigRules::Disabled;
+        let is_listed_alone = listed.iter().all(|(id, _)| id == config.me);
+        mutant!(
+            "reconfigurable-member-forks-alone",
+            is_listed_alone = is_listed_alone && !may_grow
+        );
+        let runs_standalone = listed.is_empty() || is_listed_alone && is_unlogged;
+        let stays_standalone = runs_standalone && !may_grow;
         let joins_ensemble = mutant!(
             "standalone-stays-a-member",
-            ran_standalone && !runs_standalone,
+            ran_standalone && !stays_standalone,
             false
         );
         if (joins_ensemble || ran_standalone && migrates) && has_no_write(state.tree(), &recovered)
@@ -88,10 +98,14 @@ impl State {
             // replace it.
             history = History::with_id(derived_id(recovered.identity.storage_id));
         }
+        // If it kept its vote, it would win an election with the epochs that it began alone.
+        let has_run_ended =
+            history.has_standalone_run() && is_member && is_unlogged && !runs_standalone;
+        let joins_ensemble = joins_ensemble || has_run_ended;
         if joins_ensemble || ran_standalone && recovered.is_empty() {
             recovered.promise.standing = Standing::Fresh;
         }
-        if mutant!("members-pass-for-standalone", runs_standalone, true) {
+        if mutant!("members-pass-for-standalone", stays_standalone, true) {
             state.store.run_standalone();
         }
         let ran_standalone = mutant!("standalone-log-counts-as-memory", joins_ensemble, false);
@@ -105,20 +119,11 @@ impl State {
     }
 }
 
-/// Whether the config file lists this server alone (`standaloneEnabled=false`), and nothing else
-/// can add a member.
-fn is_only_member(
-    config: &Config,
-    listed: &Membership,
-    state: &State,
-    recovered: &Recovered,
-) -> bool {
-    let names_members =
+/// Whether the snapshot or the log has a member list, which outranks the config file's.
+fn names_members(state: &State, recovered: &Recovered) -> bool {
+    let is_list =
         |record: &Record| matches!(&record.body, RecordBody::Config(body) if !body.is_empty());
-    listed.iter().all(|(id, _)| id == config.me)
-        && config.reconfig == ReconfigRules::Disabled
-        && state.members().is_none()
-        && !recovered.records.iter().any(names_members)
+    state.members().is_some() || recovered.records.iter().any(is_list)
 }
 
 /// Whether the server has seen only sessions, such as those of a health check. `base` is the tree

@@ -28,6 +28,7 @@ mod mutants;
 mod observers;
 mod operators;
 mod ordering;
+mod own_line;
 mod pages;
 mod peer_auth;
 mod read_only;

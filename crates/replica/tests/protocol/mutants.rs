@@ -2,8 +2,8 @@
 //! reaches. Run it with `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
 
 use crate::{
-    ensemble, growing, holding, leases, memory, reserves, restored_volumes, stale_members, turns,
-    undo_window, watch_replay,
+    ensemble, growing, holding, leases, memory, own_line, reserves, restored_volumes,
+    stale_members, turns, undo_window, watch_replay,
 };
 use std::panic::catch_unwind;
 
@@ -103,6 +103,30 @@ const KILLERS: &[(&str, fn())] = &[
     (
         "rejoins-at-any-address",
         restored_volumes::a_leader_at_an_address_that_only_the_log_has_replaces_nothing,
+    ),
+    (
+        "other-voters-overrule",
+        restored_volumes::a_server_that_is_reverted_to_a_sole_voter_overrules_no_majority,
+    ),
+    (
+        "reconfigurable-member-forks-alone",
+        own_line::a_member_that_ran_alone_rejoins,
+    ),
+    (
+        "former-peers-join-a-standalone-run",
+        own_line::a_member_that_ran_alone_rejoins,
+    ),
+    (
+        "superseded-member-keeps-its-vote",
+        own_line::a_member_that_gave_up_its_log_has_no_vote_after_a_restart,
+    ),
+    (
+        "standalone-run-yields-to-no-leader",
+        own_line::the_advice_after_a_majority_ran_alone_keeps_the_newest_write,
+    ),
+    (
+        "standalone-run-outlasts-growth",
+        own_line::a_sole_voter_grows_with_restarts_between_any_steps,
     ),
     (
         "unknown-voters-never-heard",

@@ -1,6 +1,6 @@
 //! A server that is ahead of its leader, because the others were restored from earlier copies.
 
-use crate::reconfig::{reconfig, server_line, write};
+use crate::reconfig::{add_voter, reconfig, server_line, write};
 use crate::stale_members::membership;
 use crate::support::*;
 use replica::Notice;
@@ -56,14 +56,49 @@ fn the_newest_copy_keeps_its_files_and_rejoins() {
 }
 
 #[test]
-fn a_reconfiguration_that_the_restore_has_lost_is_forgotten() {
+fn a_server_whose_voters_the_restore_has_lost_keeps_its_files_and_stays_out() {
     for members_are_logged in [false, true] {
         let demotion = server_line(2, "observer");
         let mut ensemble = restored_without(members_are_logged, Some(&demotion));
         ensemble.start_server(2);
-        ensemble.wait_until_all_serve();
-        ensemble.advance(TICK * 2);
-        assert_eq!(ensemble.replica(2).members().voters().count(), 3);
+        ensemble.advance(TICK * 40);
+        assert!(!ensemble.notices(2).iter().any(is_set_aside));
+        let need = ensemble.replica(2).waiting().map(|it| it.need.name());
+        assert_eq!(need, Some("history"));
+    }
+}
+
+#[test]
+pub(crate) fn a_server_that_is_reverted_to_a_sole_voter_overrules_no_majority() {
+    for members_are_logged in [false, true] {
+        let mut ensemble = Ensemble::start_growing(1, 3, NO_SNAPSHOTS, 1);
+        let mut client = connect(&mut ensemble, 0);
+        if members_are_logged {
+            let line = server_line(1, "participant");
+            let (code, _) = reconfig(&mut ensemble, 0, &mut client, Some(&line), None);
+            assert_eq!(code, 0);
+        }
+        write(&mut ensemble, 0, &mut client, "/kept");
+        let copy = ensemble.copy_of_disk(0);
+        for index in [1, 2] {
+            ensemble.start_server(index);
+            ensemble.advance(TICK * 10);
+            client = connect(&mut ensemble, 0);
+            add_voter(&mut ensemble, index, &mut client);
+        }
+        write(&mut ensemble, 0, &mut client, "/acknowledged");
+        // The leader stops last: after an election, the nonces would tell the histories apart.
+        (0..3).rev().for_each(|index| ensemble.stop_server(index));
+        *ensemble.disk(0) = copy;
+        for index in 0..3 {
+            ensemble.start_server(index);
+            ensemble.advance(TICK * 20);
+        }
+        for index in [1, 2] {
+            let replica = ensemble.replica(index);
+            assert_eq!(replica.waiting(), None);
+            assert!(replica.tree().stat("/acknowledged").is_some());
+        }
     }
 }
 

@@ -19,6 +19,14 @@ impl Leader {
     ) -> Next {
         let body = ConfigRecord::encode(members, version, payload);
         let next = self.propose(cx, now, RecordBody::Config(body));
+        // A sole voter that logs its members is an ensemble again, and may have learners. The run
+        // ends after that record, so that a crash in between leaves its writes protected.
+        let has_run = cx.history.has_standalone_run();
+        mutant!("standalone-run-outlasts-growth", has_run = false);
+        if has_run {
+            cx.history.standalone = None;
+            cx.write_history();
+        }
         // A promoted server may run an earlier release.
         self.update_agreement(cx);
         if !cx.quorum().is_quorum(self.synced(cx)) {

@@ -238,13 +238,15 @@ impl Links {
             PortKind::Election => {
                 self.mesh.contains_key(&hello.sender) || self.may_have_a_vote(hello.sender)
             }
-            PortKind::Quorum => self.admits_non_members || self.members.get(hello.sender).is_some(),
+            PortKind::Quorum if self.members.get(hello.sender).is_some() => true,
+            PortKind::Quorum => self.admits_non_members && !self.is_former_peer(handshake),
         };
         let sender = hello.sender;
         if sender != self.me && is_known {
             return Ok(Admission::Known);
         }
-        if sender != self.me && self.may_introduce_itself(handshake) {
+        let is_election = hello.port == PortKind::Election;
+        if sender != self.me && is_election && self.may_introduce_itself(handshake) {
             return Ok(Admission::Provisional);
         }
         let (server, is_logged) = (sender, !self.has_configured_members());

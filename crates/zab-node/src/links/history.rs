@@ -74,12 +74,27 @@ impl Links {
         let is_configured = link.is_configured && link.recipient() == Some(by);
         mutant!("rejoins-at-any-address", is_configured = true);
         if is_configured
+            && self.has_same_voters(reply)
             && let (Some(own), Some(outline)) = (&self.outline, outline_in(reply))
             && own.conflict_with(&outline) == Some(Conflict::LostWrites)
         {
             self.effects
                 .push_back(Effect::Zab(ZabInput::Refused { by, outline }));
         }
+    }
+
+    /// Whether a dialling server was this one's peer before it began to run standalone. A new
+    /// server has no history. If a former peer could join as a non-member:
+    ///
+    /// 1. A starts with only its own line by mistake, and leads alone.
+    /// 2. B looks for a leader, and dials A. A logs itself as the only member, and B copies that.
+    /// 3. The log now outranks the config files, so correcting A's file no longer helps.
+    pub(super) fn is_former_peer(&self, handshake: &Handshake) -> bool {
+        mutant!("former-peers-join-a-standalone-run", return false);
+        self.outline
+            .as_ref()
+            .is_some_and(Outline::has_standalone_run)
+            && outline_in(handshake).is_some_and(|theirs| theirs.id().is_some())
     }
 
     /// What a reply appends to [`Handshake::history`]. The peer may not find the conflict itself,
@@ -116,8 +131,11 @@ impl Links {
     /// theirs up.
     pub(super) fn compare_standalone_runs(&mut self, handshake: &Handshake) {
         let sender = handshake.hello.sender;
-        if self.mesh.contains_key(&sender)
-            && let (Some(own), Some(theirs)) = (&self.outline, outline_in(handshake))
+        let Some(theirs) = outline_in(handshake).filter(|_| self.mesh.contains_key(&sender)) else {
+            return;
+        };
+        self.note_standalone_run(sender, theirs.has_standalone_run());
+        if let Some(own) = &self.outline
             && own.is_superseded_by(self.me, &theirs, sender)
         {
             self.effects.push_back(Effect::Zab(ZabInput::Superseded));
@@ -187,8 +205,8 @@ pub(super) fn explain(conflict: Conflict) -> &'static str {
         }
         Conflict::LostWrites => {
             "the one in the later epoch lacks committed writes of the other, because it comes from an earlier copy; if a \
-             quorum continues that copy, the other sets its files aside and rejoins once it reaches their leader at an \
-             address in its own configuration"
+             quorum of the same voters continues that copy, the other sets its files aside and rejoins once it reaches \
+             their leader at an address in its own configuration"
         }
         Conflict::Fork | _ => {
             "they have diverged, because one ran standalone or in another ensemble, or was restored from an earlier copy"

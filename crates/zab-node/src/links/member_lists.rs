@@ -49,6 +49,19 @@ impl Links {
         handshake.quorum_sum.filter(|theirs| theirs.checksum != own)
     }
 
+    /// Whether a peer counts the same quorums as this server, including any that are proposed here.
+    /// Releases before 0.1.4 state none. A leader with other voters proves no loss:
+    ///
+    /// 1. An ensemble grows from A to A, B and C, and commits a write.
+    /// 2. A is reverted to a copy from before that, and leads a later epoch alone.
+    /// 3. B and C are a quorum and have lost nothing, but would give up their logs for A's.
+    pub(super) fn has_same_voters(&self, handshake: &Handshake) -> bool {
+        mutant!("other-voters-overrule", return true);
+        let theirs = handshake.quorum_sum.map(|theirs| theirs.checksum);
+        let is_same = |own| Some(QuorumSum::new(own, false).checksum) == theirs;
+        is_same(&self.members) && is_same(&self.newest)
+    }
+
     /// Reports a member that was started with other `server.N` lines, once for the same lines.
     pub(super) fn compare_members(&mut self, handshake: &Handshake) {
         let sender = handshake.hello.sender;

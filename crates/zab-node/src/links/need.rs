@@ -36,6 +36,12 @@ pub enum Need {
         /// The members with intact data.
         intact: Vec<ServerId>,
     },
+    /// Too few members have a vote, because the others ran standalone. Once the rest have done so
+    /// too, all continue from the most recent log.
+    StandaloneRun {
+        /// The members that still have a vote.
+        servers: Vec<ServerId>,
+    },
     /// An election: enough servers are reachable.
     Election,
     /// A leader that this observer can reach: observers do not vote.
@@ -94,6 +100,7 @@ impl Need {
             Need::AllMembers => "all-members",
             Need::Majority { .. } => "quorum",
             Need::Refounding { .. } => "refound",
+            Need::StandaloneRun { .. } => "standalone",
             Need::Election => "election",
             Need::Leader => "leader",
             Need::Disk { .. } => "disk",
@@ -121,6 +128,9 @@ impl Need {
             Need::Majority { missing: 1 },
             Need::Refounding {
                 intact: servers.clone(),
+            },
+            Need::StandaloneRun {
+                servers: servers.clone(),
             },
             Need::Election,
             Need::Leader,

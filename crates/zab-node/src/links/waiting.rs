@@ -1,7 +1,7 @@
 //! Diagnoses why a server does not serve or has no vote, and schedules reports for the operator.
 
 use super::{Links, Need, Waiting};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 use zab_core::{
@@ -28,6 +28,8 @@ pub(super) struct Wait {
     due: Instant,
     pause: Duration,
     last_heard: BTreeMap<ServerId, (Instant, Heard)>,
+    /// The voters whose last handshake showed a standalone run.
+    ran_standalone: BTreeSet<ServerId>,
 }
 
 /// A member's last word.
@@ -52,6 +54,7 @@ impl Wait {
             due: now + pause,
             pause,
             last_heard: BTreeMap::new(),
+            ran_standalone: BTreeSet::new(),
         }
     }
 }
@@ -93,6 +96,14 @@ impl Links {
     pub(super) fn note_heard(&mut self, now: Instant, from: ServerId, heard: Heard) {
         if self.mesh.contains_key(&from) {
             self.wait.last_heard.insert(from, (now, heard));
+        }
+    }
+
+    pub(super) fn note_standalone_run(&mut self, voter: ServerId, has_run: bool) {
+        if has_run {
+            self.wait.ran_standalone.insert(voter);
+        } else {
+            self.wait.ran_standalone.remove(&voter);
         }
     }
 
@@ -213,8 +224,25 @@ impl Links {
         let present = peers.present.iter().map(|(id, said)| (*id, said.standing));
         let present: Vec<_> = present.chain([(self.me, own.standing)]).collect();
         let absent = peers.unreachable.iter().copied().chain(peers.refusing());
-        let need = need_for_an_election(&present, &absent.collect::<Vec<_>>(), quorum);
+        let absent: Vec<_> = absent.collect();
+        let need = match need_for_an_election(&present, &absent, quorum) {
+            Need::Refounding { intact } if absent.is_empty() && self.ran_standalone(&present) => {
+                Need::StandaloneRun { servers: intact }
+            }
+            need => need,
+        };
         refusal.filter(|_| need != Need::Election).unwrap_or(need)
+    }
+
+    /// Whether one of these voters ran standalone, and all could take part in a bootstrap. `refound`
+    /// would then not find the most recent log, because a standalone run takes a later epoch.
+    fn ran_standalone(&self, voters: &[(ServerId, Standing)]) -> bool {
+        let has_run = |id: &ServerId| match &self.outline {
+            Some(own) if *id == self.me => own.has_standalone_run(),
+            Some(_) | None => self.wait.ran_standalone.contains(id),
+        };
+        let mut others = voters.iter().filter(|(_, it)| *it != Standing::Member);
+        others.clone().all(|(_, it)| *it == Standing::Fresh) && others.any(|(id, _)| has_run(id))
     }
 }
 

@@ -160,7 +160,7 @@ fn advice(need: &Need) -> &'static str {
     match need {
         Need::AllMembers => "a new cluster starts once all of its members are running",
         Need::Majority { .. } => "a majority of the members must be running with their data",
-        Need::Refounding { .. } => {
+        Need::Refounding { .. } | Need::StandaloneRun { .. } => {
             "too few members have kept their data; start again from one of them with `Wal::refound`"
         }
         Need::Election => "enough members are reachable; check their quorum ports",

@@ -1,0 +1,149 @@
+//! Servers with `reconfigEnabled` whose config file has only their own line: by mistake, or in
+//! order to grow.
+
+use crate::reconfig::{add_voter, write};
+use crate::stale_members::membership;
+use crate::support::*;
+use replica::Need;
+use zk_types::{ServerId, Standing};
+
+/// Three stopped members. Server 1 has missed `/last`.
+fn stopped() -> Ensemble {
+    let mut ensemble = Ensemble::start_growing(3, 3, NO_SNAPSHOTS, 1);
+    ensemble.stop_server(0);
+    ensemble.wait_until_all_serve();
+    let mut client = connect(&mut ensemble, 1);
+    write(&mut ensemble, 1, &mut client, "/last");
+    (1..3).for_each(|index| ensemble.stop_server(index));
+    ensemble
+}
+
+fn start_with(ensemble: &mut Ensemble, index: usize, voters: &[usize]) {
+    if ensemble.is_running(index) {
+        ensemble.stop_server(index);
+    }
+    ensemble.set_members(index, membership(voters, &[]));
+    ensemble.start_server(index);
+    ensemble.advance(TICK * 20);
+}
+
+fn start_alone(ensemble: &mut Ensemble, index: usize) {
+    start_with(ensemble, index, &[index + 1]);
+}
+
+fn start_as_member(ensemble: &mut Ensemble, index: usize) {
+    start_with(ensemble, index, &[1, 2, 3]);
+}
+
+fn assert_all_vote_and_have(ensemble: &mut Ensemble, path: &str) {
+    ensemble.wait_until_all_serve();
+    for replica in ensemble.replicas() {
+        assert!(replica.tree().stat(path).is_some(), "{path}");
+        assert_eq!(replica.summary().standing, Standing::Member);
+        assert_eq!(replica.members().voters().count(), ensemble.len());
+    }
+}
+
+#[test]
+pub(crate) fn a_member_that_ran_alone_rejoins() {
+    for odd in 0..3 {
+        let mut ensemble = stopped();
+        start_alone(&mut ensemble, odd);
+        // The first of these finds no leader but the odd server.
+        for index in [(odd + 1) % 3, (odd + 2) % 3, odd] {
+            start_as_member(&mut ensemble, index);
+        }
+        assert_all_vote_and_have(&mut ensemble, "/last");
+    }
+}
+
+#[test]
+fn writes_of_a_member_that_ran_alone_are_adopted_if_the_others_had_none() {
+    let mut ensemble = stopped();
+    start_alone(&mut ensemble, 2);
+    let mut client = connect(&mut ensemble, 2);
+    write(&mut ensemble, 2, &mut client, "/alone");
+    for index in [2, 1, 0] {
+        start_as_member(&mut ensemble, index);
+    }
+    assert_all_vote_and_have(&mut ensemble, "/alone");
+}
+
+#[test]
+fn members_that_all_ran_alone_are_corrected_one_by_one() {
+    let mut ensemble = stopped();
+    (0..3).for_each(|index| start_alone(&mut ensemble, index));
+    (0..3).for_each(|index| start_as_member(&mut ensemble, index));
+    assert_all_vote_and_have(&mut ensemble, "/last");
+}
+
+#[test]
+pub(crate) fn a_member_that_gave_up_its_log_has_no_vote_after_a_restart() {
+    let mut ensemble = stopped();
+    (1..3).for_each(|index| start_alone(&mut ensemble, index));
+    (1..3).for_each(|index| ensemble.stop_server(index));
+    (1..3).for_each(|index| start_as_member(&mut ensemble, index));
+    (1..3).for_each(|index| ensemble.stop_server(index));
+    (0..2).for_each(|index| start_as_member(&mut ensemble, index));
+    assert!(!ensemble.replicas().any(replica::Replica::is_serving));
+}
+
+#[test]
+pub(crate) fn the_advice_after_a_majority_ran_alone_keeps_the_newest_write() {
+    let mut ensemble = stopped();
+    (1..3).for_each(|index| start_alone(&mut ensemble, index));
+    (0..3).for_each(|index| start_as_member(&mut ensemble, index));
+    for replica in ensemble.replicas() {
+        let servers = vec![ServerId(1)];
+        let need = replica.waiting().map(|it| it.need);
+        assert_eq!(need, Some(Need::StandaloneRun { servers }));
+    }
+    (0..3).for_each(|index| ensemble.stop_server(index));
+    start_alone(&mut ensemble, 0);
+    (0..3).for_each(|index| start_as_member(&mut ensemble, index));
+    assert_all_vote_and_have(&mut ensemble, "/last");
+}
+
+#[test]
+pub(crate) fn a_sole_voter_grows_with_restarts_between_any_steps() {
+    for restarts in 0..1_u8 << 4 {
+        let mut ensemble = Ensemble::start_growing(1, 3, NO_SNAPSHOTS, 1);
+        let mut steps = 0..;
+        let mut end_step = |ensemble: &mut Ensemble| {
+            if steps.next().is_some_and(|step| restarts >> step & 1 == 1) {
+                ensemble.stop_server(0);
+                ensemble.start_server(0);
+            }
+            ensemble.advance(TICK * 10);
+            connect(ensemble, 0)
+        };
+        let mut client = end_step(&mut ensemble);
+        write(&mut ensemble, 0, &mut client, "/kept");
+        end_step(&mut ensemble);
+        ensemble.start_server(1);
+        let mut client = end_step(&mut ensemble);
+        add_voter(&mut ensemble, 1, &mut client);
+        let mut client = end_step(&mut ensemble);
+        ensemble.start_server(2);
+        add_voter(&mut ensemble, 2, &mut client);
+        assert_all_vote_and_have(&mut ensemble, "/kept");
+    }
+}
+
+#[test]
+fn a_sole_voter_grows_after_a_crash_at_any_point_of_the_first_join() {
+    for deliveries in 0..60 {
+        let mut ensemble = Ensemble::start_growing(1, 2, NO_SNAPSHOTS, 1);
+        start_alone(&mut ensemble, 0);
+        let mut client = connect(&mut ensemble, 0);
+        write(&mut ensemble, 0, &mut client, "/kept");
+        ensemble.launch_server(1);
+        let left = std::cell::Cell::new(deliveries);
+        ensemble.run_until(|_| left.replace(left.get() - 1) <= 0);
+        start_alone(&mut ensemble, 0);
+        let mut client = connect(&mut ensemble, 0);
+        add_voter(&mut ensemble, 1, &mut client);
+        ensemble.advance(TICK * 4);
+        assert_all_vote_and_have(&mut ensemble, "/kept");
+    }
+}
