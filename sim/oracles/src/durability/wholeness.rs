@@ -91,10 +91,10 @@ impl Durability {
             Wholeness::Whole | Wholeness::Replacing => Ok(()),
             Wholeness::Waiting => {
                 let what = "is not whole, and uses its disk before a leader offers it an epoch";
-                Err(Rule::LogDurability.violated_by(server, what))
+                Err(Rule::UndoneLeavesNoTrace.violated_by(server, what))
             }
             Wholeness::Offered => {
-                Rule::LogDurability.checked();
+                Rule::UndoneLeavesNoTrace.checked();
                 self.wholeness[server] = Wholeness::Replacing;
                 self.damage[server] = Damage::Started;
                 self.logs[server] = LogState::unknown();

@@ -255,7 +255,7 @@ rules! {
             "every undo; the end of a run with a mistake";
         UndoneLeavesNoTrace B4 Liveness "undone leaves no trace"
             "once all mistakes are undone, every server serves again without an operator"
-            "the last undo, if nothing was committed meanwhile: no quorum has given up its files; as L1";
+            "every disk task of a server that is not whole; the last undo, if nothing was committed meanwhile: no quorum has given up its files; as L1";
     }
     Liveness {
         Recovery L1 Liveness "recovery"
