@@ -101,7 +101,7 @@ fn a_server_stops_when_an_operation_fails_and_comes_back() {
 }
 
 #[test]
-fn a_server_stops_while_its_snapshot_disk_is_missing() {
+fn a_server_is_not_whole_while_its_snapshot_disk_is_missing() {
     let mut stage = prepare(6, 20);
     let leader = stage.leader();
     assert!(stage.inject(Fault::IoErrors {
@@ -113,7 +113,7 @@ fn a_server_stops_while_its_snapshot_disk_is_missing() {
     stage.work_ms(4_000);
     let report = finish(stage);
     assert!(counter(&report, "snapshot disk gone") > 0);
-    assert!(counter(&report, "refused to start") > 0);
+    assert!(counter(&report, "reason: not-whole") > 0);
 }
 
 #[test]

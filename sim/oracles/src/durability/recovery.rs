@@ -119,7 +119,11 @@ impl Durability {
         Ok(())
     }
 
-    fn check_amnesia_detected(&self, server: usize, zab: &Summary) -> Result<(), Violation> {
+    pub(super) fn check_amnesia_detected(
+        &self,
+        server: usize,
+        zab: &Summary,
+    ) -> Result<(), Violation> {
         if self.is_lone_voter(server) {
             Rule::AmnesiaDetected
                 .excused("because no other server relies on the only voter's promise");

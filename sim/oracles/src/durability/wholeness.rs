@@ -36,6 +36,9 @@ impl Durability {
             self.on_replaced(server);
         }
         self.wholeness[server] = Wholeness::Whole;
+        if self.lacks_promise(server) {
+            self.check_amnesia_detected(server, zab)?;
+        }
         if is_whole {
             return Ok(());
         }
@@ -46,6 +49,13 @@ impl Durability {
         self.wholeness[server] = Wholeness::Waiting;
         self.kept_epoch[server] = zab.accepted.0;
         self.check_empty(server, zab)
+    }
+
+    /// Whether the log has an epoch that the disk does not show to be promised.
+    fn lacks_promise(&self, server: usize) -> bool {
+        let image = &self.images[server];
+        let accepted = image.promise.map_or(0, |promise| promise.accepted);
+        image.last() >> 32 > u64::from(accepted)
     }
 
     /// Until it sets its files aside, a server that is not whole uses none of them.
