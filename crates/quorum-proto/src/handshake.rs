@@ -6,10 +6,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zab_core::DiskMark;
-use zk_types::{Membership, ServerId};
+use zk_types::{Membership, ServerId, Zxid};
 
 /// The version of everything in this crate. See `docs/formats/peer-wire.md` for when it rises.
-pub const PROTOCOL_VERSION: u16 = 8;
+pub const PROTOCOL_VERSION: u16 = 9;
 
 /// The oldest supported version.
 const PROTOCOL_VERSION_OLDEST: u16 = 1;
@@ -73,6 +73,23 @@ impl QuorumSum {
             checksum: sum.finalize().to_be_bytes(),
             is_logged,
         }
+    }
+}
+
+/// How much memory the replicated data takes after one record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DataSize {
+    /// The record, which is committed.
+    pub zxid: Zxid,
+    /// The size.
+    pub bytes: u64,
+}
+
+impl DataSize {
+    /// The data takes `bytes` after the record `zxid`.
+    pub fn new(zxid: Zxid, bytes: u64) -> DataSize {
+        DataSize { zxid, bytes }
     }
 }
 
@@ -148,6 +165,10 @@ pub struct Handshake {
     /// The sender's quorums. Since version 8, and only sent together with
     /// [`Handshake::reads_batches`].
     pub quorum_sum: Option<QuorumSum>,
+    /// The newest size that the sender knows of. In a callback it asks for the receiver's, which
+    /// the reply states. On the quorum port it asks the leader to skip the states before it. Since
+    /// version 9, and only sent together with [`Handshake::quorum_sum`].
+    pub data_size: Option<DataSize>,
 }
 
 /// The process that sent a handshake, and where it runs.
@@ -198,12 +219,17 @@ impl Handshake {
             history: Vec::new(),
             reads_batches: false,
             quorum_sum: None,
+            data_size: None,
         }
     }
 
     fn version(&self) -> u16 {
         if self.process.is_some() && self.reads_batches {
-            if self.quorum_sum.is_some() { 8 } else { 7 }
+            match (self.quorum_sum, self.data_size) {
+                (Some(_), Some(_)) => 9,
+                (Some(_), None) => 8,
+                (None, _) => 7,
+            }
         } else if self.process.is_some() {
             6
         } else if self.reads_heartbeats {
@@ -249,6 +275,9 @@ impl Handshake {
         if let Some(sum) = self.quorum_sum.filter(|_| version >= 8) {
             crate::frame::serialize(&sum, out);
         }
+        if let Some(size) = self.data_size.filter(|_| version >= 9) {
+            crate::frame::serialize(&size, out);
+        }
     }
 
     /// Bytes after the known fields belong to a later version and are skipped.
@@ -288,7 +317,12 @@ impl Handshake {
         {
             (handshake.process, handshake.history) = (Some(process), history);
             handshake.reads_batches = version >= 7;
-            handshake.quorum_sum = postcard::from_bytes(rest).ok().filter(|_| version >= 8);
+            if version >= 8
+                && let Ok((sum, rest)) = postcard::take_from_bytes(rest)
+            {
+                handshake.quorum_sum = Some(sum);
+                handshake.data_size = postcard::from_bytes(rest).ok().filter(|_| version >= 9);
+            }
         }
         Ok(handshake)
     }

@@ -16,7 +16,9 @@ mod shared;
 pub use compat::{Frame, encode_greeting, encode_hello, encode_message, encode_notification};
 pub use decoder::{DecodeError, Decoder};
 pub use frame::PeerFrame;
-pub use handshake::{Handshake, Hello, MembersSum, PROTOCOL_VERSION, PortKind, Process, QuorumSum};
+pub use handshake::{
+    DataSize, Handshake, Hello, MembersSum, PROTOCOL_VERSION, PortKind, Process, QuorumSum,
+};
 
 #[cfg(test)]
 mod tests;

@@ -106,8 +106,8 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
             servers(other)
         ),
         Need::Memory { used, limit } => format!(
-            "the data takes {} MiB, and this server can hold {} MiB; restart it with as much memory as the others, \
-             and raise vivarium.memoryLimit if it is set",
+            "the data takes {} MiB, and this server can hold {} MiB; it returns by itself once the data fits, \
+             so delete znodes, or restart it with as much memory as the others, and raise vivarium.memoryLimit if it is set",
             used.div_ceil(1 << 20),
             limit >> 20
         ),

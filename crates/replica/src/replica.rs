@@ -359,7 +359,7 @@ impl Replica {
             self.links.announce_members(self.now);
         }
         self.update_status();
-        self.withdraw_if_outgrown();
+        self.withdraw_or_return();
         self.renew_leases();
         self.send_proposals();
         self.report.on_batch_end(self.now);

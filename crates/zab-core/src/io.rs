@@ -191,8 +191,9 @@ pub enum Input {
     PingLearners,
     /// The same, but only voters are pinged.
     PingVoters,
-    /// The server cannot hold the state. It gives up its role, and until the next start it neither
-    /// votes nor follows. Its log and its promise stay as they are, as if it had been stopped.
+    /// The server cannot hold the state. It gives up its role, and until [`Input::Return`] it
+    /// neither votes nor follows. Its log and its promise stay as they are, as if it had been
+    /// stopped.
     Withdraw,
     /// Another server has dialled this one. The link is closed if it has another history.
     Accepted {
@@ -226,6 +227,16 @@ pub enum Input {
         by: ServerId,
         /// Its [`Outline::abridged_for`] this server.
         outline: Outline,
+    },
+    /// Ends [`Input::Withdraw`]: the server looks for a leader again.
+    Return,
+    /// A learner cannot hold the states before `zxid`, so it gets a snapshot in place of the
+    /// records up to there. Pass this directly after [`Input::Accepted`].
+    LearnerSkips {
+        /// The link.
+        link: LinkId,
+        /// A committed record.
+        zxid: Zxid,
     },
 }
 

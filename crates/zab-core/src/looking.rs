@@ -304,6 +304,12 @@ impl Looking {
         }
     }
 
+    pub(crate) fn on_learner_skips(&mut self, link: LinkId, zxid: zk_types::Zxid) {
+        if let Some(waiting) = self.waiting.values_mut().find(|it| it.link == link) {
+            waiting.skips_to = zxid;
+        }
+    }
+
     pub(crate) fn on_learner_history(&mut self, link: LinkId, history: LearnerHistory) {
         if let Some(waiting) = self.waiting.values_mut().find(|it| it.link == link) {
             waiting.history = history;

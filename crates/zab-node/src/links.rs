@@ -5,6 +5,7 @@
 //! dials again after a long silence.
 
 mod authentication;
+mod data_size;
 mod effect;
 mod first_members;
 mod handshake;
@@ -26,6 +27,7 @@ pub use effect::{Effect, PeerPort, Rejection, accepted_link};
 pub use handshake::AddressBook;
 pub use need::{Need, Waiting};
 pub(crate) use processes::Release;
+pub use quorum_proto::DataSize;
 pub use routes::Routes;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -33,6 +35,7 @@ use alloc::vec::Vec;
 use auth::PeerAuthRules;
 use authentication::Authentication;
 use core::time::Duration;
+use data_size::DataSizes;
 use hints::{Exchange, Hint};
 use member_lists::MemberLists;
 use mesh::MeshPeer;
@@ -102,6 +105,7 @@ pub struct Links {
     unadmitted: BTreeSet<(Instant, LinkId)>,
     auth: Authentication,
     wait: Wait,
+    data_sizes: DataSizes,
     effects: VecDeque<Effect>,
 }
 
@@ -133,6 +137,10 @@ enum Purpose {
     },
     /// A link to an election port, which only asks which process listens there.
     Callback {
+        to: ServerId,
+    },
+    /// A callback that asks for the size of the data.
+    Inquiry {
         to: ServerId,
     },
     ElectionIn {
@@ -169,7 +177,8 @@ impl Link {
             Purpose::ElectionOut { to }
             | Purpose::QuorumOut { to, .. }
             | Purpose::Announcement { to }
-            | Purpose::Callback { to } => Some(to),
+            | Purpose::Callback { to }
+            | Purpose::Inquiry { to } => Some(to),
             Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => None,
         }
     }
@@ -181,7 +190,8 @@ impl Link {
             Purpose::ElectionOut { .. }
             | Purpose::QuorumOut { .. }
             | Purpose::Announcement { .. }
-            | Purpose::Callback { .. } => false,
+            | Purpose::Callback { .. }
+            | Purpose::Inquiry { .. } => false,
         }
     }
 }
@@ -226,6 +236,7 @@ impl Links {
             unadmitted: BTreeSet::new(),
             auth: Authentication::new(auth, nonces),
             wait: Wait::new(settings, now),
+            data_sizes: DataSizes::new(settings),
             effects: VecDeque::new(),
         };
         links.set_members(members, None);
@@ -243,6 +254,7 @@ impl Links {
             Purpose::ElectionOut { to } => !voters.contains(&to),
             Purpose::Announcement { .. } => true,
             Purpose::Callback { .. }
+            | Purpose::Inquiry { .. }
             | Purpose::ElectionIn { .. }
             | Purpose::QuorumOut { .. }
             | Purpose::QuorumIn { .. } => false,
@@ -302,6 +314,7 @@ impl Links {
         let handshake = self.unadmitted.first().map(|(until, _)| *until);
         redial
             .chain(handshake)
+            .chain(self.data_sizes.ask_at)
             .chain(self.processes.next_deadline())
             .chain(self.auth.next_deadline())
             .min()
@@ -320,6 +333,7 @@ impl Links {
         self.end_unanswered_callbacks(now);
         self.drop_expired_hint(now);
         self.redial_due(now);
+        self.inquire_if_due(now);
     }
 
     /// Opens a quorum link that the protocol names `protocol`.
@@ -442,7 +456,8 @@ impl Links {
             }
             Purpose::ElectionIn { .. }
             | Purpose::QuorumIn { from: None, .. }
-            | Purpose::Announcement { .. } => {}
+            | Purpose::Announcement { .. }
+            | Purpose::Inquiry { .. } => {}
             Purpose::Callback { to } => self.on_callback_failed(now, to),
         }
     }
@@ -485,7 +500,8 @@ impl Links {
             Purpose::ElectionIn { .. }
             | Purpose::QuorumIn { from: None, .. }
             | Purpose::Announcement { .. }
-            | Purpose::Callback { .. } => {}
+            | Purpose::Callback { .. }
+            | Purpose::Inquiry { .. } => {}
         }
     }
 
@@ -553,7 +569,8 @@ impl Links {
             Purpose::ElectionOut { .. }
             | Purpose::ElectionIn { .. }
             | Purpose::Announcement { .. }
-            | Purpose::Callback { .. } => {}
+            | Purpose::Callback { .. }
+            | Purpose::Inquiry { .. } => {}
         }
         Some(link)
     }

@@ -1,7 +1,7 @@
 //! Checks that an ensemble serves *while* its faults last, whenever a quorum of its voters is
 //! sound.
 //!
-//! A server is *sound* unless a partition has ever touched it, the data has ever exceeded its
+//! A server is *sound* unless a partition has ever touched it, the data has recently exceeded its
 //! limit, or it has not served since a fault stopped it. A sound server may be slow, within the
 //! bounds of [`Slowness`]. One that has lost its disk counts for a quorum once it has its vote back.
 
@@ -20,11 +20,15 @@ use sim_script::names::{Machine, server_name};
 use sim_script::settings::Settings;
 use std::ops::Range;
 use zab_core::Role;
-use zk_types::Epoch;
+use zk_types::{Epoch, Zxid};
 
 /// The longest wait for service, in units of `syncLimit`: one to miss the old leader, about three
 /// for an attempt with a candidate that is not sound, and the rest for slow syncs and round trips.
 const ELECTION_LIMITS: u64 = 10;
+
+/// The longest that a server may stay out after the data fits again, in the same unit: one until it
+/// asks for the size, one for the answer, and the rest for a snapshot.
+const RETURN_LIMITS: u64 = 6;
 
 #[derive(Clone)]
 pub struct Availability {
@@ -37,7 +41,10 @@ pub struct Availability {
 struct ServerRecord {
     was_partitioned: bool,
     is_recovering: bool,
-    was_too_small: bool,
+    /// Until when it may stay out because the data has exceeded its limit.
+    too_small_until: Option<Micros>,
+    /// Its last applied record at the last check.
+    applied: Zxid,
     /// Until when its leader may not count it.
     voteless_until: Micros,
     /// Its leader and epoch at the last check.
@@ -61,7 +68,7 @@ struct Isolation {
 
 impl ServerRecord {
     fn is_sound(&self) -> bool {
-        !self.was_partitioned && !self.is_recovering && !self.was_too_small
+        !self.was_partitioned && !self.is_recovering && self.too_small_until.is_none()
     }
 
     fn owes_at(&self, time: Micros) -> bool {
@@ -124,11 +131,37 @@ impl Availability {
         }
     }
 
-    /// `bytes` is the size of the largest tree and its sessions.
-    pub fn on_data_size(&mut self, settings: &Settings, bytes: u64) {
+    /// `trees` has each running server's last applied record, and the size of its data.
+    pub fn on_data_sizes(
+        &mut self,
+        now: Micros,
+        settings: &Settings,
+        trees: &[Option<(Zxid, u64)>],
+    ) {
+        let exceeds = |bytes, server| {
+            settings
+                .data_limit(server)
+                .is_some_and(|it| bytes > it as u64)
+        };
+        let newest = trees.iter().flatten().map(|(applied, _)| *applied).max();
+        let mut largest = 0;
+        for (server, (record, tree)) in self.servers.iter_mut().zip(trees).enumerate() {
+            let Some((applied, bytes)) = *tree else {
+                continue;
+            };
+            // The tree that a server has withdrawn with must not excuse it for ever.
+            let is_left_behind = Some(applied) < newest && applied == record.applied;
+            if !(is_left_behind && exceeds(bytes, server)) {
+                largest = largest.max(bytes);
+            }
+            record.applied = applied;
+        }
         for (server, record) in self.servers.iter_mut().enumerate() {
-            let limit = settings.data_limit(server);
-            record.was_too_small |= limit.is_some_and(|limit| bytes > limit as u64);
+            record.too_small_until = if exceeds(largest, server) {
+                Some(now + RETURN_LIMITS * settings.longest_sync_timeout())
+            } else {
+                record.too_small_until.filter(|until| now < *until)
+            };
         }
     }
 
@@ -188,7 +221,7 @@ impl Availability {
                 record.owes_from = Some(now + aftermath);
             }
             record.has_served |= term.is_some();
-            let may_stay_out = record.was_partitioned || record.was_too_small;
+            let may_stay_out = record.was_partitioned || record.too_small_until.is_some();
             let is_down = |server: usize| roles[server].is_none();
             let lost_leader = joined_by(roles[server]).is_some_and(is_down);
             if !applies || term.is_some() || is_down(server) || lost_leader || may_stay_out {

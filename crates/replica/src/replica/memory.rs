@@ -1,5 +1,5 @@
 //! Computes the limit on the data size, which is what a quorum of the voters can hold. Takes this
-//! server out of the ensemble if the data outgrows it, and warns about memory pressure.
+//! server out of the ensemble while the data outgrows it, and warns about memory pressure.
 //! Source: ADR 0022.
 
 use super::pool::Pool;
@@ -12,6 +12,7 @@ use core::time::Duration;
 use server_metrics::MemoryShown;
 use zab_core::io::{Input as ZabInput, Message};
 use zab_core::{Quorum, Role};
+use zab_node::links::DataSize;
 use zk_types::{Instant, ServerId, mutant};
 
 /// The percentages of the limit at which the warning begins and ends.
@@ -37,8 +38,8 @@ pub(super) struct Memory {
     quorum_limit: (u64, ServerId),
     /// Whether that is the limit of a quorum that serves now.
     is_quorum_serving: bool,
-    /// The size of the data that made this server withdraw.
-    outgrown_at: Option<u64>,
+    /// Whether this server has withdrawn because of the size of the data.
+    pub(super) is_outgrown: bool,
     pub(super) is_high: bool,
     pub(super) pool: Pool,
     /// The last count of refused writes, and when more may be reported.
@@ -53,7 +54,7 @@ impl Memory {
             peer_limits: BTreeMap::new(),
             quorum_limit: (budget.data().unwrap_or(UNLIMITED), me),
             is_quorum_serving: false,
-            outgrown_at: None,
+            is_outgrown: false,
             is_high: false,
             pool: Pool::new(budget.pool(0, 0)),
             refusals: 0,
@@ -86,7 +87,9 @@ impl Replica {
 
     /// The size of the data and this server's own data limit, while it is out because of them.
     pub(super) fn outgrown(&self) -> Option<(u64, u64)> {
-        Some((self.memory.outgrown_at?, self.memory.own_limit()))
+        let newest = self.links.newest_data_size();
+        let size = newest.filter(|_| self.memory.is_outgrown)?;
+        Some((size.bytes, self.memory.own_limit()))
     }
 
     /// The voters whose own limit is known to be below the ensemble's.
@@ -135,17 +138,36 @@ impl Replica {
 
     /// Withdraws if this server cannot hold the data, and a quorum that serves can. If none can,
     /// the data has stopped growing, and every server stays, so that clients can delete znodes.
-    pub(super) fn withdraw_if_outgrown(&mut self) {
-        let (memory, data) = (&self.memory, self.data_bytes());
-        if !can_hold(memory.own_limit(), data)
-            && can_hold(memory.quorum_limit.0, data)
+    ///
+    /// Returns once the data is within the limit itself, so that small changes do not make the
+    /// server come and go. Until it has caught up, its own tree is outdated, and is no reason to
+    /// leave again.
+    pub(super) fn withdraw_or_return(&mut self) {
+        let own = self.own_size();
+        let stated = (!self.state.is_loading() && !self.is_applying()).then_some(own);
+        self.links.set_data_size(stated);
+        let memory = &self.memory;
+        if let Some(newest) = self.links.newest_data_size() {
+            let fits = newest.bytes <= memory.own_limit();
+            if memory.is_outgrown && mutant!("outgrown-server-stays-out", fits, false) {
+                self.memory.is_outgrown = false;
+                self.links.end_size_inquiries();
+                self.work.push_back(Work::Zab(ZabInput::Return));
+                self.settle();
+            }
+        } else if !can_hold(memory.own_limit(), own.bytes)
+            && can_hold(memory.quorum_limit.0, own.bytes)
             && memory.is_quorum_serving
-            && memory.outgrown_at.is_none()
         {
-            self.memory.outgrown_at = Some(data);
+            self.memory.is_outgrown = true;
             self.work.push_back(Work::Zab(ZabInput::Withdraw));
             self.settle();
+            self.links.begin_size_inquiries(self.now, self.own_size());
         }
+    }
+
+    fn own_size(&self) -> DataSize {
+        DataSize::new(self.state.applied(), self.data_bytes())
     }
 
     /// Replaces the offer of a snapshot that this server could not load. Otherwise it would install
@@ -163,7 +185,8 @@ impl Replica {
         };
         let (limit, data) = (self.memory.own_limit(), self.data_bytes());
         let mut loaded = id.bytes;
-        if data > limit {
+        // A server that returns has been told the size, and its own tree says nothing about it.
+        if data > limit && self.links.newest_data_size().is_none() {
             // A tree is larger than its file. This one is large enough to show by how much.
             let surplus = self.state.tree().node_count() as u64 * NODE_SURPLUS_BYTES;
             let percent = data * 100 / data.saturating_sub(surplus).max(1);
@@ -173,7 +196,9 @@ impl Replica {
         if !is_offer || loaded <= limit.saturating_add(limit / 2) {
             return input;
         }
-        self.memory.outgrown_at = Some(loaded);
+        self.memory.is_outgrown = true;
+        let offered = DataSize::new(id.zxid, loaded);
+        self.links.begin_size_inquiries(self.now, offered);
         ZabInput::Withdraw
     }
 

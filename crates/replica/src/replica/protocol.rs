@@ -54,7 +54,7 @@ impl Replica {
                 self.apply_backlog();
                 self.submissions.clear();
                 self.on_role(role);
-                if self.outgrown().is_some() {
+                if self.memory.is_outgrown {
                     // No leader will come, so held clients should move at once.
                     self.end_service();
                 }

@@ -333,6 +333,30 @@ fn a_small_voter_limits_only_itself_and_returns_with_more_memory() {
 }
 
 #[test]
+fn an_outgrown_voter_returns_only_once_the_data_is_within_its_limit() {
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    let small = (ensemble.leader() + 1) % 3;
+    restart_with(&mut ensemble, small, Some(SMALL_LIMIT));
+    assert_eq!(write(&mut ensemble, 20_000), 0);
+    let last = ensemble.replica(small).summary().last;
+
+    // It would not withdraw at this size, but a little growth would make it.
+    assert_eq!(write(&mut ensemble, 4_500), 0);
+    let data = ensemble.replica(ensemble.leader()).show_memory().data;
+    assert!(
+        (SMALL_LIMIT / 2 + 1..SMALL_LIMIT * 5 / 8).contains(&data),
+        "{data}"
+    );
+    ensemble.advance(Duration::from_secs(25));
+    assert!(is_outgrown(ensemble.replica(small)));
+    assert_eq!(ensemble.replica(small).summary().last, last);
+
+    assert_eq!(write(&mut ensemble, 0), 0);
+    ensemble.advance(Duration::from_secs(25));
+    assert!(ensemble.replica(small).is_serving());
+}
+
+#[test]
 fn a_small_voter_sets_the_limit_while_the_quorum_needs_it() {
     let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     let [small, large] = [1, 2].map(|offset| (ensemble.leader() + offset) % 3);

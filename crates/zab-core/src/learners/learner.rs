@@ -29,6 +29,8 @@ pub(crate) struct Learner {
     /// See [`crate::Handshake::reads_heartbeats`].
     pub(crate) reads_heartbeats: bool,
     pub(crate) history: LearnerHistory,
+    /// See [`crate::io::Input::LearnerSkips`].
+    pub(crate) skips_to: Zxid,
     /// When its synchronisation last made progress.
     pub(crate) progress_at: Instant,
     /// The last ping round it answered.
@@ -153,6 +155,7 @@ impl Learner {
             confirmation: Confirmation::Given,
             heard_at: now,
             reads_heartbeats: false,
+            skips_to: Zxid::ZERO,
             history: LearnerHistory::default(),
             progress_at: now,
             pong: 0,
@@ -242,6 +245,13 @@ impl Learner {
     /// Whether it was sent the epoch, and is pinged.
     pub(crate) fn knows_epoch(&self) -> bool {
         !matches!(self.stage, LearnerStage::Connected | LearnerStage::Informed)
+    }
+
+    /// The earliest state from which the learner may continue with records. A snapshot can only be
+    /// taken of what has been delivered.
+    pub(crate) fn first_state(&self, cx: &Context) -> Zxid {
+        mutant!("returning-server-gets-old-states", return Zxid::ZERO);
+        self.skips_to.min(cx.store.delivered())
     }
 
     /// Whether further records wait for an acknowledgement.

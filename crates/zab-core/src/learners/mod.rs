@@ -21,6 +21,7 @@ pub(crate) struct Waiting {
     pub(crate) info: Option<(Epoch, Standing)>,
     pub(crate) reads_heartbeats: bool,
     pub(crate) history: LearnerHistory,
+    pub(crate) skips_to: Zxid,
 }
 
 impl Waiting {
@@ -30,6 +31,7 @@ impl Waiting {
             info: None,
             reads_heartbeats: false,
             history: LearnerHistory::default(),
+            skips_to: Zxid::ZERO,
         }
     }
 }
@@ -94,10 +96,11 @@ impl Learners {
         position: Position,
         epoch: Epoch,
     ) -> Result<(), CloseReason> {
-        let plan = plan(cx.store.log.segments(), cx.store.log.start(), &position);
         let Some(learner) = self.by_link.get_mut(&link) else {
             return Ok(());
         };
+        let start = cx.store.log.start().max(learner.first_state(cx));
+        let plan = plan(cx.store.log.segments(), start, &position);
         let server = learner.server;
         if core::mem::take(&mut learner.is_queued) {
             // Time spent in the queue does not count against the learner.
@@ -207,6 +210,7 @@ impl Learners {
         if let Some(learner) = self.by_link.get_mut(&waiting.link) {
             learner.reads_heartbeats = waiting.reads_heartbeats;
             learner.history = waiting.history;
+            learner.skips_to = waiting.skips_to;
         }
     }
 

@@ -27,7 +27,8 @@ impl Learners {
     ) {
         let is_queued = self.must_queue(cx, link);
         let learner = self.by_link.get_mut(&link).expect("the link has a learner");
-        match cx.store.snapshot_for(common, learner.staged) {
+        let too_early = Zxid(learner.first_state(cx).0.saturating_sub(1));
+        match cx.store.snapshot_for(common.max(too_early), learner.staged) {
             _ if is_queued => {
                 learner.stage = LearnerStage::Waiting(position);
                 learner.is_queued = true;

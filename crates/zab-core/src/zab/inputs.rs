@@ -16,6 +16,12 @@ impl Zab {
                 cx.has_withdrawn = true;
                 Next::LOOK
             }
+            Input::Return if cx.has_withdrawn => {
+                cx.has_withdrawn = false;
+                Next::LOOK
+            }
+            Input::Return => Next::Stay,
+            Input::LearnerSkips { link, zxid } => self.on_learner_skips(link, zxid),
             Input::Notification { .. } | Input::VotersHinted { .. } if cx.has_withdrawn => {
                 Next::Stay
             }

@@ -93,6 +93,15 @@ impl Zab {
         }
     }
 
+    pub(super) fn on_learner_skips(&mut self, link: LinkId, zxid: zk_types::Zxid) -> Next {
+        if let RoleState::Looking(looking) = &mut self.role {
+            looking.on_learner_skips(link, zxid);
+        } else if let Some(learner) = self.role.learner_mut(link) {
+            learner.skips_to = zxid;
+        }
+        Next::Stay
+    }
+
     pub(crate) fn note_reads_heartbeats(&mut self, link: LinkId) {
         if let RoleState::Looking(looking) = &mut self.role {
             looking.on_reads_heartbeats(link);

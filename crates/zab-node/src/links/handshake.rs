@@ -47,7 +47,8 @@ impl Links {
         let (port, recipient) = match link.purpose {
             Purpose::ElectionOut { to }
             | Purpose::Announcement { to }
-            | Purpose::Callback { to } => (PortKind::Election, to),
+            | Purpose::Callback { to }
+            | Purpose::Inquiry { to } => (PortKind::Election, to),
             Purpose::QuorumOut { to, .. } => (PortKind::Quorum, to),
             // Only the dialling side sends a handshake.
             Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => return,
@@ -59,8 +60,14 @@ impl Links {
             handshake.history.extend(self.known_fork_bytes(recipient));
         }
         let link = self.links.get_mut(&id).expect("the link is open");
+        if let Purpose::Inquiry { .. } | Purpose::QuorumOut { .. } = link.purpose {
+            handshake.data_size = self.data_sizes.newest;
+        }
         if let Some(process) = &mut handshake.process {
-            process.is_callback = matches!(link.purpose, Purpose::Callback { .. });
+            process.is_callback = matches!(
+                link.purpose,
+                Purpose::Callback { .. } | Purpose::Inquiry { .. }
+            );
         }
         PeerFrame::Handshake(handshake).encode_vectored(&mut link.out);
         self.unflushed.insert(id);
@@ -76,7 +83,8 @@ impl Links {
             Purpose::ElectionIn { .. }
             | Purpose::QuorumIn { .. }
             | Purpose::Announcement { .. }
-            | Purpose::Callback { .. } => {}
+            | Purpose::Callback { .. }
+            | Purpose::Inquiry { .. } => {}
         }
     }
 
@@ -185,6 +193,12 @@ impl Links {
             peer: server,
             handshake: stated,
         }));
+        if let Some(size) = handshake.data_size {
+            self.effects.push_back(Effect::Zab(ZabInput::LearnerSkips {
+                link: protocol,
+                zxid: size.zxid,
+            }));
+        }
     }
 
     /// Tells a dialling server which server it has reached.
@@ -195,6 +209,7 @@ impl Links {
             let mut reply = self.handshake(theirs.hello.sender, theirs.hello.port);
             reply.history = self.history_bytes_for(theirs);
             reply.history.extend(self.conflict_bytes(theirs));
+            reply.data_size = theirs.data_size.and(self.data_sizes.own);
             PeerFrame::Handshake(reply).encode(&mut bytes);
             self.send_at_once(id, bytes);
         }
@@ -211,7 +226,8 @@ impl Links {
         let (to, port) = match self.links[&id].purpose {
             Purpose::ElectionOut { to }
             | Purpose::Announcement { to }
-            | Purpose::Callback { to } => (to, PeerPort::Election),
+            | Purpose::Callback { to }
+            | Purpose::Inquiry { to } => (to, PeerPort::Election),
             Purpose::QuorumOut { to, .. } => (to, PeerPort::Quorum),
             Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => return,
         };

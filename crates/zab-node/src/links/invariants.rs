@@ -30,7 +30,9 @@ impl Links {
                 Purpose::ElectionIn { from: None } | Purpose::QuorumIn { from: None, .. } => {
                     self.unadmitted.iter().any(|(_, other)| other == id)
                 }
-                Purpose::Announcement { .. } | Purpose::Callback { .. } => true,
+                Purpose::Announcement { .. }
+                | Purpose::Callback { .. }
+                | Purpose::Inquiry { .. } => true,
             };
             invariants! { violated;
                 "every link is indexed, or has a handshake timeout" => is_indexed,

@@ -167,6 +167,7 @@ impl Links {
                 | Purpose::ElectionOut { .. }
                 | Purpose::Announcement { .. }
                 | Purpose::Callback { .. }
+                | Purpose::Inquiry { .. }
                 | Purpose::QuorumIn { .. }
                 | Purpose::QuorumOut { .. } => None,
             })

@@ -116,6 +116,10 @@ impl Links {
                 self.note_outline(to, &reply);
                 self.on_callback_reply(now, to, &reply);
             }
+            (Purpose::Inquiry { to }, PeerFrame::Handshake(reply)) => {
+                self.close(id);
+                self.on_inquiry_reply(to, &reply);
+            }
             (Purpose::ElectionIn { from: Some(from) }, PeerFrame::Notification(notification)) => {
                 self.note_heard(now, from, Heard::Notification(notification));
                 self.effects

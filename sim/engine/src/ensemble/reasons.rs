@@ -73,6 +73,17 @@ impl Ensemble {
         host.last_verdict > since || now > since + VERDICT_INTERVAL_MAX
     }
 
+    /// Whether the newest tree of any running server is within this one's data limit.
+    pub(crate) fn data_fits(&self, server: usize) -> bool {
+        let running = self.hosts.iter().filter_map(Host::replica);
+        let newest = running.max_by_key(|replica| replica.applied());
+        let bytes = newest.map_or(0, |replica| replica.show_memory().data);
+        let limit = self.hosts[server]
+            .replica()
+            .and_then(|it| it.show_memory().limit);
+        limit.is_none_or(|limit| bytes <= limit / 2)
+    }
+
     /// A fact that contradicts the reason.
     fn refutation(
         &mut self,
@@ -115,7 +126,8 @@ impl Ensemble {
                 (is_counted, "its leader counts it")
             }
             Need::Membership => (own.members().get(me).is_some(), "it is a member"),
-            Need::Memory { used, limit } => (used < limit, "the data fits"),
+            Need::Memory { used, limit } if used <= limit => (true, "its numbers deny that"),
+            Need::Memory { .. } => (is_healed && self.data_fits(server), "the data fits"),
             Need::Space => {
                 let mut files = self.hosts[server].disk.durable_files();
                 let has_copy = files.any(|(file, _)| file.name.starts_with("replaced-"));

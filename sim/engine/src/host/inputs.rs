@@ -258,9 +258,7 @@ impl Host {
         self.records.input(local, wall, &input);
         Rule::NoServerPanic.checked();
         catch_panic(self.index, || replica.step(local, wall, input))?;
-        if replica.is_outgrown() {
-            cx.oracles.on_withdrawn(self.index);
-        }
+        cx.oracles.set_withdrawn(self.index, replica.is_outgrown());
         self.apply_outputs(cx)
     }
 }

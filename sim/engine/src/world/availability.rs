@@ -12,10 +12,12 @@ impl World {
         let (now, settings) = (self.env.queue.now(), &self.env.settings);
         let interval = settings.shortest_tick() / CHECKS_PER_TICK;
         self.env.queue.after(interval, Event::CheckAvailability);
-        let replicas = self.ensemble.hosts.iter().filter_map(Host::replica);
-        let largest = replicas.map(|replica| replica.show_memory().data).max();
-        self.availability
-            .on_data_size(settings, largest.unwrap_or(0));
+        let tree = |host: &Host| {
+            host.replica()
+                .map(|it| (it.applied(), it.show_memory().data))
+        };
+        let trees = Vec::from_iter(self.ensemble.hosts.iter().map(tree));
+        self.availability.on_data_sizes(now, settings, &trees);
         for (server, host) in self.ensemble.hosts.iter().enumerate() {
             let waiting = host.replica().and_then(Replica::waiting);
             if waiting.is_some_and(|it| it.need == Need::Vote) {

@@ -47,14 +47,17 @@ impl World {
     }
 
     /// Follows the advice of a server that the data has outgrown: restarts it with as much memory
-    /// as the largest server has, or with twice its own if it is the largest.
+    /// as the largest server has, or with twice its own if it is the largest. If the data fits
+    /// again, the server must return by itself.
     fn raise_memory_limits(&mut self) -> Result<(), Violation> {
         for server in 0..self.ensemble.hosts.len() {
-            let host = &mut self.ensemble.hosts[server];
-            let outgrown = host
+            let outgrown = self.ensemble.hosts[server]
                 .replica()
                 .filter(|it| message(it).contains("restart it with as much memory"));
-            if let Some(limit) = outgrown.and_then(|replica| replica.show_memory().limit) {
+            if let Some(limit) = outgrown.and_then(|replica| replica.show_memory().limit)
+                && !self.ensemble.data_fits(server)
+            {
+                let host = &mut self.ensemble.hosts[server];
                 let limits = self.env.settings.memory_limits.iter().copied();
                 let largest = limits.max().filter(|largest| *largest > limit);
                 host.raised_memory_limit = Some(largest.unwrap_or(2 * limit));

@@ -21,10 +21,10 @@ impl Oracles {
         self.snapshots_taken[server] = SnapshotsTaken::default();
     }
 
-    /// A server says that the data has outgrown it. Until its next start it owes its peers nothing,
-    /// like one that is down.
-    pub fn on_withdrawn(&mut self, server: usize) {
-        self.links[server].as_mut().expect(STARTED).has_withdrawn = true;
+    /// While a server says that the data has outgrown it, it owes its peers nothing, like one that
+    /// is down. The rules for availability, recovery and reasons bound that time.
+    pub fn set_withdrawn(&mut self, server: usize, has_withdrawn: bool) {
+        self.links[server].as_mut().expect(STARTED).has_withdrawn = has_withdrawn;
     }
 
     pub(super) fn links(&self, server: usize) -> &Links {
