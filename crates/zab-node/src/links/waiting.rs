@@ -225,12 +225,14 @@ impl Links {
         let present: Vec<_> = present.chain([(self.me, own.standing)]).collect();
         let absent = peers.unreachable.iter().copied().chain(peers.refusing());
         let absent: Vec<_> = absent.collect();
-        let need = match need_for_an_election(&present, &absent, quorum) {
-            Need::Refounding { intact } if absent.is_empty() && self.ran_standalone(&present) => {
-                Need::StandaloneRun { servers: intact }
-            }
-            need => need,
-        };
+        let mut need = need_for_an_election(&present, &absent, quorum);
+        if let Need::Refounding { intact } = &need
+            && absent.is_empty()
+            && self.ran_standalone(&present)
+        {
+            let servers = intact.clone();
+            need = Need::StandaloneRun { servers };
+        }
         refusal.filter(|_| need != Need::Election).unwrap_or(need)
     }
 
