@@ -337,16 +337,13 @@ fn an_outgrown_voter_returns_only_once_the_data_is_within_its_limit() {
     let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
     let small = (ensemble.leader() + 1) % 3;
     restart_with(&mut ensemble, small, Some(SMALL_LIMIT));
+    let empty = ensemble.replica(small).show_memory().data;
     assert_eq!(write(&mut ensemble, 20_000), 0);
     let last = ensemble.replica(small).summary().last;
 
     // It would not withdraw at this size, but a little growth would make it.
-    assert_eq!(write(&mut ensemble, 4_500), 0);
-    let data = ensemble.replica(ensemble.leader()).show_memory().data;
-    assert!(
-        (SMALL_LIMIT / 2 + 1..SMALL_LIMIT * 5 / 8).contains(&data),
-        "{data}"
-    );
+    let bytes = usize::try_from(SMALL_LIMIT / 2 + 100 - empty).expect("it is small");
+    assert_eq!(write(&mut ensemble, bytes), 0);
     ensemble.advance(Duration::from_secs(25));
     assert!(is_outgrown(ensemble.replica(small)));
     assert_eq!(ensemble.replica(small).summary().last, last);
