@@ -383,3 +383,26 @@ fn a_bootstrapping_leader_logs_the_new_members_before_becoming_a_member() {
     assert_eq!(machine.zab.members().version(), z(2, 1).0);
     assert_eq!(machine.zab.members().len(), 2);
 }
+
+#[test]
+fn no_epoch_is_offered_to_an_amnesiac_whose_old_link_made_the_quorum() {
+    let mut machine = leading();
+    let link = link(12);
+    machine.step(Input::Accepted {
+        link,
+        peer: ServerId(2),
+        handshake: Handshake::default(),
+    });
+    let (accepted, standing) = (EPOCH, Standing::Amnesiac);
+    machine.recv(link, Message::FollowerInfo { accepted, standing });
+    let is_offer = |message: &Message| matches!(message, Message::LeaderInfo { .. });
+    assert!(!machine.messages().iter().any(is_offer));
+    assert_eq!(machine.zab.summary().role, Role::Looking);
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_offers_an_epoch_without_a_quorum_is_killed() {
+    let test = no_epoch_is_offered_to_an_amnesiac_whose_old_link_made_the_quorum;
+    crate::tests::assert_killed("epoch-offered-without-a-quorum", test);
+}
