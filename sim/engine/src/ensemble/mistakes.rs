@@ -217,7 +217,8 @@ impl Ensemble {
                 let may_return = |(file, instead): &&(File, Option<Vec<u8>>)| {
                     let is_foreign = is_replaced && !file.name.starts_with("log.");
                     let is_untouched = now.get(file).is_none_or(|it| Some(it) == instead.as_ref());
-                    is_untouched || is_foreign || file.name == "history"
+                    let is_constant = file.name == "history" || file.name.ends_with("identity");
+                    is_untouched || is_foreign || is_constant
                 };
                 let returning = mistake.instead.iter().filter(may_return);
                 changes.extend(returning.map(|(file, _)| restore(file)));
