@@ -67,7 +67,7 @@ impl Ensemble {
     ) -> Result<bool, Violation> {
         let mut replicas = self.hosts.iter().filter_map(|host| host.replica());
         let is_changing = self.reconfigs.open_requests().next().is_some()
-            || replicas.any(|replica| replica.requested_members().into_iter().next().is_some());
+            || replicas.any(|replica| replica.requested_members().next().is_some());
         if is_changing || env.settings.migration.is_some() && self.oracles.epochs() == 0 {
             return Ok(false);
         }
