@@ -333,6 +333,7 @@ impl Host {
         self.accepted_clients = 0;
         let started = panics::catch(|| self.records.start(server, disk, local, wall));
         self.disk.crash_after(None);
+        let has_read_failed = self.disk.failed_reads() > failed_reads;
         let name = server_name(self.index);
         let started = started.map_err(|panic| {
             let seen = format!("{name} panicked while it recovered: {panic}");
@@ -358,6 +359,7 @@ impl Host {
             }
             Err(error)
                 if self.disk.failed().is_some()
+                    || (has_read_failed && self.disk.has_lost_directory())
                     || self.refusal.is_some()
                     || self.mistake.is_some()
                     || (cx.settings.beyond
@@ -382,7 +384,6 @@ impl Host {
                 return Err(Rule::Restart.violated(seen).server(self.index));
             }
         };
-        let has_read_failed = self.disk.failed_reads() > failed_reads;
         let (zab, is_whole) = (replica.summary(), replica.hooks().is_whole());
         if is_whole && has_mixed_directories {
             let what = "starts from two directories that name different logs";
