@@ -192,3 +192,30 @@ fn a_node_can_refuse_a_missing_directory() {
         assert_eq!(values(&strict(0).start().await.unwrap()).await, [7]);
     });
 }
+
+#[test]
+fn nodes_without_a_file_wait_and_start_from_their_files_when_it_returns() {
+    run(async {
+        let cluster = stopped_with(7).await;
+        let path = |node: usize, name| {
+            cluster
+                .home
+                .path()
+                .join(format!("{node}/vivarium-1/{name}"))
+        };
+        let rename =
+            |from, to| (0..3).for_each(|it| fs::rename(path(it, from), path(it, to)).unwrap());
+        rename("manifest", "hidden");
+        let mut nodes = Vec::new();
+        for node in 0..3 {
+            nodes.push(cluster.start(node).await);
+        }
+        let (submitted, ()) = tokio::join!(nodes[0].submit(Command::Push(8)), async {
+            rename("hidden", "manifest");
+        });
+        submitted.unwrap();
+        for node in &nodes {
+            assert_eq!(values(node).await, [7, 8]);
+        }
+    });
+}

@@ -108,7 +108,7 @@ fn the_only_voter_of_an_ensemble_leaves_a_damaged_log_for_repair_too() {
         assert!(message.contains("nothing was changed"), "{message}");
     }
     let replica = start(damaged(2), two_voters).expect("server 2 may have a copy");
-    assert_eq!(replica.summary().standing, Standing::Damaged);
+    assert_eq!(replica.summary().standing, Standing::Amnesiac);
 }
 
 #[test]

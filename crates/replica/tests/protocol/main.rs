@@ -25,6 +25,7 @@ mod migration;
 mod multi;
 #[cfg(mutants)]
 mod mutants;
+mod not_whole;
 mod observers;
 mod operators;
 mod ordering;

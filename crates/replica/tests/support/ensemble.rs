@@ -386,6 +386,11 @@ impl Ensemble {
         self.hung = hung;
     }
 
+    /// Copies a file into the directory of a server that may be running.
+    pub(crate) fn put_file(&mut self, index: usize, file: wal::File, bytes: Vec<u8>) {
+        self.servers[index].disk.files.insert(file, bytes);
+    }
+
     /// A snapshot of a running server's volume.
     pub(crate) fn copy_of_disk(&self, index: usize) -> MemoryDisk {
         self.servers[index].disk.clone()
@@ -452,7 +457,8 @@ impl Ensemble {
         for index in 0..self.len() {
             self.input(index, Input::BatchEnd);
         }
-        loop {
+        for step in 0.. {
+            assert!(step < 1_000_000, "the servers never come to rest");
             let busy: Vec<usize> = (0..self.len())
                 .filter(|&index| {
                     !self.servers[index].inbox.is_empty() || self.next_task(index).is_some()

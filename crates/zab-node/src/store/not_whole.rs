@@ -7,7 +7,7 @@ use crate::links::{Links, Need};
 use alloc::boxed::Box;
 use alloc::string::ToString;
 use wal::Replacement;
-use zk_types::{Instant, Membership, mutant};
+use zk_types::{Instant, Membership};
 
 #[derive(Clone, Default)]
 pub(super) struct NotWhole {
@@ -50,7 +50,6 @@ impl Store {
         }
         if let Some(leader) = links.leader_outline() {
             self.wal.release_old_files(&|history, last| {
-                mutant!("old-files-released-to-any-leader", return true);
                 let id = history::decode(history).id();
                 id.is_some_and(|id| leader.has_committed(id, last))
             });

@@ -1,0 +1,98 @@
+//! Members whose files are not whole.
+
+use crate::reconfig::{reconfig, server_line, write};
+use crate::stale_members::membership;
+use crate::support::*;
+use replica::io::Input;
+use wal::{Directory, File, FreeSpace};
+use zk_types::Standing;
+
+fn in_log(name: &str) -> File {
+    File {
+        directory: Directory::Log,
+        name: name.into(),
+    }
+}
+
+/// Three stopped servers whose log names them, and has `/kept`.
+fn stopped() -> Ensemble {
+    let mut ensemble = Ensemble::start_growing(3, 3, NO_SNAPSHOTS, 1);
+    let mut client = connect(&mut ensemble, 0);
+    let line = server_line(1, "participant");
+    assert_eq!(
+        reconfig(&mut ensemble, 0, &mut client, Some(&line), None).0,
+        0
+    );
+    write(&mut ensemble, 0, &mut client, "/kept");
+    (0..3).for_each(|index| ensemble.stop_server(index));
+    ensemble
+}
+
+#[test]
+fn servers_name_the_missing_file_and_start_from_their_files_when_it_returns() {
+    let mut ensemble = stopped();
+    let whole = [0, 1, 2].map(|index| ensemble.copy_of_disk(index));
+    for index in 0..3 {
+        ensemble.disk(index).files.remove(&in_log("manifest"));
+        ensemble.start_server(index);
+    }
+    ensemble.advance(TICK * 20);
+    for (index, whole) in whole.into_iter().enumerate() {
+        let reason = ensemble
+            .replica(index)
+            .availability()
+            .reason
+            .expect("it waits");
+        assert_eq!(reason.name, "not-whole");
+        assert!(
+            reason
+                .message
+                .starts_with("`manifest` in the log directory is missing")
+        );
+        let manifest = whole.files[&in_log("manifest")].clone();
+        ensemble.put_file(index, in_log("manifest"), manifest);
+        assert!(ensemble.copy_of_disk(index) == whole);
+    }
+    ensemble.advance(TICK * 60);
+    for index in 0..3 {
+        let replica = ensemble.replica(index);
+        assert!(replica.waiting().is_none() && replica.tree().stat("/kept").is_some());
+    }
+}
+
+#[test]
+fn a_server_keeps_the_voters_of_its_log_whatever_its_config_file_lists() {
+    for listed in [&[3][..], &[2, 3]] {
+        let mut ensemble = stopped();
+        ensemble.disk(2).files.remove(&in_log("promise"));
+        ensemble.set_members(2, membership(listed, &[]));
+        ensemble.start_server(2);
+        assert_eq!(ensemble.replica(2).known_members().0.voters().count(), 3);
+        (0..2).for_each(|index| ensemble.start_server(index));
+        ensemble.advance(TICK * 20);
+        assert_eq!(ensemble.replica(2).summary().standing, Standing::Member);
+    }
+}
+
+#[test]
+fn a_full_volume_costs_the_old_files_only_if_they_are_known_to_be_of_the_leaders_history() {
+    for (corrupt, is_kept) in [("manifest", false), ("history", true)] {
+        let mut ensemble = stopped();
+        ensemble
+            .disk(2)
+            .files
+            .insert(in_log(corrupt), vec![0; 8192]);
+        (0..3).for_each(|index| ensemble.start_server(index));
+        ensemble.advance(TICK * 20);
+        let has_old_files = |ensemble: &Ensemble| {
+            let mut files = ensemble.copy_of_disk(2).files.into_keys();
+            files.any(|file| file.name.starts_with("replaced-"))
+        };
+        assert!(has_old_files(&ensemble));
+        for directory in [Directory::Log, Directory::Data] {
+            ensemble.input(2, Input::DiskFull(FreeSpace::new(directory, 1, 0)));
+        }
+        ensemble.advance(TICK);
+        assert_eq!(has_old_files(&ensemble), is_kept, "{corrupt}");
+    }
+}
