@@ -10,17 +10,11 @@ use zk_types::{ServerId, mutant};
 
 /// The cause of a wait and its remedy, as a sentence about "this server".
 pub fn advice(need: &Need, unreachable: &[ServerId]) -> String {
-    if let Need::NotWhole {
-        defect, besides, ..
-    } = need
-    {
-        let otherwise = advice(besides, unreachable);
-        return format!(
-            "{}. Otherwise it needs a leader: {otherwise}",
-            advice_for_defect(defect)
-        );
-    }
     let cause = cause(need, unreachable);
+    // That reason begins with its own cause, and names these servers later.
+    if matches!(need, Need::NotWhole { .. }) {
+        return cause;
+    }
     if unreachable.is_empty() || mutant!("unreachable-servers-not-named", false, true) {
         return cause;
     }
@@ -110,6 +104,11 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
              so delete znodes, or restart it with as much memory as the others, and raise vivarium.memoryLimit if it is set",
             used.div_ceil(1 << 20),
             limit >> 20
+        ),
+        Need::NotWhole { defect, besides, .. } => format!(
+            "{}. Otherwise it needs a leader: {}",
+            advice_for_defect(defect),
+            advice(besides, unreachable)
         ),
         Need::Space => "the leader's data does not fit beside the `replaced-*` files, which may hold writes that no other \
              server has; enlarge the volume, or move those files to another disk and restart this server"

@@ -100,6 +100,7 @@ fn mistakes() -> Vec<(MemDisk, &'static str)> {
         (without(&whole, |file| file.name == "promise"), "promise"),
         (outdated("promise"), "promise"),
         (replaced(&in_log("history"), b"VIV"), "history"),
+        (without(&whole, |file| file.name == "history"), "history"),
         (
             without(&whole, |file| file.name.starts_with("snapshot.")),
             "snapshot.",

@@ -157,7 +157,11 @@ pub(crate) fn directories_without_a_write_count_as_empty() {
 
 /// Makes a disk look as if an earlier release had written it.
 fn remove_id(disk: &mut MemoryDisk) {
-    disk.files.retain(|file, _| file.name != "history");
+    let identity = wal::Wal::identity(disk)
+        .ok()
+        .flatten()
+        .expect("a server has run");
+    wal::Wal::remove_history(disk, identity).expect("this disk works");
 }
 
 fn reports_conflict(ensemble: &mut Ensemble, index: usize) -> bool {

@@ -38,6 +38,19 @@ pub(crate) struct Manifest {
     pub(crate) snapshots: Vec<SnapshotId>,
 }
 
+/// This bit of the sequence number says that `history` exists. Earlier releases carry it along.
+const HAS_HISTORY: u64 = 1 << 48;
+
+/// The sequence number of the next manifest. It only grows, so the bit is cleared by a carry.
+pub(crate) fn next_sequence(sequence: u64, has_history: bool) -> u64 {
+    let flips = lists_history(sequence) != has_history;
+    sequence + 1 + if flips { HAS_HISTORY } else { 0 }
+}
+
+pub(crate) fn lists_history(sequence: u64) -> bool {
+    sequence & HAS_HISTORY != 0
+}
+
 impl Manifest {
     /// The manifest of an empty log.
     pub(crate) fn first() -> Self {

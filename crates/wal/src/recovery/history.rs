@@ -2,8 +2,8 @@
 
 use super::RecoveryError;
 use super::access::{Access, peek};
-use crate::format::{history, names};
-use crate::{DataIdentity, Disk, Wal, WalConfig};
+use crate::format::{history, manifest, names};
+use crate::{DataIdentity, Directory, Disk, DiskOp, Wal, WalConfig};
 use alloc::vec::Vec;
 
 impl Wal {
@@ -23,6 +23,26 @@ impl Wal {
             &names::history(),
         )?;
         Ok(value.map(|(_, payload)| payload).unwrap_or_default())
+    }
+
+    /// Removes the value, as if a release without one had written the directories.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    #[doc(hidden)]
+    pub fn remove_history<D: Disk>(
+        disk: &mut D,
+        identity: DataIdentity,
+    ) -> Result<(), RecoveryError<D::Error>> {
+        let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
+        let (kind, file) = (manifest::kind(identity.storage_id), names::manifest());
+        if let Some((sequence, payload)) = peek(&mut access, kind, &file)? {
+            let sequence = manifest::next_sequence(sequence, false);
+            access.run_all(&kind.replace(&file, sequence, &payload))?;
+        }
+        let file = names::history();
+        access.run(&DiskOp::Remove { file })?;
+        access.sync_directory(Directory::Log)
     }
 
     /// As [`Wal::write_history`], for the directories that [`Wal::found`] has just initialized.

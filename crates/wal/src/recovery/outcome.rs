@@ -176,7 +176,7 @@ pub enum RecoveryError<E> {
     /// Acknowledged records are lost, and a lone server has no peer with a copy. Nothing was
     /// changed.
     #[error(
-        "part of the data is lost, and no other server is known to have a copy ({}); nothing was changed: if there are other voters, list them as members; otherwise put back a copy of both directories, or {GIVE_UP} and restore a backup",
+        "part of the data is lost or unreadable, and no other server is known to have a copy ({}); nothing was changed: check the mounts and paths first; if there are other voters, list them as members; otherwise put back a copy of both directories, or {GIVE_UP} and restore a backup",
         messages(findings)
     )]
     Damaged {

@@ -123,7 +123,8 @@ pub(super) fn write_manifest<D: Disk>(
         next: segments.next.id(),
         snapshots: snapshots.clone(),
     };
-    let manifest_sequence = loaded.sequence + 1;
+    let has_history = access.length(&names::history()).is_some();
+    let manifest_sequence = manifest::next_sequence(loaded.sequence, has_history);
     let kind = manifest::kind(storage_id);
     access.run_all(&kind.replace(&names::manifest(), manifest_sequence, &manifest.encode()))?;
 

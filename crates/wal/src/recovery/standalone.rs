@@ -53,11 +53,8 @@ impl Wal {
         disk: &mut D,
         identity: DataIdentity,
     ) -> Result<(), RecoveryError<D::Error>> {
+        Wal::remove_history(disk, identity)?;
         let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-        access.run(&DiskOp::Remove {
-            file: names::history(),
-        })?;
-        access.sync_directory(Directory::Log)?;
         let loaded = open::manifest(&mut access, identity.storage_id)?;
         let empty = Manifest {
             floor_generation: loaded.manifest.next_generation,

@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | A torn tail; an older snapshot with its log; one good copy in a metadata file | Whole |
 //! | Missing or unreadable records; a manifest that is lost or older than the log | Not whole |
-//! | A promise that is lost or older than the log; an unreadable `history` | Not whole |
+//! | A promise that is lost or older than the log; a lost `history` | Not whole |
 //! | A directory that is missing, or two of this server that do not match | Not whole |
 //! | Another server's data, an unknown version, an unfinished import, a misplaced log | An error |
 
@@ -18,7 +18,7 @@ use super::owner::{self, Owner, Pairing};
 use super::segments::{self, SegmentFile};
 use super::walk::{Log, LogScanner, ScannedLog};
 use super::{Finding, RecoveryError};
-use crate::format::{history, names};
+use crate::format::{history, manifest, names};
 use crate::{DataIdentity, Disk, SnapshotSink, Unread, WalConfig};
 use alloc::vec::Vec;
 use xxhash_rust::xxh3::xxh3_64;
@@ -166,11 +166,13 @@ impl<E> Verdict<E> {
         is_outlived.then(|| Defect::new(names::promise(), Problem::Outdated))
     }
 
-    /// Two servers that took an unreadable id for none would choose a new one, and shut the third
-    /// out. A missing file is no loss, because earlier releases wrote none.
+    /// Two servers that took a lost id for none would choose a new one, and shut the third out.
+    /// Earlier releases wrote no id, so a missing file counts only if the manifest lists it.
     fn lost_history<D: Disk>(&self, access: &Access<'_, D>) -> Option<Defect> {
         let file = names::history();
-        let is_lost = self.history.is_none() && access.length(&file).is_some();
+        let existed =
+            access.length(&file).is_some() || manifest::lists_history(self.loaded.sequence);
+        let is_lost = existed && self.history.is_none();
         mutant!("unreadable-history-is-none", is_lost = false);
         is_lost.then(|| Defect::lost(access, file))
     }

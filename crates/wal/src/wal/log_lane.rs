@@ -288,6 +288,10 @@ impl Wal {
         self.history_sequence += 1;
         let ops = history::write(self.storage_id, self.history_sequence, payload);
         self.issue_log(ops, InFlight::History(ticket));
+        if !manifest::lists_history(self.manifest_sequence) {
+            let nothing_else = AfterManifest::SnapshotsDropped(Vec::new());
+            self.after_next_manifest.push(nothing_else);
+        }
         Issued::Yes
     }
 
@@ -368,7 +372,8 @@ impl Wal {
     /// The operations that write the current manifest. No write is in flight, so everything it
     /// lists is durable.
     pub(super) fn manifest_ops(&mut self) -> Vec<DiskOp> {
-        self.manifest_sequence += 1;
+        self.manifest_sequence =
+            manifest::next_sequence(self.manifest_sequence, self.history_sequence > 0);
         self.segments.raise_floor(self.oldest_state());
         let kind = manifest::kind(self.storage_id);
         let payload = self.manifest().encode();

@@ -2,9 +2,10 @@
 
 use super::{Mistake, Stage, stale_files};
 use crate::site::{Site, Volume};
-use sim_core::internal::{Micros, Port, metadata_file};
+use sim_core::internal::{Micros, Port};
 use sim_oracles::rule::Rule;
 use sim_script::fault::Fault;
+use wal::Wal;
 
 impl Mistake {
     /// The server that need not be serving when the mistake is made.
@@ -109,10 +110,7 @@ impl Mistake {
                 let volume = site.copy_volume(site.machines.neighbour_of(server));
                 site.restart(server, 0);
                 site.mount(server, volume);
-                site.machines
-                    .env
-                    .disk(server)
-                    .lose(&metadata_file("history"));
+                remove_history(server, site);
                 Mistake::new(
                     Stage::Returned { server, parent },
                     vec![server],
@@ -265,10 +263,7 @@ fn shrink(server: usize, draws_id: bool, duration: Micros, site: &mut Site) -> M
     for member in site.machines.group_of(server) {
         site.stop(member);
         if draws_id {
-            site.machines
-                .env
-                .disk(member)
-                .lose(&metadata_file("history"));
+            remove_history(member, site);
         }
     }
     start_standalone(server, site);
@@ -286,4 +281,12 @@ fn start_standalone(server: usize, site: &mut Site) {
     let server = &mut site.servers[server];
     server.history = site.histories.fork(server.history, last);
     server.is_standalone = true;
+}
+
+/// Makes a volume look as if a release without history ids had written it.
+fn remove_history(server: usize, site: &mut Site) {
+    let disk = site.machines.env.disk(server);
+    if let Ok(Some(identity)) = Wal::identity(disk) {
+        Wal::remove_history(disk, identity).expect("this profile has no disk errors");
+    }
 }
