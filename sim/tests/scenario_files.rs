@@ -28,14 +28,15 @@ fn every_scenario_has_its_verdict_and_transcript() {
     let bless = std::env::var_os("BLESS").is_some();
     let files = scenarios();
     assert!(files.len() >= 5, "{files:?}");
+    let mut surprises = Vec::new();
     for file in files {
         let text = fs::read_to_string(&file).expect("a scenario");
         let scenario = Scenario::read(&text).unwrap_or_else(|error| panic!("{file:?}: {error}"));
         let outcome = sim::run_scenario(&scenario);
-        assert_eq!(
-            outcome.surprise, None,
-            "{file:?}: {:#?}",
-            outcome.report.story
+        surprises.extend(
+            outcome
+                .surprise
+                .map(|it| format!("{}: {it}", file.display())),
         );
         let transcript_file = file.with_extension("txt");
         if !transcript_file.exists() {
@@ -51,6 +52,7 @@ fn every_scenario_has_its_verdict_and_transcript() {
             "{file:?} has a new transcript; review it, and save it with BLESS=1"
         );
     }
+    assert!(surprises.is_empty(), "{}", surprises.join("\n"));
 }
 
 #[test]

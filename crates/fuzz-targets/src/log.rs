@@ -44,6 +44,11 @@ pub fn log_recovery(bytes: &[u8]) {
         txn(b"after the damage")
     };
     let record = Record::new(chain, next, zxid, body);
+    let promise = Promise {
+        accepted: second.promise.accepted.max(next.epoch()),
+        ..second.promise
+    };
+    wal.write_promise(Ticket(0), promise);
     wal.try_append(Ticket(1), record.clone())
         .expect("the call is valid");
     wal.flush();

@@ -189,7 +189,13 @@ fn drive(run: &Path, replayed: &Path) -> u64 {
                 Event::Bytes(id, bytes) => server.bytes(id, &bytes),
                 Event::Writable(id) => server.writable(id),
                 Event::Closed(id) => server.gone(id),
-                Event::Disk(report) => server.disk(report).unwrap(),
+                // The simulator ends such a process too, so the recording ends with this batch.
+                Event::Disk(report) => assert!(
+                    server
+                        .disk(report)
+                        .err()
+                        .is_none_or(|it| it.asks_for_restart())
+                ),
                 Event::Descriptors(open, limit) => server.descriptors(open, limit),
                 Event::Kerberos(link, answer) => server.peer_kerberos_answered(link, answer),
                 Event::FileUpdated(outcome) => {

@@ -288,7 +288,9 @@ impl Wal {
         self.history_sequence += 1;
         let ops = history::write(self.storage_id, self.history_sequence, payload);
         self.issue_log(ops, InFlight::History(ticket));
-        if !manifest::lists_history(self.manifest_sequence) {
+        // The first records of an empty log lead to a manifest anyway.
+        let has_records = self.history.tail().zxid > Zxid::ZERO;
+        if has_records && !manifest::lists_history(self.manifest_sequence) {
             let nothing_else = AfterManifest::SnapshotsDropped(Vec::new());
             self.after_next_manifest.push(nothing_else);
         }

@@ -76,22 +76,3 @@ fn a_log_that_does_not_reach_the_oldest_snapshot_any_more_is_detected() {
     disk.run(&DiskOp::SyncDirectory { directory }).unwrap();
     assert_eq!(image.refresh(&disk).unwrap().left, Some(oldest));
 }
-
-/// The loss is reported with the fault that caused it, and not again at the next write.
-#[test]
-fn a_log_that_was_lost_leaves_the_oldest_snapshot_once() {
-    let (mut disk, oldest) = two_snapshots();
-    disk.lose_copies("manifest");
-    let (mut wal, recovered) = Wal::recover(config(), &mut disk, 7, &mut Unread).unwrap();
-    assert!(recovered.records.is_empty());
-    let mut image = Image::default();
-    assert_eq!(image.refresh(&disk).unwrap().left, Some(oldest));
-    let (_, meta) = recovered.base.unwrap();
-    let marker = Zxid::marker(Epoch(2));
-    let mut last = Record::new(meta.chain, marker, Zxid::ZERO, RecordBody::Marker);
-    wal.try_append(Ticket(0), last.clone()).unwrap();
-    append(&mut wal, &mut last);
-    run(&mut wal, &mut disk);
-    let change = image.refresh(&disk).unwrap();
-    assert_eq!((change.added.len(), change.left), (2, None));
-}

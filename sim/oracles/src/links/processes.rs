@@ -53,7 +53,9 @@ impl Processes {
             incarnation: Some(incarnation),
         };
         let has_answered = link.side == Side::Dialler;
-        if has_answered && !self.callbacks.contains(&link.conn) {
+        // A server also calls peers to ask about their data. That admits no process, unless one is
+        // held.
+        if has_answered && !(self.callbacks.contains(&link.conn) && self.may_hold(peer, now)) {
             return;
         }
         let known = self
