@@ -16,7 +16,8 @@
 //!
 //! - Records of an ensemble: this disk took part in the bootstrap and has lost nothing, so the
 //!   server becomes a member. Otherwise a crash during bootstrap could leave fewer members than a
-//!   quorum for good.
+//!   quorum for good. (An established leader makes an empty server amnesiac before its first
+//!   record: see `follower/discovery.rs`.)
 //! - Records that name other voters than its config file: it has not finished synchronising, and
 //!   becomes [`Standing::Damaged`].
 //! - Empty: the disk may have been wiped. Once the ensemble has a leader, the server becomes

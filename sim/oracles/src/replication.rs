@@ -8,8 +8,8 @@ mod leaders;
 mod tests;
 
 use self::claims::{
-    check_ack, check_commit_point, check_order, check_promise, check_reported_history,
-    check_truncation, check_vote, check_voter_state,
+    check_ack, check_commit_point, check_committed, check_order, check_promise,
+    check_reported_history, check_truncation, check_vote, check_voter_state,
 };
 use self::leaders::Leaders;
 use crate::durability::{DAMAGED, Durability};
@@ -69,6 +69,8 @@ struct Link {
     readers: [Reader; 2],
     /// The epoch in LEADERINFO.
     epoch: Option<u32>,
+    /// Whether the last message was LEADERINFO.
+    is_just_offered: bool,
     /// Whether a follower feeds an observer over the link.
     is_of_master: bool,
     /// The last record that the learner has or was sent.
@@ -135,8 +137,10 @@ impl Peers {
         let link = self.links.get_mut(&sending.conn).expect("it sends");
         let disk = disks.disk(sending.from);
         Rule::LegalMessages.checked();
+        let follows_the_offer = std::mem::take(&mut link.is_just_offered);
         match *message {
             PeerMessage::LeaderInfo { epoch } => {
+                link.is_just_offered = true;
                 link.epoch = Some(epoch);
                 let rules = disks.quorums.rules_of(sending.from);
                 let votes = rules.iter().any(|rule| rule.votes(sending.to));
@@ -247,6 +251,10 @@ impl Peers {
             PeerMessage::UpToDate { committed } => {
                 link.is_serving = true;
                 check_commit_point(link, committed, sending, disks)
+            }
+            // This one only says that the epoch is established. The learner applies nothing yet.
+            PeerMessage::Ping { committed, .. } if follows_the_offer && committed > 0 => {
+                check_committed(link, committed, sending, disks)
             }
             PeerMessage::Commit { zxid: committed } | PeerMessage::Ping { committed, .. } => {
                 check_commit_point(link, committed, sending, disks)

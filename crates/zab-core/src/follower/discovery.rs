@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::follower::{Counted, Follower, Refusal, Stage};
 use crate::message::Message;
 use crate::standing::may_propose;
-use zk_types::{Epoch, mutant};
+use zk_types::{Epoch, Standing, Zxid, mutant};
 
 impl Follower {
     /// Sends `FOLLOWERINFO` once all pending writes are durable.
@@ -47,6 +47,21 @@ impl Follower {
         }
         self.acknowledge_epoch(cx, counted);
         Ok(())
+    }
+
+    /// Whether this server is fresh and empty, and a ping before any record shows that the epoch is
+    /// established. A fresh server with records passes for one that took part in the bootstrap, so
+    /// it must not take any:
+    ///
+    /// 1. D replaces A in {A, B, C} while B is down. A is wiped, and crashes while it copies the log.
+    /// 2. A meets B, and becomes a member whose log ends before the reconfiguration.
+    /// 3. A and B are a quorum of the old voters, and elect a second leader.
+    pub(super) fn has_missed_the_bootstrap(&self, cx: &Context, committed: Zxid) -> bool {
+        mutant!("fresh-disk-takes-records", return false);
+        matches!(self.stage, Stage::Promising { .. } | Stage::AwaitingSync)
+            && committed.epoch() == self.epoch
+            && cx.standing() == Standing::Fresh
+            && cx.store.log.last() == Zxid::ZERO
     }
 
     pub(super) fn acknowledge_epoch(&mut self, cx: &mut Context, counted: Counted) {

@@ -215,6 +215,7 @@ impl Follower {
             Admission::OwnShare => is_in_share(cx, leader, observer),
             Admission::All => true,
         };
+        let mut admitted = Vec::new();
         for learner in self.master.learners.by_link.values_mut() {
             let is_expected = matches!(learner.stage, LearnerStage::Informed);
             if !is_expected || learner.accepted > epoch || !admits(cx, learner.server) {
@@ -229,11 +230,11 @@ impl Follower {
                     cx.send(self.link, Message::Sync { serial });
                 }
                 Confirmation::Asked(_) => {}
-                Confirmation::Given => {
-                    learner.stage = LearnerStage::EpochSent;
-                    cx.send(learner.link, Message::LeaderInfo { epoch });
-                }
+                Confirmation::Given => admitted.push(learner.link),
             }
+        }
+        for link in admitted {
+            self.master.learners.send_epoch(cx, link, epoch);
         }
     }
 

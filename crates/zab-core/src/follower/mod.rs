@@ -33,7 +33,7 @@ use core::time::Duration;
 use download::Download;
 use heartbeat::Heartbeats;
 use master::Master;
-use zk_types::{Epoch, Instant, ServerId, Zxid, mutant};
+use zk_types::{Epoch, Instant, ServerId, Standing, Zxid, mutant};
 
 /// Stands for "not connected". Real links are numbered from 1.
 const NO_LINK: LinkId = LinkId(0);
@@ -297,6 +297,13 @@ impl Follower {
             && history::must_start_over(cx)
         {
             cx.set_aside();
+            return Next::LOOK;
+        }
+        if let Message::Ping { committed, .. } = message
+            && self.has_missed_the_bootstrap(cx, committed)
+        {
+            // The leader readmits only a server that connects as an amnesiac.
+            cx.set_standing(Standing::Amnesiac);
             return Next::LOOK;
         }
         let what = message.name();

@@ -8,7 +8,7 @@ use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
 use crate::leader::{Leader, Stage};
 use crate::learners::learner::{Learner, LearnerStage};
-use crate::message::{Message, PeerState};
+use crate::message::PeerState;
 use crate::plan::Position;
 use crate::quorum::Quorum;
 use crate::server_set::ServerSet;
@@ -248,13 +248,7 @@ impl Leader {
         if !is_informed || !is_due || !self.confirm_term_for(cx, link) {
             return;
         }
-        let learner = self
-            .learners
-            .by_link
-            .get_mut(&link)
-            .expect("the link has a learner");
-        learner.stage = LearnerStage::EpochSent;
-        cx.send(link, Message::LeaderInfo { epoch });
+        self.learners.send_epoch(cx, link, epoch);
         self.begin_heartbeats(cx, now, link);
     }
 

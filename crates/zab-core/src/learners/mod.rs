@@ -9,6 +9,7 @@ use crate::context::Context;
 use crate::history::LearnerHistory;
 use crate::interface::{CloseReason, LinkId};
 use crate::io::Note;
+use crate::message::Message;
 use crate::plan::{Plan, Position, plan};
 use alloc::collections::BTreeMap;
 use learner::{Learner, LearnerStage, SendStatus};
@@ -161,6 +162,21 @@ impl Learners {
                 }
                 SendStatus::BehindWindow => return Err(CloseReason::Slow),
             }
+        }
+    }
+
+    /// Sends `LEADERINFO`. If the epoch is established, a fresh learner also gets the commit point,
+    /// from which it learns that it has no part in a bootstrap. Earlier releases ignore that.
+    pub(crate) fn send_epoch(&mut self, cx: &mut Context, link: LinkId, epoch: Epoch) {
+        let learner = self.by_link.get_mut(&link).expect("the link has a learner");
+        learner.stage = LearnerStage::EpochSent;
+        cx.send(link, Message::LeaderInfo { epoch });
+        let committed = cx.store.committed();
+        if learner.standing == Standing::Fresh && committed.epoch() == epoch {
+            self.ping_round += 1;
+            let round = self.ping_round;
+            learner.pinged = round;
+            cx.send(link, Message::Ping { round, committed });
         }
     }
 
