@@ -347,8 +347,7 @@ impl Observer {
         }
         self.stage = Stage::Waiting;
         self.receive_buffer = Vec::new();
-        self.proposed.clear();
-        mutant!("lost-old-proposals-applied", self.held.clear(), ());
+        self.drop_proposals();
         self.touched.clear();
         self.next_server = (self.next_server + 1) % self.settings.servers;
         self.failures = if was_serving { 1 } else { self.failures + 1 };
@@ -363,6 +362,12 @@ impl Observer {
         if was_serving || fault.is_some() {
             self.outputs.push_back(Output::Lost(fault));
         }
+    }
+
+    fn drop_proposals(&mut self) {
+        self.proposed.clear();
+        mutant!("lost-old-proposals-applied", return);
+        self.held.clear();
     }
 }
 

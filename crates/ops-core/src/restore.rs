@@ -177,11 +177,11 @@ impl Restore {
         // A lagging or partitioned server would compare a stale tree and miss differences. Once it
         // has applied this first batch, it has every write that was committed before the restore
         // began.
-        mutant!(
-            "restore-compares-a-stale-tree",
-            restore.submit(now),
-            restore.advance(now)
-        );
+        mutant!("restore-compares-a-stale-tree", {
+            restore.advance(now);
+            return restore;
+        });
+        restore.submit(now);
         restore
     }
 

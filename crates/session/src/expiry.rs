@@ -133,7 +133,8 @@ impl Expiry {
         match self.slots[at(slot)].state {
             State::Closing => false,
             State::Live { .. } => {
-                mutant!("touch-ignored", self.move_to_deadline(slot, now), ());
+                mutant!("touch-ignored", return true);
+                self.move_to_deadline(slot, now);
                 true
             }
         }
@@ -264,7 +265,8 @@ impl Expiry {
     fn bucket_of(&self, now: Instant, timeout_micros: u64) -> u64 {
         let since_origin = now.as_micros().saturating_sub(self.origin.as_micros());
         let whole = since_origin.saturating_add(timeout_micros) / self.tick_micros;
-        mutant!("expiry-early-by-a-tick", whole + 1, whole)
+        mutant!("expiry-early-by-a-tick", return whole);
+        whole + 1
     }
 
     fn instant_of(&self, bucket: u64) -> Instant {

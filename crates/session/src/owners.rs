@@ -65,18 +65,26 @@ impl Owners {
         id: SessionId,
         server: ServerId,
     ) -> Result<(), Refusal> {
-        match expiry.liveness(id) {
-            Liveness::Live => {}
-            Liveness::Closing => {
-                mutant!("closing-session-accepted", Err(Refusal::Closing), Ok(()))?;
+        let liveness = expiry.liveness(id);
+        mutant!(
+            "closing-session-accepted",
+            liveness = if liveness == Liveness::Closing {
+                Liveness::Live
+            } else {
+                liveness
             }
+        );
+        match liveness {
+            Liveness::Live => {}
+            Liveness::Closing => return Err(Refusal::Closing),
             Liveness::Unknown => return Err(Refusal::Expired),
         }
         let owner = match self.owners.entry(id) {
             Entry::Occupied(entry) => *entry.get(),
             Entry::Vacant(entry) => *entry.insert(server),
         };
-        if mutant!("moved-session-accepted", owner == server, true) {
+        mutant!("moved-session-accepted", return Ok(()));
+        if owner == server {
             Ok(())
         } else {
             Err(Refusal::Moved { owner })

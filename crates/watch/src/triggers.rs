@@ -108,9 +108,10 @@ impl<W: Copy + Ord> WatchTable<W> {
     /// An open watcher receives one event, however many of its watches match.
     fn dedup_and_drop_closed(&self, watchers: &mut Vec<W>) {
         watchers.sort_unstable();
-        mutant!("event-per-mode", watchers.dedup(), ());
         if self.has_closed() {
             watchers.retain(|watcher| !self.closed.contains(watcher));
         }
+        mutant!("event-per-mode", return);
+        watchers.dedup();
     }
 }

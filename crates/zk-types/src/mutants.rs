@@ -31,7 +31,9 @@ fn hash(name: &str) -> u64 {
 /// Puts a deliberate bug into builds with `--cfg mutants`. It is active only while the named mutant
 /// is on.
 ///
-/// Prefer the first two forms: they are statements of their own, which a reader can skip.
+/// Prefer the first two forms: they are statements of their own, which a reader can skip. The
+/// third must not have a side effect in `correct`, and `cargo xtask tidy` keeps it out of `zab-core`,
+/// `wal`, `session` and `znode-tree`.
 ///
 /// - `mutant!("name", variable = wrong);` shadows a variable with a wrong value.
 /// - `mutant!("name", wrong);` runs a wrong statement, such as an early `return`.

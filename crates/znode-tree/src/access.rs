@@ -96,7 +96,8 @@ fn expand(perms: Perms, identities: &[Identity], acl: &mut Vec<Acl>) -> Result<u
     let mut bytes = 0;
     for identity in identities {
         let scheme = identity.scheme.as_str();
-        let is_address = zk_types::mutant!("auth-acl-includes-the-address", scheme == "ip", false);
+        let is_address = scheme == "ip";
+        zk_types::mutant!("auth-acl-includes-the-address", is_address = false);
         if is_address || matches!(scheme, "super" | "world") {
             continue;
         }

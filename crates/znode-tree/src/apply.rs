@@ -139,7 +139,8 @@ impl Tree {
         self.notify(changed, ChangeKind::Deleted, path, index);
         self.detach(path, index);
         self.alter(parent_path, parent, |node| {
-            node.pzxid = zk_types::mutant!("deletion-keeps-the-pzxid", header.zxid, node.pzxid);
+            zk_types::mutant!("deletion-keeps-the-pzxid", return);
+            node.pzxid = header.zxid;
         });
         self.quota_on_delete(path, data_length);
         self.notify(changed, ChangeKind::ChildrenChanged, parent_path, parent);
@@ -158,8 +159,9 @@ impl Tree {
         self.alter(path, index, |node| {
             node.data = data.cloned().into();
             node.version = version;
-            node.mzxid = zk_types::mutant!("change-keeps-the-mzxid", header.zxid, node.mzxid);
             node.mtime = header.time;
+            zk_types::mutant!("change-keeps-the-mzxid", return);
+            node.mzxid = header.zxid;
         });
         let stat = self.nodes[index].stat();
         let after = self.nodes[index].data_length();

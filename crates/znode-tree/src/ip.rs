@@ -41,7 +41,8 @@ impl Range {
             }
             (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => return false,
         };
-        shared + zk_types::mutant!("subnet-one-bit-wider", 0, 1) >= self.bits
+        zk_types::mutant!("subnet-one-bit-wider", shared = shared + 1);
+        shared >= self.bits
     }
 }
 

@@ -84,20 +84,14 @@ pub(crate) fn reported_cversion(created: i32, children: u32) -> i32 {
 /// [`is_later`]. A counter that is nearly back at 0 does not qualify, because a small `other` has
 /// more likely passed it.
 pub(crate) fn has_overflowed_before(counter: i32, other: i32) -> bool {
-    zk_types::mutant!(
-        "restore-keeps-a-counter-far-behind",
-        counter < i32::MIN / 2 && other >= 0,
-        false
-    )
+    zk_types::mutant!("restore-keeps-a-counter-far-behind", return false);
+    counter < i32::MIN / 2 && other >= 0
 }
 
 /// Whether `counter` is ahead of `before`, allowing for wraparound.
 pub(crate) fn is_later(counter: i32, before: i32) -> bool {
-    zk_types::mutant!(
-        "counter-freezes-at-its-overflow",
-        counter.wrapping_sub(before) > 0,
-        counter > before
-    )
+    zk_types::mutant!("counter-freezes-at-its-overflow", return counter > before);
+    counter.wrapping_sub(before) > 0
 }
 
 /// The `ephemeralOwner` that clients see, which is set only for ephemeral nodes.

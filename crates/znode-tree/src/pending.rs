@@ -222,12 +222,11 @@ impl Pending {
 
     fn settle_node(&mut self, number: u64, note: &NodeNote) {
         let is_latest = |&last: &u64| {
+            zk_types::mutant!(
+                "newer-pending-change-settled",
+                return last == number || self.notes.node(last).path == note.path
+            );
             last == number
-                || zk_types::mutant!(
-                    "newer-pending-change-settled",
-                    false,
-                    self.notes.node(last).path == note.path
-                )
         };
         if let Ok(entry) = self.nodes.find_entry(spread(note.hash), is_latest) {
             entry.remove();

@@ -102,8 +102,11 @@ fn parts_of(txn: &Txn) -> &[Txn] {
 #[inline]
 pub(crate) fn deleted_paths(txn: &Txn) -> Option<&[Box<str>]> {
     if let Txn::CloseSession { paths } = txn {
-        let kept = mutant!("ephemeral-kept-after-expiry", 0, 1);
-        Some(&paths[..paths.len().saturating_sub(kept)])
+        mutant!(
+            "ephemeral-kept-after-expiry",
+            paths = &paths[..paths.len().saturating_sub(1)]
+        );
+        Some(paths)
     } else if let Txn::Keeper(KeeperTxn::DeleteRecursive { paths }) = txn {
         Some(paths)
     } else {

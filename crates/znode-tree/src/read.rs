@@ -177,8 +177,8 @@ impl Tree {
     ) -> Result<NodeIndex, ErrorCode> {
         let index = self.find(path).ok_or(ErrorCode::NoNode)?;
         let acl = self.acls.get(self.nodes[index].acl);
-        let may_read = self.permits(acl, Perms::READ, identities);
-        if zk_types::mutant!("anybody-reads", may_read, true) {
+        zk_types::mutant!("anybody-reads", return Ok(index));
+        if self.permits(acl, Perms::READ, identities) {
             Ok(index)
         } else {
             Err(ErrorCode::NoAuth)

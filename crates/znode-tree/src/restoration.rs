@@ -458,7 +458,7 @@ impl Restoration {
             // Only one child is restored. The others must still count, or their sequential names
             // would be reused.
             let others = self.backup.tree.nodes[at].children.saturating_sub(1);
-            let others = zk_types::mutant!("restore-reuses-sequential-names", others, 0);
+            zk_types::mutant!("restore-reuses-sequential-names", others = 0);
             self.omitted_children.insert(at, others);
             self.restore_node(live, at);
         }

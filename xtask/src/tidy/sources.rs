@@ -1,5 +1,5 @@
-//! Checks Rust sources for unfinished code, sleeping tests, and uses of std in the pure (sans-IO)
-//! crates.
+//! Checks Rust sources for unfinished code, sleeping tests, uses of std in the pure (sans-IO)
+//! crates, and mutants that hide the correct code.
 
 use super::files::tracked;
 use super::{Findings, PURE};
@@ -35,6 +35,11 @@ const IMPURE_PATHS: [&str; 6] = [
     concat!("std::collections::Ha", "sh"),
 ];
 
+/// The crates that are audited line by line, where a reader must be able to skip every mutant.
+const AUDITED: [&str; 4] = ["session", "wal", "zab-core", "znode-tree"];
+
+const MUTANT_CALL: &str = concat!("mut", "ant!(");
+
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
     for name in PURE {
         check_attributes(name, findings)?;
@@ -53,11 +58,13 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
         for finding in unfinished(text).chain(sleeping_tests(name, text)) {
             findings.error(format!("{name}:{finding}"));
         }
-        if !is_test
-            && PURE
-                .iter()
-                .any(|pure| name.starts_with(&format!("crates/{pure}/src/")))
-        {
+        let is_in = |crate_name: &&str| name.starts_with(&format!("crates/{crate_name}/src/"));
+        if AUDITED.iter().any(is_in) {
+            for finding in mutant_expressions(text) {
+                findings.error(format!("{name}:{finding}"));
+            }
+        }
+        if !is_test && PURE.iter().any(is_in) {
             for finding in impure_uses(text) {
                 findings.error(format!("{name}:{finding}"));
             }
@@ -147,6 +154,41 @@ fn impure_uses(text: &str) -> impl Iterator<Item = String> {
         })
 }
 
+/// Finds the three-argument form of the mutant macro, which takes the correct code as an argument.
+fn mutant_expressions(text: &str) -> impl Iterator<Item = String> {
+    text.match_indices(MUTANT_CALL)
+        .filter(|(at, call)| count_arguments(&text[at + call.len()..]) > 2)
+        .map(|(at, _)| {
+            let number = text[..at].matches('\n').count() + 1;
+            format!(
+                "{number}: this mutant hides the correct code: write that code by itself, and the \
+                 mutant as a statement (see crates/zk-types/src/mutants.rs)"
+            )
+        })
+}
+
+/// Counts the arguments of a call, given the text after its opening parenthesis. A comma between
+/// type arguments or closure parameters counts too, unless it is in brackets.
+fn count_arguments(text: &str) -> usize {
+    let (mut count, mut depth) = (0, 0);
+    let (mut is_quoted, mut is_between) = (false, true);
+    let mut chars = text.chars().filter(|it| !it.is_whitespace());
+    while let Some(next) = chars.next() {
+        match next {
+            '\\' => _ = chars.next(),
+            '"' => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            ')' if depth == 0 => break,
+            '(' | '[' | '{' => depth += 1,
+            ')' | ']' | '}' => depth -= 1,
+            _ => {}
+        }
+        count += usize::from(is_between);
+        is_between = next == ',' && depth == 0 && !is_quoted;
+    }
+    count
+}
+
 fn numbered(text: &str) -> impl Iterator<Item = (usize, &str)> {
     text.lines()
         .enumerate()
@@ -172,6 +214,29 @@ mod tests {
         assert_eq!(sleeping_tests("crates/a/tests/b.rs", &sleep).count(), 1);
         let module = format!("fn a() {{}}\n#[cfg(test)]\nmod tests {{\n{sleep}}}\n");
         assert_eq!(sleeping_tests("crates/a/src/b.rs", &module).count(), 1);
+    }
+
+    #[test]
+    fn only_a_mutant_with_three_arguments_is_found() {
+        let found = |arguments: &str| {
+            Vec::from_iter(mutant_expressions(&format!(
+                "a();\n{MUTANT_CALL}{arguments});\nb(1, 2, 3);"
+            )))
+        };
+        for statement in [
+            r#""a", b = c(1, 2)"#,
+            r#""a", return "b, \", c)""#,
+            r#""a", { [1, 2] }, "#,
+        ] {
+            assert_eq!(found(statement), [""; 0], "{statement}");
+        }
+        for expression in [r#""a", b(), ()"#, "\n\"a\",\n\")\",\nc,\n"] {
+            let found = found(expression);
+            assert!(
+                matches!(&found[..], [it] if it.starts_with("2: ")),
+                "{found:?}"
+            );
+        }
     }
 
     #[test]

@@ -154,11 +154,8 @@ impl Clients {
     /// Rejects the session, now that its expiry is confirmed.
     pub(crate) fn on_expired(&mut self, conn: ConnId) {
         if let Some(opening) = self.opening_of(conn) {
-            mutant!(
-                "expired-session-gets-no-reply",
-                self.reject_session(conn, opening.read_only),
-                self.close(conn)
-            );
+            mutant!("expired-session-gets-no-reply", return self.close(conn));
+            self.reject_session(conn, opening.read_only);
         }
     }
 

@@ -85,10 +85,13 @@ impl Leader {
         term.lessor
             .start(session, timeout_ms, Some(to), context.now);
         let before = term.owners.owner(session);
+        term.owners.set(session, to);
         mutant!(
             "move-does-not-change-the-owner",
-            term.owners.set(session, to),
-            ()
+            match before {
+                Some(before) => term.owners.set(session, before),
+                None => term.owners.forget(session),
+            }
         );
         if before != Some(to) {
             let logs_moves = term.logged_since.is_some() && !context.members.is_empty();

@@ -184,13 +184,10 @@ impl Order {
         );
         let resubmit = |request| Effect::Resubmit(conn, request);
         self.effects.extend(writes.into_iter().map(resubmit));
-        if let Some(RequestState::Sync { tag, .. }) = pipeline.queue.back().map(|last| &last.state)
-        {
-            zk_types::mutant!(
-                "held-sync-not-repeated",
-                self.effects.push_back(Effect::Sync(SyncTag(tag.0))),
-                ()
-            );
+        let last = pipeline.queue.back().map(|last| &last.state);
+        zk_types::mutant!("held-sync-not-repeated", last = None);
+        if let Some(RequestState::Sync { tag, .. }) = last {
+            self.effects.push_back(Effect::Sync(SyncTag(tag.0)));
         }
         self.pipelines.schedule_flush(conn);
         self.send_ready_replies(conn, view);

@@ -344,12 +344,9 @@ impl Replica {
 /// whether it did.
 pub(super) fn drop_abandoned(message: &ToLeader, order: &mut Order, audit: &mut Audit) -> bool {
     let is_abandoned = order.drop_abandoned(message);
+    mutant!("cutover-loses-audit-entries", return is_abandoned);
     if is_abandoned && let ToLeader::Request(request) = message {
-        mutant!(
-            "cutover-loses-audit-entries",
-            audit.on_dropped(request.tag),
-            ()
-        );
+        audit.on_dropped(request.tag);
     }
     is_abandoned
 }

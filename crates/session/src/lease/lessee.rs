@@ -84,7 +84,8 @@ impl Lease {
         let lost = lost.flat_map(|it| it.sessions).collect();
         let report = self.unconfirmed.pop_front()?;
         // Using less than was promised is safe, and helps if every successor forgets the promise.
-        let stated = mutant!("lease-ignores-the-terms", terms.grace(), self.tick);
+        let stated = terms.grace();
+        mutant!("lease-ignores-the-terms", stated = self.tick);
         self.terms = Terms::new(stated.min(self.tick));
         self.confirmed_at = self.confirmed_at.max(report.sent_at);
         self.heard_at = now;
@@ -108,7 +109,8 @@ impl Lease {
     /// Until when a session may be sent anything, if every leader counts its timeout from
     /// `renewed_at` or later: the time of a confirmed report that names it, or of its creation.
     pub fn send_until(&self, renewed_at: Instant, timeout: Duration) -> Instant {
-        let share = mutant!("lease-omits-the-read-timeout", timeout / 3, timeout);
+        let share = timeout / 3;
+        mutant!("lease-omits-the-read-timeout", share = timeout);
         // The last quarter allows for clock drift and the delay to the client.
         renewed_at + share + self.terms.grace() * 3 / 4
     }
@@ -117,7 +119,8 @@ impl Lease {
     /// reach another server. Safety does not depend on it, except for clients without a read
     /// timeout.
     pub fn close_at(&self, opened_at: Instant, timeout: Duration) -> Instant {
-        let wait = mutant!("held-for-too-long", timeout * 2 / 3, timeout);
+        let wait = timeout * 2 / 3;
+        mutant!("held-for-too-long", wait = timeout);
         self.confirmed_at.max(opened_at) + wait.max(timeout / 3 + self.tick)
     }
 

@@ -99,9 +99,14 @@ impl<R> Lessor<R> {
                 honoured: terms,
             }),
         };
-        let skipped = mutant!("new-leader-forgets-a-session", 0, 1);
-        for (session, timeout_ms) in sessions.iter().skip(skipped) {
-            let timeout_ms = mutant!("new-leader-in-a-hurry", timeout_ms, timeout_ms / 4);
+        for (session, timeout_ms) in sessions.iter() {
+            mutant!(
+                "new-leader-forgets-a-session",
+                if sessions.iter().next() == Some((session, timeout_ms)) {
+                    continue;
+                }
+            );
+            mutant!("new-leader-in-a-hurry", timeout_ms = timeout_ms / 4);
             lessor.start(session, timeout_ms, None, now);
         }
         lessor
@@ -145,7 +150,8 @@ impl<R> Lessor<R> {
         // A cut-off server may still rely on the longer grace of an earlier leader. Without this,
         // its client would be connected when the session expires.
         let surplus_ms = table.surplus_ms(handover.honoured);
-        let is_raised = mutant!("successor-shortens-the-grace", surplus_ms > 0, false);
+        let is_raised = surplus_ms > 0;
+        mutant!("successor-shortens-the-grace", is_raised = false);
         if is_raised {
             handover.honoured = table.terms.unwrap_or_default();
             self.table.terms = table.terms;
@@ -159,12 +165,12 @@ impl<R> Lessor<R> {
         }
         // Quorums intersect, so the newest table of a quorum has every confirmed report.
         if let Some(handover) = self.handover.take_if(|it| is_quorum(&it.senders)) {
-            mutant!(
-                "election-restarts-timeouts",
-                self.table
-                    .inherit(&handover.newest, self.term_start, self.terms),
-                ()
-            );
+            mutant!("election-restarts-timeouts", {
+                self.changed_reports.clone_from(&self.table.reports);
+                return self.reschedule_all();
+            });
+            self.table
+                .inherit(&handover.newest, self.term_start, self.terms);
             self.changed_reports.clone_from(&self.table.reports);
         } else if !is_raised {
             return;

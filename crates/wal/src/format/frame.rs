@@ -153,11 +153,9 @@ impl<'a> Frame<'a> {
         let length = usize::try_from(take_u32(&mut rest)?).ok()?;
         let incarnation = take_u32(&mut rest)?;
         let [kind, ..] = take::<4>(&mut rest)?;
-        if mutant!(
-            "torn-record-accepted",
-            stated != seed.checksum([&frame[4..]]),
-            false
-        ) {
+        let is_torn = stated != seed.checksum([&frame[4..]]);
+        mutant!("torn-record-accepted", is_torn = false);
+        if is_torn {
             return None;
         }
         Some(Frame {

@@ -82,12 +82,9 @@ impl SlotKind {
     pub(crate) fn replace(self, file: &File, sequence: u64, payload: &[u8]) -> Vec<DiskOp> {
         let copy = self.encode(sequence, payload);
         let mut ops = write_copy(file, 0, copy.clone());
-        if mutant!("copies-torn-together", false, true) {
-            ops.pop();
-        }
-        if mutant!("second-copy-not-written", true, false) {
-            ops.extend(write_copy(file, 1, copy));
-        }
+        mutant!("copies-torn-together", ops.pop());
+        mutant!("second-copy-not-written", return ops);
+        ops.extend(write_copy(file, 1, copy));
         ops
     }
 

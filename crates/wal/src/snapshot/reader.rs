@@ -279,11 +279,9 @@ impl SnapshotReader {
             }
             Stage::Chunk { length, checksum } => {
                 self.hasher.update(item);
-                if mutant!(
-                    "snapshot-unchecked",
-                    chunk_checksum(*length, item) != *checksum,
-                    false
-                ) {
+                let is_corrupt = chunk_checksum(*length, item) != *checksum;
+                mutant!("snapshot-unchecked", is_corrupt = false);
+                if is_corrupt {
                     let offset = offset - as_u64(CHUNK_HEAD_BYTES);
                     return Err(SnapshotError::Chunk { offset });
                 }
@@ -299,7 +297,9 @@ impl SnapshotReader {
                     checksum: self.hasher.digest(),
                 };
                 let stated = read_footer(item, zxid);
-                if mutant!("snapshot-unchecked", stated != Some(computed), false) {
+                let is_corrupt = stated != Some(computed);
+                mutant!("snapshot-unchecked", is_corrupt = false);
+                if is_corrupt {
                     let offset = offset - as_u64(CHUNK_HEAD_BYTES);
                     return Err(SnapshotError::Footer { offset });
                 }

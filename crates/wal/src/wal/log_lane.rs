@@ -10,7 +10,7 @@ use crate::format::frame::{self, Seed};
 use crate::format::manifest::{self, Manifest};
 use crate::format::segment::{HEADER_BYTES, SegmentHeader};
 use crate::format::{RecordId, as_u64, history, names, promise};
-use crate::{Directory, DiskOp, DiskTask, Lane, Settled, Ticket};
+use crate::{Directory, DiskOp, Lane, Settled, Ticket};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use zk_types::{Chain, Promise, SnapshotId, SnapshotMeta, VectoredBytes, Zxid, mutant};
@@ -152,25 +152,25 @@ impl Wal {
                 .segments
                 .roll(tail.zxid, tail.end)
                 .expect("can_roll was checked");
+            let previous = RecordId::new(tail.zxid, tail.chain);
+            mutant!(
+                "segment-continues-nothing",
+                previous = RecordId::new(tail.zxid, Chain::default())
+            );
             let header = SegmentHeader {
                 incarnation: self.segments.incarnation,
                 generation: id.generation,
-                previous: mutant!(
-                    "segment-continues-nothing",
-                    RecordId::new(tail.zxid, tail.chain),
-                    RecordId::new(tail.zxid, Chain::default())
-                ),
+                previous,
                 bytes: id.bytes,
                 storage_id: self.storage_id,
             };
             let file = names::segment(id.generation);
-            if mutant!("segment-header-not-written", true, false) {
-                ops.push(DiskOp::Write {
-                    file,
-                    offset: 0,
-                    bytes: header.encode(),
-                });
-            }
+            ops.push(DiskOp::Write {
+                file,
+                offset: 0,
+                bytes: header.encode(),
+            });
+            mutant!("segment-header-not-written", ops.pop());
             fitting = batch.fitting(self.segments.room(tail.end));
         }
         let first_part = if fitting == batch.records.len() {
@@ -194,15 +194,12 @@ impl Wal {
         } = self.history.tail();
         let &(ticket, _) = batch.records.last().expect("a batch holds a record");
         // Nothing else is in flight, so whatever was written before is durable.
-        let durable_upto = mutant!(
+        let durable_upto = after;
+        mutant!(
             "durable-overclaimed",
-            after,
-            batch
-                .records
-                .last()
-                .map_or(after, |(_, record)| record.zxid)
+            durable_upto = batch.records.last().map_or(after, |(_, it)| it.zxid)
         );
-        let durable_upto = mutant!("durable-underclaimed", durable_upto, zk_types::Zxid::ZERO);
+        mutant!("durable-underclaimed", durable_upto = Zxid::ZERO);
         let segment = *self.segments.live.back().expect("a segment has space");
         let seed = Seed::new(self.storage_id, segment.id.generation);
         let mut bytes = VectoredBytes::from(core::mem::take(&mut self.buffer));
@@ -247,22 +244,16 @@ impl Wal {
             offset,
             bytes,
         });
-        let unsynced = mutant!("no-fsync-before-ack", false, true);
-        if !unsynced {
-            ops.push(DiskOp::Sync { file: file.clone() });
-        }
+        ops.push(DiskOp::Sync { file });
+        mutant!("no-fsync-before-ack", ops.pop());
         self.issue_log(ops, InFlight::Append { ticket, after });
         self.tasks[write_index].bytes = vectored;
-        if unsynced {
-            self.tasks.push_back(
-                DiskTask {
-                    lane: Lane::Log,
-                    op: DiskOp::Sync { file },
-                    id: None,
-                }
-                .into(),
-            );
-        }
+        mutant!("no-fsync-before-ack", {
+            let file = names::segment(segment.id.generation);
+            let (lane, op) = (Lane::Log, DiskOp::Sync { file });
+            self.tasks
+                .push_back(crate::DiskTask { lane, op, id: None }.into());
+        });
     }
 
     /// The manifest makes the truncation durable. The dead segments are retired in the same
@@ -271,15 +262,14 @@ impl Wal {
         let entry = self.history.find(to).expect("checked when it was queued");
         assert_eq!(entry.chain, chain, "the chain is as it was when queued");
         self.history.truncate(entry);
-        let old = (self.segments.incarnation, self.segments.cut);
         let dead = self.segments.cut(to, chain);
-        if mutant!("truncate-not-neutralised", false, true) {
-            (self.segments.incarnation, self.segments.cut) = old;
-        }
         let mut ops = self.manifest_ops();
         let (retire, new_spares) = self.segments.retire(&dead, self.spares_max(dead.len()));
-        let at = mutant!("segments-gone-before-the-cut", ops.len(), 0);
-        ops.splice(at..at, retire);
+        mutant!(
+            "segments-gone-before-the-cut",
+            retire = core::mem::replace(&mut ops, retire)
+        );
+        ops.extend(retire);
         self.issue_log(ops, InFlight::Truncate { ticket, new_spares });
         Issued::Yes
     }

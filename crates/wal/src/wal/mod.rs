@@ -402,10 +402,15 @@ impl Wal {
     }
 
     /// Issues operations for a lane; the completion of the last one is reported.
-    fn issue(&mut self, lane: Lane, mut ops: Vec<DiskOp>) -> TaskId {
-        if mutant!("directory-not-synced", false, ops.len() > 1) {
-            ops.retain(|op| !matches!(op, DiskOp::SyncDirectory { .. }));
-        }
+    fn issue(&mut self, lane: Lane, ops: Vec<DiskOp>) -> TaskId {
+        mutant!(
+            "directory-not-synced",
+            ops = {
+                let (is_alone, mut ops) = (ops.len() == 1, ops);
+                ops.retain(|op| is_alone || !matches!(op, DiskOp::SyncDirectory { .. }));
+                ops
+            }
+        );
         self.tasks_issued += 1;
         let id = TaskId(self.tasks_issued);
         let last = ops.len().checked_sub(1).expect("there is something to do");

@@ -113,8 +113,8 @@ impl DiskSpace {
 impl Budget {
     /// Whether files must be removed.
     pub(super) fn is_short(&self) -> bool {
-        let is_short = self.is_log_short() || self.data < self.snapshot;
-        mutant!("old-files-fill-the-volume", is_short, false)
+        mutant!("old-files-fill-the-volume", return false);
+        self.is_log_short() || self.data < self.snapshot
     }
 
     fn is_log_short(&self) -> bool {
@@ -204,7 +204,7 @@ impl Wal {
             return;
         }
         let newest = self.newest_snapshot().map(|(id, _)| id);
-        let newest = mutant!("newest-named-snapshot-goes-for-space", newest, None);
+        mutant!("newest-named-snapshot-goes-for-space", newest = None);
         let in_flight = match &mut self.in_flight {
             Some((_, InFlight::Manifest(after))) => after.as_mut_slice(),
             Some(_) | None => &mut [],
@@ -235,6 +235,7 @@ impl Wal {
     /// Whether the log after the newest snapshot, with its queued records, is larger than the space
     /// left for it.
     pub fn is_log_space_short(&self) -> bool {
+        mutant!("log-space-always-short", return true);
         self.budget().is_some_and(|space| space.is_log_short())
     }
 
@@ -323,7 +324,8 @@ impl Wal {
         let is_freeing_space =
             self.room.removals > 0 || self.drops_snapshots() || self.snapshots.is_being_written();
         let may_allocate = budget.has_room_for_segment(bytes) || !is_freeing_space;
-        mutant!("log-takes-the-place-of-the-snapshot", may_allocate, true).then_some(bytes)
+        mutant!("log-takes-the-place-of-the-snapshot", may_allocate = true);
+        may_allocate.then_some(bytes)
     }
 
     /// How many spare segments are kept when `dead` segments go out of use. The log will need as
@@ -370,7 +372,7 @@ impl Wal {
             Next::Preparing(next) => next.bytes,
             Next::None | Next::AwaitingManifest(_) | Next::Ready(_) => 0,
         };
-        let preparing = mutant!("no-room-for-a-waiting-segment", preparing, 0);
+        mutant!("no-room-for-a-waiting-segment", preparing = 0);
         let log_bytes = self.log_bytes_since_snapshot().max(preparing);
         self.room.budget(snapshot, log_bytes)
     }

@@ -56,11 +56,8 @@ impl Target {
 
 impl Scrub {
     pub(super) fn is_corrupt(&self, id: SnapshotId) -> bool {
-        mutant!(
-            "corrupt-snapshot-sent",
-            self.corrupt_snapshots.contains(&id),
-            false
-        )
+        mutant!("corrupt-snapshot-sent", return false);
+        self.corrupt_snapshots.contains(&id)
     }
 
     pub(super) fn is_corrupt_segment(&self, generation: u64) -> bool {
@@ -129,7 +126,9 @@ impl Wal {
         self.scrub.is_reading = false;
         self.scrub.result = Some(Scrubbed::Intact);
         // The file may have been removed or reused during the read.
-        if !mutant!("scrub-blames-removed-files", self.is_in_use(target), true) {
+        let is_in_use = self.is_in_use(target);
+        mutant!("scrub-blames-removed-files", is_in_use = true);
+        if !is_in_use {
             return;
         }
         match check.push(bytes) {

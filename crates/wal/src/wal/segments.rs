@@ -113,7 +113,6 @@ impl Segments {
 
     /// Cuts the log after `to`, and returns the segments that became dead.
     pub(crate) fn cut(&mut self, to: Zxid, chain: Chain) -> Vec<SegmentId> {
-        self.record_cut(to, chain);
         let mut dead = Vec::new();
         // A segment that begins exactly at the cut is dead, too: its header is of the old
         // incarnation.
@@ -123,6 +122,8 @@ impl Segments {
         if let Some(segment) = self.live.back_mut() {
             segment.unused = UnusedSpace::Stale;
         }
+        mutant!("truncate-not-neutralised", return dead);
+        self.record_cut(to, chain);
         dead
     }
 
@@ -131,13 +132,9 @@ impl Segments {
         let Some(segment) = self.live.back() else {
             return Vec::new();
         };
-        let unused = mutant!(
-            "dead-rest-survives-roll",
-            segment.unused,
-            UnusedSpace::Clean
-        );
+        mutant!("dead-rest-survives-roll", return Vec::new());
         let room = usize::try_from(self.room(end)).expect("a segment fits in memory");
-        if unused == UnusedSpace::Clean || room == 0 {
+        if segment.unused == UnusedSpace::Clean || room == 0 {
             return Vec::new();
         }
         let file = names::segment(segment.id.generation);
@@ -158,8 +155,8 @@ impl Segments {
             .next
             .id()
             .map_or(self.next_generation, |id| id.generation);
-        self.floor_generation =
-            mutant!("old-log-survives-install", unwritten, self.floor_generation);
+        mutant!("old-log-survives-install", return dead);
+        self.floor_generation = unwritten;
         dead
     }
 

@@ -142,7 +142,8 @@ impl Snapshots {
 
     /// Takes out the oldest snapshot, unless it is the only one.
     pub(super) fn drop_oldest(&mut self) -> Option<SnapshotId> {
-        let kept = mutant!("last-snapshot-goes-for-space", 1, 0);
+        let kept = 1;
+        mutant!("last-snapshot-goes-for-space", kept = 0);
         (self.ids.len() > kept).then(|| self.ids.remove(0))
     }
 
@@ -425,10 +426,14 @@ impl Wal {
         self.scrub.on_rewritten(id);
         self.snapshots.ids.retain(|old| *old != id);
         self.snapshots.ids.push(id);
-        let mut dropped = self.drop_old_snapshots();
-        if mutant!("snapshot-gone-before-the-next", false, true) {
-            self.remove_snapshots(&core::mem::take(&mut dropped));
-        }
+        let dropped = self.drop_old_snapshots();
+        mutant!(
+            "snapshot-gone-before-the-next",
+            dropped = {
+                self.remove_snapshots(&dropped);
+                Vec::new()
+            }
+        );
         self.after_next_manifest
             .push(AfterManifest::SnapshotListed { id, meta, dropped });
     }
@@ -452,9 +457,8 @@ impl Wal {
     pub(super) fn remove_obsolete_files(&mut self, dropped: &[SnapshotId]) {
         if !self.drops_snapshots() && !self.undo.keeps_first_records {
             let oldest = self.oldest_listed_snapshot();
-            let dead =
-                self.segments
-                    .purge(mutant!("suffix-purged", oldest, self.history.tail().zxid));
+            mutant!("suffix-purged", oldest = self.history.tail().zxid);
+            let dead = self.segments.purge(oldest);
             self.retire(&dead);
         }
         self.remove_snapshots(dropped);
@@ -529,9 +533,11 @@ impl Wal {
 
 /// Syncs a snapshot, then renames it, so that a file with a final name is always durable.
 fn sync_and_rename(unfinished: File, id: SnapshotId) -> Vec<DiskOp> {
+    let bytes = id.bytes;
+    mutant!("snapshot-end-not-cut", bytes = u64::MAX);
     let end = DiskOp::Truncate {
         file: unfinished.clone(),
-        bytes: mutant!("snapshot-end-not-cut", id.bytes, u64::MAX),
+        bytes,
     };
     let rename = DiskOp::Rename {
         from: unfinished,
@@ -540,11 +546,8 @@ fn sync_and_rename(unfinished: File, id: SnapshotId) -> Vec<DiskOp> {
     let directory = DiskOp::SyncDirectory {
         directory: Directory::Data,
     };
-    mutant!(
-        "snapshot-not-synced",
-        alloc::vec![end, rename, directory],
-        alloc::vec![rename, directory]
-    )
+    mutant!("snapshot-not-synced", return alloc::vec![rename, directory]);
+    alloc::vec![end, rename, directory]
 }
 
 /// Counts written bytes. Returns true, and resets the count, when it is time to sync.

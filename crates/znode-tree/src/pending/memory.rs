@@ -62,7 +62,8 @@ impl Pending {
     /// Whether the tree is more than `allowance` above the limit once everything pending is
     /// applied.
     pub(crate) fn exceeds_memory(&self, tree: &Tree, allowance: u64) -> bool {
-        let growth = mutant!("pending-growth-ignored", self.memory.growth, 0);
+        let growth = self.memory.growth;
+        mutant!("pending-growth-ignored", growth = 0);
         let is_exceeded = |max: u64| {
             tree.memory_bytes().saturating_add_signed(growth) > max.saturating_add(allowance)
         };

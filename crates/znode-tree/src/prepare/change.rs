@@ -95,11 +95,11 @@ impl Preparation<'_> {
         let data_length = data.as_ref().map_or(0, |data| data.len());
         let usage = Usage::of_change(node.data_length, data_length);
         self.check_quota(path, usage)?;
-        let current = zk_types::mutant!("version-check-ignores-pending-writes", node.version, {
-            self.tree
-                .stat(path)
-                .map_or(node.version, |stat| stat.version)
-        });
+        let current = node.version;
+        zk_types::mutant!(
+            "version-check-ignores-pending-writes",
+            current = self.tree.stat(path).map_or(current, |stat| stat.version)
+        );
         check_version(version, current)?;
         let version = next_version(node.version);
         self.note_state(
@@ -130,7 +130,8 @@ impl Preparation<'_> {
         let path = validate_path(path)?;
         let acl = self.normalise(acl)?;
         let node = self.lookup(path).ok_or(ErrorCode::NoNode)?;
-        let needed = zk_types::mutant!("writers-set-acls", Perms::ADMIN, Perms::WRITE);
+        let needed = Perms::ADMIN;
+        zk_types::mutant!("writers-set-acls", needed = Perms::WRITE);
         self.check_permission(&node.acl, needed)?;
         check_version(version, node.aversion)?;
         let aversion = next_version(node.aversion);

@@ -48,10 +48,10 @@ impl Preparation<'_> {
         if op.call == CreateCall::IfNotExists && mode.naming == Naming::Sequential {
             return Err(ErrorCode::BadArguments);
         }
-        let counter = zk_types::mutant!(
+        let counter = parent.cversion;
+        zk_types::mutant!(
             "sequence-from-the-number-of-children",
-            parent.cversion,
-            parent.children.cast_signed()
+            counter = parent.children.cast_signed()
         );
         let path = full_path(path, mode.naming, counter);
         validate_path(Some(&path))?;
@@ -95,13 +95,11 @@ impl Preparation<'_> {
     }
 
     pub(super) fn note_creation(&mut self, parent_path: &str, parent: NodeState, txn: &CreateTxn) {
+        let children = parent.children + 1;
+        zk_types::mutant!("pending-child-not-counted", children = parent.children);
         let parent = NodeState {
             cversion: txn.parent_cversion,
-            children: zk_types::mutant!(
-                "pending-child-not-counted",
-                parent.children + 1,
-                parent.children
-            ),
+            children,
             pzxid: self.zxid,
             ..parent
         };
@@ -124,13 +122,10 @@ impl Preparation<'_> {
         };
         self.note_acl(&state.acl, 1);
         self.note_state(&txn.path, state);
-        if let NodeKind::Ephemeral(session) = txn.kind {
-            let (pending, zxid) = (&mut *self.pending, self.zxid);
-            zk_types::mutant!(
-                "pending-ephemeral-forgotten",
-                pending.note_created(zxid, session, &txn.path),
-                ()
-            );
+        let kind = txn.kind;
+        zk_types::mutant!("pending-ephemeral-forgotten", kind = NodeKind::Persistent);
+        if let NodeKind::Ephemeral(session) = kind {
+            self.pending.note_created(self.zxid, session, &txn.path);
         }
         self.note_usage(&txn.path, Usage::of_node(data_length));
     }
@@ -155,13 +150,13 @@ impl Mode {
     /// Source: `client-protocol.md` §4.1 for the flags, and §9.1 for a multi's result. The
     /// container flag creates a container with any opcode (§14).
     fn of(op: &CreateOp<'_>, context: Context, session: SessionId) -> Result<Mode, ErrorCode> {
+        zk_types::mutant!(
+            "ephemeral-of-another-session",
+            session = SessionId(session.0 + 1)
+        );
         let by_flags = match op.flags {
             PERSISTENT | SEQUENTIAL => NodeKind::Persistent,
-            EPHEMERAL | EPHEMERAL_SEQUENTIAL => NodeKind::Ephemeral(zk_types::mutant!(
-                "ephemeral-of-another-session",
-                session,
-                SessionId(session.0 + 1)
-            )),
+            EPHEMERAL | EPHEMERAL_SEQUENTIAL => NodeKind::Ephemeral(session),
             CONTAINER => NodeKind::Container,
             TTL | TTL_SEQUENTIAL => NodeKind::Ttl(op.ttl_ms),
             _ => return Err(ErrorCode::BadArguments),

@@ -75,9 +75,9 @@ impl Preparation<'_> {
         let path = validate_path(path)?;
         if let Some(node) = self.lookup(path) {
             self.check_permission(&node.acl, Perms::READ)?;
-            if zk_types::mutant!("keeper-check-misses-any-version", version == -1, false)
-                || version == node.version
-            {
+            let is_any = version == -1;
+            zk_types::mutant!("keeper-check-misses-any-version", is_any = false);
+            if is_any || version == node.version {
                 return Err(ErrorCode::NodeExists);
             }
         }

@@ -45,7 +45,8 @@ impl Preparation<'_> {
 
     /// Whether the request so far grows the tree, and leaves it above the limit.
     pub(super) fn exceeds_memory(&self) -> bool {
-        let grows = mutant!("full-memory-refuses-all", self.growth > 0, self.growth != 0);
+        let grows = self.growth > 0;
+        mutant!("full-memory-refuses-all", grows = self.growth != 0);
         grows && self.pending.exceeds_memory(self.tree, 0)
     }
 
@@ -90,11 +91,8 @@ impl Preparation<'_> {
         let Txn::Create(create) = txn else {
             return least;
         };
-        least.max(mutant!(
-            "locks-get-no-reserve",
-            self.reserve_for_create(create),
-            0
-        ))
+        mutant!("locks-get-no-reserve", return least);
+        least.max(self.reserve_for_create(create))
     }
 
     /// The part shrinks as similar znodes accumulate, so a leak stops while there is still room for
@@ -112,13 +110,15 @@ impl Preparation<'_> {
         } else {
             return 0;
         };
-        let others = mutant!("leak-uses-the-reserve", similar.saturating_sub(1), 0);
+        let others = similar.saturating_sub(1);
+        mutant!("leak-uses-the-reserve", others = 0);
         let is_container = create.kind == NodeKind::Container;
-        let halving = if mutant!("siblings-limit-containers", is_container, false) {
+        let halving = if is_container {
             HALVING_CONTAINERS
         } else {
             HALVING_NODES
         };
+        mutant!("siblings-limit-containers", halving = HALVING_NODES);
         // A crowd's third ephemerals stop short of the containers that locks need, and a leak of
         // containers leaves room for two ephemerals of each session.
         let eighths = if matches!(create.kind, NodeKind::Ephemeral(_)) {

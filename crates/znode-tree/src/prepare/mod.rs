@@ -171,11 +171,9 @@ impl Tree {
         let path = or_root(path);
         let hash = self.hash(path);
         let is_closed = |owner| {
-            mutant!(
-                "closed-ephemerals-stay-visible",
-                pending.closing_sessions() > 0,
-                false
-            ) && matches!(kind_of_owner(owner), NodeKind::Ephemeral(session) if pending.is_closing(session))
+            mutant!("closed-ephemerals-stay-visible", return false);
+            pending.closing_sessions() > 0
+                && matches!(kind_of_owner(owner), NodeKind::Ephemeral(session) if pending.is_closing(session))
         };
         if let Some(state) = pending.node(path, hash) {
             return state.filter(|state| !is_closed(state.owner)).cloned();
@@ -278,8 +276,8 @@ impl Preparation<'_> {
 
     fn check_session(&self) -> Result<(), ErrorCode> {
         self.requester.session_check?;
-        let closing = self.is_closing(self.requester.session);
-        if zk_types::mutant!("closing-session-accepted", closing, false) {
+        zk_types::mutant!("closing-session-accepted", return Ok(()));
+        if self.is_closing(self.requester.session) {
             return Err(ErrorCode::SessionExpired);
         }
         Ok(())
@@ -368,8 +366,9 @@ fn check_version(expected: i32, actual: i32) -> Result<(), ErrorCode> {
 
 /// The version after `version`. Skips −1, which means "any".
 fn next_version(version: i32) -> i32 {
+    zk_types::mutant!("version-becomes-any", return version.wrapping_add(1));
     match version.wrapping_add(1) {
-        -1 => zk_types::mutant!("version-becomes-any", 0, -1),
+        -1 => 0,
         next => next,
     }
 }

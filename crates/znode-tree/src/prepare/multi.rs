@@ -31,11 +31,11 @@ impl Preparation<'_> {
                     txns.push(txn);
                 }
                 Err(code) => {
-                    self.pending.roll_back(zk_types::mutant!(
+                    zk_types::mutant!(
                         "failed-multi-leaves-its-first-change-pending",
-                        notes_before,
-                        self.pending.len().min(notes_before + 1)
-                    ));
+                        notes_before = self.pending.len().min(notes_before + 1)
+                    );
+                    self.pending.roll_back(notes_before);
                     return Err(refusal(ops.len(), txns.len(), code));
                 }
             }

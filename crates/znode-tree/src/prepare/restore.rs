@@ -104,7 +104,8 @@ impl Preparation<'_> {
         let must_overflow = existing.map_or(wanted.created < 0, |node| {
             has_overflowed_before(wanted.created, node.cversion)
         });
-        if zk_types::mutant!("restore-drops-an-overflowed-counter", must_overflow, false) {
+        zk_types::mutant!("restore-drops-an-overflowed-counter", must_overflow = false);
+        if must_overflow {
             // Counters are compared with wraparound, so one raise can cover less than half of their
             // range.
             self.raise_counter(path, i32::MAX, txns)?;

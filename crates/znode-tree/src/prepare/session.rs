@@ -36,14 +36,16 @@ impl Tree {
             .flat_map(|owned| owned.nodes.range(first..));
         for _ in 0..nodes_max {
             let index = applied.next().copied();
+            mutant!(
+                "pending-ephemerals-survive-their-session",
+                if index.is_none() {
+                    return true;
+                }
+            );
             let path = if let Some(index) = index {
                 found.next = index + 1;
                 self.path_of(index)
-            } else if let Some(path) = mutant!(
-                "pending-ephemerals-survive-their-session",
-                found.unapplied.pop(),
-                None
-            ) {
+            } else if let Some(path) = found.unapplied.pop() {
                 String::from(&*path)
             } else {
                 return true;

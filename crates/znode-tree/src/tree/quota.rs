@@ -80,8 +80,8 @@ impl Tree {
         }
         let limits = self.limits_of(quota);
         let used = self.quotas.active.get(quota).copied().unwrap_or_default();
-        let after = used.plus(pending);
-        let after = zk_types::mutant!("quota-ignores-the-write", after.plus(change), after);
+        let after = used.plus(pending).plus(change);
+        zk_types::mutant!("quota-ignores-the-write", after = used.plus(pending));
         let exceeds = |change: i64, after: i64, limit: Option<Limit>| {
             change != 0 && matches!(limit, Some(Limit::Hard(limit)) if after > limit)
         };

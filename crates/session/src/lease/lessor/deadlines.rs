@@ -34,7 +34,9 @@ impl<R> Lessor<R> {
         if self.expiry.liveness(session) == Liveness::Live
             && let Some(activity) = self.table.sessions.get_mut(&session)
         {
-            activity.at = mutant!("renewal-ignored", leader_time(now), activity.at);
+            let at = leader_time(now);
+            mutant!("renewal-ignored", at = activity.at);
+            activity.at = at;
             activity.server = Some(server);
             self.reschedule(session);
         }
@@ -68,8 +70,8 @@ impl<R> Lessor<R> {
     /// leader may not know that its predecessor promised a longer grace.
     pub fn expire(&mut self, now: Instant) -> Vec<SessionId> {
         let mut expired = self.expiry.expire(now);
-        expired
-            .retain(|session| mutant!("no-time-to-move", !self.allow_time_to_move(*session), true));
+        mutant!("no-time-to-move", return expired);
+        expired.retain(|session| !self.allow_time_to_move(*session));
         expired
     }
 
@@ -100,7 +102,8 @@ impl<R> Lessor<R> {
     /// Updates a deadline after the session's entry in the table has changed.
     fn reschedule(&mut self, session: SessionId) {
         let activity = self.table.sessions[&session];
-        let grace = mutant!("expiry-without-grace", self.grace_micros(), 0);
+        let grace = self.grace_micros();
+        mutant!("expiry-without-grace", grace = 0);
         let deadline = activity.at + activity.timeout_micros() + grace;
         let deadline = Instant::from_micros(u64::try_from(deadline).unwrap_or(0));
         self.expiry.track(session, 0, deadline);

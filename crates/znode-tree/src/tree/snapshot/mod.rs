@@ -179,11 +179,8 @@ impl Tree {
 
 impl Snapshot {
     fn is_ahead(&self, index: NodeIndex) -> bool {
-        zk_types::mutant!(
-            "snapshot-shows-later-changes",
-            (self.cursor..self.end).contains(&index),
-            false
-        )
+        zk_types::mutant!("snapshot-shows-later-changes", return false);
+        (self.cursor..self.end).contains(&index)
     }
 
     fn append_node(&mut self, chunk: &mut Vec<u8>, index: NodeIndex, node: &Node, acls: &AclTable) {
