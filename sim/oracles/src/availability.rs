@@ -1,12 +1,15 @@
 //! Checks that an ensemble serves *while* its faults last, whenever a quorum of its voters is
 //! sound.
 //!
-//! A server is *sound* unless a partition has ever touched it, the data has recently exceeded its
-//! limit, or it has not served since a fault stopped it. A sound server may be slow, within the
-//! bounds of [`Slowness`]. One that has lost its disk counts for a quorum once it has its vote back.
+//! A server is *sound* unless a partition has recently touched it, the data has recently exceeded
+//! its limit, or it is recovering from a fault that stopped it. A sound server may be slow, within
+//! the bounds of [`Slowness`]. One that has lost its disk counts for a quorum once it has its vote
+//! back, which must be soon.
 
 mod clients;
 mod slowness;
+#[cfg(test)]
+mod tests;
 
 pub use self::clients::{ClientState, Incident};
 pub use self::slowness::Slowness;
@@ -14,7 +17,7 @@ pub use self::slowness::Slowness;
 use self::clients::ClientRecord;
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::Micros;
+use sim_core::internal::{Micros, SECOND};
 use sim_script::fault::{Fault, Partition};
 use sim_script::names::{Machine, server_name};
 use sim_script::settings::Settings;
@@ -30,6 +33,13 @@ const ELECTION_LIMITS: u64 = 10;
 /// asks for the size, one for the answer, and the rest for a snapshot.
 const RETURN_LIMITS: u64 = 6;
 
+/// The longest that a voter may serve without a vote, in the same unit: one each for the commit
+/// that is under way, the witness and the offer, and one to spare.
+const READMISSION_LIMITS: u64 = 4;
+
+/// A connection attempt that began during a partition can hang for so long.
+pub const DIAL_TIMEOUT: Micros = 5 * SECOND;
+
 #[derive(Clone)]
 pub struct Availability {
     slowness: Slowness,
@@ -39,14 +49,22 @@ pub struct Availability {
 
 #[derive(Clone, Default)]
 struct ServerRecord {
-    was_partitioned: bool,
+    /// Until when a partition may affect it.
+    partitioned_until: Option<Micros>,
+    /// Whether it has not served since a fault stopped it.
     is_recovering: bool,
+    /// When it last ran.
+    up_at: Micros,
+    /// When it was last down, or lacked some of its data.
+    unfit_at: Micros,
     /// Until when it may stay out because the data has exceeded its limit.
     too_small_until: Option<Micros>,
     /// Its last applied record at the last check.
     applied: Zxid,
     /// Until when its leader may not count it.
     voteless_until: Micros,
+    /// Since when its leader has been able to give it the vote that it lacks.
+    readmissible_since: Option<Micros>,
     /// Its leader and epoch at the last check.
     term: Option<(usize, Epoch)>,
     /// When it last served, was down, or could not be expected to serve.
@@ -68,7 +86,11 @@ struct Isolation {
 
 impl ServerRecord {
     fn is_sound(&self) -> bool {
-        !self.was_partitioned && !self.is_recovering && self.too_small_until.is_none()
+        !self.is_recovering && !self.may_stay_out()
+    }
+
+    fn may_stay_out(&self) -> bool {
+        self.partitioned_until.is_some() || self.too_small_until.is_some()
     }
 
     fn owes_at(&self, time: Micros) -> bool {
@@ -107,6 +129,9 @@ impl Availability {
     }
 
     fn on_partition(&mut self, partition: &Partition, time: Range<Micros>) {
+        // Retransmissions back off, so a connection may stay silent for as long again.
+        let until = Some(time.end + (time.end - time.start) + DIAL_TIMEOUT);
+        let touch = |it: &mut ServerRecord| it.partitioned_until = it.partitioned_until.max(until);
         match *partition {
             Partition::Isolate(server) => {
                 let record = &mut self.servers[server];
@@ -115,18 +140,16 @@ impl Availability {
                     interrupts_service: is_learner && record.owes_at(time.start),
                     time,
                 });
-                record.was_partitioned = true;
+                touch(record);
             }
             Partition::OneWay {
                 to: Machine::Server(server),
                 ..
             }
             | Partition::AtPort { server, .. }
-            | Partition::Clients(server) => self.servers[server].was_partitioned = true,
+            | Partition::Clients(server) => touch(&mut self.servers[server]),
             Partition::OneWay { .. } | Partition::Between(_) | Partition::Pairs(_) => {
-                for record in &mut self.servers {
-                    record.was_partitioned = true;
-                }
+                self.servers.iter_mut().for_each(touch);
             }
         }
     }
@@ -165,10 +188,71 @@ impl Availability {
         }
     }
 
-    /// A server serves, but has no vote. Once it has, it writes that down, behind the records that
-    /// it is logging, and tells its leader.
-    pub fn on_missing_vote(&mut self, now: Micros, server: usize) {
-        self.servers[server].voteless_until = now + 2 * self.slowness.commit_time() + 1;
+    /// A server's disk shows that it is not a member with all its data. Only then does it matter
+    /// that the server says that it serves without a vote.
+    pub fn on_deficient_disk(&mut self, now: Micros, server: usize, lacks_vote: bool) {
+        let record = &mut self.servers[server];
+        record.unfit_at = now;
+        if lacks_vote {
+            // Once it has a vote, it writes that down, behind the records that it is logging, and
+            // tells its leader.
+            record.voteless_until = now + 2 * self.slowness.commit_time() + 1;
+        }
+    }
+
+    /// Ends the excuses that have run out.
+    fn update_soundness(&mut self, now: Micros, settings: &Settings, roles: &[Option<Role>]) {
+        let election_max = ELECTION_LIMITS * settings.longest_sync_timeout();
+        for (server, (record, role)) in self.servers.iter_mut().zip(roles).enumerate() {
+            if role.is_some() {
+                record.up_at = now;
+            } else {
+                record.unfit_at = now;
+            }
+            // Otherwise a quorum that restarts and never elects a leader would excuse itself.
+            let is_overdue = now > record.unfit_at + election_max;
+            record.is_recovering &= term_of((server, role)).is_none() && !is_overdue;
+            record.partitioned_until.take_if(|until| *until <= now);
+        }
+    }
+
+    /// A leader can readmit a voter if it has half of the voters, which meet every quorum.
+    fn check_readmissions(
+        &mut self,
+        now: Micros,
+        settings: &Settings,
+        terms: &[Option<(usize, Epoch)>],
+    ) -> Result<(), Violation> {
+        let is_possible = 2 * self.sound_voters(now, settings) >= settings.voters()
+            && self.slowness.is_within_bounds(settings);
+        // The excuse outlasts the missing vote by this much.
+        let excused_for = 2 * self.slowness.commit_time();
+        for (server, term) in terms.iter().enumerate() {
+            let has_sound_leader = term.is_some_and(|(leader, _)| self.servers[leader].is_sound());
+            let record = &mut self.servers[server];
+            if !(is_possible
+                && has_sound_leader
+                && record.is_sound()
+                && now < record.voteless_until)
+            {
+                record.readmissible_since = None;
+                continue;
+            }
+            let waited = now - *record.readmissible_since.get_or_insert(now);
+            if waited > READMISSION_LIMITS * settings.longest_sync_timeout() + excused_for {
+                let what = format!("has served without a vote for {} ms", waited / 1_000);
+                return Err(Rule::QuorumServes.violated_by(server, &what));
+            }
+        }
+        Ok(())
+    }
+
+    fn sound_voters(&self, now: Micros, settings: &Settings) -> usize {
+        let counts = |it: &&ServerRecord| it.is_sound() && it.voteless_until <= now;
+        self.servers[..settings.voters()]
+            .iter()
+            .filter(counts)
+            .count()
     }
 
     /// `roles` has `None` for a server that is down.
@@ -179,23 +263,18 @@ impl Availability {
         roles: &[Option<Role>],
     ) -> Result<(), Violation> {
         let terms: Vec<_> = roles.iter().enumerate().map(term_of).collect();
-        for (record, term) in self.servers.iter_mut().zip(&terms) {
-            record.is_recovering &= term.is_none();
-        }
+        self.update_soundness(now, settings, roles);
+        self.check_readmissions(now, settings, &terms)?;
         let sound: Vec<bool> = self.servers.iter().map(ServerRecord::is_sound).collect();
-        let counts = |it: &&ServerRecord| it.is_sound() && it.voteless_until <= now;
-        let sound_voters = self.servers[..settings.voters()]
-            .iter()
-            .filter(counts)
-            .count();
-        let applies =
-            2 * sound_voters > settings.voters() && self.slowness.is_within_bounds(settings);
+        let applies = 2 * self.sound_voters(now, settings) > settings.voters()
+            && self.slowness.is_within_bounds(settings);
         if !applies {
             Rule::QuorumServes
                 .excused("because no quorum is sound, or it is slower than the bounds");
         }
         let sync_timeout = settings.longest_sync_timeout();
         let earlier: Vec<_> = self.servers.iter().map(|record| record.term).collect();
+        let up_at: Vec<_> = self.servers.iter().map(|record| record.up_at).collect();
         for (server, record) in self.servers.iter_mut().enumerate() {
             let (before, term) = (record.term, terms[server]);
             record.term = term;
@@ -221,12 +300,13 @@ impl Availability {
                 record.owes_from = Some(now + aftermath);
             }
             record.has_served |= term.is_some();
-            let may_stay_out = record.was_partitioned || record.too_small_until.is_some();
-            let is_down = |server: usize| roles[server].is_none();
-            let lost_leader = joined_by(roles[server]).is_some_and(is_down);
-            if !applies || term.is_some() || is_down(server) || lost_leader || may_stay_out {
+            if !applies || term.is_some() || roles[server].is_none() || record.may_stay_out() {
                 record.waiting_since = now;
                 continue;
+            }
+            // The clock restarts when that leader is lost, not whenever a server tries to join it.
+            if let Some(leader) = joined_by(roles[server]).filter(|it| roles[*it].is_none()) {
+                record.waiting_since = record.waiting_since.max(up_at[leader]);
             }
             Rule::QuorumServes.checked();
             let waited = now - record.waiting_since;

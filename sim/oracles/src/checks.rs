@@ -58,6 +58,8 @@ pub struct Oracles {
     /// diverged.
     expired_epochs: SortedSet<u32>,
     snapshots_taken: Vec<SnapshotsTaken>,
+    /// Whether each server has ever been short of space.
+    was_out_of_space: Vec<bool>,
     votes: Votes,
     divergence: Divergence,
     scrubs: Vec<Scrub>,
@@ -95,6 +97,7 @@ impl Oracles {
             confirmations: Confirmations::default(),
             expired_epochs: SortedSet::new(),
             snapshots_taken: vec![SnapshotsTaken::default(); servers],
+            was_out_of_space: vec![false; servers],
             votes: Votes::new(servers),
             divergence: Divergence::new(settings),
             scrubs: vec![Scrub::default(); servers],
@@ -325,7 +328,9 @@ impl Oracles {
         let applied = observed.applied.0;
         self.durability
             .check_step(server, disk, &observed.zab, applied)?;
-        self.check_disk_lag(server, &observed.zab, observed.delivery_waits_for_space)?;
+        let waits_for_space = observed.delivery_waits_for_space
+            && (self.was_out_of_space[server] || disk.free_bytes().is_some());
+        self.check_disk_lag(server, &observed.zab, waits_for_space)?;
         if is_active {
             self.check_failover(server, &observed.zab, now)?;
         }

@@ -6,6 +6,7 @@ use crate::environment::{Environment, Phase};
 use crate::host::Host;
 use replica::{Need, Replica, Waiting};
 use sim_core::internal::{Micros, SECOND};
+use sim_oracles::availability::DIAL_TIMEOUT;
 use sim_oracles::quorum_model::is_quorum_of;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -13,9 +14,6 @@ use sim_script::members::id;
 use sim_script::settings::deployment::Layout;
 use zab_core::Role;
 use zk_types::{ServerId, Standing};
-
-/// A connection attempt from before the faults ended can hang for so long.
-const DIAL_TIMEOUT: Micros = 5 * SECOND;
 
 /// The longest back-off between two verdicts, with some room for a slow clock.
 const VERDICT_INTERVAL_MAX: Micros = 62 * SECOND;
@@ -142,10 +140,15 @@ impl Ensemble {
             Need::Disk { hangs } => (hangs.is_zero(), "no write is pending"),
             _ if has_leader(own) => (true, "it has a leader"),
             // Data proves nothing: after a cutover or a refound, a new ensemble starts on old data.
-            Need::AllMembers => (
-                own.summary().standing != Standing::Fresh,
-                "it has joined one",
-            ),
+            Need::AllMembers if own.summary().standing != Standing::Fresh => {
+                (true, "it has joined one")
+            }
+            Need::AllMembers => {
+                let others = members.voters().map(|(id, _)| id).filter(|id| *id != me);
+                let reached = |id| peer(&id).filter(|_| is_healed && has_redialled && agrees(&id));
+                let others = Vec::from_iter(others.map(|id| reached(id).map(has_leader)));
+                return Ok(refute_all_members(&others));
+            }
             Need::Refounding { .. } => {
                 let is_quorum = is_quorum_of(intact.into_iter(), members);
                 (is_quorum, "a quorum has its data")
@@ -163,6 +166,16 @@ impl Ensemble {
             Need::Majority { .. } | Need::Leader | Need::Snapshot | _ => (false, ""),
         };
         Ok(is_false.then_some(truth))
+    }
+}
+
+/// A fact that shows that a server does not wait for the voters of a new ensemble. `others` says of
+/// each other voter whether it has a leader, or has `None` if the server may be unable to reach it.
+fn refute_all_members(others: &[Option<bool>]) -> Option<&'static str> {
+    if others.contains(&Some(true)) {
+        Some("it can reach a voter that has a leader")
+    } else {
+        (!others.contains(&None)).then_some("it can reach all voters")
     }
 }
 
@@ -198,5 +211,17 @@ fn counter(need: &Need) -> &'static str {
         Need::NotWhole { .. } => "reason: not-whole",
         Need::Migration => "reason: migration",
         Need::Snapshot | _ => "reason: other",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::refute_all_members;
+
+    #[test]
+    fn a_server_waits_for_all_members_only_if_one_is_missing_and_none_has_a_leader() {
+        assert_eq!(refute_all_members(&[Some(false), None]), None);
+        assert!(refute_all_members(&[Some(false), Some(false)]).is_some());
+        assert!(refute_all_members(&[Some(true), None]).is_some());
     }
 }

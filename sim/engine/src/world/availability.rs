@@ -19,9 +19,10 @@ impl World {
         let trees = Vec::from_iter(self.ensemble.hosts.iter().map(tree));
         self.availability.on_data_sizes(now, settings, &trees);
         for (server, host) in self.ensemble.hosts.iter().enumerate() {
-            let waiting = host.replica().and_then(Replica::waiting);
-            if waiting.is_some_and(|it| it.need == Need::Vote) {
-                self.availability.on_missing_vote(now, server);
+            if !self.ensemble.oracles.is_intact(server, host)? {
+                let waiting = host.replica().and_then(Replica::waiting);
+                let lacks_vote = waiting.is_some_and(|it| it.need == Need::Vote);
+                self.availability.on_deficient_disk(now, server, lacks_vote);
             }
         }
         let roles = (0..settings.servers).map(|server| self.ensemble.role(server));

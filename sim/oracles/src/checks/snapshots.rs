@@ -51,6 +51,7 @@ fn snapshot_files(host: &impl Server) -> usize {
 impl Oracles {
     /// Restarts the count, because a server that runs out of space deletes its older snapshots.
     pub fn on_out_of_space(&mut self, server: usize) {
+        self.was_out_of_space[server] = true;
         if !std::mem::take(&mut self.snapshots_taken[server])
             .list
             .is_empty()
