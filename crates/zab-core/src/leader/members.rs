@@ -78,7 +78,9 @@ impl Leader {
             "reconfiguration-not-repeated",
             proven = cx.store.committed()
         );
-        if configs.at() > proven {
+        // A refounded ensemble's members are in force before their commit. No record can prove it
+        // yet, so the leader would log one after another until a follower answers.
+        if configs.at() > proven && configs.at() <= cx.store.committed() {
             let members = configs.members().clone();
             return self.propose_members(cx, now, &members, members.version(), &[]);
         }
