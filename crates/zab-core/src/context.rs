@@ -521,8 +521,10 @@ impl Context {
         } else {
             standing::Log::Ensemble
         };
-        let becomes =
-            standing::after_contact(self.standing(), log, theirs, state != PeerState::Looking)?;
+        // An amnesiac may follow a fresh candidate. If its word counted, an empty server would turn
+        // amnesiac and fresh again with each of its notifications.
+        let has_leader = state != PeerState::Looking && theirs == Standing::Member;
+        let becomes = standing::after_contact(self.standing(), log, theirs, has_leader)?;
         self.set_standing(becomes);
         Some(becomes)
     }

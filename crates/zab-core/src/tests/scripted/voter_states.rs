@@ -209,16 +209,17 @@ fn a_server_that_is_fresh_again_votes_once_that_is_durable() {
     let mut machine = Machine::new(config(3, 3), empty);
     machine.take_outputs();
     machine.disk = Disk::Hangs;
-    for (from, state, standing) in [
-        (1, PeerState::Following, Standing::Amnesiac),
-        (1, PeerState::Looking, Standing::Amnesiac),
-        (2, PeerState::Looking, Standing::Fresh),
+    for (from, state, theirs, standing) in [
+        (2, PeerState::Following, Standing::Amnesiac, Standing::Fresh),
+        (1, PeerState::Leading, Standing::Member, Standing::Amnesiac),
+        (1, PeerState::Looking, Standing::Fresh, Standing::Amnesiac),
+        (2, PeerState::Looking, Standing::Amnesiac, Standing::Fresh),
     ] {
         let notification = Notification {
             vote: None,
             round: 1,
             state,
-            standing: Standing::Amnesiac,
+            standing: theirs,
         };
         let from = ServerId(from);
         machine.step(Input::Notification { from, notification });
