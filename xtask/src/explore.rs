@@ -8,17 +8,35 @@ use std::process::{ExitCode, Stdio};
 use xtask::{cargo, root};
 
 const HELP: &str = "\
-Check the protocol exhaustively within small scopes (see docs/testing.md).
+Model-check the protocol within small scopes (see docs/testing.md).
 
 Usage: cargo xtask simulate explore [--scope NAME] [--mutant NAME]
 
-  --scope NAME   One scope, `quick` or `all` (the default)
+  --scope NAME   One scope, such as `broadcast` or `deposed/wipe+sync`; a prepared state with
+                 all pairs of faults, such as `deposed`; `quick`; or `all` (the default)
   --mutant NAME  Turn on a deliberate bug, or with `all` each that is in scope
 
-A violation is printed as a shortest script, and the exit code is 10.";
+A violation is printed as a script, and the exit code is 10.";
 
 /// The simulator's exit code for a violated invariant.
 const VIOLATION: u8 = 10;
+
+/// A test of `zab-core` keeps this up to date.
+const NAMES: &str = include_str!("../../crates/zab-core/src/tests/cluster/world/explore/names.txt");
+
+/// All values of `--scope`.
+fn scope_names() -> Vec<String> {
+    let of_kind = |kind| NAMES.lines().filter_map(move |it| it.strip_prefix(kind));
+    let simple = of_kind("scope ").chain(of_kind("state "));
+    let mut names: Vec<String> = (simple.chain(["all", "quick"]).map(String::from)).collect();
+    for state in of_kind("state ") {
+        for (index, first) in of_kind("fault ").enumerate() {
+            let seconds = of_kind("fault ").skip(index);
+            names.extend(seconds.map(|second| format!("{state}/{first}+{second}")));
+        }
+    }
+    names
+}
 
 pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
     let (mut scope, mut mutant) = ("all".to_owned(), None);
@@ -33,6 +51,10 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
     if !runs {
         return Ok(ExitCode::SUCCESS);
     }
+    anyhow::ensure!(
+        scope_names().contains(&scope),
+        "there is no scope called {scope}; see \"Model checking\" in docs/testing.md"
+    );
     let mut name = "explore::no_order_of_events";
     match mutant.as_deref() {
         Some("all") => name = "explore::mutants",

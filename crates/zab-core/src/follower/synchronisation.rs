@@ -55,6 +55,12 @@ impl Follower {
         if !is_promised || cx.store.log.check(&records).is_err() {
             return Err(Refusal::Illegal);
         }
+        mutant!(
+            "damaged-votes-from-its-first-record",
+            if cx.standing() == Standing::Damaged {
+                cx.set_standing(Standing::Member);
+            }
+        );
         cx.store.append(&mut cx.outbox, records);
         self.acknowledge(cx);
         Ok(())

@@ -62,8 +62,16 @@ impl Leader {
             before = zk_types::Zxid(before.0.saturating_sub(1))
         );
         let is_witness = |zxid| zxid > before;
+        // Another amnesiac may have forgotten a promise to the same candidate.
+        let counts = |learner: &Learner| {
+            mutant!(
+                "amnesiac-is-a-witness",
+                return cx.votes(learner.server) && learner.server != amnesiac.server
+            );
+            is_counted(cx, learner)
+        };
         let mut holders: ServerSet = (self.learners.by_link.values())
-            .filter(|it| it.is_synced() && is_counted(cx, it))
+            .filter(|it| it.is_synced() && counts(it))
             .filter(|it| it.stream().is_some_and(|it| is_witness(it.matched)))
             .map(|learner| learner.server)
             .collect();

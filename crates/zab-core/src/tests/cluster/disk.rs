@@ -54,6 +54,7 @@ pub(super) struct Disk {
     /// Staged chunks whose completion has not been reported yet.
     pub(super) pending_chunks: usize,
     pub(super) install: Option<(Ticket, SnapshotId, SnapshotMeta)>,
+    pub(super) set_aside: Option<Ticket>,
     pub(super) reads: VecDeque<(Ticket, SnapshotId, u64, u32)>,
 }
 
@@ -199,6 +200,7 @@ impl Disk {
             staged: None,
             pending_chunks: 0,
             install: None,
+            set_aside: None,
             reads: VecDeque::new(),
         }
     }
@@ -255,6 +257,18 @@ impl Disk {
     pub(super) fn can_install(&self) -> bool {
         let mut writes = self.writes.iter();
         self.install.is_some() && !writes.any(|(_, write)| matches!(write, Write::History(_)))
+    }
+
+    /// Files are set aside after all earlier writes.
+    pub(super) fn can_set_aside(&self) -> bool {
+        self.set_aside.is_some() && self.writes.is_empty()
+    }
+
+    pub(super) fn complete_set_aside(&mut self) -> Ticket {
+        (self.image.base, self.staged) = (None, None);
+        self.image.records.clear();
+        self.image.snapshots.clear();
+        self.set_aside.take().expect("it was asked for")
     }
 
     pub(super) fn stage(&mut self, id: SnapshotId, offset: u64, bytes: &[u8]) {

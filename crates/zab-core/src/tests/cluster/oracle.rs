@@ -28,9 +28,28 @@ pub(super) struct Oracle {
     leaders: BTreeMap<Epoch, Incarnation>,
     /// The leader to which each disk gave its counted promise for an epoch.
     promises: BTreeMap<(DiskId, Epoch), Incarnation>,
+    /// The end of the ledger that came from an earlier ensemble, whose voters no longer matter.
+    inherited: Option<Zxid>,
+    /// Records that were committed, until the operator restored a quorum from an earlier copy.
+    pub(super) abandoned: Vec<(Zxid, Chain)>,
 }
 
 impl Oracle {
+    /// A new ensemble is about to bootstrap from the ledger so far.
+    pub(super) fn inherit(&mut self) {
+        self.inherited = self.ledger.last().map(|(zxid, _)| *zxid);
+    }
+
+    pub(super) fn has_inherited(&self) -> bool {
+        self.inherited.is_some()
+    }
+
+    /// The last record that this ensemble has committed.
+    fn last_own(&self) -> Option<&(Zxid, Chain)> {
+        let last = self.ledger.last();
+        last.filter(|(zxid, _)| Some(*zxid) > self.inherited)
+    }
+
     /// S8, S11: a zxid stands for one record of one history.
     pub(super) fn on_append(&mut self, record: &Record) {
         let known = *self.chains.entry(record.zxid).or_insert(record.chain);
@@ -66,6 +85,9 @@ impl Oracle {
     /// S25 to S28: applied sequences are prefixes of one ledger. Returns the new length of this
     /// server's prefix.
     pub(super) fn on_deliver(&mut self, applied: usize, record: &Record) -> usize {
+        if self.abandoned.contains(&(record.zxid, record.chain)) {
+            return applied;
+        }
         match self.ledger.get(applied) {
             Some(known) => assert_eq!(*known, (record.zxid, record.chain), "ledgers differ"),
             None => {
@@ -102,9 +124,12 @@ impl Oracle {
     /// the record names new members.
     pub(super) fn rule(&self, initial: &Membership) -> QuorumRule {
         let last = self.ledger.last().map_or(Zxid::ZERO, |(zxid, _)| *zxid);
-        let now = self.members_at(last).unwrap_or_else(|| initial.clone());
-        let before = self.members_at(Zxid(last.0.saturating_sub(1)));
-        let before = before.unwrap_or_else(|| initial.clone());
+        let members_at = |zxid| {
+            let is_own = |members: &Membership| Some(Zxid(members.version())) > self.inherited;
+            let members = self.members_at(zxid).filter(is_own);
+            members.unwrap_or_else(|| initial.clone())
+        };
+        let (before, now) = (members_at(Zxid(last.0.saturating_sub(1))), members_at(last));
         let rule = QuorumRule::from(&now);
         if now == before {
             rule
@@ -128,7 +153,7 @@ impl Oracle {
     /// S21: an applied record is on a quorum of disks; disks that were wiped or damaged after their
     /// acknowledgement are excused.
     pub(super) fn check_durable(&self, images: &[(&Image, bool)], initial: &Membership) {
-        let Some((zxid, chain)) = self.ledger.last() else {
+        let Some((zxid, chain)) = self.last_own() else {
             return;
         };
         let disks = (1..).map(ServerId).zip(images);
@@ -143,12 +168,18 @@ impl Oracle {
     /// S22: every server that could be elected, under the configuration in its own log, holds the
     /// whole ledger.
     pub(super) fn check_survival(&self, images: &[(&Image, bool)], initial: &Membership) {
-        let Some((zxid, chain)) = self.ledger.last() else {
+        let Some((zxid, chain)) = self.last_own() else {
             return;
+        };
+        // Such a server can only bootstrap. If it becomes a member, this check uses its log's voters.
+        let has_earlier_voters = |image: &Image| {
+            self.has_inherited()
+                && image.promise.standing == Standing::Fresh
+                && self.rule_of(image, initial) != QuorumRule::from(initial)
         };
         let counts = |image: &Image| match image.promise.standing {
             Standing::Member => true,
-            Standing::Fresh => image.last() > Zxid::ZERO,
+            Standing::Fresh => image.last() > Zxid::ZERO && !has_earlier_voters(image),
             Standing::Damaged | Standing::Amnesiac => false,
         };
         let image_of = |id: ServerId| {
@@ -157,7 +188,11 @@ impl Oracle {
         };
         let lacking = (1..).map(ServerId).take(images.len());
         for leader in lacking.filter(|id| !image_of(*id).holds(*zxid, *chain)) {
-            let rule = self.rule_of(image_of(leader), initial);
+            let rule = if has_earlier_voters(image_of(leader)) {
+                QuorumRule::from(initial)
+            } else {
+                self.rule_of(image_of(leader), initial)
+            };
             let voters: Vec<ServerId> = rule.voters().iter().collect();
             // A bootstrap needs all voters, or a quorum of marked disks.
             let is_fresh = |id: &ServerId| image_of(*id).promise.standing == Standing::Fresh;

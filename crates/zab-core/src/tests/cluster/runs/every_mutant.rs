@@ -37,42 +37,26 @@ const SCRIPTS: [fn(); 4] = [
 
 #[test]
 fn every_mutant_is_noticed() {
-    std::panic::set_hook(std::boxed::Box::new(|_| {}));
     let steps = usize::try_from(env_or("ZAB_STEPS", 1500)).unwrap();
-    let only = std::env::var("ZAB_MUTANT").ok();
-    let mut survivors = std::vec::Vec::new();
-    for name in MUTANTS {
-        if only.as_ref().is_some_and(|only| only != name) {
-            continue;
-        }
-        let mut killed = 0;
-        let mut reason = std::string::String::new();
-        let seeds = env_or("ZAB_SEEDS", 1000);
-        for seed in 0..seeds {
-            zk_types::activate_mutant(name);
-            let script = usize::try_from(seed)
-                .ok()
-                .and_then(|index| SCRIPTS.get(index));
-            let outcome = std::panic::catch_unwind(|| match script {
-                Some(script) => script(),
-                None => {
-                    let mut setup = setup(seed);
-                    setup.reconfigures = seed % 2 == 1;
-                    drop(run_with(setup, seed, steps));
-                }
-            });
-            if let Err(panic) = outcome {
-                killed += 1;
-                let text = panic.downcast_ref::<std::string::String>().cloned();
-                let text = text.or_else(|| panic.downcast_ref::<&str>().map(|s| (*s).into()));
-                reason = text.unwrap_or_default().lines().next().unwrap_or("").into();
+    let fails = |seed: u64| {
+        let script = usize::try_from(seed)
+            .ok()
+            .and_then(|index| SCRIPTS.get(index));
+        let outcome = std::panic::catch_unwind(|| match script {
+            Some(script) => script(),
+            None => {
+                let mut setup = setup(seed);
+                setup.reconfigures = seed % 2 == 1;
+                drop(run_with(setup, seed, steps));
             }
-        }
-        zk_types::activate_mutant("");
-        std::eprintln!("{name}: {killed} of {seeds}: {reason}");
-        if killed == 0 {
-            survivors.push(name);
-        }
-    }
+        });
+        outcome.is_err()
+    };
+    let mut survivors = MUTANTS.to_vec();
+    survivors.retain(|name| {
+        zk_types::activate_mutant(name);
+        !(0..env_or("ZAB_SEEDS", 1000)).any(fails)
+    });
+    zk_types::activate_mutant("");
     assert!(survivors.is_empty(), "{survivors:?}");
 }

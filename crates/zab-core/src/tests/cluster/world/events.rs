@@ -3,9 +3,11 @@
 use super::super::disk::{InstallEnd, Kind};
 use super::super::{snapshot_bytes, snapshot_id};
 use super::Elections;
-use super::{App, Connection, World};
+use super::{App, Connection, RareRule, World};
+use crate::history::{Conflict, Outline};
 use crate::interface::{LinkId, Role, Ticket};
 use crate::io::Input;
+use crate::message::Message;
 use std::collections::VecDeque;
 use std::vec::Vec;
 use zk_types::{Bytes, ServerId, SnapshotMeta, Standing, Zxid};
@@ -19,6 +21,7 @@ pub(super) enum Event {
     Written(ServerId, Kind),
     Staged(ServerId),
     Install(ServerId),
+    SetAside(ServerId),
     Read(ServerId),
     Snapshot(ServerId),
     Timeout(ServerId),
@@ -62,6 +65,9 @@ impl World {
             if node.disk.can_install() {
                 events.push(Event::Install(*id));
             }
+            if node.disk.can_set_aside() {
+                events.push(Event::SetAside(*id));
+            }
             if !node.disk.reads.is_empty() {
                 events.push(Event::Read(*id));
             }
@@ -94,6 +100,7 @@ impl World {
             Event::Written(id, _)
             | Event::Staged(id)
             | Event::Install(id)
+            | Event::SetAside(id)
             | Event::Read(id)
             | Event::Snapshot(id) => (id, id),
             Event::Timeout(_) | Event::Feed(_) => return None,
@@ -130,6 +137,7 @@ impl World {
                 self.handle(id, Input::Staged);
             }
             Event::Install(id) => self.install(id),
+            Event::SetAside(id) => self.set_aside(id),
             Event::Read(id) => self.read(id),
             Event::Snapshot(id) => self.snapshot(id),
             Event::Timeout(id) => self.handle(id, Input::Timeout),
@@ -156,7 +164,17 @@ impl World {
         let connection = &mut self.connections[index];
         let (id, link) = connection.ends[side];
         match connection.queues[side].pop_front() {
-            Some(message) => self.handle(id, Input::Message { link, message }),
+            Some(mut message) => {
+                // Earlier releases ignore this field until they have acknowledged `NEWLEADER`.
+                if let Message::Ping { committed, .. } = &mut message
+                    && self.earlier_release == Some(id)
+                    && self.nodes[&id].disk.image.promise.standing == Standing::Fresh
+                    && self.nodes[&id].disk.image.last() == Zxid::ZERO
+                {
+                    *committed = Zxid::ZERO;
+                }
+                self.handle(id, Input::Message { link, message });
+            }
             None => {
                 connection.open[side] = false;
                 self.handle(id, Input::Disconnected { link });
@@ -169,6 +187,11 @@ impl World {
         let is_up = self.nodes[&to].zab.is_some() && !self.closed.contains(&(from, to));
         if !is_up || self.is_blocked(from, to) || self.is_blocked(to, from) {
             self.handle(from, Input::Disconnected { link });
+            return;
+        }
+        if let Some(outline) = self.refusal(from, to) {
+            self.handle(from, Input::Disconnected { link });
+            self.handle(from, Input::Refused { by: to, outline });
             return;
         }
         // The number does not depend on the order of the dials, so that equal states look equal.
@@ -191,6 +214,26 @@ impl World {
         };
         self.handle(to, input);
         self.handle(from, Input::Connected { link, peer: to });
+    }
+
+    /// The reply of `to`, if it refuses `from` because one of them has lost committed writes.
+    fn refusal(&self, from: ServerId, to: ServerId) -> Option<Outline> {
+        if self.oracle.abandoned.is_empty() {
+            return None;
+        }
+        let outline = |id| self.nodes[&id].zab.as_ref()?.handshake().outline;
+        let (dialler, acceptor) = (outline(from)?, outline(to)?);
+        let has_lost_writes = acceptor.conflict_with(&dialler) == Some(Conflict::LostWrites);
+        has_lost_writes.then(|| acceptor.abridged_for(&dialler))
+    }
+
+    fn set_aside(&mut self, id: ServerId) {
+        let node = self.node(id);
+        let ticket = node.disk.complete_set_aside();
+        (node.app, node.lost) = (App::new(), true);
+        self.executed.insert(RareRule::FilesAreSetAside);
+        self.check_disks();
+        self.handle(id, Input::SetAside { ticket });
     }
 
     fn install(&mut self, id: ServerId) {

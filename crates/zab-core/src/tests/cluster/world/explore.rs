@@ -1,119 +1,137 @@
-//! Model checking: runs the cluster through every order of events within a scope, and checks the
-//! same invariants as the random walk. `cargo xtask simulate explore` runs it.
-//!
-//! The search is breadth first, so the first violation has a shortest script. It remembers a 64-bit
-//! hash of each state. `docs/testing.md` says what the scopes cover.
+//! Model checking: runs the cluster through the states that a scope allows, and checks the same
+//! invariants as the random walk. `cargo xtask simulate explore` runs it, and `docs/testing.md`
+//! says what the scopes cover.
 
 mod moves;
 #[cfg(mutants)]
 mod mutants;
+mod pairs;
 mod scopes;
+mod search;
+mod starts;
 mod story;
 
-use self::moves::{Move, State};
-use self::scopes::Scope;
-use std::collections::{BTreeSet, VecDeque};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use self::scopes::{Extent, Scope};
+use self::search::{Report, Stop, search};
+use super::RareRule;
 use std::string::String;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
 use std::vec::Vec;
-use std::{env, eprintln, format};
+use std::{env, eprintln, format, thread};
 
-const PROGRESS_STATES: usize = 250_000;
-
-enum Outcome {
-    Finished { has_reached_goal: bool },
-    Violation { script: Vec<Move>, what: String },
+fn all_scopes() -> Vec<Scope> {
+    [scopes::hand_written(), pairs::generated()].concat()
 }
 
-/// Returns the number of states visited, and the outcome.
-fn search(scope: &Scope) -> (usize, Outcome) {
-    let start = match catching(|| State::new(scope)) {
-        Ok(start) => start,
-        Err(what) => {
-            return (
-                0,
-                Outcome::Violation {
-                    script: Vec::new(),
-                    what,
-                },
-            );
-        }
-    };
-    let mut seen = BTreeSet::from([start.fingerprint()]);
-    // How each state was first reached: the entry of the state before it, and the move.
-    let mut trail: Vec<(Option<usize>, Move)> = Vec::new();
-    let mut queue = VecDeque::from([(start, None)]);
-    let mut has_reached_goal = false;
-    while let Some((state, entry)) = queue.pop_front() {
-        has_reached_goal |= (scope.goal)(&state.world);
-        for step in state.moves(scope) {
-            match catching(|| state.after(step, scope)) {
-                Ok(next) if seen.insert(next.fingerprint()) => {
-                    queue.push_back((next, Some(trail.len())));
-                    trail.push((entry, step));
-                    if seen.len().is_multiple_of(PROGRESS_STATES) {
-                        eprintln!("  {} states, {} to expand", seen.len(), queue.len());
+/// Searches the scopes on all cores, and prints each result. Stops at a violation.
+fn search_all(scopes: &[Scope]) -> Vec<Report> {
+    let (next, (sender, results)) = (AtomicUsize::new(0), mpsc::channel());
+    let mut reports = Vec::new();
+    thread::scope(|threads| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            let (next, sender) = (&next, sender.clone());
+            threads.spawn(move || {
+                #[cfg(mutants)]
+                if let Ok(mutant) = env::var("ZAB_MUTANT") {
+                    zk_types::activate_mutant(&mutant);
+                }
+                while let Some(scope) = scopes.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let report = search(scope);
+                    if matches!(report.stop, Some(Stop::Violation { .. })) {
+                        next.store(scopes.len(), Ordering::Relaxed);
                     }
+                    // Here, because a story replays the run, and needs this thread's mutant.
+                    eprintln!("{}", describe(scope, &report));
+                    sender.send(report).unwrap();
                 }
-                Ok(_) => {}
-                Err(what) => {
-                    let earlier = core::iter::successors(entry, |at| trail[*at].0);
-                    let mut script: Vec<Move> = earlier.map(|at| trail[at].1).collect();
-                    script.reverse();
-                    script.push(step);
-                    return (seen.len(), Outcome::Violation { script, what });
-                }
-            }
+            });
         }
-    }
-    (seen.len(), Outcome::Finished { has_reached_goal })
+        drop(sender);
+        reports.extend(results);
+    });
+    reports
 }
 
-/// The cluster and the protocol report a violation by panicking.
-fn catching(step: impl FnOnce() -> State) -> Result<State, String> {
-    catch_unwind(AssertUnwindSafe(step)).map_err(|panic| {
-        let what = panic.downcast_ref::<String>().map(String::as_str);
-        let what = what.or_else(|| panic.downcast_ref::<&str>().copied());
-        what.unwrap_or("a panic").into()
-    })
+fn describe(scope: &Scope, report: &Report) -> String {
+    let outcome = match &report.stop {
+        None => "finished".into(),
+        Some(Stop::CutShort { stalls: 0 }) => "cut short".into(),
+        Some(Stop::CutShort { .. }) => "finished without a stall, cut short with one".into(),
+        Some(Stop::Violation { script, what }) => format!(
+            "a violation\n  first state: {}\n  budget: {}\n{}  violation: {what}",
+            scope.start.description,
+            scope.budget,
+            story::tell(scope, script)
+        ),
+    };
+    let lacks_goal = matches!(scope.extent, Extent::Whole { .. }) && !report.has_reached_goal;
+    assert!(
+        report.stop.is_some() || !lacks_goal,
+        "{} proves nothing",
+        scope.name
+    );
+    format!("{}: {} states, {outcome}", scope.name, report.states)
 }
 
-/// Searches a scope, and reports on it. Returns whether it has no violation.
-fn check(scope: &Scope) -> bool {
-    eprintln!("{}: {}\n  {}", scope.name, scope.start, scope.budget);
-    let (states, outcome) = search(scope);
-    match outcome {
-        Outcome::Finished { has_reached_goal } => {
-            eprintln!("  finished: {states} states, no violation");
-            assert!(has_reached_goal, "{} proves nothing", scope.name);
-            true
-        }
-        Outcome::Violation { script, what } => {
-            eprintln!("  not finished: a violation after {states} states");
-            eprintln!("{}  violation: {what}", story::tell(scope, &script));
-            false
-        }
-    }
+fn summarise(reports: &[Report]) -> String {
+    let cut_short = |with| {
+        let is_cut =
+            |it: &&Report| matches!(it.stop, Some(Stop::CutShort { stalls }) if stalls == with);
+        reports.iter().filter(is_cut).count()
+    };
+    format!(
+        "no violation in {} scopes and {} states; cut short: {}, and {} more only with a stall",
+        reports.len(),
+        reports.iter().map(|report| report.states).sum::<usize>(),
+        cut_short(0),
+        cut_short(1)
+    )
 }
 
-/// `cargo xtask simulate explore` sets `ZAB_SCOPE` to a name or to `all`, and `ZAB_MUTANT`.
+/// `cargo xtask simulate explore` sets `ZAB_SCOPE` and `ZAB_MUTANT`.
 #[test]
 fn no_order_of_events_violates_an_invariant() {
-    let Ok(wanted) = env::var("ZAB_SCOPE") else {
-        return assert!(scopes::all().iter().filter(|it| it.is_quick).all(check));
-    };
-    #[cfg(mutants)]
-    zk_types::activate_mutant(&env::var("ZAB_MUTANT").unwrap_or_default());
-    // A violation is a panic, and its script says more than its location.
-    std::panic::set_hook(std::boxed::Box::new(|panic| {
-        if panic.location().is_some_and(|at| at.file() == file!()) {
-            eprintln!("{}", panic.payload_as_str().unwrap_or_default());
+    let wanted = env::var("ZAB_SCOPE");
+    if wanted.is_ok() {
+        // A violation is a panic, and its script says more than its location.
+        std::panic::set_hook(std::boxed::Box::new(|panic| {
+            if panic.location().is_some_and(|at| at.file() == file!()) {
+                eprintln!("{}", panic.payload_as_str().unwrap_or_default());
+            }
+        }));
+    }
+    let wanted = wanted.as_deref().unwrap_or("quick");
+    let mut scopes = all_scopes();
+    scopes.retain(|scope| match wanted {
+        "all" => true,
+        "quick" => scope.is_quick,
+        name => scope.name == name || scope.name.split_once('/').is_some_and(|it| it.0 == name),
+    });
+    assert!(!scopes.is_empty(), "there is no scope `{wanted}`");
+    let reports = search_all(&scopes);
+    let is_violated = |report: &Report| matches!(report.stop, Some(Stop::Violation { .. }));
+    assert!(!reports.iter().any(is_violated), "the protocol is not safe");
+    eprintln!("{}", summarise(&reports));
+    if ["all", "quick"].contains(&wanted) {
+        for rule in [
+            RareRule::AmnesiacBecomesFresh,
+            RareRule::FilesAreSetAside,
+            RareRule::RejoinAfterLostWrites,
+        ] {
+            let is_executed = reports.iter().any(|it| it.executed.contains(&rule));
+            assert!(is_executed, "no scope executes the rule {rule:?}");
         }
-    }));
-    let mut scopes = scopes::all();
-    let names: Vec<&str> = scopes.iter().map(|scope| scope.name).collect();
-    scopes.retain(|it| ["all", it.name].contains(&&*wanted) || wanted == "quick" && it.is_quick);
-    let hint = format!("the scopes are: all, quick, {}", names.join(", "));
-    assert!(!scopes.is_empty(), "there is no scope `{wanted}`; {hint}");
-    assert!(scopes.iter().all(check), "the protocol is not safe");
+    }
+}
+
+/// `cargo xtask` reads that file, to reject a misspelt name without a build.
+#[test]
+fn the_list_of_names_is_up_to_date() {
+    let scopes = scopes::hand_written().into_iter();
+    let names: String = (scopes.map(|scope| format!("scope {}\n", scope.name)))
+        .chain(starts::ALL.iter().map(|it| format!("state {}\n", it.name)))
+        .chain(pairs::FAULTS.iter().map(|it| format!("fault {}\n", it.0)))
+        .collect();
+    assert_eq!(include_str!("explore/names.txt"), names);
 }

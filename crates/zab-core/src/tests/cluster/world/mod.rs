@@ -139,8 +139,19 @@ pub(crate) struct World {
     paused_disks: BTreeSet<ServerId>,
     /// Delivered application messages, as (from, to).
     pub(crate) app_messages: Vec<(ServerId, ServerId)>,
+    /// A server that follows the rule of 0.1.4: it takes records while it is fresh.
+    earlier_release: Option<ServerId>,
+    executed: BTreeSet<RareRule>,
     /// Counts of outputs, by name.
     pub(crate) counts: BTreeMap<std::string::String, usize>,
+}
+
+/// A rule that few runs reach, so that a search could pass without ever executing it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum RareRule {
+    AmnesiacBecomesFresh,
+    FilesAreSetAside,
+    RejoinAfterLostWrites,
 }
 
 /// The members of a run.
@@ -194,6 +205,8 @@ impl World {
             healed: false,
             paused_disks: BTreeSet::new(),
             app_messages: Vec::new(),
+            earlier_release: None,
+            executed: BTreeSet::new(),
             counts: BTreeMap::new(),
             setup,
         };
@@ -407,7 +420,7 @@ impl World {
             | Output::AppendBatch { .. }
             | Output::Truncate { .. } => unreachable!("the disk has taken it"),
             Output::Append { .. } | Output::Deliver(_) => unreachable!("batches are on"),
-            Output::SetAside { .. } => unreachable!("no state diverges here"),
+            Output::SetAside { ticket } => self.node(id).disk.set_aside = Some(ticket),
             Output::KeepReplacedFiles => {}
             Output::TakeSnapshot => self.node(id).snapshot_wanted = true,
             Output::ReadSnapshot {
@@ -452,6 +465,16 @@ impl World {
                 );
             }
             Output::App { from, .. } => self.app_messages.push((from, id)),
+            // After a restore, the servers do have two histories.
+            Output::Note(Note::Conflict { .. } | Note::Contradiction { .. })
+                if !self.oracle.abandoned.is_empty() => {}
+            Output::Note(Note::WritesLost { .. }) => {
+                assert!(!self.oracle.abandoned.is_empty(), "{id:?} gives up writes");
+                self.executed.insert(RareRule::RejoinAfterLostWrites);
+            }
+            Output::Note(Note::Standing(Standing::Fresh)) => {
+                self.executed.insert(RareRule::AmnesiacBecomesFresh);
+            }
             Output::Note(note @ (Note::IllegalMessage { .. } | Note::Contradiction { .. })) => {
                 panic!("{id:?} notes {note:?}")
             }

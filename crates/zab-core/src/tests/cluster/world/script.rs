@@ -139,6 +139,11 @@ impl World {
             .map(|(id, _)| *id)
     }
 
+    pub(crate) fn has_committed_a_write(&self) -> bool {
+        let last = self.oracle.ledger.last();
+        last.is_some_and(|(zxid, _)| !zxid.is_marker() && self.leader().is_some())
+    }
+
     pub(crate) fn crash_and_stay_down(&mut self, id: ServerId) {
         self.crash(id);
         let node = self.node(id);

@@ -1,8 +1,11 @@
 //! Checks that the search finds deliberate bugs.
 
-use super::{Outcome, scopes, search};
+use super::{Stop, all_scopes, search};
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::string::String;
 use std::vec::Vec;
-use std::{eprintln, println};
+use std::{eprintln, fs, println};
 
 /// The safety mutants that are in scope, by a scope that kills them.
 const KILLS: &[(&str, &[&str])] = &[
@@ -40,7 +43,6 @@ const KILLS: &[(&str, &[&str])] = &[
             "stale-follower-elected",
         ],
     ),
-    ("replaced-leader", &["deposed-leader-admits-an-observer"]),
     (
         "even-split",
         &["absent-voters-ignored", "quorum-off-by-one"],
@@ -87,18 +89,108 @@ const KILLS: &[(&str, &[&str])] = &[
             "proposed-members-in-force",
         ],
     ),
+    ("removed-server/crash+wipe", &["fresh-disk-takes-records"]),
+    (
+        "old-new-voter/crash+wipe",
+        &["deposed-leader-admits-an-observer"],
+    ),
+    ("other-voters/crash+sync", &["earlier-voters-trusted"]),
+    ("two-empty/crash+timeout", &["founded-by-a-quorum"]),
+    ("deposed/wipe+sync", &["amnesiac-pong-counted"]),
+    ("two-amnesiacs/crash+sync", &["amnesiac-is-a-witness"]),
+    (
+        "small-backlog/divergence+sync",
+        &["damaged-votes-from-its-first-record"],
+    ),
+    ("one-lagging/crash+divergence", &["diverged-keeps-its-vote"]),
 ];
+
+/// These cost only availability, time or memory, which the search does not check.
+const NOT_ABOUT_SAFETY: &[&str] = &[
+    "any-decision-ends-the-wait",
+    "applies-ahead-of-a-full-volume",
+    "backlog-unlimited",
+    "counter-runs-dry",
+    "cutover-hidden-from-late-servers",
+    "election-forced-by-one-follower",
+    "empty-servers-never-start-over",
+    "former-voters-elect-a-stale-server",
+    "leader-waits-to-be-asked",
+    "learner-dropped-early",
+    "links-not-paced",
+    "locked-out-for-ever",
+    "lost-standalone-write-counts",
+    "newest-copy-never-rejoins",
+    "observer-asks-only-voters",
+    "outdated-decision-kept",
+    "proposed-history-id-binds",
+    "reconfiguration-not-repeated",
+    "removed-leader-counts-as-the-only-voter",
+    "reply-omits-the-peers-epoch",
+    "returning-server-gets-old-states",
+    "signed-zxid-counter",
+    "silence-timer-not-armed",
+    "silent-leader-kept",
+    "silent-learner-kept",
+    "slow-disk-ends-the-election",
+    "slow-disks-fail-every-election",
+    "stale-server-elects-a-former-voter",
+    "standalone-run-outlasts-growth",
+    "standalone-runs-never-yield",
+    "unreachable-empty-server-always-elected",
+    "unreachable-voter-waits-for-votes",
+    "unused-standalone-run-conflicts",
+    "vote-compares-zxid-before-epoch",
+    "waits-for-own-disk",
+    "window-ignored",
+];
+
+/// The names of the mutants in the source files below `folder`.
+fn mutants_in(folder: &Path) -> Vec<String> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if !path.is_dir() {
+            let source = fs::read_to_string(path).unwrap();
+            let calls = source.split("mutant!(").skip(1);
+            names.extend(calls.filter_map(|call| call.split('"').nth(1).map(String::from)));
+        } else if !path.ends_with("tests") {
+            names.extend(mutants_in(&path));
+        }
+    }
+    names
+}
+
+#[test]
+fn the_manual_names_every_safety_mutant_that_the_search_does_not_kill() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let manual = fs::read_to_string(root.join("../../docs/testing.md")).unwrap();
+    let (_, table) = manual.split_once("| Safety mutant |").unwrap();
+    let rows = table.lines().take_while(|row| !row.is_empty()).skip(2);
+    let cells = rows.map(|row| row.split('|').nth(1).unwrap());
+    let named = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
+    let killed = KILLS.iter().flat_map(|(_, mutants)| *mutants);
+    let known = named.chain(killed.chain(NOT_ABOUT_SAFETY).copied());
+    let known: BTreeSet<String> = known.map(String::from).collect();
+    let mutants = BTreeSet::from_iter(mutants_in(&root.join("src")));
+    let wrong: Vec<&String> = mutants.symmetric_difference(&known).collect();
+    assert!(
+        wrong.is_empty(),
+        "add or remove {wrong:?} in KILLS, NOT_ABOUT_SAFETY or \"Model checking\" in docs/testing.md"
+    );
+}
 
 #[test]
 fn the_search_kills_every_safety_mutant_in_scope() {
     std::panic::set_hook(std::boxed::Box::new(|_| {}));
-    let (scopes, mut survivors) = (scopes::all(), Vec::new());
+    let (scopes, mut survivors) = (all_scopes(), Vec::new());
     for (name, mutants) in KILLS {
         let scope = scopes.iter().find(|scope| scope.name == *name).unwrap();
         for mutant in *mutants {
             zk_types::activate_mutant(mutant);
-            let (states, outcome) = search(scope);
-            if let Outcome::Violation { script, what } = outcome {
+            let report = search(scope);
+            let states = report.states;
+            if let Some(Stop::Violation { script, what }) = report.stop {
                 // `cargo xtask simulate mutants` looks for this line.
                 println!("{mutant}: killed");
                 let (steps, what) = (script.len(), what.lines().next().unwrap_or_default());

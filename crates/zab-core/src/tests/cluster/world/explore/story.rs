@@ -21,7 +21,7 @@ pub(super) fn tell(scope: &Scope, script: &[Move]) -> String {
         text += &format!("  {number:>3}. {}", describe(&state.world, *step));
         // The last move panics.
         if number < script.len() {
-            let next = state.after(*step, scope);
+            let next = state.after_one(*step);
             text += &consequences(&state.world, &next.world);
             state = next;
         }
@@ -58,12 +58,14 @@ fn describe(world: &World, step: Move) -> String {
         Move::Follow(id, leader) => format!("{} elects {}", name(id), name(leader)),
         Move::Seek(id, _) => format!("{} looks for a leader", name(id)),
         Move::Timeout(id, timer, _) => format!("{} pauses until its {timer:?} timer", name(id)),
+        Move::Pause(id, _) => format!("{} pauses until just before its last timer", name(id)),
         Move::Write(id) => format!("{} proposes a write", name(id)),
         Move::Sync(id) => format!("{} begins a sync", name(id)),
         Move::Reconfigure(id) => format!("{} proposes the new members", name(id)),
         Move::Crash(id) => format!("{} crashes and restarts", name(id)),
         Move::Damage(id) => format!("{} restarts without its last record", name(id)),
         Move::Wipe(id) => format!("{} restarts with an empty disk", name(id)),
+        Move::Diverge(id) => format!("{} finds that its state has diverged", name(id)),
         Move::Hide(id, promise) => {
             format!(
                 "{} restarts and is not whole (promise: {promise:?})",
@@ -85,7 +87,7 @@ fn describe_event(world: &World, event: Event) -> String {
             format!("{to} receives {received} from {from}")
         }
         Event::Dial(_) => format!("{from} connects to {to}"),
-        Event::Notification(_) => format!("{to} hears of the ensemble from {from}"),
+        Event::Notification(_) => format!("{to} gets a notification from {from}"),
         Event::Written(id, kind) => {
             let written = match world.nodes[&id].disk.next(kind).unwrap().1 {
                 Write::Append(it) => record(it),
@@ -100,6 +102,7 @@ fn describe_event(world: &World, event: Event) -> String {
         }
         Event::Staged(_) => format!("{to} has staged a chunk"),
         Event::Install(_) => format!("{to} has installed a snapshot"),
+        Event::SetAside(_) => format!("{to} has set its files aside"),
         Event::Read(_) => format!("{to} has read a chunk"),
         Event::Snapshot(_) => format!("{to} has taken a snapshot"),
         Event::Timeout(_) | Event::Feed(_) => unreachable!("they have no route"),
