@@ -1,8 +1,7 @@
 //! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation
 //! testing, and faults on real servers.
 
-use crate::test::{self, Compiler};
-use crate::{read_options, tidy, workbench};
+use crate::{read_options, test, tidy, workbench};
 use anyhow::Result;
 use lexopt::Parser;
 use std::process::ExitCode;
@@ -47,5 +46,5 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
             failed.push(command);
         }
     }
-    test::run_all(test::SEEDS, Compiler::Clippy, failed, || tidy::check(depth))
+    test::run_all(test::SEEDS, failed, || tidy::check(depth))
 }

@@ -8,6 +8,8 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+const MUTANT_FLAGS: &str = "--cfg\u{1f}mutants";
+
 /// The workspace root.
 pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -115,18 +117,24 @@ fn build_command(profile: &str, package: &str, binary: &str) -> Command {
     command
 }
 
-/// Makes cargo build as `cargo xtask test` does, so that the two share what they have built.
-pub fn like_tests(cargo: &mut Command) -> &mut Command {
-    // `RUSTC_WRAPPER` would do the same, but C code is compiled again after each change of that
-    // variable.
-    if cfg!(unix) && std::env::var_os("RUSTC_WORKSPACE_WRAPPER").is_none() {
-        cargo.env(
-            "RUSTC_WORKSPACE_WRAPPER",
-            root().join("xtask/rustc-for-tests"),
-        );
+/// Makes cargo use the one build that tests, short simulations and model checks share. It has the
+/// mutants compiled in, and switched off. No other command gets them, since cargo keeps the
+/// artifacts of each wrapper, and of each set of flags, apart.
+pub fn shared_build(cargo: &mut Command) -> &mut Command {
+    if cfg!(unix) {
+        // Unlike flags, this wrapper leaves the dependencies alone.
+        let wrapper = root().join("xtask/rustc-with-mutants");
+        cargo.env("RUSTC_WORKSPACE_WRAPPER", wrapper);
+    } else {
+        cargo.env("CARGO_ENCODED_RUSTFLAGS", MUTANT_FLAGS);
     }
-    // Cargo chooses the features of dependencies by the selected packages.
-    cargo.args(["--profile", "test", "--workspace"])
+    cargo.args(["--profile", "test"])
+}
+
+/// Like [`shared_build`], for the whole workspace. Cargo chooses the features of dependencies by
+/// the selected packages, so a smaller selection would compile them again.
+pub fn like_tests(cargo: &mut Command) -> &mut Command {
+    shared_build(cargo).arg("--workspace")
 }
 
 /// How much to optimise the simulator.
@@ -138,38 +146,27 @@ pub enum Search {
     Long,
 }
 
-/// Builds the simulator and returns its path. Mutants are deliberate bugs that can be enabled to
-/// test the simulator.
-pub fn build_simulator(search: Search, has_mutants: bool) -> Result<PathBuf> {
+/// Builds the simulator and returns its path. The build for a long search has the mutants only if
+/// it `needs_mutants`.
+pub fn build_simulator(search: Search, needs_mutants: bool) -> Result<PathBuf> {
     let mut command = cargo();
     command.args(["build", "--bin", "simulate"]);
-    let profile = match search {
-        Search::Short => {
-            like_tests(&mut command);
-            "debug"
-        }
-        Search::Long => {
-            eprintln!("building simulate with full optimisation");
-            command.args(["--profile", "dist", "--package", "sim"]);
+    let directory = if search == Search::Short {
+        like_tests(&mut command);
+        "debug"
+    } else {
+        eprintln!("building simulate with full optimisation");
+        command.args(["--profile", "dist", "--package", "sim"]);
+        if needs_mutants {
+            with_mutants(&mut command);
+            "mutants/dist"
+        } else {
             "dist"
         }
     };
-    let mut directory = target();
-    if has_mutants && cfg!(unix) && search == Search::Short {
-        // Cargo keeps the workspace's artifacts apart for each wrapper, and shares the
-        // dependencies.
-        command.env(
-            "RUSTC_WORKSPACE_WRAPPER",
-            root().join("xtask/rustc-with-mutants"),
-        );
-    } else if has_mutants {
-        with_mutants(&mut command);
-        directory.push("mutants");
-    }
     run(&mut command)?;
-    Ok(directory
-        .join(profile)
-        .join(format!("simulate{}", std::env::consts::EXE_SUFFIX)))
+    let name = format!("simulate{}", std::env::consts::EXE_SUFFIX);
+    Ok(target().join(directory).join(name))
 }
 
 /// Builds the simulator with mutants for a long search, and returns its path.
@@ -179,10 +176,8 @@ pub fn build_mutants() -> Result<PathBuf> {
 
 /// Makes a cargo command compile the mutants, in a separate target directory.
 pub fn with_mutants(cargo: &mut Command) -> &mut Command {
-    // Warnings appear in the ordinary build.
-    let flags = "--cfg\u{1f}mutants\u{1f}-Awarnings";
     cargo.arg("--target-dir").arg(target().join("mutants"));
-    cargo.env("CARGO_ENCODED_RUSTFLAGS", flags)
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", MUTANT_FLAGS)
 }
 
 /// The path of a tool from the toolchain's `llvm-tools` component.

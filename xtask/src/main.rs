@@ -10,6 +10,7 @@
 
 mod ci;
 mod explore;
+mod names;
 mod package;
 mod progress;
 mod simulate;
@@ -43,6 +44,10 @@ Release:
   dist       Build the server with profile-guided optimisation
   package    Build a Debian package and a Python wheel";
 
+/// Those that this binary does not implement are the workbench's.
+const COMMANDS: &str =
+    "ci tidy test simulate interop bench dist package mutants coverage real stand-in help";
+
 /// The exit code for wrong arguments.
 const USAGE: u8 = 2;
 
@@ -50,11 +55,12 @@ fn main() -> ExitCode {
     match run() {
         Ok(code) => code,
         Err(error) => {
-            println!("failed: {error:#}");
-            let is_usage = error.is::<lexopt::Error>();
-            if is_usage {
+            if error.is::<lexopt::Error>() {
+                // Its cause repeats it.
+                println!("failed: {error}");
                 ExitCode::from(USAGE)
             } else {
+                println!("failed: {error:#}");
                 ExitCode::FAILURE
             }
         }
@@ -78,6 +84,7 @@ fn run() -> Result<ExitCode> {
         "package" => package::run(args),
         "simulate" => simulate::run(&args.raw_args()?.collect::<Vec<_>>()),
         _ => {
+            names::check("command", &command, COMMANDS.split(' '))?;
             let mut forwarded = vec![command.into()];
             forwarded.extend(args.raw_args()?);
             workbench(&forwarded)
@@ -111,6 +118,7 @@ fn read_options(
 
 /// Builds the package `workbench`, runs it with these arguments, and returns its exit code.
 fn workbench(args: &[OsString]) -> Result<ExitCode> {
+    names::check_options(&texts(args))?;
     // In the caller's directory: arguments may contain relative paths.
     let mut command = Command::new(cargo().get_program());
     command.args([
@@ -124,4 +132,9 @@ fn workbench(args: &[OsString]) -> Result<ExitCode> {
     let status = command.status().context("cannot start cargo")?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(ExitCode::from(code.unwrap_or(1)))
+}
+
+/// The arguments that are valid Unicode.
+fn texts(args: &[OsString]) -> Vec<&str> {
+    args.iter().filter_map(|arg| arg.to_str()).collect()
 }

@@ -1,7 +1,7 @@
 //! Builds the simulator and passes the arguments on.
 
 use crate::progress::with_progress;
-use crate::workbench;
+use crate::{names, texts, workbench};
 use anyhow::{Context, Result};
 use std::ffi::OsString;
 use std::process::{Command, ExitCode};
@@ -11,6 +11,8 @@ use xtask::{Search, build_simulator};
 const WORKBENCH_COMMANDS: [&str; 3] = ["mutants", "coverage", "real"];
 /// The most seeds for which a fully optimised build does not pay off.
 const SHORT_SEEDS_MAX: u64 = 1_000;
+/// The longest `fleet` for which it does not, which is also the default.
+const SHORT_SECONDS_MAX: u64 = 600;
 /// The exit code after a signal ended the simulator.
 const HARNESS_FAILURE: u8 = 15;
 
@@ -24,8 +26,12 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
     {
         return crate::explore::run(options);
     }
+    let texts = texts(args);
+    names::check_options(&texts)?;
     let building = || "simulate: building".to_owned();
-    let simulator = with_progress(building, || build_simulator(search(args), has_mutant(args)))?;
+    let simulator = with_progress(building, || {
+        build_simulator(search(&texts), has_mutant(&texts))
+    })?;
     // In the caller's directory: arguments may contain relative paths.
     let status = Command::new(simulator).args(args).status();
     let status = status.context("cannot start the simulator")?;
@@ -39,21 +45,20 @@ fn is_for_workbench(args: &[OsString]) -> bool {
 }
 
 /// Decides whether the run is long enough to justify a fully optimised build.
-fn search(args: &[OsString]) -> Search {
-    let args: Vec<&str> = args.iter().filter_map(|arg| arg.to_str()).collect();
-    let seed_count = |arg: &&str| {
-        let (start, end) = arg.trim_start_matches("--seeds=").split_once("..")?;
-        end.parse::<u64>().ok()?.checked_sub(start.parse().ok()?)
+fn search(args: &[&str]) -> Search {
+    let number = |option| names::values(args, option).find_map(|text| text.parse::<u64>().ok());
+    let seeds = names::values(args, "--seeds").find_map(names::seed_count);
+    let minutes = number("--minutes").map(|minutes| minutes.saturating_mul(60));
+    let is_long = match args.first() {
+        Some(&"fleet") => {
+            number("--seconds").or(minutes) > Some(SHORT_SECONDS_MAX)
+                && number("--runs").is_none_or(|runs| runs > SHORT_SEEDS_MAX)
+        }
+        Some(&"sweep") => number("--at").or(number("--every")).is_none(),
+        Some(&"faults") if seeds.is_none() => names::values(args, "--seed").next().is_none(),
+        Some(&"weights") => true,
+        _ => seeds > Some(SHORT_SEEDS_MAX),
     };
-    let has_many_seeds = args
-        .iter()
-        .filter_map(seed_count)
-        .any(|count| count > SHORT_SEEDS_MAX);
-    let is_long = has_many_seeds
-        || matches!(
-            args.first(),
-            Some(&"fleet" | &"sweep" | &"faults" | &"weights")
-        );
     if is_long && !args.contains(&"--help") {
         Search::Long
     } else {
@@ -61,12 +66,8 @@ fn search(args: &[OsString]) -> Search {
     }
 }
 
-fn has_mutant(args: &[OsString]) -> bool {
-    if args.first().is_some_and(|command| command == "weights") {
-        return true;
-    }
-    let mut args = args.iter().map(|arg| arg.to_string_lossy());
-    args.any(|arg| arg == "--mutant" || arg.starts_with("--mutant="))
+fn has_mutant(args: &[&str]) -> bool {
+    args.first() == Some(&"weights") || names::values(args, "--mutant").next().is_some()
 }
 
 #[cfg(test)]
@@ -91,25 +92,28 @@ mod tests {
             "--seed 7",
             "--seeds 5000..6000",
             "golden",
-            "fleet --help",
+            "fleet",
+            "fleet --minutes 10",
+            "fleet --minutes 60 --runs 100",
+            "sweep --at 215",
             "--scenario ../a",
         ] {
-            assert_eq!(search(&args(short)), Search::Short, "{short}");
+            assert_eq!(search(&texts(&args(short))), Search::Short, "{short}");
         }
         for long in [
             "--seeds 0..1001",
             "twice --seeds=0..5000",
             "fleet --minutes 60",
         ] {
-            assert_eq!(search(&args(long)), Search::Long, "{long}");
+            assert_eq!(search(&texts(&args(long))), Search::Long, "{long}");
         }
     }
 
     #[test]
     fn the_mutant_option_is_detected() {
-        assert!(has_mutant(&args("--seed 3 --mutant ack-early")));
-        assert!(has_mutant(&args("shrink --mutant=ack-early")));
-        assert!(has_mutant(&args("weights")));
-        assert!(!has_mutant(&args("--seeds 0..3")));
+        assert!(has_mutant(&texts(&args("--seed 3 --mutant ack-early"))));
+        assert!(has_mutant(&texts(&args("shrink --mutant=ack-early"))));
+        assert!(has_mutant(&texts(&args("weights"))));
+        assert!(!has_mutant(&texts(&args("--seeds 0..3"))));
     }
 }

@@ -1,7 +1,7 @@
 //! `cargo xtask test`: runs all tests and a range of simulation seeds, and prints the totals.
 
 use crate::progress::with_progress;
-use crate::read_options;
+use crate::{names, read_options};
 use anyhow::{Context, Result, ensure};
 use lexopt::{Parser, ValueExt};
 use std::io::{BufRead, BufReader};
@@ -9,7 +9,7 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Instant;
-use xtask::{cargo, like_tests, program, root, shown, target};
+use xtask::{cargo, like_tests, program, shown, target};
 
 const HELP: &str = "\
 Run all tests, including doctests, then a range of simulation seeds.
@@ -21,14 +21,6 @@ Usage: cargo xtask test [--seeds A..B] [--only NAME]
 
 /// The default simulation seeds.
 pub(crate) const SEEDS: &str = "0..200";
-
-/// The compiler for the workspace's crates.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Compiler {
-    Rustc,
-    /// The same compiler with clippy's lints. Any warning fails the build.
-    Clippy,
-}
 
 #[derive(Clone, Copy, Default, Debug, PartialEq, Eq)]
 struct Counts {
@@ -46,17 +38,20 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
         }
         Ok(true)
     })?;
+    if seeds != "0..0" {
+        names::check_range(&seeds)?;
+    }
     match only {
         _ if !should_run => Ok(ExitCode::SUCCESS),
         Some(name) => run_only(&name),
-        None => run_all(&seeds, Compiler::Rustc, Vec::new(), || Ok(true)),
+        None => run_all(&seeds, Vec::new(), || Ok(true)),
     }
 }
 
 /// Selects tests by name, because selecting a package would change the features of its dependencies
 /// and rebuild them.
 fn run_only(name: &str) -> Result<ExitCode> {
-    let (counts, all_passed) = cargo_test(Compiler::Rustc, Some(name), || {})?;
+    let (counts, all_passed) = cargo_test(Some(name), || {})?;
     ensure!(
         !all_passed || counts.passed > 0,
         "no test has `{name}` in its path"
@@ -70,14 +65,13 @@ fn run_only(name: &str) -> Result<ExitCode> {
 /// failures.
 pub(crate) fn run_all(
     seeds: &str,
-    compiler: Compiler,
     mut failed: Vec<String>,
     tidy: impl Fn() -> Result<bool> + Sync,
 ) -> Result<ExitCode> {
     let started = Instant::now();
     let (mut counts, is_tidy) = thread::scope(|scope| {
         let mut checks = None;
-        let counts = run_tests_and_seeds(seeds, compiler, || checks = Some(scope.spawn(&tidy)))?;
+        let counts = run_tests_and_seeds(seeds, || checks = Some(scope.spawn(&tidy)))?;
         let is_tidy = match checks {
             Some(checks) => checks.join().expect("the checks do not panic")?,
             // Not every test was built.
@@ -102,9 +96,9 @@ pub(crate) fn run_all(
 }
 
 /// The seeds together count as one test. Calls `on_built` before the first test runs.
-fn run_tests_and_seeds(seeds: &str, compiler: Compiler, on_built: impl FnOnce()) -> Result<Counts> {
+fn run_tests_and_seeds(seeds: &str, on_built: impl FnOnce()) -> Result<Counts> {
     println!("test: running all tests and doctests");
-    let (mut counts, all_ran) = cargo_test(compiler, None, on_built)?;
+    let (mut counts, all_ran) = cargo_test(None, on_built)?;
     if !all_ran && counts.failed == 0 {
         println!("test: cargo failed before it ran every test");
         counts.failed = 1;
@@ -131,23 +125,12 @@ fn simulate(seeds: &str) -> Result<bool> {
 
 /// Runs `cargo test` and sums its results. Also returns whether cargo succeeded, because a build
 /// failure produces no counts. Calls `on_built` once cargo has released its build lock.
-fn cargo_test(
-    compiler: Compiler,
-    only: Option<&str>,
-    on_built: impl FnOnce(),
-) -> Result<(Counts, bool)> {
+fn cargo_test(only: Option<&str>, on_built: impl FnOnce()) -> Result<(Counts, bool)> {
     let mut command: Command = cargo();
     like_tests(command.args(["test", "--no-fail-fast"])).stdout(Stdio::piped());
     if let Some(name) = only {
-        command.args(["--tests", "--", name]);
-    }
-    if compiler == Compiler::Clippy {
-        // Cargo keeps the artifacts of each wrapper apart, so an earlier build cannot hide a
-        // warning.
-        command.env(
-            "RUSTC_WORKSPACE_WRAPPER",
-            root().join("xtask/clippy-for-tests"),
-        );
+        // Without `--quiet`, cargo names every test binary.
+        command.args(["--quiet", "--tests", "--", name, "--format", "pretty"]);
     }
     // `cargo test` builds all binaries before it runs the first test.
     command.env("VIVARIUM_BINARY", target().join("debug").join("vivarium"));
@@ -174,10 +157,11 @@ fn cargo_test(
                 counts.passed += more.passed;
                 counts.failed += more.failed;
             }
-            // Passed tests are counted, not listed.
-            if line.ends_with(" ... ok") {
-                passed.fetch_add(1, Relaxed);
-            } else if !line.is_empty()
+            // Passed tests are listed only if they were asked for by name.
+            let has_passed = line.ends_with(" ... ok");
+            passed.fetch_add(u64::from(has_passed), Relaxed);
+            if (only.is_some() || !has_passed)
+                && !line.is_empty()
                 && line != "running 0 tests"
                 && parse_counts(&line) != Some(Counts::default())
             {

@@ -53,7 +53,7 @@ const PURE: [&str; 18] = [
 pub(crate) enum Depth {
     /// Those that need no compiler.
     Quick,
-    /// Also the two that users of the libraries would notice first.
+    /// Also the lints, and the two rules that users of the libraries would notice first.
     Ci,
     All,
 }
@@ -107,12 +107,14 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
         ("tests named in documents", claims::check),
     ];
     let no_std: (&str, Check) = ("pure crates build for 32 bits without std", no_std::check);
-    let ci: [(&str, Check); 2] = [
+    let clippy: (&str, Check) = ("clippy", tools::check_clippy);
+    let ci: [(&str, Check); 3] = [
+        clippy,
         no_std,
         ("documentation", tools::check_published_documentation),
     ];
     let slow: [(&str, Check); 6] = [
-        ("clippy", tools::check_clippy),
+        clippy,
         no_std,
         ("macOS, Windows and WebAssembly", platforms::check),
         ("a shell builds without TLS", tools::check_without_tls),

@@ -148,7 +148,6 @@ fn every_mutant_is_found() {
         );
     }
     crash::run_with_crashes(0);
-    std::panic::set_hook(Box::new(|_| {}));
     let mut survivors = Vec::new();
     for name in MUTANTS {
         zk_types::activate_mutant(name);
@@ -164,6 +163,5 @@ fn every_mutant_is_found() {
         }
     }
     zk_types::activate_mutant("");
-    drop(std::panic::take_hook());
     assert!(survivors.is_empty(), "{survivors:?}");
 }

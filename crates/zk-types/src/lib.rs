@@ -7,6 +7,8 @@ extern crate alloc;
 extern crate std;
 
 mod acl;
+#[cfg(mutants)]
+mod active_mutant;
 pub mod blob;
 mod bytes;
 mod error_code;
@@ -40,7 +42,7 @@ pub use member::{
 };
 pub use membership::{Membership, MembershipError};
 #[cfg(mutants)]
-pub use mutants::{activate_mutant, mutant_is_active};
+pub use active_mutant::{activate_mutant, mutant_is_active};
 pub use op::{CreateCall, CreateOp, Op, RawAcl, RawPath};
 pub use path::{PathError, ZnodePath};
 pub use printable::Printable;

@@ -253,7 +253,6 @@ impl Harness {
     }
 }
 
-#[cfg(not(mutants))]
 proptest! {
     #[test]
     fn the_tree_matches_the_model(steps in prop::collection::vec(step(), 1..120)) {
