@@ -1,11 +1,12 @@
 //! Runs the model checker, which is a test of `zab-core` because it needs the private state.
 
-use crate::read_options;
-use anyhow::{Context, Result};
+use crate::progress::with_progress;
+use crate::{names, read_options};
+use anyhow::{Context, Result, bail, ensure};
 use lexopt::{Parser, ValueExt};
 use std::ffi::OsString;
 use std::process::{ExitCode, Stdio};
-use xtask::{cargo, root};
+use xtask::{cargo, program, shared_build};
 
 const HELP: &str = "\
 Model-check the protocol within small scopes (see docs/testing.md).
@@ -51,39 +52,38 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
     if !runs {
         return Ok(ExitCode::SUCCESS);
     }
-    anyhow::ensure!(
-        scope_names().contains(&scope),
-        "there is no scope called {scope}; see \"Model checking\" in docs/testing.md"
-    );
+    names::check("scope", &scope, scope_names().iter())?;
     let mut name = "explore::no_order_of_events";
     match mutant.as_deref() {
         Some("all") => name = "explore::mutants",
-        Some(mutant) => ensure_listed(mutant)?,
+        Some(mutant) => names::check_mutant(mutant)?,
         None => {}
     }
-    let test = || {
-        let mut command = cargo();
-        command.args(["test", "--quiet", "--package", "zab-core", "--lib"]);
-        if let Some(mutant) = &mutant {
-            xtask::with_mutants(&mut command).env("ZAB_MUTANT", mutant);
-        }
-        command
-    };
-    xtask::run(test().arg("--no-run"))?;
-    let mut search = test();
-    search
-        .args(["--", name, "--nocapture"])
-        .env("ZAB_SCOPE", scope);
+    let mut search = program(with_progress(|| "explore: building".to_owned(), build)?);
+    search.args([name, "--nocapture"]).env("ZAB_SCOPE", scope);
+    search.env("ZAB_MUTANT", mutant.unwrap_or_default());
     // The search reports on standard error, to keep apart from the lines of the test harness.
     search.stdout(Stdio::null()).stderr(std::io::stdout());
-    let status = search.status().context("cannot start cargo")?;
-    Ok(ExitCode::from(if status.success() { 0 } else { VIOLATION }))
+    let status = search.status().context("cannot start the search")?;
+    match status.code() {
+        Some(0) => Ok(ExitCode::SUCCESS),
+        Some(_) => Ok(ExitCode::from(VIOLATION)),
+        None => bail!("the search ended with {status}; it may have run out of memory"),
+    }
 }
 
-/// A misspelt mutant would be off, and the search would pass.
-fn ensure_listed(mutant: &str) -> Result<()> {
-    let table = std::fs::read_to_string(root().join("sim/mutants.md"))?;
-    let is_listed = table.contains(&format!("| `{mutant}` |"));
-    anyhow::ensure!(is_listed, "sim/mutants.md has no mutant called {mutant}");
-    Ok(())
+/// Builds the tests of `zab-core`, and returns the path of their binary.
+fn build() -> Result<String> {
+    let mut command = cargo();
+    shared_build(command.args(["test", "--no-run", "--lib"]));
+    // `workbench` has no library to test. Its manifest says why it is here.
+    command.args(["--package", "zab-core", "--package", "workbench"]);
+    command.args(["--message-format", "json-render-diagnostics"]);
+    let built = command.stderr(Stdio::inherit()).output();
+    let built = built.context("cannot start cargo")?;
+    ensure!(built.status.success(), "zab-core's tests do not compile");
+    let messages = String::from_utf8_lossy(&built.stdout);
+    let last = messages.rsplit_once("\"executable\":\"");
+    let path = last.and_then(|(_, rest)| rest.split('"').next());
+    Ok(path.context("cargo names no binary")?.replace(r"\\", r"\"))
 }

@@ -327,6 +327,7 @@ fn search_tests(name: &str, tested: &str) -> Result<Search> {
 fn run_tests(package: &str) -> Result<String> {
     let mut command = cargo();
     command.args(["test", "--quiet", "--package", package, "--tests"]);
+    command.env("ZAB_MUTANT", "all");
     // Tests that run side by side would mix their lines.
     with_mutants(&mut command).args(["--", "mutant", "--nocapture", "--test-threads=1"]);
     let output = command.output().context("cannot start cargo")?;

@@ -180,13 +180,18 @@ fn the_manual_names_every_safety_mutant_that_the_search_does_not_kill() {
     );
 }
 
+/// Searches only the quick scopes, unless `cargo xtask` asks for all.
 #[test]
 fn the_search_kills_every_safety_mutant_in_scope() {
-    std::panic::set_hook(std::boxed::Box::new(|_| {}));
+    let wants_all = std::env::var("ZAB_MUTANT").is_ok_and(|mutant| mutant == "all");
+    if wants_all {
+        // Every kill is a panic.
+        std::panic::set_hook(std::boxed::Box::new(|_| {}));
+    }
     let (scopes, mut survivors) = (all_scopes(), Vec::new());
     for (name, mutants) in KILLS {
         let scope = scopes.iter().find(|scope| scope.name == *name).unwrap();
-        for mutant in *mutants {
+        for mutant in mutants.iter().filter(|_| wants_all || scope.is_quick) {
             zk_types::activate_mutant(mutant);
             let report = search(scope);
             let states = report.states;
@@ -202,6 +207,8 @@ fn the_search_kills_every_safety_mutant_in_scope() {
         }
     }
     zk_types::activate_mutant("");
-    drop(std::panic::take_hook());
+    if wants_all {
+        drop(std::panic::take_hook());
+    }
     assert!(survivors.is_empty(), "{survivors:?} survive");
 }
