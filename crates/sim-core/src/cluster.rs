@@ -13,9 +13,10 @@ pub use self::oracle::Checkable;
 
 use self::hosts::{Host, address, index_of, server_id};
 use self::oracle::Oracle;
+use self::report::{Shown, Timeline};
 use crate::clock::{Micros, SECOND};
 use crate::environment::Environment;
-use crate::fault::Fault;
+use crate::fault::{Fault, describe_fault};
 use crate::rng::Rng;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -48,7 +49,6 @@ const POLL_INTERVAL: Micros = SECOND / 50;
 ///
 /// A method also panics if it is given a node that does not exist.
 pub struct Cluster<M: StateMachine> {
-    seed: u64,
     environment: Environment,
     rng: Rng,
     hosts: Vec<Host<M>>,
@@ -59,8 +59,7 @@ pub struct Cluster<M: StateMachine> {
     replies: Vec<M::Reply>,
     /// The nodes that may not be voters, each with the last request to remove it.
     removed: BTreeMap<usize, RequestId>,
-    /// Requests, answers and changes of role, for the report.
-    events: Vec<(Micros, String)>,
+    timeline: Timeline,
 }
 
 /// The outcome of a request to a [`Cluster`] whose replies are `R`.
@@ -237,13 +236,22 @@ impl<M: Checkable> Cluster<M> {
     pub fn inflict(&mut self, fault: Fault) {
         if let Fault::WipeDisk(node) | Fault::CorruptDisk(node) = fault {
             self.check_node(node);
-            if self.may_lose_data(node) && self.environment.inflict(fault) {
+            if self.may_lose_data(node) && self.apply_fault(fault) {
                 self.hosts[node].is_damaged = true;
             }
         } else {
-            self.environment.inflict(fault);
+            self.apply_fault(fault);
         }
         self.run(0);
+    }
+
+    fn apply_fault(&mut self, fault: Fault) -> bool {
+        let applies = self.environment.inflict(fault);
+        if applies {
+            let text = describe_fault(fault, |node| format!("node {node}"));
+            self.record_as(Shown::Always, format!("** {text}"));
+        }
+        applies
     }
 
     /// Lets simulated time pass.
@@ -257,6 +265,8 @@ impl<M: Checkable> Cluster<M> {
     pub fn settle(&mut self) -> &M {
         self.require(self.oracle.check_snapshot());
         let deadline = self.environment.now() + RECOVERY_MAX;
+        let plan = "settle: all faults end, and then all nodes lose power once";
+        self.record_as(Shown::Always, plan.into());
         self.heal();
         self.run_until(deadline, Self::is_healthy);
         for node in 0..self.hosts.len() {
@@ -324,6 +334,7 @@ impl<M: Checkable> Cluster<M> {
 
     fn begin_read(&mut self, node: usize) -> RequestId {
         let committed = self.oracle.history.len();
+        self.record(format!("request {} at node {node}: read", self.next_id().0));
         self.request(node, Request::Read { committed }, |id| Input::Read { id })
     }
 
@@ -348,6 +359,7 @@ impl<M: Checkable> Cluster<M> {
 
     fn reject(&mut self, error: RequestError) -> RequestId {
         let id = self.next_id();
+        self.record(format!("request {} failed: {error}", id.0));
         self.outcomes.insert(id, Outcome::Failed(error));
         id
     }
@@ -367,9 +379,11 @@ impl<M: Checkable> Cluster<M> {
     fn run(&mut self, duration: Micros) {
         let until = self.environment.now() + duration;
         while let Some((node, event)) = self.environment.next(until) {
+            self.timeline.now = self.environment.now();
             let check = self.on_event(node, event);
             self.require(check);
         }
+        self.timeline.now = self.environment.now();
     }
 
     fn run_until(&mut self, deadline: Micros, is_done: fn(&Self) -> bool) {

@@ -15,7 +15,6 @@ use self::sockets::Sockets;
 pub use self::sockets::{Incoming, SocketId};
 use crate::clock::{Clock, Micros, SECOND};
 use crate::disk::SimDisk;
-use crate::fault::Fault;
 use crate::network::{LatencyModel, NetEvent, NetKnobs, Network, SocketEvent};
 use crate::noise::{Noise, NoiseRules};
 use crate::queue::{Named, Queue};
@@ -70,7 +69,6 @@ pub struct Environment {
     stopped: VecDeque<usize>,
     /// The machine that is in the middle of a batch.
     running: Option<usize>,
-    faults: Vec<(Micros, Fault)>,
     trace_hash: u64,
 }
 
@@ -158,7 +156,6 @@ impl Environment {
             partitions: BTreeSet::new(),
             stopped: VecDeque::new(),
             running: None,
-            faults: Vec::new(),
             trace_hash: 0,
         };
         for _ in 0..servers {

@@ -60,6 +60,21 @@ impl Fault {
     }
 }
 
+/// A fault in words, with the machines called by `name`.
+pub fn describe_fault(fault: Fault, name: impl Fn(usize) -> String) -> String {
+    match (fault, fault.highest_machine()) {
+        (Fault::Partition(one, other), _) => {
+            format!(
+                "{} and {} are cut off from each other",
+                name(one),
+                name(other)
+            )
+        }
+        (_, Some(it)) => (fault.to_string()).replace(&format!("machine {it}"), &name(it)),
+        (_, None) => fault.to_string(),
+    }
+}
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -8,6 +8,7 @@ mod environment;
 mod fault;
 mod network;
 mod noise;
+mod property;
 mod queue;
 mod rng;
 mod strategy;
@@ -25,11 +26,14 @@ pub mod internal {
         metadata_file,
     };
     pub use crate::environment::{Environment, Event, Incoming, SocketId};
+    pub use crate::fault::describe_fault;
     pub use crate::network::{
         ConnKey, ConnNumber, Dials, LatencyModel, NetEvent, NetKnobs, Network, Node, Port,
         Resolution, Side, SocketEvent, SocketIo, Target,
     };
     pub use crate::noise::{Domain, Key, Noise, NoiseRules, Rule, Tape};
+    pub use crate::property::{Inputs, check, note_random_fault, report, scheduled_faults};
     pub use crate::queue::{Named, Queue};
     pub use crate::rng::Rng;
+    pub use proptest::arbitrary::any;
 }

@@ -2,9 +2,11 @@
 
 use crate::fault::Fault;
 use proptest::collection::{SizeRange, vec};
-use proptest::strategy::Strategy;
+use proptest::strategy::{NewTree, Strategy, ValueTree};
+use proptest::test_runner::TestRunner;
+use std::fmt::Debug;
 
-/// The kinds of fault with their weights, simplest first. Healing is frequent, so that the cluster
+/// The kinds of fault with their weights. Healing is frequent, so that the cluster
 /// often has a majority.
 const KINDS: [(usize, Kind); 12] = [
     (7, |_, _| Fault::Heal),
@@ -23,8 +25,9 @@ const KINDS: [(usize, Kind); 12] = [
 
 type Kind = fn(usize, usize) -> Fault;
 
-/// A proptest strategy for `count` faults of every kind on `machines` machines. It shrinks to fewer
-/// and simpler faults.
+/// A proptest strategy for `count` faults of every kind on `machines` machines. It shrinks to a
+/// list from which no fault can be removed, even below `count`. A fault that is needed only as a
+/// step of the test becomes [`Fault::Heal`].
 ///
 /// # Panics
 /// When `machines` is 0.
@@ -34,5 +37,95 @@ pub fn faults(machines: usize, count: impl Into<SizeRange>) -> impl Strategy<Val
     let kinds: Vec<Kind> = weighted.into_iter().flatten().collect();
     let choices = (0..kinds.len(), 0..machines, 0..machines);
     let fault = choices.prop_map(move |(kind, one, other)| kinds[kind](one, other));
-    vec(fault, count)
+    Faults(vec(fault, count))
+}
+
+#[derive(Debug)]
+struct Faults<S>(S);
+
+impl<S: Strategy<Value = Vec<Fault>>> Strategy for Faults<S> {
+    type Tree = Shrinking<Fault>;
+    type Value = Vec<Fault>;
+
+    fn new_tree(&self, runner: &mut TestRunner) -> NewTree<Self> {
+        let faults = self.0.new_tree(runner)?.current();
+        Ok(Shrinking::new(faults, Some(Fault::Heal)))
+    }
+}
+
+/// Shrinks a list until no edit keeps the test failing. Proptest's own lists try to remove each
+/// element only once, but removing one fault often makes an earlier one unnecessary.
+pub(crate) struct Shrinking<T> {
+    failing: Vec<T>,
+    candidate: Option<Vec<T>>,
+    /// What an element that cannot be removed may be replaced with.
+    harmless: Option<T>,
+    /// The next edit. It goes round, rather than back to the first after each success.
+    next: usize,
+    /// How many edits of `failing` have been tried.
+    tried: usize,
+}
+
+impl<T: Copy + PartialEq> Shrinking<T> {
+    pub(crate) fn new(failing: Vec<T>, harmless: Option<T>) -> Self {
+        Shrinking {
+            failing,
+            candidate: None,
+            harmless,
+            next: 0,
+            tried: 0,
+        }
+    }
+
+    /// Moves to the next candidate, if there is one.
+    fn advance(&mut self) -> bool {
+        let length = self.failing.len();
+        let mut edits = Vec::new();
+        let mut size = length;
+        while size > 0 {
+            let starts = (0..length).step_by(size);
+            edits.extend(starts.map(|start| (start..length.min(start + size), None)));
+            size /= 2;
+        }
+        let replaceable = |at: &usize| self.harmless.is_some_and(|it| it != self.failing[*at]);
+        let replaceable = (0..length).filter(replaceable);
+        edits.extend(replaceable.map(|at| (at..at + 1, self.harmless)));
+        self.candidate = (self.tried < edits.len()).then(|| {
+            let (range, replacement) = edits.swap_remove(self.next % edits.len());
+            let mut candidate = self.failing.clone();
+            candidate.splice(range, replacement);
+            candidate
+        });
+        self.candidate.is_some()
+    }
+}
+
+impl<T: Copy + PartialEq + Debug> ValueTree for Shrinking<T> {
+    type Value = Vec<T>;
+
+    fn current(&self) -> Vec<T> {
+        self.candidate.as_ref().unwrap_or(&self.failing).clone()
+    }
+
+    fn simplify(&mut self) -> bool {
+        if let Some(candidate) = self.candidate.take() {
+            (self.failing, self.tried) = (candidate, 0);
+        }
+        let has_candidate = self.advance();
+        if !has_candidate {
+            // If it is asked again, the test's other arguments may have changed.
+            self.tried = 0;
+        }
+        has_candidate
+    }
+
+    fn complicate(&mut self) -> bool {
+        let had_candidate = self.candidate.is_some();
+        if had_candidate {
+            self.next += 1;
+            self.tried += 1;
+            self.advance();
+        }
+        had_candidate
+    }
 }

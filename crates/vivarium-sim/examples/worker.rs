@@ -3,17 +3,18 @@
 //!
 //! ```sh
 //! cargo run -p vivarium-sim --example worker -- fenced 1000    # passes 1,000 seeds
-//! cargo run -p vivarium-sim --example worker -- unfenced 100   # fails, and prints the seed
+//! cargo run -p vivarium-sim --example worker -- unfenced 100   # fails, and prints the few faults that it takes
 //! ```
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 
-use std::cell::RefCell;
+use proptest::test_runner::Config;
+use std::cell::{Cell, RefCell};
 use std::error::Error;
 use std::rc::Rc;
 use std::time::Duration;
 use vivarium_client::recipes::Election;
 use vivarium_client::{Client, ConnectSettings, Zxid, runtime};
-use vivarium_sim::Simulation;
+use vivarium_sim::{Simulation, proptest};
 
 /// Stands in for a database outside ZooKeeper.
 #[derive(Default)]
@@ -100,7 +101,11 @@ fn main() -> Result<(), Box<dyn Error>> {
         Some(_) => return Err("usage: worker [fenced|unfenced] [SEEDS]".into()),
     };
     let seeds = arguments.next().map_or(Ok(100), |seeds| seeds.parse())?;
-    let invoices: usize = (0..seeds).map(|seed| simulate(seed, is_fenced)).sum();
-    println!("{seeds} seeds passed, with {invoices} invoices");
+    let mut config = Config::with_cases(seeds);
+    // A test would keep the default, which saves a failure in the source tree.
+    config.failure_persistence = None;
+    let invoices = Cell::new(0);
+    proptest!(config, |(seed: u64)| invoices.set(invoices.get() + simulate(seed, is_fenced)));
+    println!("{seeds} seeds passed, with {} invoices", invoices.get());
     Ok(())
 }

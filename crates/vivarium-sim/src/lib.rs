@@ -7,6 +7,7 @@ mod process;
 mod runtime;
 mod server;
 mod simulation;
+mod timeline;
 
-pub use sim_core::Fault;
+pub use sim_core::{Fault, faults, proptest};
 pub use simulation::Simulation;

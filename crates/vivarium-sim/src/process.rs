@@ -2,9 +2,10 @@
 
 use crate::boundary::{Boundary, Wakes};
 use crate::runtime::{Request, SimRuntime, SocketEnd};
+use crate::timeline::{Connection, Timeline};
 use futures::channel::oneshot;
 use futures::future::LocalBoxFuture;
-use sim_core::internal::{Environment, Event, Port, SocketId};
+use sim_core::internal::{Environment, Event, Micros, Port, SocketId};
 use std::collections::BTreeMap;
 use std::mem;
 use std::rc::Rc;
@@ -24,6 +25,8 @@ pub(crate) struct Process {
     tasks: BTreeMap<u64, (LocalBoxFuture<'static, ()>, Waker)>,
     timers: BTreeMap<(Instant, u64), oneshot::Sender<()>>,
     sockets: BTreeMap<SocketId, SocketEnd>,
+    /// The sockets that a task still holds, even if the server has closed them.
+    connections: BTreeMap<SocketId, Connection>,
     /// The last ID given to a task or timer.
     last_id: u64,
 }
@@ -37,6 +40,7 @@ impl Process {
             tasks: BTreeMap::new(),
             timers: BTreeMap::new(),
             sockets: BTreeMap::new(),
+            connections: BTreeMap::new(),
             last_id: 0,
         }
     }
@@ -76,7 +80,10 @@ impl Process {
         clippy::mem_forget,
         reason = "a future cannot be freed without running its destructors"
     )]
-    pub(crate) fn kill(mut self) {
+    pub(crate) fn kill(mut self, now: Micros, timeline: &mut Timeline) {
+        for connection in mem::take(&mut self.connections).into_values() {
+            connection.end("the client was killed", now, timeline);
+        }
         mem::forget(mem::take(&mut self.tasks));
         let requests = self.runtime.mailbox().requests.take();
         for request in requests.into_iter().flatten() {
@@ -93,7 +100,12 @@ impl Process {
         !mailbox.ready.is_empty() || mailbox.requests.as_ref().is_some_and(|it| !it.is_empty())
     }
 
-    pub(crate) fn handle(&mut self, event: Event, environment: &mut Environment) {
+    pub(crate) fn handle(
+        &mut self,
+        event: Event,
+        environment: &mut Environment,
+        timeline: &mut Timeline,
+    ) {
         // Send errors are ignored: a task that has dropped its receiver has also asked to close the
         // socket.
         match event {
@@ -107,12 +119,15 @@ impl Process {
                 }
             }
             Event::Bytes(id, bytes) => {
+                if let Some(connection) = self.connections.get_mut(&id) {
+                    connection.received(&bytes, environment.now(), timeline);
+                }
                 if let Some(end) = self.sockets.get(&id) {
                     let _ = end.incoming.unbounded_send(Ok(bytes));
                 }
             }
             Event::Closed(id) => drop(self.sockets.remove(&id)),
-            Event::BatchEnd => self.run(environment),
+            Event::BatchEnd => self.run(environment, timeline),
             Event::Start
             | Event::Stop
             | Event::Timeout
@@ -123,10 +138,10 @@ impl Process {
     }
 
     /// Polls tasks, in an order that the seed decides, until all are waiting.
-    fn run(&mut self, environment: &mut Environment) {
+    fn run(&mut self, environment: &mut Environment, timeline: &mut Timeline) {
         let now = self.runtime.now();
         for _ in 0..POLLS_PER_BATCH_MAX {
-            self.serve_requests(environment);
+            self.serve_requests(environment, timeline);
             let next_timer = self.fire_timers(now);
             let Some(id) = self.pick_ready_task() else {
                 let deadline = next_timer.map(|at| environment.instant(self.machine) + (at - now));
@@ -160,7 +175,7 @@ impl Process {
         mailbox.ready.take(&id)
     }
 
-    fn serve_requests(&mut self, environment: &mut Environment) {
+    fn serve_requests(&mut self, environment: &mut Environment, timeline: &mut Timeline) {
         let requests = self.runtime.mailbox().requests.as_mut().map(mem::take);
         for request in requests.into_iter().flatten() {
             match request {
@@ -171,10 +186,20 @@ impl Process {
                 }
                 Request::Dial { id, server, end } => {
                     self.sockets.insert(id, end);
+                    self.connections
+                        .insert(id, Connection::new(self.machine, server));
                     environment.dial(self.machine, id, server, Port::Client);
                 }
-                Request::Send(id, bytes) => environment.send(self.machine, id, bytes),
+                Request::Send(id, bytes) => {
+                    if let Some(connection) = self.connections.get_mut(&id) {
+                        connection.sent(&bytes, environment.now(), timeline);
+                    }
+                    environment.send(self.machine, id, bytes);
+                }
                 Request::Close(id) => {
+                    if let Some(connection) = self.connections.remove(&id) {
+                        connection.end("the connection ended", environment.now(), timeline);
+                    }
                     self.sockets.remove(&id);
                     environment.close(self.machine, id);
                 }

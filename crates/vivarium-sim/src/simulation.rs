@@ -7,13 +7,13 @@ use crate::boundary::{Boundary, ThreadWatch};
 use crate::process::Process;
 use crate::runtime::{Clock, SimRuntime, skewed_wall_start, true_wall_start};
 use crate::server::Server;
+use crate::timeline::{Timeline, seconds};
 use futures::future::{FutureExt, LocalBoxFuture};
 use replica::Replica;
 use sim_core::Fault;
-use sim_core::internal::{Environment, Event, Micros, Rng};
+use sim_core::internal::{Environment, Event, Micros, Rng, describe_fault, report};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,16 +22,19 @@ use zab_core::Role;
 /// How much simulated time may pass in a method that waits.
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
-/// The stream of random numbers for wall clocks. The environment uses 0, and faults and tasks
-/// use 1.
+// The streams of random numbers. The environment uses 0.
+const TASK_STREAM: u8 = 1;
 const WALL_CLOCK_STREAM: u8 = 2;
+/// Faults have their own, so that a run is the same whether they are drawn or replayed.
+const FAULT_STREAM: u8 = 3;
 
 /// A ZooKeeper ensemble and applications that use it, all on the current thread and in simulated
 /// time.
 ///
 /// The seed decides everything: latencies, the order of tasks, random faults, and the random
-/// numbers of servers and clients. If the thread panics, dropping the simulation prints the seed
-/// and the faults so far.
+/// numbers of servers and clients. If the thread panics, dropping the simulation prints the seed,
+/// the faults and the clients' last requests. Within [`proptest!`](crate::proptest!), the faults are
+/// shrunk first.
 ///
 /// Every method that lets time pass panics if an application waits for something outside the
 /// simulation, such as a tokio timer or a thread.
@@ -39,7 +42,9 @@ pub struct Simulation {
     seed: u64,
     environment: Environment,
     clock: Arc<Clock>,
-    rng: Rng,
+    task_rng: Rng,
+    fault_rng: Rng,
+    timeline: Timeline,
     servers: Vec<Server>,
     /// The applications, by machine number.
     applications: BTreeMap<usize, Application>,
@@ -71,7 +76,9 @@ impl Simulation {
             seed,
             environment: Environment::new(seed, servers),
             clock: Arc::new(Clock::new()),
-            rng: Rng::new(seed, 1, 0),
+            task_rng: Rng::new(seed, TASK_STREAM, 0),
+            fault_rng: Rng::new(seed, FAULT_STREAM, 0),
+            timeline: Timeline::default(),
             servers: (0..servers)
                 .map(|it| Server::new(it, servers, has_small_files))
                 .collect(),
@@ -152,6 +159,19 @@ impl Simulation {
     /// If the fault names a machine that does not exist.
     pub fn inflict(&mut self, fault: Fault) -> bool {
         let applies = self.environment.inflict(fault);
+        let leader = self.leader();
+        let mut text = describe_fault(fault, |machine| {
+            let role = if leader == Some(machine) {
+                " (the leader)"
+            } else {
+                ""
+            };
+            self.name(machine) + role
+        });
+        if !applies {
+            text.insert_str(0, "skipped, because it does not apply: ");
+        }
+        self.timeline.fault(self.environment.now(), text);
         self.run_for(Duration::ZERO);
         applies
     }
@@ -238,7 +258,7 @@ impl Simulation {
         let application = application.expect("a machine is a server or an application");
         let runs_tasks = matches!(event, Event::BatchEnd | Event::Stop);
         if event == Event::Start {
-            let rng = Rng::new(self.rng.next_u64(), 0, 0);
+            let rng = Rng::new(self.task_rng.next_u64(), 0, 0);
             let wall_start = if self.test_machine == Some(machine) {
                 true_wall_start()
             } else {
@@ -248,9 +268,9 @@ impl Simulation {
                 SimRuntime::new(Arc::clone(&self.clock), wall_start, self.servers.len(), rng);
             application.start(Process::new(machine, runtime, Rc::clone(&self.boundary)));
         } else if event == Event::Stop {
-            application.kill();
+            application.kill(self.environment.now(), &mut self.timeline);
         } else if let Some(process) = &mut application.process {
-            process.handle(event, &mut self.environment);
+            process.handle(event, &mut self.environment, &mut self.timeline);
         }
         if runs_tasks {
             self.last_active = Some(machine);
@@ -271,26 +291,28 @@ impl Simulation {
         }
     }
 
-    fn failure_report(&self) -> String {
-        let (seed, servers) = (self.seed, self.servers.len());
-        let seconds = |micros| Duration::from_micros(micros).as_secs_f64();
-        let mut report = format!(
-            "simulation failed with seed {seed} at {:.3} s; Simulation::new({seed}, {servers}) replays it\n\
-             machines below {servers} are servers, the others are applications",
-            seconds(self.environment.now())
-        );
-        for (at, fault) in self.environment.faults() {
-            let _ = write!(report, "\n{:>10.3} s  {fault}", seconds(*at));
+    /// A machine's name in reports, which has its number in a [`Fault`].
+    fn name(&self, machine: usize) -> String {
+        if machine < self.servers.len() {
+            format!("server {machine}")
+        } else if self.test_machine == Some(machine) {
+            "the test".to_owned()
+        } else {
+            format!("client {machine}")
         }
-        report
     }
 }
 
 impl Drop for Simulation {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            eprintln!("{}", self.failure_report());
-        }
+        report(|| {
+            format!(
+                "Seed {} failed at {:.3} s. The faults (**), the lost replies and each client's last requests:{}",
+                self.seed,
+                seconds(self.environment.now()),
+                self.timeline.render(|machine| self.name(machine))
+            )
+        });
     }
 }
 
@@ -299,11 +321,11 @@ impl Application {
         self.has_returned.get() && !self.process.as_ref().is_some_and(Process::has_tasks)
     }
 
-    fn kill(&mut self) {
+    fn kill(&mut self, now: Micros, timeline: &mut Timeline) {
         // Only `main` can bring back the tasks that it left running.
         self.has_returned.set(self.has_finished());
         if let Some(process) = self.process.take() {
-            process.kill();
+            process.kill(now, timeline);
         }
     }
 

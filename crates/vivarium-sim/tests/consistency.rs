@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use vivarium_client::{
     Acl, Client, ConnectSettings, ConnectionState, CreateMode, Error, ErrorCode, EventKind, runtime,
 };
-use vivarium_sim::{Fault, Simulation};
+use vivarium_sim::{Fault, Simulation, proptest};
 
 const SERVERS: usize = 3;
 const CLIENTS: usize = 3;
@@ -334,18 +334,17 @@ fn config() -> ProptestConfig {
     if std::env::var_os("PROPTEST_CASES").is_none() {
         config.cases = 16;
     }
-    config.failure_persistence = None;
     config
 }
 
 /// Faults of servers and clients.
-fn faults() -> impl Strategy<Value = Vec<Fault>> {
-    sim_core::faults(SERVERS + CLIENTS, 0..16)
+pub(crate) fn faults() -> impl Strategy<Value = Vec<Fault>> {
+    vivarium_sim::faults(SERVERS + CLIENTS, 0..16)
 }
 
 /// Lets each client repeat `step` during the faults, and until all succeed again afterwards.
 /// `/node` exists.
-fn run(
+pub(crate) fn run(
     seed: u64,
     faults: &[Fault],
     step: impl AsyncFn(&Client) -> Result<(), Error> + 'static,

@@ -4,6 +4,7 @@
 mod applications;
 mod boundary;
 mod consistency;
+mod failures;
 mod machines;
 #[path = "../examples/worker.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]

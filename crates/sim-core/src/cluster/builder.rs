@@ -3,6 +3,7 @@
 use super::hosts::{Host, Start};
 use super::observed::{Earlier, Observed, Running};
 use super::oracle::Oracle;
+use super::report::Timeline;
 use super::{Checkable, Cluster, RECOVERY_MAX, RequestId};
 use crate::environment::Environment;
 use crate::rng::Rng;
@@ -92,7 +93,6 @@ impl<M: Checkable> ClusterBuilder<M> {
             host
         };
         let mut cluster = Cluster {
-            seed,
             environment: Environment::new(seed, nodes),
             hosts: (0..nodes).map(host).collect(),
             rng,
@@ -103,7 +103,7 @@ impl<M: Checkable> ClusterBuilder<M> {
             removed: (self.voters..nodes)
                 .map(|spare| (spare, RequestId(0)))
                 .collect(),
-            events: Vec::new(),
+            timeline: Timeline::new(seed),
         };
         cluster.run_until(RECOVERY_MAX, Cluster::is_healthy);
         cluster

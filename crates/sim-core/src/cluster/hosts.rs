@@ -2,6 +2,7 @@
 
 use super::observed::{AnyNode, Running};
 use super::oracle::{Check, Checkable};
+use super::report::Shown;
 use super::{Cluster, Outcome, Request};
 use crate::disk::{DiskError, SimDisk};
 use crate::environment::{Event, SocketId};
@@ -113,7 +114,13 @@ impl<M: Checkable> Cluster<M> {
             Event::Start => self.start(node),
             Event::Stop => {
                 self.hosts[node].node = None;
-                for (id, _) in self.pending.extract_if(.., |_, (at, _)| *at == node) {
+                let lost = self.pending.extract_if(.., |_, (at, _)| *at == node);
+                for (id, _) in lost.collect::<Vec<_>>() {
+                    let event = format!(
+                        "request {}: REPLY LOST, outcome unknown: node {node} stopped",
+                        id.0
+                    );
+                    self.record_as(Shown::Always, event);
                     let unknown = Outcome::Failed(RequestError::OutcomeUnknown);
                     self.outcomes.insert(id, unknown);
                 }
@@ -220,11 +227,16 @@ impl<M: Checkable> Cluster<M> {
             Output::Applied { id, reply } => {
                 self.oracle.on_acknowledged(id, reply)?;
                 let reply = self.oracle.history[reply].reply.clone();
+                self.record(format!("request {} is applied: {reply:?}", id.0));
                 self.replies.push(reply.clone());
                 self.finish(id, Outcome::Applied(reply))?;
             }
             Output::Readable { id } => {
                 let count = self.running(node).get().count();
+                self.record(format!(
+                    "request {} reads the state after {count} commands",
+                    id.0
+                ));
                 if let Request::Read { committed } = self.finish(id, Outcome::Done)?
                     && count < committed
                 {
@@ -242,7 +254,17 @@ impl<M: Checkable> Cluster<M> {
                 }
             }
             Output::Failed { id, error } => {
-                self.record(format!("request {} failed: {error}", id.0));
+                if matches!(
+                    error,
+                    RequestError::OutcomeUnknown | RequestError::ReplyLost
+                ) {
+                    self.record_as(
+                        Shown::Always,
+                        format!("request {}: REPLY LOST: {error}", id.0),
+                    );
+                } else {
+                    self.record(format!("request {} failed: {error}", id.0));
+                }
                 let request = self.finish(id, Outcome::Failed(error))?;
                 if error == RequestError::ReplyLost {
                     if self.oracle.submitted(id).is_some() {

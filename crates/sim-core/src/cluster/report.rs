@@ -1,9 +1,11 @@
-//! The report of a failed check: what led to it, and where each node stands.
+//! The report of a failure: what led to it, and where each node stands.
 
 use super::oracle::Check;
 use super::{Checkable, Cluster};
 use crate::clock::Micros;
-use std::fmt::Write as _;
+use crate::property;
+use std::cell::Cell;
+use std::fmt::{self, Write as _};
 use std::time::Duration;
 use zab_node::Notice;
 
@@ -11,12 +13,73 @@ use zab_node::Notice;
 const EVENTS_MAX: usize = 100;
 const EVENT_CHARS_MAX: usize = 200;
 
+/// Faults, requests, outcomes and changes of role. Dropping it reports them, in case an assertion
+/// of the test has failed.
+pub(super) struct Timeline {
+    seed: u64,
+    pub(super) now: Micros,
+    pub(super) events: Vec<(Micros, Shown, String)>,
+    is_reported: Cell<bool>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shown {
+    Always,
+    IfRecent,
+}
+
+impl Timeline {
+    pub(super) fn new(seed: u64) -> Timeline {
+        Timeline {
+            seed,
+            now: 0,
+            events: Vec::new(),
+            is_reported: Cell::new(false),
+        }
+    }
+}
+
+impl fmt::Display for Timeline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seconds = |at: Micros| Duration::from_micros(at).as_secs_f64();
+        let (seed, now) = (self.seed, seconds(self.now));
+        write!(f, "Seed {seed} failed at {now:.3} s.")?;
+        let recent = self.events.len().saturating_sub(EVENTS_MAX);
+        if recent > 0 {
+            let since = seconds(self.events[recent].0);
+            write!(
+                f,
+                " Before {since:.3} s, only faults and lost replies are shown."
+            )?;
+        }
+        for (index, (at, shown, event)) in self.events.iter().enumerate() {
+            if index >= recent || *shown == Shown::Always {
+                write!(f, "\n  {:.3} s: {event}", seconds(*at))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Timeline {
+    fn drop(&mut self) {
+        if !self.is_reported.get() {
+            property::report(|| self.to_string());
+        }
+    }
+}
+
 impl<M: Checkable> Cluster<M> {
-    pub(super) fn record(&mut self, mut event: String) {
+    pub(super) fn record(&mut self, event: String) {
+        self.record_as(Shown::IfRecent, event);
+    }
+
+    pub(super) fn record_as(&mut self, shown: Shown, mut event: String) {
         if let Some((end, _)) = event.char_indices().nth(EVENT_CHARS_MAX) {
             event.replace_range(end.., "…");
         }
-        self.events.push((self.environment.now(), event));
+        let now = self.environment.now();
+        self.timeline.events.push((now, shown, event));
     }
 
     /// Panics with the report if a check has failed.
@@ -24,23 +87,8 @@ impl<M: Checkable> Cluster<M> {
         let Err(mut report) = check else {
             return;
         };
-        let seconds = |at: Micros| Duration::from_micros(at).as_secs_f64();
-        let (seed, now) = (self.seed, seconds(self.environment.now()));
-        let _ = write!(report, "\nSeed {seed} failed at {now:.3} s.");
-        let omitted = self.events.len().saturating_sub(EVENTS_MAX);
-        if omitted > 0 {
-            let _ = write!(
-                report,
-                " The first {omitted} requests, answers and changes of role are not shown."
-            );
-        }
-        let mut events = self.events[omitted..].to_vec();
-        let faults = self.environment.faults().iter();
-        events.extend(faults.map(|(at, fault)| (*at, fault.to_string())));
-        events.sort_by_key(|(at, _)| *at);
-        for (at, event) in events {
-            let _ = write!(report, "\n  {:.3} s: {event}", seconds(at));
-        }
+        self.timeline.is_reported.set(true);
+        let _ = write!(report, "\n{}", self.timeline);
         for (node, host) in self.hosts.iter().enumerate() {
             let voters: Vec<_> = host.settings.members.keys().map(|id| id.0).collect();
             let state = host.get().map_or("down".into(), |running| {

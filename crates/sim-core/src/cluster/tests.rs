@@ -1,13 +1,15 @@
 mod digests;
 mod membership;
+mod properties;
 mod protections;
 mod turns;
 mod upgrades;
 
 use super::*;
 use crate as sim_core;
+use crate::proptest;
+use proptest::prop_assert;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
-use proptest::{prop_assert, proptest};
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
 use std::collections::BTreeSet;

@@ -1,7 +1,6 @@
 //! The effects of each [`Fault`].
 
 use super::Environment;
-use crate::clock::Micros;
 use crate::disk::{IoFault, Survival};
 use crate::fault::Fault;
 use crate::network::{Network, Port};
@@ -21,15 +20,9 @@ impl Environment {
         );
         let applies = self.applies(fault);
         if applies {
-            self.faults.push((self.now(), fault));
             self.apply(fault);
         }
         applies
-    }
-
-    /// The faults so far that applied, with their times.
-    pub fn faults(&self) -> &[(Micros, Fault)] {
-        &self.faults
     }
 
     /// Notes that a server has all data again, so that another disk may be wiped.

@@ -1,4 +1,5 @@
 use super::*;
+use crate::fault::Fault;
 use crate::network::Port;
 use wal::{Directory, DiskOp, DiskTask, File, Lane};
 

@@ -3,7 +3,7 @@
 use super::Simulation;
 use crate::server::Server;
 use sim_core::Fault;
-use sim_core::internal::{Micros, SECOND};
+use sim_core::internal::{Micros, SECOND, note_random_fault, scheduled_faults};
 use std::time::Duration;
 
 impl Simulation {
@@ -13,30 +13,51 @@ impl Simulation {
     ///
     /// Calm periods alternate with one to three overlapping faults. Many outlast the longest
     /// session timeout, so sessions expire; choose a duration of at least ten timeouts.
+    ///
+    /// If a case of [`proptest!`](crate::proptest!) fails, it is run again with fewer and fewer of
+    /// these faults, each at its original time.
     pub fn run_with_faults(&mut self, duration: Duration) {
-        self.watching_threads(|it| it.inflict_random_faults(duration));
+        let (start, end) = (self.environment.now(), self.deadline_after(duration));
+        self.watching_threads(|it| {
+            if let Some(faults) = scheduled_faults() {
+                for (offset, fault) in faults {
+                    it.run_until(start + offset, &|_| false);
+                    it.inflict(fault);
+                }
+                it.run_until(end, &|_| false);
+            } else {
+                it.inflict_random_faults(start, end);
+            }
+            it.inflict(Fault::Heal);
+        });
     }
 
-    fn inflict_random_faults(&mut self, duration: Duration) {
-        let end = self.deadline_after(duration);
+    fn inflict_random_faults(&mut self, start: Micros, end: Micros) {
         let mut timeout = 10 * SECOND;
         while self.environment.now() < end {
-            let calm = self.rng.range(timeout / 10, timeout);
+            let calm = self.fault_rng.range(timeout / 10, timeout);
             self.advance(calm, end);
             timeout = self.longest_session_timeout().unwrap_or(timeout);
-            for _ in 0..self.rng.pick(&[1, 1, 2, 3]) {
+            for _ in 0..self.fault_rng.pick(&[1, 1, 2, 3]) {
                 if self.environment.now() < end {
-                    self.inflict_random_fault(end);
+                    self.inflict_random_fault(start, end);
                 }
-                let length = if self.rng.percent(40) {
-                    self.rng.range(timeout, timeout * 2)
+                let length = if self.fault_rng.percent(40) {
+                    self.fault_rng.range(timeout, timeout * 2)
                 } else {
-                    self.rng.log_uniform(SECOND / 100, timeout)
+                    self.fault_rng.log_uniform(SECOND / 100, timeout)
                 };
                 self.advance(length, end);
             }
-            self.inflict(Fault::Heal);
+            if self.environment.now() < end {
+                self.inflict_drawn(start, Fault::Heal);
+            }
         }
+    }
+
+    fn inflict_drawn(&mut self, start: Micros, fault: Fault) {
+        note_random_fault(self.environment.now() - start, fault);
+        self.inflict(fault);
     }
 
     fn advance(&mut self, micros: Micros, end: Micros) {
@@ -51,25 +72,26 @@ impl Simulation {
             .max()
     }
 
-    fn inflict_random_fault(&mut self, end: Micros) {
+    fn inflict_random_fault(&mut self, start: Micros, end: Micros) {
         let targets = self
             .applications
             .iter()
             .filter(|(machine, it)| !it.has_finished() && Some(**machine) != self.test_machine);
         let targets: Vec<usize> = targets.map(|(machine, _)| *machine).collect();
-        let active = if self.rng.percent(60) {
+        let active = if self.fault_rng.percent(60) {
             self.wait_for_activity(end)
         } else {
             None
         };
         let active = active.filter(|machine| targets.contains(machine));
-        let application = active.or_else(|| (!targets.is_empty()).then(|| self.rng.pick(&targets)));
+        let application =
+            active.or_else(|| (!targets.is_empty()).then(|| self.fault_rng.pick(&targets)));
         let servers = self.servers.len();
-        let leader = self.leader().filter(|_| self.rng.percent(50));
-        let server = leader.unwrap_or_else(|| self.rng.index(servers));
+        let leader = self.leader().filter(|_| self.fault_rng.percent(50));
+        let server = leader.unwrap_or_else(|| self.fault_rng.index(servers));
         // A fault that is listed twice is twice as likely.
         let fault = match application {
-            Some(machine) if self.rng.percent(50) => self.rng.pick(&[
+            Some(machine) if self.fault_rng.percent(50) => self.fault_rng.pick(&[
                 Fault::Pause(machine),
                 Fault::Pause(machine),
                 Fault::Pause(machine),
@@ -81,12 +103,13 @@ impl Simulation {
                 Fault::Crash(machine),
                 Fault::PowerLoss(machine),
             ]),
-            _ if self.rng.percent(5) => {
-                return (0..servers).for_each(|server| _ = self.inflict(Fault::PowerLoss(server)));
+            _ if self.fault_rng.percent(5) => {
+                return (0..servers)
+                    .for_each(|server| self.inflict_drawn(start, Fault::PowerLoss(server)));
             }
             _ => {
-                let other = self.rng.index(servers);
-                self.rng.pick(&[
+                let other = self.fault_rng.index(servers);
+                self.fault_rng.pick(&[
                     Fault::Isolate(server),
                     Fault::Isolate(server),
                     Fault::Isolate(server),
@@ -103,7 +126,7 @@ impl Simulation {
                 ])
             }
         };
-        self.inflict(fault);
+        self.inflict_drawn(start, fault);
     }
 
     /// Runs until just after an application has done something, and returns its machine. A fault at
@@ -111,12 +134,12 @@ impl Simulation {
     /// the write that relies on it.
     fn wait_for_activity(&mut self, end: Micros) -> Option<usize> {
         let deadline = end.min(self.environment.now() + 5 * SECOND);
-        for _ in 0..self.rng.range(1, 8) {
+        for _ in 0..self.fault_rng.range(1, 8) {
             self.last_active = None;
             self.run_until(deadline, &|it| it.last_active.is_some());
         }
         let active = self.last_active;
-        let delay = self.rng.log_uniform(10, 20_000);
+        let delay = self.fault_rng.log_uniform(10, 20_000);
         self.advance(delay, end);
         active
     }

@@ -1,6 +1,6 @@
 use crate::map::{Command, Map};
 use proptest::prelude::*;
-use sim_core::{Cluster, Outcome, ms};
+use sim_core::{Cluster, Outcome, ms, proptest};
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]

@@ -4,7 +4,7 @@ use crate::single::{run, settings, start, submit};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 use sim_core::internal::SimDisk;
-use sim_core::{Cluster, Outcome, ms};
+use sim_core::{Cluster, Outcome, ms, proptest};
 use zab_node::{Context, Input, Instant, Node, Output, StateMachine};
 
 /// Records the fencing token of each command, and replies with the command.

@@ -7,7 +7,7 @@ use wal::{Directory, FreeSpace};
 const DEFAULTS: [u64; 4] = [0, 3, 6, 9];
 
 fn has_event(cluster: &Cluster<impl Checkable>, text: &str) -> bool {
-    cluster.events.iter().any(|(_, event)| event.contains(text))
+    (cluster.timeline.events.iter()).any(|(.., event)| event.contains(text))
 }
 
 #[test]

@@ -1,0 +1,156 @@
+//! One run of a property's body. What it would print is held back, because only one of the many
+//! runs is reported.
+
+use super::{Inputs, Test};
+use crate::clock::Micros;
+use crate::fault::Fault;
+use proptest::test_runner::{TestCaseError, TestCaseResult};
+use std::backtrace::{Backtrace, BacktraceStatus};
+use std::cell::RefCell;
+use std::fmt;
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
+
+/// A fault that a simulation drew from its seed.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct RandomFault {
+    /// Which period of random faults it belongs to, counted from 1.
+    period: usize,
+    /// The time since the start of that period.
+    offset: Micros,
+    fault: Fault,
+}
+
+pub(super) struct Attempt {
+    pub(super) result: TestCaseResult,
+    pub(super) inputs: String,
+    pub(super) random_faults: Vec<RandomFault>,
+    /// Whether `random_faults` are given, rather than drawn.
+    is_scheduled: bool,
+    periods: usize,
+    /// Where the first panic was. Simulators catch it, and panic again with more to say.
+    panic: Option<(String, Backtrace)>,
+    timeline: Option<String>,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<Attempt>> = const { RefCell::new(None) };
+}
+
+/// Returns `None` outside a property.
+fn with_current<T>(access: impl FnOnce(&mut Attempt) -> T) -> Option<T> {
+    let result = CURRENT.try_with(|it| it.try_borrow_mut().ok()?.as_mut().map(access));
+    result.ok().flatten()
+}
+
+/// Takes the timeline of a simulation that ends. A property prints it if this is its smallest
+/// failure. Elsewhere, it is printed if the thread is panicking.
+pub fn report(timeline: impl FnOnce() -> String) {
+    if with_current(|_| ()).is_some() {
+        let timeline = timeline();
+        with_current(|it| it.timeline = Some(timeline));
+    } else if std::thread::panicking() {
+        eprintln!(
+            "{}\nTo replay it, run the same test with the same seed and inputs. To shrink and save it, use the \
+             simulator's own `proptest!` macro.",
+            timeline()
+        );
+    }
+}
+
+/// Begins a period of random faults. While they are being shrunk, returns those to inflict in place
+/// of new ones, with their times since the start of the period.
+pub fn scheduled_faults() -> Option<Vec<(Micros, Fault)>> {
+    with_current(|attempt| {
+        attempt.periods += 1;
+        let faults = attempt.random_faults.iter();
+        let faults = faults.filter(|it| it.period == attempt.periods);
+        (attempt.is_scheduled).then(|| faults.map(|it| (it.offset, it.fault)).collect())
+    })?
+}
+
+/// Records a fault that was drawn `offset` after the start of the current period.
+pub fn note_random_fault(offset: Micros, fault: Fault) {
+    with_current(|it| {
+        it.random_faults.push(RandomFault {
+            period: it.periods,
+            offset,
+            fault,
+        });
+    });
+}
+
+/// The hook is shared by all tests of the process, so it passes on panics outside a property.
+fn hold_back_panic_messages() {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let previous = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            let note = |attempt: &mut Attempt| {
+                let place = info.location().map(ToString::to_string).unwrap_or_default();
+                attempt.panic.get_or_insert((place, Backtrace::capture()));
+            };
+            with_current(note).unwrap_or_else(|| previous(info));
+        }));
+    });
+}
+
+impl Attempt {
+    pub(super) fn run(
+        test: Test<'_>,
+        inputs: &mut Inputs,
+        schedule: Option<Vec<RandomFault>>,
+    ) -> Attempt {
+        hold_back_panic_messages();
+        let outer = CURRENT.replace(Some(Attempt {
+            result: Ok(()),
+            inputs: String::new(),
+            is_scheduled: schedule.is_some(),
+            random_faults: schedule.unwrap_or_default(),
+            periods: 0,
+            panic: None,
+            timeline: None,
+        }));
+        inputs.rewind();
+        let result = panic::catch_unwind(AssertUnwindSafe(|| test(inputs)));
+        let mut attempt = CURRENT.replace(outer).expect("it was set above");
+        attempt.result = result.unwrap_or_else(|payload| {
+            let message = payload.downcast_ref::<String>().map(String::as_str);
+            let message = message.or(payload.downcast_ref::<&str>().copied());
+            let message = message.unwrap_or("a panic without a message");
+            Err(TestCaseError::fail(message.to_owned()))
+        });
+        attempt.inputs = inputs.describe();
+        attempt
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(self.result, Err(TestCaseError::Fail(_)))
+    }
+
+    /// Returns whether `other` has failed.
+    pub(super) fn replace_if_failed(&mut self, other: Attempt) -> bool {
+        let has_failed = other.has_failed();
+        if has_failed {
+            *self = other;
+        }
+        has_failed
+    }
+}
+
+impl fmt::Display for Attempt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Err(TestCaseError::Fail(message)) = &self.result {
+            writeln!(f, "{message}")?;
+        }
+        if let Some((place, backtrace)) = &self.panic {
+            writeln!(f, "The panic was at {place}.")?;
+            if backtrace.status() == BacktraceStatus::Captured {
+                write!(f, "{backtrace}")?;
+            }
+        }
+        self.timeline
+            .iter()
+            .try_for_each(|it| writeln!(f, "\n{it}"))
+    }
+}
