@@ -15,6 +15,90 @@ pub(crate) fn trace() -> Box<Trace> {
 }
 
 #[test]
+fn every_message_is_decoded_and_a_reply_names_its_request() {
+    let text = "ensemble 3 servers 3 clients\nat 2s: c1 delete /a\nat 2s: c2 delete /a\n\
+                at 2s: c3 delete /a\nfaults end at 4s\n";
+    let scenario = Scenario::read(text).expect("a valid scenario");
+    let report = sim::run_script(&scenario.script, Tracing::Full);
+    let text = report.trace.expect("tracing is on").text();
+    for words in [
+        "delete /a #1 to s",
+        "reply to delete /a #1: NoNode at 1.",
+        "reply to delete /a #1: NoNode to s",
+    ] {
+        assert!(text.contains(words), "no `{words}` in {text}");
+    }
+    for words in ["malformed", "unknown request", "earlier link"] {
+        assert!(!text.contains(words), "`{words}` in {text}");
+    }
+}
+
+#[cfg(mutants)]
+mod violations {
+    use super::*;
+    use std::{env, fs};
+
+    fn committed_too_early(scenario: &str) -> Box<Trace> {
+        let scenario = Scenario::read(scenario).expect("a valid scenario");
+        sim::activate("commit-without-a-quorum");
+        let report = sim::trace_scenario(&scenario, Tracing::Full).report;
+        sim::activate("");
+        report.trace.expect("tracing is on")
+    }
+
+    #[test]
+    fn the_readme_has_the_picture_that_its_command_draws() {
+        let trace = committed_too_early(include_str!("../scenarios/protocol/one-write.zks"));
+        let svg = drawing(&trace, 64);
+        assert!(svg.matches("class=\"words").count() <= 15, "{svg}");
+        for words in ["create /a", "proposal 1.1", "committed up to 1.1"] {
+            assert!(svg.contains(words), "no `{words}` in {svg}");
+        }
+        assert_eq!(svg.matches("disk: durable up to 1.1").count(), 1, "{svg}");
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../docs/pictures/committed-too-early.svg"
+        );
+        if env::var_os("BLESS").is_some() {
+            fs::write(path, &svg).expect("the picture is writable");
+        }
+        let picture = fs::read_to_string(path).expect("the picture is committed");
+        assert_eq!(
+            picture, svg,
+            "run `BLESS=1 cargo xtask test --only diagrams::`"
+        );
+    }
+
+    #[test]
+    fn a_diagram_of_seven_servers_fits_a_page_and_leaves_out_other_clients() {
+        let path = "/long".repeat(30).replace("g/", "g-");
+        let trace = committed_too_early(&format!(
+            "ensemble 7 servers 3 clients\nknob locality = \"until-ephemeral\"\n\
+             at 2s: c1 get /other\nat 2s: c2 create {path} \"1\"\nat 2s: c3 get /other\n\
+             faults end at 3s\n"
+        ));
+        let svg = drawing(&trace, 64);
+        let width = svg.split('"').skip_while(|part| *part != " width=").nth(1);
+        let width: usize = width.expect("a width").parse().expect("a number");
+        assert!(width <= 1_000, "{width}");
+        let options = Ladder {
+            width: 120,
+            lines: 400,
+            only_causes: true,
+            paint: Paint::Plain,
+        };
+        let ladder = ladder(&trace, &options);
+        assert!(ladder.lines().all(|line| line.chars().count() <= 120));
+        for diagram in [svg, ladder] {
+            assert!(diagram.contains("c2 sends to s"), "{diagram}");
+            for words in ["c1 sends", "c3 sends", "/other"] {
+                assert!(!diagram.contains(words), "`{words}` in {diagram}");
+            }
+        }
+    }
+}
+
+#[test]
 fn a_ladder_has_a_column_for_each_server_and_keeps_to_its_width_without_colours() {
     let options = Ladder {
         width: 100,

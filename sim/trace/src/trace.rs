@@ -1,12 +1,15 @@
 //! The events of a run, with their causes. Events are kept only on request: a failing seed is run
 //! again and recorded.
 
+mod application;
 mod cone;
 mod finish;
 mod frames;
 mod recorder;
+mod relevance;
 mod state;
 mod streams;
+mod subject;
 mod text;
 
 pub use self::recorder::Recorder;
@@ -223,10 +226,18 @@ impl TraceEvent {
             .is_some_and(|(first, last)| first <= zxid && zxid <= last)
     }
 
-    /// Whether the event belongs to a heartbeat: a ping or a pong, sent, received or dropped.
+    /// Whether the event is periodic traffic, such as a ping or a status report.
     pub(crate) fn is_heartbeat(&self) -> bool {
+        const PERIODIC: [&str; 6] = [
+            "ping",
+            "pong",
+            "heartbeat",
+            "status report",
+            "session activity",
+            "lease renew",
+        ];
         let is_traffic = matches!(self.kind, Kind::Sent | Kind::Received | Kind::Dropped);
-        is_traffic && (self.words.starts_with("ping") || self.words.starts_with("pong"))
+        is_traffic && PERIODIC.iter().any(|name| self.words.starts_with(name))
     }
 
     /// The event's zxid or range of zxids, as text.

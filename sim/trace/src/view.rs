@@ -3,6 +3,7 @@
 mod html;
 mod ladder;
 mod svg;
+mod wrap;
 
 pub use self::html::page;
 pub use self::ladder::{Ladder, Paint, ladder};

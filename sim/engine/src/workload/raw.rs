@@ -81,8 +81,11 @@ impl RawConnection {
         &mut self,
         bytes: &[u8],
         taps: &mut [Tap],
-        cx: &Context<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<bool, Violation> {
+        let node = cx.settings.servers + cx.settings.clients;
+        cx.notes
+            .record(|recorder| recorder.received(node, self.conn, Side::Accepter, bytes.len()));
         let tap = &mut taps[self.tap];
         let old_frames = tap.frames.len();
         if tap
@@ -120,6 +123,10 @@ impl RawConnection {
         taps[self.tap]
             .up((cx.trace_hash.events(), cx.queue.now()), &bytes)
             .expect("messages are well-formed");
+        let node = cx.settings.servers + cx.settings.clients;
+        let ends = cx.net.ends(self.conn);
+        cx.notes
+            .record(|recorder| recorder.sent(node, self.conn, Side::Dialler, ends, &bytes));
         cx.net.send(self.conn, Side::Dialler, bytes);
     }
 }

@@ -14,6 +14,8 @@ use std::{fs, io};
 const PAGE_EVENTS: usize = 60_000;
 const DRAWING_ROWS: usize = 64;
 const LADDER_LINES: usize = 400;
+/// The columns of a ladder outside a terminal: about 1,000 pixels.
+const LADDER_WIDTH: usize = 120;
 
 /// The views to write of the first failing run, or else of the first run.
 #[derive(Args, Clone, Default)]
@@ -25,10 +27,10 @@ pub(crate) struct Views {
     /// Write a self-contained HTML page of the run.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Write an SVG diagram of the important events.
+    /// Write an SVG diagram of the events that explain the violation, or of the end of the run.
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
-    /// Print a timeline of state changes, with one column per server.
+    /// Print such a diagram as text, with one column per server.
     #[arg(long)]
     ladder: bool,
     /// Print the state of every server and client after the event with this number.
@@ -84,7 +86,8 @@ pub(crate) fn show(trace: &Trace, views: &Views) -> io::Result<()> {
     }
     if views.ladder {
         let is_terminal = io::stdout().is_terminal();
-        let width = terminal_size::terminal_size().map_or(120, |(width, _)| usize::from(width.0));
+        let width =
+            terminal_size::terminal_size().map_or(LADDER_WIDTH, |(width, _)| usize::from(width.0));
         print!("{}", render_ladder(trace, width, is_terminal));
     }
     if let Some(event) = views.until {
@@ -111,7 +114,7 @@ pub(crate) fn save_in(trace: &Trace, directory: &Path) -> io::Result<Vec<PathBuf
         ..Views::default()
     };
     show(trace, &views)?;
-    write(ladder, render_ladder(trace, 160, false).as_bytes())?;
+    write(ladder, render_ladder(trace, LADDER_WIDTH, false).as_bytes())?;
     Ok(files.to_vec())
 }
 
@@ -119,7 +122,7 @@ fn render_ladder(trace: &Trace, width: usize, is_terminal: bool) -> String {
     let layout = Ladder {
         width,
         lines: LADDER_LINES,
-        only_causes: false,
+        only_causes: true,
         paint: if is_terminal {
             Paint::Colours
         } else {

@@ -1,45 +1,29 @@
 //! Completes a trace with transaction details, the violation, and the intervals of faults.
 
-use super::{Band, EventId, Kind, LaneId, Recorder, Trace, TraceEvent};
+use super::subject::{self, Origin};
+use super::{Band, Kind, LaneId, Recorder, Trace, TraceEvent};
 use sim_model::collections::SortedMap;
-use sim_model::txn::Change;
-use sim_model::{collections, txn};
+use sim_model::txn::{self, Change};
 use sim_oracles::ledger::Ledger;
 use sim_oracles::violation::Violation;
 use zk_types::RecordBody;
 
-/// The greatest number of events per lane that count as causes of a violation.
-const CAUSES_MAX: usize = 4;
-
 impl Recorder {
     pub fn finish(&mut self, violation: Option<&Violation>, ledger: &Ledger) -> Trace {
+        let origins = origins(ledger);
+        add_sessions_and_paths(&mut self.trace.events, &origins);
         if let Some(violation) = violation {
-            self.violation(violation);
+            self.violation(violation, &origins);
         }
         let mut trace = std::mem::take(&mut self.trace);
-        add_sessions_and_paths(&mut trace.events, ledger);
         trace.bands = bands(&trace);
         trace
     }
 
-    fn violation(&mut self, violation: &Violation) {
-        let who: Vec<LaneId> = violation
-            .who
-            .iter()
-            .filter_map(|name| self.trace.lane(name))
-            .collect();
-        let mut causes = Vec::new();
-        let lanes: Vec<LaneId> = if who.is_empty() {
-            (0..self.global_lane()).collect()
-        } else {
-            who.clone()
-        };
-        for lane in lanes {
-            causes.extend(self.recent_events(lane, &violation.zxids));
-        }
-        collections::sort(&mut causes);
-        causes.dedup();
-        let lane = who.first().copied().unwrap_or_else(|| self.actor());
+    fn violation(&mut self, violation: &Violation, origins: &SortedMap<u64, Origin>) {
+        let causes = subject::causes(&self.trace, violation, origins);
+        let named = violation.who.iter().find_map(|name| self.trace.lane(name));
+        let lane = named.unwrap_or_else(|| self.actor());
         let words = format!("{}: {}", violation.rule, violation.seen);
         let id = self.push(lane, Kind::Violation, words);
         let event = self.event(id);
@@ -58,51 +42,43 @@ impl Recorder {
         last.filter(|lane| here.contains(lane))
             .unwrap_or(self.global_lane())
     }
-
-    /// A lane's last events that are in this step or concern these transactions.
-    fn recent_events(&self, lane: LaneId, zxids: &[u64]) -> Vec<EventId> {
-        let concerns = |event: &TraceEvent| zxids.iter().any(|zxid| event.concerns(*zxid));
-        let now = self.trace.events.last().map(|event| event.step);
-        let of_lane = |(_, event): &(EventId, &TraceEvent)| {
-            event.lane == lane && !event.is_heartbeat() && event.kind != Kind::Dropped
-        };
-        let here: Vec<(EventId, &TraceEvent)> = self.trace.numbered().filter(of_lane).collect();
-        let mut found: Vec<EventId> = here
-            .iter()
-            .rev()
-            .filter(|(_, event)| Some(event.step) == now || concerns(event))
-            .take(CAUSES_MAX)
-            .map(|(id, _)| *id)
-            .collect();
-        if found.is_empty() {
-            found.extend(here.last().map(|(id, _)| *id));
-        }
-        found
-    }
 }
 
-/// Labels each event of a single transaction with that transaction's session and path.
-fn add_sessions_and_paths(events: &mut [TraceEvent], ledger: &Ledger) {
-    let subjects: SortedMap<u64, (i64, Option<String>)> = ledger
+/// The origin of each committed transaction, by zxid.
+fn origins(ledger: &Ledger) -> SortedMap<u64, Origin> {
+    ledger
         .entries()
         .iter()
         .filter_map(|entry| match &entry.record.body {
             RecordBody::Txn(payload) => txn::read(payload).ok(),
             RecordBody::Marker | RecordBody::Config(_) => None,
         })
-        .map(|entry| (entry.zxid, (entry.session, path_of(&entry.change))))
-        .collect();
+        .map(|entry| {
+            let origin = Origin {
+                session: entry.session,
+                xid: entry.cxid,
+                path: path_of(&entry.change),
+            };
+            (entry.zxid, origin)
+        })
+        .collect()
+}
+
+/// Labels each event of a single transaction with that transaction's session and path.
+fn add_sessions_and_paths(events: &mut [TraceEvent], origins: &SortedMap<u64, Origin>) {
     for event in events {
         let Some((first, last)) = event.zxids.filter(|_| event.kind != Kind::Settled) else {
             continue;
         };
-        let Some((session, path)) = subjects.get(&last).filter(|_| first == last) else {
+        let Some(Origin { session, path, .. }) = origins.get(&last).filter(|_| first == last)
+        else {
             continue;
         };
         event.session = event
             .session
             .or(Some(*session).filter(|session| *session != 0));
-        if event.path.is_none() {
+        // A reply has the path of its request, not of the last write.
+        if event.path.is_none() && !event.words.starts_with("reply to ") {
             event.path.clone_from(path);
         }
     }
@@ -193,6 +169,7 @@ mod tests {
                 .violated("seen".to_owned())
                 .server(0)
                 .at(7),
+            &SortedMap::new(),
         );
         let event = recorder.trace.events.last().expect("it is there");
         assert_eq!((event.kind, event.lane), (Kind::Violation, 0));

@@ -1,8 +1,12 @@
 //! Decodes protocol frames into the short descriptions that a trace shows, such as `commit 1.2`.
 
+use super::application::Application;
+use sim_model::bytes::{Bytes, Malformed};
+use sim_model::collections::SortedMap;
 use sim_model::peer_frames::{PeerMessage, PeerState, Reader};
 use sim_model::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
+use zk_types::ErrorCode;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Description {
@@ -13,10 +17,18 @@ pub(super) struct Description {
 }
 
 impl Description {
-    fn of(words: String) -> Self {
+    pub(super) fn of(words: impl Into<String>) -> Self {
         Description {
-            words,
+            words: words.into(),
             ..Description::default()
+        }
+    }
+
+    /// The reply to this request.
+    pub(super) fn answered(self, outcome: &str) -> Self {
+        Description {
+            words: format!("reply to {}: {outcome}", self.words),
+            ..self
         }
     }
 
@@ -27,12 +39,15 @@ impl Description {
 }
 
 /// The meaning of a complete frame between servers.
-pub(super) fn between_servers(frame: &[u8]) -> Description {
+pub(super) fn between_servers(
+    application: &mut Application,
+    frame: &[u8],
+    is_from_learner: bool,
+) -> Description {
     match Reader::default().push(frame).as_deref() {
-        Ok([PeerMessage::App { .. } | PeerMessage::Handshake { .. } | PeerMessage::Other]) => {
-            Description::of(unparsed_name(frame))
-        }
-        Ok([parsed]) => describe_peer_message(parsed),
+        Ok([parsed]) => describe_peer_message(parsed)
+            .or_else(|| describe_unparsed(application, frame, is_from_learner).ok())
+            .unwrap_or_else(|| malformed(frame)),
         Ok(
             &[
                 PeerMessage::Proposal { zxid: first, .. },
@@ -47,31 +62,42 @@ pub(super) fn between_servers(frame: &[u8]) -> Description {
                 zxid_name(last)
             ))
         },
-        Ok(_) | Err(_) => Description::of(format!("{} malformed bytes", frame.len())),
+        Ok(_) | Err(_) => malformed(frame),
     }
 }
 
-/// The name of a frame that no oracle parses.
-fn unparsed_name(frame: &[u8]) -> String {
-    let message = match frame.get(4..6) {
-        Some([2, message]) => *message,
-        Some([4, _]) => return "members".to_owned(),
-        Some([5, _]) => return "members wanted".to_owned(),
-        Some(_) | None => return "hello".to_owned(),
-    };
-    let name = match message {
-        3 => "diff",
-        7 => "snapchunk",
-        19 => "request or answer",
-        _ => "another message",
-    };
-    name.to_owned()
+fn malformed(frame: &[u8]) -> Description {
+    Description::of(format!("{} malformed bytes", frame.len()))
 }
 
-fn describe_peer_message(parsed: &PeerMessage) -> Description {
+/// The meaning of a frame whose content no oracle parses.
+fn describe_unparsed(
+    application: &mut Application,
+    frame: &[u8],
+    is_from_learner: bool,
+) -> Result<Description, Malformed> {
+    let mut bytes = Bytes(frame);
+    let _length = bytes.int()?;
+    Ok(Description::of(match bytes.byte()? {
+        1 => "hello",
+        2 => match bytes.number()? {
+            3 => "diff",
+            7 => "snapchunk",
+            19 => return application.describe(&mut bytes, is_from_learner, None),
+            21 => "heartbeat ack",
+            22 => "history id and epoch nonces",
+            _ => return Err(Malformed),
+        },
+        4 => "members",
+        5 => "members wanted",
+        _ => return Err(Malformed),
+    }))
+}
+
+fn describe_peer_message(parsed: &PeerMessage) -> Option<Description> {
     let with =
         |word: &str, zxid: u64| Description::of(format!("{word} {}", zxid_name(zxid))).at(zxid);
-    match *parsed {
+    Some(match *parsed {
         PeerMessage::LeaderInfo { epoch } => Description::of(format!("leaderinfo epoch {epoch}")),
         PeerMessage::AckEpoch {
             ref segments,
@@ -122,34 +148,73 @@ fn describe_peer_message(parsed: &PeerMessage) -> Description {
             })
         }
         PeerMessage::App { .. } | PeerMessage::Handshake { .. } | PeerMessage::Other => {
-            Description::of("another message".to_owned())
+            return None;
+        }
+    })
+}
+
+/// Decodes one client connection, and remembers its requests so that a reply can name them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClientFrames {
+    tap: Tap,
+    /// By xid.
+    requests: SortedMap<i32, Description>,
+}
+
+impl ClientFrames {
+    /// The meaning of a complete frame from or to the client.
+    pub(super) fn describe(&mut self, frame: &[u8], is_up: bool) -> Description {
+        let read = if is_up {
+            self.tap.up((0, 0), frame)
+        } else {
+            self.tap.down((0, 0), frame)
+        };
+        let description = match (read, self.tap.frames.pop()) {
+            (Ok(()), Some(frame)) => describe_client_frame(&frame.what, &mut self.requests),
+            // The tap holds back the reply to a ping that has overtaken other replies.
+            (Ok(()), None) => Description::of("pong"),
+            (Err(_), _) => malformed(frame),
+        };
+        Description {
+            session: description.session.or(self.tap.session),
+            ..description
         }
     }
 }
 
-/// The meaning of a complete frame from or to a client.
-pub(super) fn with_client(tap: &mut Tap, frame: &[u8], is_up: bool) -> Description {
-    let read = if is_up {
-        tap.up((0, 0), frame)
-    } else {
-        tap.down((0, 0), frame)
-    };
-    let description = match (read, tap.frames.pop()) {
-        (Ok(()), Some(frame)) => describe_client_frame(&frame.what),
-        (Ok(()), None) | (Err(_), _) => Description::of(format!("{} malformed bytes", frame.len())),
+pub(super) fn describe_request(xid: i32, request: &Request) -> Description {
+    let words = match request {
+        Request::Ping => return Description::of("ping"),
+        Request::Other(-10) => return Description::of("createSession"),
+        Request::Other(16) => "reconfig".to_owned(),
+        Request::Other(17) => "checkWatches".to_owned(),
+        Request::Other(18) => "removeWatches".to_owned(),
+        // The defaults would only lengthen the label.
+        request => request
+            .words()
+            .replace(" flags 0", "")
+            .replace(" version -1", ""),
     };
     Description {
-        session: description.session.or(tap.session),
-        ..description
+        path: path_of(request),
+        ..Description::of(format!("{words} #{xid}"))
     }
 }
 
-fn describe_client_frame(what: &FrameKind) -> Description {
+pub(super) fn error_name(code: i32) -> String {
+    ErrorCode::from_code(code).map_or_else(|| format!("error {code}"), |error| format!("{error:?}"))
+}
+
+fn describe_client_frame(
+    what: &FrameKind,
+    requests: &mut SortedMap<i32, Description>,
+) -> Description {
     match what {
+        FrameKind::Connect { session: 0, .. } => Description::of("connect for a new session"),
         FrameKind::Connect {
             last_seen, session, ..
         } => Description {
-            session: (*session != 0).then_some(*session),
+            session: Some(*session),
             ..Description::of(format!(
                 "connect session {session:#x}, has seen {}",
                 zxid_name(*last_seen)
@@ -170,14 +235,11 @@ fn describe_client_frame(what: &FrameKind) -> Description {
                 if *read_only { ", read only" } else { "" }
             ))
         },
-        FrameKind::Request { xid, request } => Description {
-            path: path_of(request),
-            ..Description::of(if *request == Request::Ping {
-                "ping".to_owned()
-            } else {
-                format!("{} #{xid}", request.words())
-            })
-        },
+        FrameKind::Request { xid, request } => {
+            let description = describe_request(*xid, request);
+            requests.insert(*xid, description.clone());
+            description
+        }
         FrameKind::Reply { xid: -2, .. } => Description::of("pong".to_owned()),
         FrameKind::Reply {
             xid, zxid, error, ..
@@ -185,9 +247,15 @@ fn describe_client_frame(what: &FrameKind) -> Description {
             let zxid = zxid.cast_unsigned();
             let outcome = match error {
                 0 => "ok".to_owned(),
-                code => format!("error {code}"),
+                code => error_name(*code),
             };
-            Description::of(format!("reply #{xid} {outcome} at {}", zxid_name(zxid))).at(zxid)
+            // The entry stays, because requests such as `addauth` share one xid.
+            let request = requests.get(xid).cloned();
+            let request =
+                request.unwrap_or_else(|| Description::of(format!("unknown request #{xid}")));
+            request
+                .answered(&format!("{outcome} at {}", zxid_name(zxid)))
+                .at(zxid)
         }
         FrameKind::Event { kind, path, zxid } => {
             let zxid = zxid.cast_unsigned();

@@ -46,11 +46,12 @@ pub struct Recorder {
 }
 
 impl Recorder {
+    /// One more lane than `clients` is shared by the hand-written clients, as their name is.
     pub fn new(servers: usize, clients: usize) -> Self {
         let lane = |name, kind| Lane { name, kind };
         let lanes: Vec<Lane> = (0..servers)
             .map(|index| lane(server_name(index), LaneKind::Server))
-            .chain((0..clients).map(|index| lane(client_name(index), LaneKind::Client)))
+            .chain((0..=clients).map(|index| lane(client_name(index), LaneKind::Client)))
             .chain([lane("world".to_owned(), LaneKind::World)])
             .collect();
         Recorder {
@@ -122,7 +123,10 @@ impl Recorder {
             Side::Dialler => accepter,
             Side::Accepter => dialler,
         };
-        if dialler.max(accepter) >= usize::from(self.global_lane()) {
+        // Of the machines that share the last client's lane, only some record their requests.
+        let shared = usize::from(self.global_lane()) - 1;
+        let is_recorded = side == Side::Dialler || self.streams.ends(conn).is_some();
+        if accepter >= shared || (dialler >= shared && !(port == Port::Client && is_recorded)) {
             return;
         }
         self.streams.on_connected(conn, dialler, accepter);
@@ -402,7 +406,8 @@ impl Recorder {
     }
 
     fn lane_of(&self, node: Node) -> LaneId {
-        LaneId::try_from(node).map_or(self.global_lane(), |lane| lane.min(self.global_lane()))
+        let shared = self.global_lane() - 1;
+        LaneId::try_from(node).map_or(shared, |lane| lane.min(shared))
     }
 
     fn set_causes(&mut self, events: Vec<EventId>) {

@@ -2,11 +2,11 @@
 //! or loss to its sending.
 
 use super::EventId;
-use crate::trace::frames::{Description, between_servers, with_client};
+use crate::trace::application::Application;
+use crate::trace::frames::{ClientFrames, Description, between_servers};
 use sim_core::internal::{ConnNumber, Node, Port, Side};
 use sim_model::collections::SortedMap;
 use sim_model::peer_frames::skip_authentication;
-use sim_model::wire::Tap;
 use std::collections::VecDeque;
 
 /// Sizes of a frame's length prefix, and of the checksum after a peer frame.
@@ -23,8 +23,8 @@ pub(super) struct Streams {
 #[derive(Clone, Debug, Default)]
 struct Connection {
     directions: [Direction; 2],
-    /// Decodes the client protocol.
-    tap: Tap,
+    client: ClientFrames,
+    application: Application,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -77,8 +77,10 @@ impl Streams {
             let frame = std::mem::replace(&mut direction.partial_frame, rest);
             direction.sent += u64::try_from(length).expect("a length");
             let description = match port {
-                Port::Client => with_client(&mut connection.tap, &frame, side == Side::Dialler),
-                Port::Election | Port::Quorum => between_servers(&frame),
+                Port::Client => connection.client.describe(&frame, side == Side::Dialler),
+                Port::Election | Port::Quorum => {
+                    between_servers(&mut connection.application, &frame, side == Side::Dialler)
+                }
             };
             parsed.push((direction.sent, description));
         }

@@ -1,6 +1,6 @@
 //! A trace as text: one line per event.
 
-use super::{EventId, Trace, clock};
+use super::{EventId, Kind, Trace, TraceEvent, clock};
 use std::fmt::Write as _;
 
 impl Trace {
@@ -28,7 +28,7 @@ impl Trace {
             event.words
         );
         if let Some(peer) = event.peer {
-            let towards = if event.kind == super::Kind::Sent {
+            let towards = if event.kind == Kind::Sent {
                 "to"
             } else {
                 "from"
@@ -41,6 +41,27 @@ impl Trace {
             write!(line, "  <- {}", causes.join(" ")).expect("writing to a string cannot fail");
         }
         line
+    }
+
+    /// The label of an event in a diagram.
+    pub(crate) fn label(&self, event: &TraceEvent) -> String {
+        let (name, words) = (self.name(event.lane), &event.words);
+        match (event.kind, event.peer.map(|peer| self.name(peer))) {
+            (Kind::Sent, Some(peer)) => format!("{name} sends to {peer}: {words}"),
+            (Kind::Received, Some(peer)) => format!("{name} reads from {peer}: {words}"),
+            (Kind::Dropped, Some(peer)) => format!("{name} never gets from {peer}: {words}"),
+            (Kind::Invoked, _) => format!("{name} asks: {words}"),
+            (Kind::Settled, _) => format!("{name} completes {words}"),
+            (Kind::Watch, _) => format!("{name} is notified: {words}"),
+            (Kind::Logged, _) => format!("{name} memory: {words}"),
+            (Kind::Durable, _) => format!("{name} disk: {words}"),
+            (Kind::Fault, _) => format!("fault: {words}"),
+            (Kind::Violation, _) if !self.header.seen.is_empty() => {
+                format!("violation: {}", self.header.seen)
+            }
+            (Kind::Violation, _) => format!("violation: {words}"),
+            _ => format!("{name} {words}"),
+        }
     }
 
     pub fn name(&self, lane: super::LaneId) -> &str {

@@ -56,6 +56,8 @@ struct Data<'c> {
     first: u32,
     #[serde(rename = "broken")]
     violation: Option<u32>,
+    /// The events that explain the violation.
+    explanation: Vec<u32>,
     kinds: Vec<&'static str>,
     rows: Vec<&'static str>,
     strings: Vec<String>,
@@ -116,6 +118,7 @@ impl<'c> Data<'c> {
             lanes: trace.lanes.iter().map(lane_data).collect(),
             first: trace.first,
             violation: trace.violation,
+            explanation: trace.explanation().into_iter().collect(),
             kinds: crate::trace::Kind::ALL.map(|kind| kind.name()).to_vec(),
             rows,
             time: delta_encode(events.iter().map(|event| event.time)),

@@ -2,6 +2,7 @@
 //! of state.
 
 use crate::trace::{EventId, Kind, LaneId, LaneKind, ServerState, State, Trace, TraceEvent, clock};
+use crate::view::wrap::{truncate, wrap};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
@@ -18,7 +19,7 @@ pub struct Ladder {
     pub width: usize,
     /// Only this many of the last lines are shown.
     pub lines: usize,
-    /// Show only the violation's causes, including messages.
+    /// Show only what explains the violation, if there is one.
     pub only_causes: bool,
     pub paint: Paint,
 }
@@ -29,7 +30,7 @@ const CELL_MIN: usize = 4;
 const CELL_MAX: usize = 8;
 
 pub fn ladder(trace: &Trace, options: &Ladder) -> String {
-    let causes = trace.violation_cone();
+    let causes = trace.explanation();
     let rows = rows(trace, &causes, options);
     let servers: Vec<LaneId> = (0u16..)
         .zip(&trace.lanes)
@@ -57,12 +58,14 @@ pub fn ladder(trace: &Trace, options: &Ladder) -> String {
             write!(line, " {}", pad_to_width(cell_text, cell))
                 .expect("writing to a string cannot fail");
         }
-        let describe = describe(trace, id, event);
-        let room = options.width.saturating_sub(line.chars().count() + 2);
-        write!(line, "  {}", truncate(&describe, room.max(24)))
-            .expect("writing to a string cannot fail");
-        text.push_str(&colourize(line.trim_end(), event, is_cause, options.paint));
-        text.push('\n');
+        let indent = line.chars().count();
+        let room = options.width.saturating_sub(indent + 2).max(24);
+        for words in describe(trace, id, event, room) {
+            let whole = format!("{line:<indent$}  {words}");
+            text.push_str(&colourize(whole.trim_end(), event, is_cause, options.paint));
+            text.push('\n');
+            line.clear();
+        }
     }
     text
 }
@@ -70,12 +73,11 @@ pub fn ladder(trace: &Trace, options: &Ladder) -> String {
 fn rows(trace: &Trace, causes: &BTreeSet<EventId>, options: &Ladder) -> Vec<EventId> {
     let is_row = |(id, event): &(EventId, &TraceEvent)| {
         let is_cause = causes.contains(id);
-        if options.only_causes {
-            return is_cause && !event.is_heartbeat() && event.kind != Kind::Disk;
+        if options.only_causes && !causes.is_empty() {
+            return is_cause;
         }
         let of_server = trace.lanes[usize::from(event.lane)].kind != LaneKind::Client;
-        (event.kind.is_transition() && of_server && event.kind != Kind::Dropped)
-            || (is_cause && event.kind != Kind::Disk)
+        (event.kind.is_transition() && of_server && event.kind != Kind::Dropped) || is_cause
     };
     let mut rows: Vec<EventId> = trace
         .numbered()
@@ -186,34 +188,21 @@ fn label(event: &TraceEvent) -> &'static str {
     }
 }
 
-fn describe(trace: &Trace, id: EventId, event: &TraceEvent) -> String {
-    let name = trace.name(event.lane);
-    let peer = event.peer.map_or_else(String::new, |peer| {
-        let direction = if event.kind == Kind::Sent {
-            "to"
-        } else {
-            "from"
-        };
-        format!(" {direction} {}", trace.name(peer))
-    });
-    let what = format!("{name} {}{peer}", event.words);
+/// The lines of an event's label. The resulting state gets only the room that is left.
+fn describe(trace: &Trace, id: EventId, event: &TraceEvent, room: usize) -> Vec<String> {
+    let label = trace.label(event);
+    if trace.violation.is_some() && label.chars().count() + 2 >= room {
+        return wrap(&label, room);
+    }
     let state = match trace.state_at(event.lane, id) {
         Some((at, state @ State::Server(_))) if at == id => format!(" [{}]", state.line()),
         _ => String::new(),
     };
-    what + &state
+    vec![truncate(&(label + &state), room)]
 }
 
 fn pad_to_width(text: &str, width: usize) -> String {
     format!("{:<width$}", truncate(text, width))
-}
-
-fn truncate(text: &str, width: usize) -> String {
-    if text.chars().count() <= width {
-        return text.to_owned();
-    }
-    let kept: String = text.chars().take(width.saturating_sub(1)).collect();
-    kept + "…"
 }
 
 fn colourize(line: &str, event: &TraceEvent, is_cause: bool, paint: Paint) -> String {

@@ -1,69 +1,59 @@
 //! A drawing of a short stretch of a run: a lane per server and client from top to bottom, one
 //! row per event, arrows for messages, bands for crashes, pauses and partitions.
 
-use crate::trace::{Band, EventId, Kind, LaneId, LaneKind, Trace, TraceEvent, clock};
+use crate::trace::{Band, EventId, Kind, LaneId, LaneKind, State, Trace, TraceEvent, clock};
 use crate::view::html::escaped;
+use crate::view::wrap::wrap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-const ROW_HEIGHT: usize = 19;
-const TOP: usize = 58;
+const PAGE_WIDTH: usize = 1_000;
+const MARGIN: usize = 16;
 const LEFT: usize = 92;
-const LANE_WIDTH: usize = 112;
-const LABEL_CHARS_MAX: usize = 52;
+/// Lanes become narrower when they would take more than `LANES_WIDTH_MAX` together.
+const LANE_WIDTH_MAX: usize = 96;
+const LANES_WIDTH_MAX: usize = 440;
+/// Upper bounds for a character of the labels' and of the title's monospaced font.
+const LABEL_CHAR_WIDTH: usize = 7;
+const TITLE_CHAR_WIDTH: usize = 8;
+const LINE_HEIGHT: usize = 14;
+const ROW_HEIGHT: usize = 20;
 
-/// Draws the last `rows` events that matter: the causes of the violation, and the states of the
-/// servers meanwhile.
+/// Draws the events that explain the violation, or else the end of the run, in at most `rows` rows.
 pub fn drawing(trace: &Trace, rows: usize) -> String {
-    let rows = select_rows(trace, rows);
-    let lanes = lanes(trace, &rows);
-    let sheet = Diagram {
-        trace,
-        violation_causes: trace.violation_cone(),
-        rows,
-        lanes,
-    };
-    sheet.draw()
+    let mut events: Vec<EventId> = trace.explanation().into_iter().collect();
+    if events.is_empty() {
+        let shown = trace.numbered().filter(|(_, event)| is_shown(event));
+        events.extend(shown.map(|(id, _)| id));
+    }
+    let omitted = events.len().saturating_sub(rows);
+    Diagram::new(trace, &events[omitted..], omitted).draw()
 }
 
 struct Diagram<'c> {
     trace: &'c Trace,
-    violation_causes: BTreeSet<EventId>,
-    /// By event, its row.
-    rows: BTreeMap<EventId, usize>,
+    title: Vec<String>,
+    rows: BTreeMap<EventId, Row>,
     /// By lane, its column.
     lanes: BTreeMap<LaneId, usize>,
+    lane_width: usize,
+    /// The edges of the rows.
+    top: usize,
+    bottom: usize,
 }
 
-fn select_rows(trace: &Trace, limit: usize) -> BTreeMap<EventId, usize> {
-    let violation_causes = trace.violation_cone();
-    let matters = |(id, event): &(EventId, &TraceEvent)| {
-        let is_major = matches!(
-            event.kind,
-            Kind::Became | Kind::Crash | Kind::Start | Kind::Pause | Kind::Cut | Kind::Violation
-        );
-        let is_cause = violation_causes.contains(id) && event.kind != Kind::Disk;
-        !event.is_heartbeat()
-            && (is_major || is_cause || (violation_causes.is_empty() && is_shown(event)))
-    };
-    let mut found: Vec<EventId> = trace
-        .numbered()
-        .rev()
-        .filter(matters)
-        .take(limit)
-        .map(|(id, _)| id)
-        .collect();
-    found.reverse();
-    found.into_iter().zip(0..).collect()
+struct Row {
+    top: usize,
+    label: Vec<String>,
 }
 
 fn is_shown(event: &TraceEvent) -> bool {
-    !matches!(event.kind, Kind::Disk | Kind::Note | Kind::Dropped)
+    !event.is_heartbeat() && !matches!(event.kind, Kind::Disk | Kind::Note | Kind::Dropped)
 }
 
-fn lanes(trace: &Trace, rows: &BTreeMap<EventId, usize>) -> BTreeMap<LaneId, usize> {
+fn lanes(trace: &Trace, rows: &[EventId]) -> BTreeMap<LaneId, usize> {
     let used: BTreeSet<LaneId> = rows
-        .keys()
+        .iter()
         .filter_map(|id| trace.event(*id))
         .flat_map(|event| [Some(event.lane), event.peer])
         .flatten()
@@ -74,47 +64,67 @@ fn lanes(trace: &Trace, rows: &BTreeMap<EventId, usize>) -> BTreeMap<LaneId, usi
     shown.map(|(number, _)| number).zip(0..).collect()
 }
 
-impl Diagram<'_> {
-    fn width(&self) -> usize {
-        LEFT + LANE_WIDTH * self.lanes.len() + 320
+impl<'c> Diagram<'c> {
+    fn new(trace: &'c Trace, events: &[EventId], omitted: usize) -> Self {
+        let header = &trace.header;
+        let title = match &header.rule {
+            Some(rule) if omitted > 0 => format!("{rule} ({omitted} earlier events are omitted)"),
+            Some(rule) => rule.clone(),
+            None => format!("seed {}", header.seed),
+        };
+        let title = wrap(&title, (PAGE_WIDTH - 2 * MARGIN) / TITLE_CHAR_WIDTH);
+        let lanes = lanes(trace, events);
+        let top = 52 + LINE_HEIGHT * title.len();
+        let mut diagram = Diagram {
+            trace,
+            title,
+            rows: BTreeMap::new(),
+            lane_width: LANE_WIDTH_MAX.min(LANES_WIDTH_MAX / lanes.len().max(1)),
+            lanes,
+            top,
+            bottom: top,
+        };
+        let room = (PAGE_WIDTH - MARGIN - diagram.label_x()) / LABEL_CHAR_WIDTH;
+        for id in events {
+            let event = trace.event(*id).expect("rows are events");
+            let (top, label) = (diagram.bottom, wrap(&trace.label(event), room));
+            diagram.bottom += ROW_HEIGHT + LINE_HEIGHT * (label.len() - 1);
+            diagram.rows.insert(*id, Row { top, label });
+        }
+        diagram
     }
 
-    fn height(&self) -> usize {
-        TOP + ROW_HEIGHT * self.rows.len() + 24
+    fn label_x(&self) -> usize {
+        LEFT + self.lane_width * self.lanes.len() + 8
+    }
+
+    fn width(&self) -> usize {
+        let length = |line: &String| line.chars().count();
+        let labels = self.rows.values().flat_map(|row| &row.label);
+        let label = labels.map(length).max().unwrap_or(0) * LABEL_CHAR_WIDTH;
+        let title = self.title.iter().map(length).max().unwrap_or(0) * TITLE_CHAR_WIDTH;
+        (self.label_x() + label).max(MARGIN + title) + MARGIN
     }
 
     fn x(&self, lane: LaneId) -> Option<usize> {
-        self.lanes
-            .get(&lane)
-            .map(|column| LEFT + LANE_WIDTH * column + LANE_WIDTH / 2)
+        let column = self.lanes.get(&lane)?;
+        Some(LEFT + self.lane_width * column + self.lane_width / 2)
     }
 
     fn y(&self, id: EventId) -> Option<usize> {
-        self.rows
-            .get(&id)
-            .map(|row| TOP + ROW_HEIGHT * row + ROW_HEIGHT / 2)
+        self.rows.get(&id).map(|row| row.top + ROW_HEIGHT / 2)
     }
 
     fn draw(&self) -> String {
-        let (width, height) = (self.width(), self.height());
+        let (width, height) = (self.width(), self.bottom + MARGIN);
         let mut svg = format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" \
-             width=\"{width}\" height=\"{height}\" font-family=\"system-ui, 'DejaVu Sans', \
-             sans-serif\" font-size=\"11\">\n{}\n<rect width=\"{width}\" height=\"{height}\" \
+             width=\"{width}\" height=\"{height}\" font-family=\"ui-monospace, 'DejaVu Sans Mono', \
+             monospace\" font-size=\"11\">\n{}\n<rect width=\"{width}\" height=\"{height}\" \
              class=\"bg\"/>\n",
             style()
         );
-        let title = match &self.trace.header.rule {
-            Some(rule) => format!("seed {}: {rule}", self.trace.header.seed),
-            None => format!("seed {}", self.trace.header.seed),
-        };
-        add(
-            &mut svg,
-            format_args!(
-                "<text x=\"16\" y=\"22\" class=\"title\">{}</text>\n",
-                escaped(&title)
-            ),
-        );
+        add_text(&mut svg, (MARGIN, 22), "title", &self.title);
         self.draw_lanes(&mut svg);
         for band in &self.trace.bands {
             self.draw_band(&mut svg, band);
@@ -130,18 +140,21 @@ impl Diagram<'_> {
     }
 
     fn draw_lanes(&self, svg: &mut String) {
-        let bottom = self.height() - 12;
+        let (top, bottom) = (self.top, self.bottom);
+        let start = self.rows.keys().next().copied().unwrap_or_default();
         for lane in self.lanes.keys() {
             let x = self.x(*lane).expect("it is shown");
-            let name = self.trace.name(*lane);
-            add(
-                svg,
-                format_args!("<text x=\"{x}\" y=\"46\" class=\"name\">{name}</text>\n"),
-            );
+            add_text(svg, (x, top - 18), "name", &[self.trace.name(*lane)]);
+            if let Some((_, State::Server(state))) = self.trace.state_before(*lane, start)
+                && state.is_up
+                && state.role == "leading"
+            {
+                add_text(svg, (x, top - 6), "band", &["leader"]);
+            }
             add(
                 svg,
                 format_args!(
-                    "<line x1=\"{x}\" y1=\"{TOP}\" x2=\"{x}\" y2=\"{bottom}\" class=\"lane\"/>\n"
+                    "<line x1=\"{x}\" y1=\"{top}\" x2=\"{x}\" y2=\"{bottom}\" class=\"lane\"/>\n"
                 ),
             );
         }
@@ -158,10 +171,10 @@ impl Diagram<'_> {
         if band.from > *last || band.to.is_some_and(|to| to < *first) {
             return;
         }
-        let row_at = |id: EventId| self.rows.range(id..).next().map(|(_, row)| *row);
-        let from = TOP + ROW_HEIGHT * row_at(band.from).unwrap_or(0);
-        let to = band.to.and_then(row_at).unwrap_or(self.rows.len());
-        let tall = (TOP + ROW_HEIGHT * to).saturating_sub(from).max(4);
+        let top_at = |id: EventId| self.rows.range(id..).next().map(|(_, row)| row.top);
+        let from = top_at(band.from).unwrap_or(self.top);
+        let to = band.to.and_then(top_at).unwrap_or(self.bottom);
+        let tall = to.saturating_sub(from).max(4);
         let (class, word) = if band.kind == Kind::Crash {
             ("down", "down")
         } else if band.kind == Kind::Pause {
@@ -202,10 +215,10 @@ impl Diagram<'_> {
         else {
             return;
         };
-        let class = if self.violation_causes.contains(&id) {
-            "hot"
-        } else {
+        let class = if event.kind == Kind::Dropped {
             "arrow"
+        } else {
+            "hot"
         };
         let x2 = if x2 > x1 { x2 - 6 } else { x2 + 6 };
         add(
@@ -231,36 +244,15 @@ impl Diagram<'_> {
             );
             *last = event.time;
         }
-        let class = if self.violation_causes.contains(&id) || self.violation_causes.is_empty() {
-            "hot"
-        } else {
-            "cool"
-        };
-        let right = LEFT + LANE_WIDTH * self.lanes.len() + 8;
-        let name = self.trace.name(event.lane);
-        let words = match (event.kind, event.peer) {
-            (Kind::Sent, Some(peer)) => {
-                format!("{name} sends {} to {}", event.words, self.trace.name(peer))
-            }
-            (Kind::Received, _) => format!("{name} reads {}", event.words),
-            (Kind::Dropped, _) => format!("{} never reaches {name}", event.words),
-            (Kind::Violation, _) => "the rule is violated".to_owned(),
-            (Kind::Invoked, _) => format!("{name} asks: {}", event.words),
-            _ => format!("{name} {}", event.words),
-        };
-        let words: String = words.chars().take(LABEL_CHARS_MAX).collect();
-        let x = self.x(event.lane).unwrap_or(LEFT);
-        let sign = event_symbol(event.kind, x, y);
-        add(
+        let kind = event.kind.name();
+        let sign = event_symbol(event.kind, self.x(event.lane).unwrap_or(LEFT), y);
+        add(svg, format_args!("<g class=\"hot {kind}\">{sign}</g>\n"));
+        let label = &self.rows[&id].label;
+        add_text(
             svg,
-            format_args!("<g class=\"{class} {}\">{sign}</g>\n", event.kind.name()),
-        );
-        add(
-            svg,
-            format_args!(
-                "<text x=\"{right}\" y=\"{text_y}\" class=\"words {class}\">{}</text>\n",
-                escaped(&words)
-            ),
+            (self.label_x(), text_y),
+            &format!("words {kind}"),
+            label,
         );
     }
 }
@@ -290,6 +282,25 @@ fn event_symbol(kind: Kind, x: usize, y: usize) -> String {
     }
 }
 
+fn add_text(svg: &mut String, (x, y): (usize, usize), class: &str, lines: &[impl AsRef<str>]) {
+    add(
+        svg,
+        format_args!("<text x=\"{x}\" y=\"{y}\" class=\"{class}\">"),
+    );
+    for (index, line) in lines.iter().enumerate() {
+        let line = escaped(line.as_ref());
+        if index == 0 {
+            svg.push_str(&line);
+        } else {
+            add(
+                svg,
+                format_args!(" <tspan x=\"{x}\" dy=\"{LINE_HEIGHT}\">{line}</tspan>"),
+            );
+        }
+    }
+    svg.push_str("</text>\n");
+}
+
 fn add(svg: &mut String, arguments: std::fmt::Arguments<'_>) {
     svg.write_fmt(arguments)
         .expect("writing to a string cannot fail");
@@ -297,12 +308,12 @@ fn add(svg: &mut String, arguments: std::fmt::Arguments<'_>) {
 
 fn style() -> &'static str {
     "<style>\
-     .bg{fill:#fff}.title{font-size:14px;font-weight:600;fill:#1d2126}\
+     .bg{fill:#fff}.title{font-size:13px;font-weight:600;fill:#1d2126}\
      .name{text-anchor:middle;font-size:12px;font-weight:600;fill:#1d2126}\
-     .lane{stroke:#b9c0c7;stroke-width:1.5}.time{fill:#98a1ab;font-size:10px;font-family:ui-monospace,monospace}\
-     .words{fill:#5c6570}.words.hot{fill:#1d2126}.words.cool{fill:#98a1ab}\
-     .arrow{stroke:#98a1ab;stroke-width:1}line.hot{stroke:#2457c5;stroke-width:1.6}\
-     g.hot{fill:#2457c5}g.cool{fill:#98a1ab}g.crashed,g.broken{fill:#c62839}g.started,g.committed{fill:#1d7f4e}\
+     .lane{stroke:#b9c0c7;stroke-width:1.5}.time{fill:#98a1ab;font-size:10px}\
+     .words{fill:#1d2126}.words.durable,.words.committed{font-weight:600}.words.broken{fill:#c62839;font-weight:600}\
+     .arrow{stroke:#98a1ab;stroke-dasharray:4}line.hot{stroke:#2457c5;stroke-width:1.6}\
+     g.hot{fill:#2457c5}g.crashed,g.fault,g.broken{fill:#c62839}g.started,g.committed{fill:#1d7f4e}\
      g.durable{fill:#0f8a8a}g.became{fill:#8445b5}\
      .ring{fill:none;stroke:#c62839;stroke-width:3}.cross{fill:none;stroke:#c62839;stroke-width:2.5}\
      .down{fill:#c62839;fill-opacity:.16}.pause{fill:#b86a00;fill-opacity:.18}.cut{fill:#8445b5;fill-opacity:.13}\

@@ -52,7 +52,8 @@ const down = (at) => laneAt.get(run.lane[at]);
 const extent = () => (view.order ? [0, Math.max(1, shown.length)] : [time[0] || 0, (time[N - 1] || 1) + 1]);
 
 function layLanes(height) {
-  lanesShown = run.lanes.map((_, lane) => lane).filter((lane) => filters.hosts.has(lane));
+  const involved = new Set(filters.cone ? [...cone].flatMap((at) => [run.lane[at], run.peer[at]]) : run.lanes.keys());
+  lanesShown = [...filters.hosts].filter((lane) => involved.has(lane) || run.lanes[lane].kind === "server").sort((a, b) => a - b);
   const world = lanesShown.filter((lane) => run.lanes[lane].kind === "world");
   const rest = lanesShown.filter((lane) => run.lanes[lane].kind !== "world");
   const weight = (lane) => ({ server: 1.5, client: 0.8, world: 0.7 })[run.lanes[lane].kind];

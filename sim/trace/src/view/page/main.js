@@ -4,14 +4,16 @@ const filters = {
   zxid: "", session: "", path: "", text: "",
   families: new Set(FAMILIES.map((_, at) => at).filter((at) => FAMILIES[at][2]).concat(FAMILIES.length)),
   hosts: new Set(run.lanes.map((_, lane) => lane)),
-  cone: false,
+  cone: violation.size > 0,
 };
 const errors = [];
 window.addEventListener("error", (event) => errors.push(String(event.message)));
 
 function passes(at) {
   if (at === broken) return true;
-  if (!filters.families.has(family[at]) || !filters.hosts.has(run.lane[at])) return false;
+  // A heartbeat that explains the violation is shown with the rest of the explanation.
+  const isKindShown = filters.families.has(family[at]) || (filters.cone && cone === violation && isBeat(at));
+  if (!isKindShown || !filters.hosts.has(run.lane[at])) return false;
   if (filters.cone && !cone.has(at)) return false;
   const zxid = filters.zxid && zxidPair(filters.zxid);
   if (filters.zxid && (!zxid || !concerns(at, zxid))) return false;
@@ -125,7 +127,7 @@ function syncControls() {
 
 function toggleCone() {
   if (!filters.cone) {
-    cone = selected === null ? violation : coneOf(selected);
+    cone = selected === null || selected === broken ? violation : coneOf(selected);
     filters.cone = cone.size > 0;
   } else {
     filters.cone = false;
@@ -335,6 +337,7 @@ function begin() {
   if (first >= 0 && first < N) {
     select(first, true);
     const width = sheet.parentElement.getBoundingClientRect().width;
+    if (filters.cone) view.scale = Math.max(26, Math.min(90, (width * 0.8) / shown.length));
     view.from = place(first) - (width * 0.86) / view.scale;
     clamp();
     openTab(first === broken ? "story" : "event");

@@ -21,7 +21,7 @@ const kindOf = (at) => run.kinds[run.kind[at]];
 const laneName = (lane) => run.lanes[lane].name;
 const idOf = (at) => at + run.first;
 const isTraffic = (at) => run.kind[at] === KIND.sent || run.kind[at] === KIND.received || run.kind[at] === KIND.dropped;
-const isBeat = (at) => isTraffic(at) && /^p[io]ng\b/.test(words(at));
+const isBeat = (at) => isTraffic(at) && /^(p[io]ng|heartbeat|status report|session activity|lease renew)/.test(words(at));
 
 function clock(micros) {
   return (micros / 1e6).toFixed(6);
@@ -48,8 +48,8 @@ const TONES = [
   [/^(ack )/, "ack"],
   [/^(commit |uptodate)/, "commit"],
   [/^(vote|no vote)/, "vote"],
-  [/^(leaderinfo|followerinfo|ackepoch|diff|trunc|snap|newleader|readmitted|hello)/, "sync"],
-  [/^(ping|pong)/, "beat"],
+  [/^(leaderinfo|followerinfo|ackepoch|diff|trunc|snap|newleader|readmitted|hello|history)/, "sync"],
+  [/^(ping|pong|heartbeat)/, "beat"],
 ];
 const toneOfWords = run.strings.map((string) => (TONES.find(([pattern]) => pattern.test(string)) || [0, "client"])[1]);
 const toneOf = (at) => toneOfWords[run.words[at]];
@@ -93,7 +93,7 @@ function coneOf(at) {
   return cone;
 }
 const broken = run.broken === null ? -1 : run.broken - run.first;
-const violation = coneOf(broken);
+const violation = new Set(run.explanation.map((id) => id - run.first));
 
 // A zxid as a pair that can be compared, from `epoch.counter` or a number.
 function zxidPair(string) {

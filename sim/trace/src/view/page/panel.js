@@ -39,7 +39,7 @@ function spoken(at) {
 const LISTED = 400;
 function showStory() {
   const holder = document.getElementById("story");
-  const list = [...cone].filter((at) => !isBeat(at) && run.kind[at] !== KIND.disk).sort((a, b) => a - b);
+  const list = [...cone].filter((at) => cone === violation || (!isBeat(at) && run.kind[at] !== KIND.disk)).sort((a, b) => a - b);
   const what = cone === violation ? "the violation" : "this event";
   if (!list.length) {
     holder.replaceChildren(element("p", { class: "quiet" }, "Nothing was broken. Select an event and press c to see what it came from."));
@@ -48,7 +48,7 @@ function showStory() {
   const left = list.length - LISTED;
   holder.replaceChildren(
     element("h2", {}, `What led to ${what}`),
-    element("p", { class: "quiet" }, `${list.length} events, oldest first; heartbeats and single disk operations are left out.`),
+    element("p", { class: "quiet" }, `${list.length} events, oldest first; routine traffic and single disk operations are left out.`),
     ...(left > 0 ? [element("p", { class: "quiet" }, `${left} older ones are not listed.`)] : []),
     ...list.slice(-LISTED).map(stepRow));
   holder.scrollTop = holder.scrollHeight;

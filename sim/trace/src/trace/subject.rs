@@ -1,0 +1,156 @@
+//! Finds the direct causes of a violation: the events about the servers, clients, transactions,
+//! sessions and znodes that it names.
+
+use super::relevance::names;
+use super::{EventId, Kind, LaneId, LaneKind, Trace, TraceEvent};
+use sim_model::collections::SortedMap;
+use sim_oracles::violation::Violation;
+use sim_script::scenario::Verdict;
+use std::collections::BTreeSet;
+
+/// The greatest number of events per lane that count as causes of a violation.
+const CAUSES_MAX: usize = 4;
+
+/// The request that became a transaction.
+pub(super) struct Origin {
+    pub(super) session: i64,
+    pub(super) xid: i32,
+    pub(super) path: Option<String>,
+}
+
+struct Subject<'a> {
+    trace: &'a Trace,
+    violation: &'a Violation,
+    words: BTreeSet<&'a str>,
+    named: BTreeSet<LaneId>,
+}
+
+pub(super) fn causes(
+    trace: &Trace,
+    violation: &Violation,
+    origins: &SortedMap<u64, Origin>,
+) -> Vec<EventId> {
+    let words: BTreeSet<&str> = names(&violation.seen).collect();
+    let who = violation.who.iter().map(String::as_str);
+    let named = who.chain(words.iter().copied());
+    let subject = Subject {
+        trace,
+        violation,
+        named: named.filter_map(|name| trace.lane(name)).collect(),
+        words,
+    };
+    let lanes = (0..).zip(&trace.lanes);
+    let servers = lanes.filter(|(_, lane)| lane.kind == LaneKind::Server);
+    let servers: Vec<LaneId> = servers.map(|(number, _)| number).collect();
+    let mut lanes = subject.named.clone();
+    if violation.who.is_empty() {
+        lanes.extend(&servers);
+    }
+    let recent = lanes.into_iter().flat_map(|lane| subject.recent(lane));
+    let mut causes: BTreeSet<EventId> = recent.collect();
+    for zxid in subject.writes(origins) {
+        causes.extend(subject.proposal(zxid, origins.get(&zxid)));
+    }
+    if causes.is_empty() {
+        let last = |lane| subject.latest_first(lane).next();
+        causes.extend(servers.into_iter().filter_map(last).map(|(id, _)| id));
+    }
+    causes.into_iter().collect()
+}
+
+impl Subject<'_> {
+    /// A lane's last events that match the violation best, or are in the step that broke the rule.
+    fn recent(&self, lane: LaneId) -> Vec<EventId> {
+        // The clients' history is checked after the run, whose last step has no bearing on it.
+        let last = self.trace.events.last();
+        let last = last.filter(|_| self.violation.verdict != Verdict::History);
+        let step = last.map(|event| event.step);
+        let events = || self.latest_first(lane);
+        let best = events().map(|(_, event)| self.matches(event)).max();
+        let best = best.filter(|matches| *matches > 0);
+        let mut found: Vec<EventId> = events()
+            .filter(|(_, event)| Some(event.step) == step || Some(self.matches(event)) == best)
+            .take(CAUSES_MAX)
+            .map(|(id, _)| id)
+            .collect();
+        if found.is_empty() && self.named.contains(&lane) {
+            found.extend(events().next().map(|(id, _)| id));
+        }
+        found
+    }
+
+    /// A lane's events, without heartbeats, disk operations and the traffic of other clients.
+    fn latest_first(&self, lane: LaneId) -> impl Iterator<Item = (EventId, &TraceEvent)> {
+        self.trace.numbered().rev().filter(move |(_, event)| {
+            let is_other = |peer| self.trace.is_client(peer) && !self.named.contains(&peer);
+            event.lane == lane
+                && !event.is_heartbeat()
+                && !matches!(event.kind, Kind::Dropped | Kind::Disk)
+                && (!event.peer.is_some_and(is_other) || self.names_session(event))
+        })
+    }
+
+    /// How well an event matches the violation: by its transaction, session and path, and then by
+    /// the words of a client's request.
+    fn matches(&self, event: &TraceEvent) -> usize {
+        let zxids = &self.violation.zxids;
+        let score = 2 * usize::from(zxids.iter().any(|zxid| event.concerns(*zxid)))
+            + usize::from(self.names_session(event))
+            + usize::from(self.names_path(event.path.as_deref()));
+        let mut ends = event.peer.into_iter().chain([event.lane]);
+        if score == 0 || !ends.any(|lane| self.trace.is_client(lane)) {
+            return score;
+        }
+        // Every reply has "to", "at" and a zxid.
+        let telling = names(&event.words)
+            .filter(|word| word.len() > 2 && !word.starts_with(char::is_numeric));
+        let telling: BTreeSet<&str> = telling.collect();
+        score
+            + telling
+                .iter()
+                .filter(|word| self.words.contains(**word))
+                .count()
+    }
+
+    fn names_session(&self, event: &TraceEvent) -> bool {
+        let is_named = |session| self.words.contains(format!("{session:#x}").as_str());
+        event.session.is_some_and(is_named)
+    }
+
+    fn names_path(&self, path: Option<&str>) -> bool {
+        path.is_some_and(|path| self.words.contains(path))
+    }
+
+    /// The last write to the named znodes up to the named transactions, or else those transactions.
+    fn writes(&self, origins: &SortedMap<u64, Origin>) -> Vec<u64> {
+        let zxids = &self.violation.zxids;
+        if !self.words.iter().any(|word| word.starts_with('/')) {
+            return zxids.clone();
+        }
+        let last = zxids.iter().max().copied().unwrap_or(u64::MAX);
+        let writes = origins
+            .iter()
+            .filter(|(zxid, origin)| **zxid <= last && self.names_path(origin.path.as_deref()));
+        writes.map(|(zxid, _)| *zxid).max().into_iter().collect()
+    }
+
+    /// The event in which the leader logged a transaction, and its receipt of the request.
+    fn proposal(&self, zxid: u64, origin: Option<&Origin>) -> Vec<EventId> {
+        let mut events = self.trace.numbered();
+        let Some((id, logged)) =
+            events.find(|(_, it)| it.kind == Kind::Logged && it.concerns(zxid))
+        else {
+            return Vec::new();
+        };
+        let request = origin.and_then(|origin| {
+            let number = format!("#{}", origin.xid);
+            self.trace.numbered().rfind(|(at, event)| {
+                *at < id
+                    && (event.kind, event.lane) == (Kind::Received, logged.lane)
+                    && event.session == Some(origin.session)
+                    && names(&event.words).any(|word| word == number)
+            })
+        });
+        request.map(|(at, _)| at).into_iter().chain([id]).collect()
+    }
+}
