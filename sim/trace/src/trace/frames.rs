@@ -182,6 +182,10 @@ impl ClientFrames {
     }
 }
 
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "most requests name themselves"
+)]
 pub(super) fn describe_request(xid: i32, request: &Request) -> Description {
     let words = match request {
         Request::Ping => return Description::of("ping"),
