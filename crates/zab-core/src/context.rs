@@ -10,6 +10,7 @@ use crate::io::{Note, Output};
 use crate::message::{Message, Notification, PeerState, Vote};
 use crate::quorum::QuorumRule;
 use crate::server_set::ServerSet;
+use crate::setbacks::Setbacks;
 use crate::settings::Settings;
 use crate::standing::{self, Electorate, Marks, may_propose};
 use crate::store::{Outbox, Store};
@@ -51,24 +52,7 @@ pub(crate) struct Context {
     disk_is_stalled: bool,
     /// See [`crate::io::Input::Withdraw`].
     pub(crate) has_withdrawn: bool,
-    /// The leader of the last term that failed before it was established, and its number of
-    /// consecutive failures.
-    pub(crate) failures: (Option<ServerId>, u32),
-    /// When this server last dialled an elected leader.
-    pub(crate) dialled_at: Instant,
-    terms_failed: u32,
-    /// Elected leaders that could not be reached, and until when votes for them are ignored. This
-    /// lets the next election find a leader that all servers can reach.
-    pub(crate) out_of_reach: (ServerSet, Instant),
-    /// Whether this server has failed to reach an elected leader since it last followed or tried to
-    /// lead.
-    pub(crate) has_missed_a_leader: bool,
-    /// Until this time, this server gives its own candidacy the lowest rank, because it was elected
-    /// but no quorum connected. Peers may receive its votes and still be unable to dial it.
-    pub(crate) passed_over: Option<Instant>,
-    /// This server received no votes from a quorum while looking. Until it does, it gives its own
-    /// candidacy the lowest rank.
-    pub(crate) is_remote: bool,
+    pub(crate) setbacks: Setbacks,
 }
 
 /// What this process found on its disk.
@@ -159,13 +143,7 @@ impl Context {
             disk_watch: DiskWatch::default(),
             disk_is_stalled: false,
             has_withdrawn: false,
-            failures: (None, 0),
-            dialled_at: Instant::ZERO,
-            terms_failed: 0,
-            out_of_reach: (ServerSet::EMPTY, Instant::ZERO),
-            has_missed_a_leader: false,
-            passed_over: None,
-            is_remote: false,
+            setbacks: Setbacks::NONE,
         }
     }
 
@@ -220,13 +198,9 @@ impl Context {
         !self.hinted.is_empty() && !self.hinted.contains(&server)
     }
 
-    /// Gives the other candidates a chance for a while.
-    pub(crate) fn ignore_votes_for(&mut self, candidate: ServerId, now: Instant) {
-        // Only voters are elected, and a `ServerSet` holds only a few large ids.
-        if self.votes(candidate) {
-            self.out_of_reach.0.insert(candidate);
-            self.out_of_reach.1 = now + self.dial_timeout() * 2;
-        }
+    /// Until when votes for a leader are ignored from `now` on, to give other candidates a chance.
+    pub(crate) fn end_of_avoidance(&self, now: Instant) -> Instant {
+        now + self.dial_timeout() * 2
     }
 
     /// Whether an observer master may feed `server`. The leader feeds non-members itself, because
@@ -250,16 +224,6 @@ impl Context {
     pub(crate) fn dial_timeout(&self) -> Duration {
         let timeout = self.settings.tick.max(DIAL_TIMEOUT_MIN);
         timeout.min(self.ticks(self.settings.init_limit))
-    }
-
-    /// Resets the failure history once an epoch is established.
-    pub(crate) fn on_established(&mut self) {
-        self.failures = (None, 0);
-        self.terms_failed = 0;
-        self.out_of_reach.0 = ServerSet::EMPTY;
-        self.has_missed_a_leader = false;
-        self.passed_over = None;
-        self.is_remote = false;
     }
 
     pub(crate) fn on_persisted(&mut self, ticket: Ticket) {
@@ -301,7 +265,7 @@ impl Context {
         if self.standing() == Standing::Fresh {
             return longest;
         }
-        (self.dial_timeout() * (2 << self.terms_failed.min(6))).min(longest)
+        (self.dial_timeout() * (2 << self.setbacks.terms_failed().min(6))).min(longest)
     }
 
     /// How long a candidate may take to collect promises, and again to synchronise a quorum. A
@@ -310,23 +274,10 @@ impl Context {
     pub(crate) fn phase_timeout(&self) -> Duration {
         let init = self.ticks(self.settings.init_limit);
         mutant!("slow-disks-fail-every-election", return init);
-        match self.terms_failed {
+        match self.setbacks.terms_failed() {
             0 => init,
             1.. => init.max(self.disk_timeout()),
         }
-    }
-
-    /// Records that a term of `leader` ended before it was established.
-    pub(crate) fn count_failure(&mut self, leader: ServerId) {
-        let (failed, count) = self.failures;
-        let before = if failed == Some(leader) { count } else { 0 };
-        self.failures = (Some(leader), before.saturating_add(1));
-        self.terms_failed = self.terms_failed.saturating_add(1);
-    }
-
-    /// Failed terms in a row, of any leader.
-    pub(crate) fn terms_failed(&self) -> u32 {
-        self.terms_failed
     }
 
     pub(crate) fn next_link(&mut self) -> LinkId {
@@ -392,12 +343,12 @@ impl Context {
             "vote-by-the-promised-epoch",
             epoch = self.store.promise().accepted
         );
-        let avoids_a_leader = self.has_missed_a_leader;
+        let avoids_a_leader = self.setbacks.has_missed_a_leader();
         mutant!(
             "unreachable-empty-server-always-elected",
             avoids_a_leader = false
         );
-        let (epoch, zxid) = if self.passed_over.is_some() || self.is_remote {
+        let (epoch, zxid) = if self.setbacks.is_passed_over() || self.setbacks.is_remote() {
             // Rank last. An imported log still shows as zxid 1, because servers that missed a
             // migration's cutover join only when a vote shows that some server has data.
             let mut epoch_ends = self.store.log.segments().lasts().iter();
@@ -615,8 +566,7 @@ impl core::hash::Hash for Context {
         }
         hash! {
             me, store, timers, history, first_members, role, round, epoch_floor, to_notify,
-            links_dialled, hinted, marks, lost, origin, disk_watch, disk_is_stalled, failures,
-            dialled_at, terms_failed, out_of_reach, has_missed_a_leader, passed_over, is_remote,
+            links_dialled, hinted, marks, lost, origin, disk_watch, disk_is_stalled, setbacks,
             has_withdrawn
         }
     }

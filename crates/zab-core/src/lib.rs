@@ -28,6 +28,7 @@ mod plan;
 mod quorum;
 mod seeking;
 mod server_set;
+mod setbacks;
 mod settings;
 mod standing;
 mod store;

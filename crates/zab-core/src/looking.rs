@@ -10,6 +10,7 @@ use crate::message::{Message, Notification, PeerState, Vote};
 use crate::quorum::Quorum;
 use crate::seeking::Seeking;
 use crate::server_set::ServerSet;
+use crate::setbacks::Event;
 use crate::standing::{counts_among, may_propose};
 use crate::timers::Timer;
 use alloc::collections::BTreeMap;
@@ -65,11 +66,8 @@ impl Looking {
     }
 
     fn begin(&mut self, cx: &mut Context, now: Instant) -> Next {
-        cx.passed_over = cx.passed_over.filter(|until| now < *until);
         // With short ticks, every election can end before the resend timer gets to do this.
-        if now >= cx.out_of_reach.1 {
-            cx.out_of_reach.0 = ServerSet::EMPTY;
-        }
+        cx.setbacks.on(Event::Time(now));
         self.election = election(cx);
         self.round_began_at = now;
         self.finalizing = None;
@@ -77,7 +75,7 @@ impl Looking {
         self.arm_resend(cx, now);
         // Servers with outdated members can elect each other for ever, while the current members
         // have a leader or need one of them.
-        if cx.members_may_be_stale() && cx.terms_failed() > FAILURES_MAX {
+        if cx.members_may_be_stale() && cx.setbacks.terms_failed() > FAILURES_MAX {
             self.seeking.ask(cx, now);
         }
         self.evaluate(cx, now)
@@ -134,7 +132,7 @@ impl Looking {
         if cx.store.is_installing() {
             return Next::Stay;
         }
-        let out_of_reach = cx.out_of_reach.0;
+        let out_of_reach = cx.setbacks.avoided();
         if received.vote.is_some() && !out_of_reach.contains(from) {
             self.within_reach.insert(from);
         }
@@ -165,8 +163,8 @@ impl Looking {
     }
 
     fn end_remoteness(&mut self, cx: &mut Context) {
-        if cx.is_remote && cx.electorate().is_quorum(self.within_reach) {
-            cx.is_remote = false;
+        if cx.setbacks.is_remote() && cx.electorate().is_quorum(self.within_reach) {
+            cx.setbacks.on(Event::VotesArrived);
             self.restore_rank(cx);
         }
     }
@@ -222,20 +220,22 @@ impl Looking {
     pub(crate) fn on_timer(&mut self, cx: &mut Context, now: Instant, timer: Timer) -> Next {
         match timer {
             Timer::Resend => {
-                if now >= cx.out_of_reach.1 || !cx.electorate().is_quorum(self.within_reach) {
-                    cx.out_of_reach.0 = ServerSet::EMPTY;
+                let was_passed_over = cx.setbacks.is_passed_over();
+                cx.setbacks.on(Event::Time(now));
+                if !cx.electorate().is_quorum(self.within_reach) {
+                    cx.setbacks.on(Event::NoQuorumWithoutAvoided);
                 }
                 // The others have had their chance, and this server may be the only one that can
                 // gather a quorum.
-                if cx.passed_over.take_if(|until| now >= *until).is_some() {
+                if was_passed_over && !cx.setbacks.is_passed_over() {
                     self.restore_rank(cx);
                 }
                 if now.since(self.began_at) >= cx.dial_timeout() {
-                    if let Some(vote) = self.election.best_claimed_leader(cx.out_of_reach.0) {
+                    if let Some(vote) = self.election.best_claimed_leader(cx.setbacks.avoided()) {
                         return Next::Follow { vote };
                     }
-                    if !cx.is_remote && !cx.electorate().is_quorum(self.within_reach) {
-                        cx.is_remote = true;
+                    if !cx.setbacks.is_remote() && !cx.electorate().is_quorum(self.within_reach) {
+                        cx.setbacks.on(Event::NoVotes);
                         return Next::LOOK;
                     }
                 }
@@ -363,8 +363,7 @@ impl Looking {
 
     fn arm_resend(&mut self, cx: &mut Context, now: Instant) {
         let mut at = now + cx.jittered(self.resend_after);
-        let (out_of_reach, until) = cx.out_of_reach;
-        if !out_of_reach.is_empty() && until > now {
+        if let Some(until) = cx.setbacks.avoided_until().filter(|until| *until > now) {
             at = at.min(until);
         }
         cx.set_timer(Timer::Resend, at);
@@ -374,7 +373,7 @@ impl Looking {
         self.count_waiting(cx);
         // A server without a vote has nothing to decide, and the leader may need it in discovery.
         if !may_propose(cx.standing())
-            && let Some(vote) = self.election.best_claimed_leader(cx.out_of_reach.0)
+            && let Some(vote) = self.election.best_claimed_leader(cx.setbacks.avoided())
         {
             return Next::Follow { vote };
         }

@@ -72,7 +72,7 @@ impl Seeking {
 
     pub(crate) fn start(cx: &mut Context, now: Instant) -> Self {
         let mut seeking = Seeking::idle(cx);
-        let failures = cx.terms_failed();
+        let failures = cx.setbacks.terms_failed();
         match dial_backoff(cx, failures) {
             Some(pause) => cx.set_timer(Timer::Dial, now + pause),
             None => seeking.ask_and_rearm(cx, now),
@@ -161,8 +161,7 @@ impl Seeking {
     fn dial_order(&mut self, cx: &Context, voters: BTreeSet<ServerId>) -> Vec<ServerId> {
         let mut voters: Vec<ServerId> = voters.into_iter().collect();
         if cx.settings.observer_masters && !cx.votes(cx.me) {
-            let (failed, count) = cx.failures;
-            let is_put_off = |voter: &ServerId| self.asked_times < count && failed == Some(*voter);
+            let is_put_off = |voter: &ServerId| self.asked_times < cx.setbacks.failures_of(*voter);
             voters.retain(|voter| !is_put_off(voter));
             let pair = |voter: &ServerId| [cx.me.0.to_be_bytes(), voter.0.to_be_bytes()].concat();
             voters.sort_by_key(|voter| xxh3_64(&pair(voter)));

@@ -5,6 +5,7 @@ use crate::context::{Context, Next};
 use crate::follower::{Follower, NO_LINK, Stage};
 use crate::interface::LinkId;
 use crate::io::Output;
+use crate::setbacks::Event;
 use crate::timers::Timer;
 use core::time::Duration;
 use zk_types::{Instant, mutant};
@@ -30,15 +31,10 @@ pub(crate) fn dial_backoff(cx: &mut Context, failures: u32) -> Option<Duration> 
 
 impl Follower {
     pub(super) fn begin_dialling(&mut self, cx: &mut Context, now: Instant) {
-        let (failed, count) = cx.failures;
-        let count = if failed == Some(self.vote.leader) {
-            count
-        } else {
-            0
-        };
+        let count = cx.setbacks.failures_of(self.vote.leader);
         // Counted from now, the delay could make a server that learns of each term late miss them
         // all.
-        let due = dial_backoff(cx, count).map(|pause| cx.dialled_at + pause);
+        let due = dial_backoff(cx, count).map(|pause| cx.setbacks.dialled_at() + pause);
         match due.filter(|due| *due > now) {
             Some(due) => cx.set_timer(Timer::Dial, due),
             None => self.dial(cx, now),
@@ -49,7 +45,7 @@ impl Follower {
         if !cx.timers.is_set(Timer::Connect) {
             cx.set_timer(Timer::Connect, now + cx.dial_timeout());
         }
-        cx.dialled_at = now;
+        cx.setbacks.on(Event::Dialled(now));
         self.link = cx.next_link();
         cx.outbox.push_back(Output::Dial {
             link: self.link,

@@ -26,6 +26,7 @@ use crate::interface::{CloseReason, LinkId, Role, SyncTag};
 use crate::io::Note;
 use crate::message::{Message, Notification, PeerState, Vote};
 use crate::server_set::ServerSet;
+use crate::setbacks::Event;
 use crate::summary::Phase;
 use crate::timers::Timer;
 use alloc::collections::VecDeque;
@@ -187,7 +188,8 @@ impl Follower {
     /// Ends the role and closes its links.
     pub(crate) fn end(&mut self, cx: &mut Context, now: Instant) {
         if !matches!(self.stage, Stage::Broadcasting) {
-            cx.count_failure(self.vote.leader);
+            let (leader, until) = (self.vote.leader, cx.end_of_avoidance(now));
+            cx.setbacks.on(Event::TermFailed(leader));
             // With a short `init_limit`, an unreachable leader can give up just before this
             // server's dial times out.
             if cx
@@ -200,17 +202,15 @@ impl Follower {
             // the old members.
             let is_demoted = cx.is_demoted(self.vote.leader);
             mutant!("stale-server-elects-a-former-voter", is_demoted = false);
-            if is_demoted {
-                cx.ignore_votes_for(self.vote.leader, now);
+            // Only voters are elected, and a `ServerSet` holds only a few large ids.
+            if is_demoted && cx.votes(leader) {
+                cx.setbacks.on(Event::LeaderDemoted { leader, until });
             }
             let own_position = (cx.store.current_epoch(), cx.store.log.last());
             if matches!(self.stage, Stage::AwaitingSync)
                 && own_position > (self.vote.epoch, self.vote.zxid)
             {
-                // The leader lacked this server's records, so this server must be a full candidate
-                // again.
-                cx.passed_over = None;
-                cx.is_remote = false;
+                cx.setbacks.on(Event::LeaderWasBehind);
             }
         }
         if self.link != NO_LINK {
@@ -397,8 +397,8 @@ impl Follower {
     /// Ignores the votes for a leader that has never answered.
     fn avoid_leader(&self, cx: &mut Context, now: Instant) {
         if self.phase() == Phase::Discovery && cx.votes(self.vote.leader) {
-            cx.ignore_votes_for(self.vote.leader, now);
-            cx.has_missed_a_leader = true;
+            let (leader, until) = (self.vote.leader, cx.end_of_avoidance(now));
+            cx.setbacks.on(Event::LeaderSilent { leader, until });
         }
     }
 

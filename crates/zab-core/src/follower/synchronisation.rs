@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::follower::{Follower, Refusal, Stage};
 use crate::interface::Role;
 use crate::message::{Message, PeerState};
+use crate::setbacks::Event;
 use zk_types::{Epoch, Standing, Zxid, mutant};
 
 impl Follower {
@@ -148,7 +149,7 @@ impl Follower {
         }
         self.stage = Stage::Broadcasting;
         self.vote.epoch = self.epoch;
-        cx.on_established();
+        cx.setbacks.on(Event::Established);
         // The log may be longer: the plan includes outstanding proposals. If this server applied
         // them and the leader failed, clients would have seen writes that the next leader drops.
         mutant!("uncommitted-diff-applied", committed = cx.store.log.last());

@@ -30,6 +30,7 @@ use crate::message::{Message, Notification, PeerState, Vote};
 use crate::plan::Position;
 use crate::quorum::Quorum;
 use crate::server_set::ServerSet;
+use crate::setbacks::Event;
 use crate::summary::Phase;
 use crate::timers::Timer;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -138,12 +139,12 @@ impl Leader {
         let timeout = cx.dial_timeout();
         let lasted = now.since(self.established_at);
         if !matches!(self.stage, Stage::Broadcasting(_)) {
-            cx.count_failure(cx.me);
-            cx.has_missed_a_leader = false;
+            cx.setbacks.on(Event::OwnTermFailed(cx.me));
         }
         if matches!(self.stage, Stage::Choosing) && lasted >= timeout / 2 {
             // Other candidates get a chance meanwhile.
-            cx.passed_over = Some(now + timeout * cx.voters().len());
+            let until = now + timeout * cx.voters().len();
+            cx.setbacks.on(Event::NobodyCame { until });
         }
         self.learners.end(cx);
     }

@@ -8,6 +8,7 @@ use crate::leader::{Leader, Stage};
 use crate::message::PeerState;
 use crate::plan::Position;
 use crate::quorum::Quorum;
+use crate::setbacks::Event;
 use crate::timers::Timer;
 use zk_types::{Epoch, Instant, Standing, Zxid, mutant};
 
@@ -88,7 +89,7 @@ impl Leader {
         self.stage = Stage::Broadcasting(epoch);
         self.established_at = now;
         self.vote.epoch = epoch;
-        cx.on_established();
+        cx.setbacks.on(Event::Established);
         cx.timers.clear(Timer::Prepare);
         cx.store.commit(marker);
         cx.store.deliver(&mut cx.outbox);

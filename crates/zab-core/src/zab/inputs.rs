@@ -234,11 +234,11 @@ impl Zab {
         }
         // The disk may still say that this server is a member, with only the run to show that it is
         // not. After a crash, it would vote with an empty log.
-        zk_types::mutant!(
-            "superseded-member-keeps-its-vote",
-            cx.store.write_standing(&mut cx.outbox, Standing::Fresh),
-            ()
-        );
+        zk_types::mutant!("superseded-member-keeps-its-vote", {
+            cx.store.set_aside(&mut cx.outbox);
+            return Next::LOOK;
+        });
+        cx.store.write_standing(&mut cx.outbox, Standing::Fresh);
         cx.store.set_aside(&mut cx.outbox);
         Next::LOOK
     }
