@@ -7,8 +7,6 @@ extern crate alloc;
 extern crate std;
 
 mod acl;
-#[cfg(mutants)]
-mod active_mutant;
 pub mod blob;
 mod bytes;
 mod error_code;
@@ -18,6 +16,8 @@ mod keeper;
 mod member;
 mod membership;
 mod mutants;
+#[cfg(mutants)]
+pub mod probes;
 mod op;
 mod path;
 mod printable;
@@ -42,7 +42,7 @@ pub use member::{
 };
 pub use membership::{Membership, MembershipError};
 #[cfg(mutants)]
-pub use active_mutant::{activate_mutant, mutant_is_active};
+pub use probes::activate_mutant;
 pub use op::{CreateCall, CreateOp, Op, RawAcl, RawPath};
 pub use path::{PathError, ZnodePath};
 pub use printable::Printable;

@@ -1,35 +1,19 @@
-//! Mutants: deliberate bugs that the tests must detect. Compiled in only with `--cfg mutants`.
+//! Probes, which mark rare states, and mutants: deliberate bugs that the tests must detect. Both
+//! are compiled in only with `--cfg mutants`.
 
-#[cfg(mutants)]
-use core::sync::atomic::{AtomicU64, Ordering};
-
-#[cfg(mutants)]
-static ACTIVE: AtomicU64 = AtomicU64::new(0);
-
-/// Switches the named mutant on, and any other off; `""` switches all off.
-#[cfg(mutants)]
-pub fn activate_mutant(name: &str) {
-    ACTIVE.store(
-        if name.is_empty() { 0 } else { hash(name) },
-        Ordering::Relaxed,
-    );
-}
-
-/// Whether the named mutant is on.
-#[cfg(mutants)]
-pub fn mutant_is_active(name: &str) -> bool {
-    ACTIVE.load(Ordering::Relaxed) == hash(name)
-}
-
-#[cfg(mutants)]
-fn hash(name: &str) -> u64 {
-    name.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
-    })
+/// Marks a rare state, such as `probe!("snapshot-overtakes-transfer")`. The simulator reports how
+/// many runs reach it, and `cargo xtask simulate fleet --near NAME` aims at it. Compiles to nothing
+/// without `--cfg mutants`.
+#[macro_export]
+macro_rules! probe {
+    ($name:literal) => {{
+        #[cfg(mutants)]
+        $crate::probes::reach(const { $crate::probes::id($name) }, $name);
+    }};
 }
 
 /// Puts a deliberate bug into builds with `--cfg mutants`. It is active only while the named mutant
-/// is on.
+/// is on. It is also a [`probe!`](crate::probe) of that name.
 ///
 /// Prefer the first two forms: they are statements of their own, which a reader can skip. The
 /// third must not have a side effect in `correct`, and `cargo xtask tidy` keeps it out of `zab-core`,
@@ -50,7 +34,7 @@ macro_rules! mutant {
     };
     ($name:literal, $correct:expr, $wrong:expr) => {{
         #[cfg(mutants)]
-        let value = if $crate::mutant_is_active($name) {
+        let value = if $crate::probes::reach(const { $crate::probes::id($name) }, $name) {
             $wrong
         } else {
             $correct

@@ -24,6 +24,9 @@ const FORBIDDEN: [(&str, &str); 4] = [
 /// Ways to wait for time instead of an event.
 const SLEEPS: [&str; 2] = [concat!("thread::sl", "eep("), concat!("time::sl", "eep(")];
 
+/// Keeps state for each thread, but only in builds with mutants.
+const PROBES: &str = "crates/zk-types/src/probes.rs";
+
 /// Parts of std that pure crates may not use. The compiler rejects them too, but with a worse
 /// message.
 const IMPURE_PATHS: [&str; 6] = [
@@ -64,7 +67,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                 findings.error(format!("{name}:{finding}"));
             }
         }
-        if !is_test && PURE.iter().any(is_in) {
+        if !is_test && name != PROBES && PURE.iter().any(is_in) {
             for finding in impure_uses(text) {
                 findings.error(format!("{name}:{finding}"));
             }
