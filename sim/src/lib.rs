@@ -6,6 +6,7 @@ mod mutant;
 pub mod real;
 mod recordings;
 mod run;
+mod scenario_file;
 mod shrink;
 
 pub use self::catalogue::{CatalogueEntry, catalogue};
@@ -15,6 +16,7 @@ pub use self::run::{
     record, run, run_scenario, run_script, run_script_with_tape, run_twice, run_with_hash_salt,
     trace_scenario,
 };
+pub use self::scenario_file::read_scenario;
 pub use self::shrink::{Shrunk, Size, shrink};
 pub use sim_core::internal::{
     Dials, Domain, IoFault, Key, LieKind, Micros, NetKnobs, NoiseRules, Port, Rule as NoiseRule,
@@ -33,7 +35,7 @@ pub use sim_script::fault::{
 pub use sim_script::names::{ConnName, Machine};
 pub use sim_script::options::{Options, Profile, Tracing};
 pub use sim_script::scenario::{Anchored, Expect, Fact, ReadError, Scenario, Verdict, What};
-pub use sim_script::script::{Ask, Op, Script};
+pub use sim_script::script::{Ask, Line, Op, Script};
 pub use sim_script::settings::{
     DiskSettings, FaultKind, Locality, ReadOnly, Settings, WorkWeights,
 };

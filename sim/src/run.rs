@@ -84,9 +84,7 @@ pub fn trace_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
         return scenario::run_scenario(scenario, trace);
     }
     let played = play(&scenario.script, trace, 0);
-    Outcome {
-        surprise: scenario::surprise(&scenario.expect, &played.report),
-        transcript: played.notes.lines(),
-        report: played.report,
-    }
+    played
+        .playback
+        .into_outcome(scenario, played.report, &played.notes)
 }

@@ -37,10 +37,17 @@ pub struct Shrunk {
 }
 
 impl Shrunk {
-    /// The remaining script in words; `seed` is the seed that failed.
+    /// The remaining script as a regression test, which fails with the bug and passes without it.
+    /// `seed` is the seed that failed.
     pub fn scenario(&self, seed: u64) -> Scenario {
         let rule = self.report.rule.clone().unwrap_or_default();
         let (before, after) = (self.before, self.after);
+        // The fix changes the course of the run, so an action may no longer be possible.
+        let mut script = self.script.clone();
+        let ops = script.ops.iter_mut().map(|op| &mut op.line);
+        for line in ops.chain(script.faults.iter_mut().map(|it| &mut it.line)) {
+            line.is_optional = true;
+        }
         Scenario {
             title: vec![
                 format!(
@@ -49,12 +56,9 @@ impl Shrunk {
                 ),
                 format!("Rule: {rule}."),
             ],
-            script: self.script.clone(),
+            script,
             anchored: Vec::new(),
-            expect: Expect::Violation {
-                verdict: self.report.verdict,
-                rule,
-            },
+            expect: Expect::Pass,
         }
     }
 }

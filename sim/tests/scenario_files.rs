@@ -118,11 +118,48 @@ fn an_error_names_the_invalid_line() {
         ("noise latency \"loud\"", 1),
         ("ensemble 0 servers 1 clients", 1),
         ("ensemble 1 servers 99999999 clients", 1),
-        ("at 5ms: crash s9", 0),
+        ("# A comment.\n\nat 5ms: crash s9", 3),
+        ("at 9ms: c1 sync /\nat 5ms: c9 sync /", 2),
+        ("\nat 5ms: isolate s9 for 1s", 2),
+        ("\nat 5ms: mute s1 s9 for 1s", 2),
+        ("\nat 5ms: part c9 for 1s", 2),
+        ("\nat 5ms: pause c9 for 1s if possible", 2),
+        ("\nwhen s9 leads: c1 sync /", 2),
+        ("\nwhen c9 connected: c1 sync /", 2),
+        ("\nat 5ms: clone s1 for 1s", 2),
+        ("at 5ms: c1 create /a \"\\q\"", 1),
+        ("", 1),
+        ("# Only\n# comments.\n", 2),
         ("at 5ms: do {\"die\":{}}", 1),
         ("expect victory", 1),
     ] {
         let error = Scenario::read(text).expect_err(text);
         assert_eq!(error.line, line, "{text}: {error}");
     }
+}
+
+#[test]
+fn the_layout_of_a_file_does_not_matter() {
+    let plain = r#"ensemble 1 servers 1 clients
+knob tick = 50000
+noise latency "on"
+at 2s: c1 create /a#1 "x \x23 \"y\x0a"
+at 3s: reset c1->s1:client#0 if possible
+when s1 leads: do {"wall-jump":{"server":0,"by_ms":5}}
+faults end at 8s
+expect safety "S21 #1"
+"#;
+    let typed = [
+        "\u{feff}ensemble\t1 server   1 client # the smallest",
+        "knob\ttick=50000\t# fast",
+        "  noise   latency   \"on\"",
+        r##"at   2s :   c1   create   /a#1   "x # \"y\n"# "data"##,
+        "at\t3s:\treset\tc1->s1:client#0\tif  possible # if open",
+        "when  s1  leads:do\t{\"wall-jump\":{\"server\":0,\"by_ms\":5}}",
+        "faults  end  at  8s",
+        "expect   safety   \"S21 #1\"  # a mutant",
+    ];
+    let plain = Scenario::read(plain).expect("it is read");
+    assert!(plain.script.faults[0].line.is_optional && !plain.script.ops[0].line.is_optional);
+    assert_eq!(Scenario::read(&typed.join("\r\n")), Ok(plain));
 }

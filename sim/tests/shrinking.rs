@@ -36,4 +36,15 @@ fn a_shrunk_run_is_minimal_and_violates_the_same_rule() {
     assert_eq!(shrunk.script.noise, NoiseRules::silent());
     let again = sim::run_script(&shrunk.script, Tracing::Off);
     assert_eq!(again, shrunk.report);
+
+    let text = shrunk.scenario(0).print().expect("it is printable");
+    let play = |text: &str| sim::run_scenario(&Scenario::read(text).expect("it is read"));
+    let rule = whole.rule.expect("it failed");
+    assert!(text.contains(&format!("# Rule: {rule}")), "{text}");
+    assert!(play(&text).surprise.is_some_and(|it| it.contains(&rule)));
+    // Declaring the fault is the fix. It may also make an action impossible.
+    let fixed = text.replace("knob has_scripted_faults = false", "");
+    assert_eq!(play(&fixed).surprise, None);
+    let outcome = play(&format!("{fixed}faults end at 0s"));
+    assert_eq!((outcome.surprise, outcome.skipped.len()), (None, 1));
 }

@@ -184,6 +184,9 @@ impl Ensemble {
         self.check_addresses(server, env)?;
         if let Step::Crashes(crash) = step {
             env.count("deaths at an effect");
+            if let Some(playback) = &mut env.playback {
+                playback.on_crash(server, crash);
+            }
             self.stop(server, crash, env);
         }
         Ok(())

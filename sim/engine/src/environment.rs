@@ -2,6 +2,7 @@
 
 use crate::event::Event;
 use crate::net::Net;
+use crate::playback::Playback;
 use sim_core::internal::{Micros, Noise, Queue};
 use sim_model::collections::SortedMap;
 use sim_model::wire::Tap;
@@ -54,6 +55,8 @@ pub(crate) struct Environment {
     pub(crate) trace_hash: TraceHash,
     pub(crate) notes: Notes,
     pub(crate) counters: SortedMap<&'static str, u64>,
+    /// Present if the run plays a scenario.
+    pub(crate) playback: Option<Box<Playback>>,
 }
 
 impl Environment {
@@ -73,6 +76,7 @@ impl Environment {
             trace_hash: TraceHash::default(),
             notes: Notes::new(trace, settings.servers, settings.clients),
             counters: SortedMap::new(),
+            playback: None,
             settings,
             noise,
         }
@@ -84,6 +88,13 @@ impl Environment {
 
     pub(crate) fn inject(&mut self, fault: Fault) {
         self.effects.push_back(Effect::Inject(fault));
+    }
+
+    /// Reports that the fault that is being applied has no effect after all.
+    pub(crate) fn miss(&mut self, why: &str) {
+        if let Some(playback) = &mut self.playback {
+            playback.miss = Some(why.to_owned());
+        }
     }
 
     /// Increments a counter of the run's report.

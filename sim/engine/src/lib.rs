@@ -14,6 +14,7 @@ mod nemesis;
 mod net;
 mod operator;
 pub mod panics;
+pub mod playback;
 pub mod report;
 pub mod run;
 pub mod scenario;

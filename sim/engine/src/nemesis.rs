@@ -21,7 +21,7 @@ mod network;
 mod processes;
 
 use self::draw::Draw;
-pub(crate) use self::injector::Injector;
+pub(crate) use self::injector::{Injector, Possible};
 use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;

@@ -2,6 +2,7 @@
 //! as soon as its `when` condition (a [`Fact`]) holds.
 
 use crate::environment::Phase;
+use crate::playback::Skipped;
 use crate::report::Report;
 use crate::run;
 use crate::world::World;
@@ -18,7 +19,9 @@ pub struct Outcome {
     pub report: Report,
     /// The events of the run, a line per event, to be reviewed and kept.
     pub transcript: Vec<String>,
-    /// How the result differs from the expected one, if it does.
+    /// The actions that did not happen, including those that need not.
+    pub skipped: Vec<Skipped>,
+    /// How the result differs from the expected one, if it does: a line for each difference.
     pub surprise: Option<String>,
 }
 
@@ -31,19 +34,17 @@ pub fn run_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
     };
     let noise = Noise::new(script.seed, &script.noise);
     let mut world = World::play(Arc::new(script.clone()), noise, trace);
+    world.env.playback = Some(Box::default());
+    for client in &mut world.workload.clients {
+        client.keep_answers();
+    }
     let mut waiting = scenario.anchored.iter();
     let report = run::finish_with(&options, &mut world, |world| play(world, &mut waiting));
-    let transcript = world.env.notes.lines();
-    let unreached = waiting.as_slice().first();
-    let surprise = surprise(&scenario.expect, &report).or_else(|| {
-        let unreached = unreached.filter(|_| !report.failed())?;
-        Some(format!("nothing came of `when {}`", unreached.fact))
-    });
-    Outcome {
-        report,
-        transcript,
-        surprise,
-    }
+    collect_answers(&mut world);
+    let mut playback = world.env.playback.take().expect("it was set above");
+    (playback.ops, playback.faults) = world.played();
+    playback.anchored = scenario.anchored.len() - waiting.len();
+    playback.into_outcome(scenario, report, &world.env.notes)
 }
 
 fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Result<(), Violation> {
@@ -55,21 +56,25 @@ fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Resu
             && is_true(next.fact, world)?
         {
             waiting.next();
-            perform(world, &next.what)?;
+            match &next.what {
+                What::Ask { client, ask } => world.play_request(*client, ask, &next.line)?,
+                What::Do(fault) => world.play_fault(fault, None, &next.line)?,
+            }
         }
+        collect_answers(world);
     }
     world.verdict()
 }
 
-fn perform(world: &mut World, what: &What) -> Result<(), Violation> {
-    match what {
-        What::Ask { client, ask } => world.submit(*client, ask.clone()),
-        What::Do(fault) => world.inject(fault, None).map(drop),
+fn collect_answers(world: &mut World) {
+    let (now, clients) = (world.env.queue.now(), &mut world.workload.clients);
+    if let Some(playback) = &mut world.env.playback {
+        playback.collect_answers(now, |client, ticket| clients[client].take_answer(ticket));
     }
 }
 
-/// How the result differs from the expected one, if it does.
-pub fn surprise(expect: &Expect, report: &Report) -> Option<String> {
+/// How the verdict differs from the expected one, if it does.
+pub(crate) fn surprise(expect: &Expect, report: &Report) -> Option<String> {
     let seen = match (&report.rule, report.void_reason) {
         (Some(rule), _) => format!("violated {rule}"),
         (None, Some(reason)) => format!("the run is void: {reason}"),

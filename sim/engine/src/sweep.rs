@@ -31,7 +31,7 @@ const SECTIONS: [(u64, &str); 7] = [
     (1_900, "TRUNC"),
     (2_000, "SNAP"),
     (3_300, "restart"),
-    (3_500, "changes of members"),
+    (3_600, "changes of members"),
 ];
 
 /// How long a crashed server stays down: the server is back before its peers notice, or after the

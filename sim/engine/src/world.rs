@@ -18,7 +18,7 @@ use crate::event::Event;
 use crate::handle::Handle;
 use crate::host::context;
 use crate::migration::Migration;
-use crate::nemesis::{Injector, Nemesis};
+use crate::nemesis::{Injector, Nemesis, Possible};
 use crate::operator::Operator;
 use crate::workload::Workload;
 use sim_core::internal::{Micros, Noise, NoiseRules, Side, SocketEvent, SocketIo};
@@ -349,16 +349,24 @@ impl World {
         fault: &Fault,
         kind: Option<FaultKind>,
     ) -> Result<bool, Violation> {
+        Ok(self.try_inject(fault, kind)?.is_ok())
+    }
+
+    fn try_inject(
+        &mut self,
+        fault: &Fault,
+        kind: Option<FaultKind>,
+    ) -> Result<Possible, Violation> {
         let workload = &mut self.workload;
-        let is_injected = self
+        let injected = self
             .injector
             .inject(fault.clone(), kind, workload, lend!(self))?;
-        if is_injected {
+        if injected.is_ok() {
             self.availability.on_fault(self.env.queue.now(), fault);
             self.count_hits(fault);
             self.flush()?;
         }
-        Ok(is_injected)
+        Ok(injected)
     }
 
     /// Lets the operator react to the last event.

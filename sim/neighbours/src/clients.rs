@@ -2,14 +2,15 @@
 
 use crate::histories::{HistoryId, Write};
 use crate::site::Site;
-use client_core::{ClientRequest, Create};
+use client_core::{ClientError, ClientRequest, Create};
 use sim_core::internal::{Event, Micros, Port, SocketId};
 use sim_engine::Message;
+use sim_engine::playback::Playback;
 use sim_model::bytes::Bytes;
 use sim_model::wire::opcode;
 use sim_oracles::violation::Violation;
 use sim_script::names::{client_name, zxid_name};
-use sim_script::script::Ask;
+use sim_script::script::{Ask, Op};
 use std::collections::BTreeMap;
 
 const TIMEOUT_TICKS: u64 = 3;
@@ -22,6 +23,7 @@ pub(crate) struct Clients {
     pub(crate) answered: u64,
     /// By server: when the last write that it acknowledged was sent.
     pub(crate) last_write: BTreeMap<usize, Micros>,
+    pub(crate) playback: Playback,
 }
 
 struct Call {
@@ -31,17 +33,40 @@ struct Call {
     history: HistoryId,
     began: Micros,
     create: Option<Create>,
+    /// The script's request, until it has an outcome.
+    op: Option<Op>,
     received: Vec<u8>,
     replies: usize,
 }
 
+impl Call {
+    fn settle(&mut self, playback: &mut Playback, now: Micros, outcome: &str) {
+        if let Some(op) = self.op.take() {
+            playback.settle(now, &op, outcome);
+        }
+    }
+}
+
 impl Clients {
+    /// Ends the calls that are still open.
+    pub(crate) fn into_playback(mut self, now: Micros) -> Playback {
+        for call in self.calls.values_mut() {
+            call.settle(&mut self.playback, now, "no reply");
+        }
+        self.playback
+    }
+
     pub(crate) fn is_calling(&self, server: usize) -> bool {
         self.calls.values().any(|call| call.server == server)
     }
 
-    pub(crate) fn submit(&mut self, server: usize, ask: &Ask, site: &mut Site) {
+    /// `op` is the script's request that the call carries out.
+    pub(crate) fn submit(&mut self, server: usize, ask: &Ask, op: Option<&Op>, site: &mut Site) {
         let Some(target) = site.servers.get(server).filter(|it| it.is_serving()) else {
+            if let Some(op) = op {
+                self.playback
+                    .skip(op.at, &op.line, "the client's server was not serving");
+            }
             return;
         };
         let create = match ask {
@@ -56,6 +81,7 @@ impl Clients {
             history: target.history,
             began: site.machines.now(),
             create,
+            op: op.cloned(),
             received: Vec::new(),
             replies: 0,
         };
@@ -70,6 +96,7 @@ impl Clients {
             let is_late = machines.now() > call.began + TIMEOUT_TICKS * machines.settings.tick;
             if is_late {
                 machines.env.close(machines.client_of(call.server), *socket);
+                call.settle(&mut self.playback, machines.now(), "no reply");
             }
             !is_late
         });
@@ -93,7 +120,12 @@ impl Clients {
                     .send(client, socket, handshake.flag(false).into_bare_frame());
             }
             Event::Bytes(socket, bytes) => self.receive(socket, &bytes, site)?,
-            Event::Closed(socket) => drop(self.calls.remove(&socket)),
+            Event::Closed(socket) => {
+                if let Some(mut call) = self.calls.remove(&socket) {
+                    let outcome = format!("error: {}", ClientError::ConnectionLoss);
+                    call.settle(&mut self.playback, site.machines.now(), &outcome);
+                }
+            }
             Event::Start
             | Event::Stop
             | Event::Accepted(_)
@@ -133,12 +165,23 @@ impl Clients {
                         .into_frame(1)
                 }
                 (_, 1) => {
-                    call.create = None;
+                    let now = site.machines.now();
+                    if call.create.take().is_none() {
+                        call.settle(&mut self.playback, now, "closing");
+                    } else if let Some(op) = call.op.take() {
+                        self.playback
+                            .skip(now, &op.line, "the client's server had stopped");
+                    }
                     Message::new(opcode::CLOSE_SESSION).into_frame(1)
                 }
                 (Some(create), 2) => {
                     self.answered += 1;
-                    if let Some(zxid) = zxid_of_success(&frame) {
+                    let zxid = zxid_of_success(&frame);
+                    if let Some(op) = call.op.take() {
+                        let outcome = zxid.map_or("error: the server refused it", |_| "ok");
+                        self.playback.settle(site.machines.now(), &op, outcome);
+                    }
+                    if let Some(zxid) = zxid {
                         let text = format!("created {} at {}", create.path, zxid_name(zxid));
                         site.machines.note(&client_name(call.server), text);
                         let write = Write {

@@ -5,7 +5,7 @@ use sim_core::internal::{Micros, NoiseRules, Port, Rng, SECOND};
 use sim_script::draws::Stream;
 use sim_script::fault::{Crash, Fault, Injection, Partition};
 use sim_script::options::Profile;
-use sim_script::script::{Ask, Op, Script};
+use sim_script::script::{Ask, Line, Op, Script};
 use sim_script::settings::Settings;
 use std::ops::Range;
 use zk_types::{Acl, Perms};
@@ -311,6 +311,7 @@ impl Draw {
                 } else {
                     Ask::Close
                 },
+                line: Line::default(),
             });
         }
     }
@@ -320,6 +321,7 @@ impl Draw {
             at,
             fault,
             kind: None,
+            line: Line::default(),
         });
     }
 

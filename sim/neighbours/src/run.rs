@@ -6,6 +6,7 @@ use crate::machines::Machines;
 use crate::mistake::{Mistake, Pending};
 use crate::site::Site;
 use sim_core::internal::{Event, Micros};
+use sim_engine::playback::Playback;
 use sim_engine::report::Report;
 use sim_engine::{panics, running_state};
 use sim_oracles::ledger::Ledger;
@@ -13,9 +14,9 @@ use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
 use sim_oracles::void::{self, Void};
-use sim_script::fault::{CrashKind, Fault, Partition};
+use sim_script::fault::{CrashKind, Fault, Injection, Partition};
 use sim_script::options::{Options, Tracing};
-use sim_script::script::{Ask, Script};
+use sim_script::script::{Ask, Op, Script};
 use sim_trace::notes::Notes;
 use sim_trace::story;
 use sim_trace::trace::{LaneId, ServerState, State};
@@ -31,6 +32,7 @@ const TIMEOUTS_MAX: u64 = 3;
 pub struct Played {
     pub report: Report,
     pub notes: Notes,
+    pub playback: Playback,
 }
 
 /// Runs a script to its verdict. `hash_salt` keys the hash tables of the servers, and must not
@@ -67,6 +69,7 @@ pub fn play(script: &Script, trace: Tracing, hash_salt: u64) -> Played {
     });
     Played {
         report: report.unwrap_or_else(|panic| Report::of_harness(&options, &panic)),
+        playback: run.clients.into_playback(run.site.machines.now()),
         notes: run.site.machines.notes,
     }
 }
@@ -105,19 +108,27 @@ impl Run {
             let next_fault = faults.peek().map_or(end, |injection| injection.at);
             if let Some(op) = ops.next_if(|op| op.at <= next_fault) {
                 self.run_until(op.at)?;
-                let may_write = self
-                    .mistake
-                    .as_ref()
-                    .is_none_or(|it| it.allows_writes(op.client));
-                let ask = if may_write { &op.ask } else { &Ask::Close };
-                self.clients.submit(op.client, ask, &mut self.site);
+                self.submit(op);
             } else if let Some(injection) = faults.next() {
                 self.run_until(injection.at)?;
-                self.inject(&injection.fault);
+                self.inject(injection);
             } else {
                 self.run_until(end)?;
                 return self.finish();
             }
+        }
+    }
+
+    fn submit(&mut self, op: &Op) {
+        let (clients, site) = (&mut self.clients, &mut self.site);
+        clients.playback.ops += 1;
+        let mistake = self.mistake.as_ref();
+        if op.ask == Ask::Close || mistake.is_none_or(|it| it.allows_writes(op.client)) {
+            clients.submit(op.client, &op.ask, Some(op), site);
+        } else {
+            let why = "the operator's mistake allowed no writes at the client's server";
+            clients.playback.skip(op.at, &op.line, why);
+            clients.submit(op.client, &Ask::Close, None, site);
         }
     }
 
@@ -152,7 +163,7 @@ impl Run {
             for server in waiting {
                 if !self.clients.is_calling(server) {
                     let write = create(&format!("final{}-{}", server + 1, self.now() / 1_000));
-                    self.clients.submit(server, &write, &mut self.site);
+                    self.clients.submit(server, &write, None, &mut self.site);
                 }
             }
             self.run_until(self.next_check())?;
@@ -310,54 +321,52 @@ impl Run {
         }
     }
 
-    fn inject(&mut self, fault: &Fault) {
-        let is_possible = self.is_possible(fault);
-        let text = if is_possible {
-            fault.to_string()
-        } else {
-            format!("skipped: {fault}")
-        };
-        self.site
-            .machines
-            .note(if is_possible { "fault" } else { "operator" }, text);
-        let counter = if is_possible {
-            counter(fault, &self.site.machines)
-        } else {
-            "skipped with neighbours"
-        };
-        *self.counters.entry(counter).or_default() += 1;
-        if is_possible {
-            self.apply(fault);
-            self.update_groups();
+    fn inject(&mut self, injection: &Injection) {
+        let fault = &injection.fault;
+        self.clients.playback.faults += 1;
+        if let Some(why) = self.refusal_of(fault) {
+            self.clients
+                .playback
+                .skip(injection.at, &injection.line, why);
+            *self.counters.entry("skipped with neighbours").or_default() += 1;
+            return;
         }
+        self.site.machines.note("fault", fault.to_string());
+        *self
+            .counters
+            .entry(counter(fault, &self.site.machines))
+            .or_default() += 1;
+        self.apply(fault);
+        self.update_groups();
     }
 
-    fn is_possible(&mut self, fault: &Fault) -> bool {
+    /// Why the fault cannot happen now.
+    fn refusal_of(&mut self, fault: &Fault) -> Option<&'static str> {
         if *fault == Fault::RestateMembers && !self.site.machines.settings.reconfigures {
-            return false;
+            return Some("it needs `knob reconfigures = true`");
         }
-        let servers = fault.servers();
-        if servers
-            .iter()
-            .any(|server| *server >= self.site.servers.len())
-        {
-            false
-        } else if matches!(
-            fault,
-            Fault::Crash { .. } | Fault::Partition { .. } | Fault::RestateMembers
-        ) {
-            servers
-                .iter()
-                .all(|server| self.site.servers[*server].replica.is_some())
-                && self
-                    .mistake
-                    .as_ref()
-                    .is_none_or(|it| it.tolerates_faults(&mut self.site))
-        } else {
-            self.mistake.is_none()
-                && (self.disturbed_until <= self.now() || Mistake::may_lag(fault).is_some())
-                && Mistake::is_possible(fault, self.is_calm(), &mut self.site)
+        let (servers, site) = (fault.servers(), &mut self.site);
+        if servers.iter().any(|server| *server >= site.servers.len()) {
+            return Some("there is no such server");
         }
+        if let Fault::Crash { .. } | Fault::Partition { .. } | Fault::RestateMembers = fault {
+            if servers.iter().any(|it| site.servers[*it].replica.is_none()) {
+                return Some("the server was down");
+            }
+            let is_tolerated = self
+                .mistake
+                .as_ref()
+                .is_none_or(|it| it.tolerates_faults(site));
+            return (!is_tolerated).then_some("the operator's mistake allowed no other fault");
+        }
+        if self.mistake.is_some() {
+            return Some("an earlier mistake had not been corrected");
+        }
+        if self.disturbed_until > self.now() && Mistake::may_lag(fault).is_none() {
+            return Some("a crash or a partition had not ended");
+        }
+        let is_possible = Mistake::is_possible(fault, self.is_calm(), &mut self.site);
+        (!is_possible).then_some("the servers were not in a state in which this mistake is made")
     }
 
     #[expect(

@@ -17,6 +17,7 @@ use self::syntax::{
 use self::table::{fault_kinds, faults};
 use crate::names::{ConnName, Machine};
 
+use crate::script::Line;
 use serde::{Deserialize, Serialize};
 use sim_core::internal::{Dials, IoFault, LieKind, Micros, Port, Side};
 
@@ -40,6 +41,7 @@ pub struct Injection {
     pub fault: Fault,
     /// The kind to count, if the nemesis drew this fault as the first of that kind's faults.
     pub kind: Option<FaultKind>,
+    pub line: Line,
 }
 
 // `Variant = "verb" { "keyword" field: Syntax, ... }`. The doc comments appear in `sim/faults.md`.

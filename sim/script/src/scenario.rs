@@ -12,10 +12,13 @@
 //! ```
 //!
 //! Only `noise` lines add randomness. `at` lines happen at their time; `when` lines fire in order,
-//! each as soon as its condition holds.
+//! each as soon as its condition holds. A skipped action fails the scenario, unless its line ends
+//! with `if possible`.
 
 mod compat;
 mod fact;
+mod layout;
+mod machines;
 mod neighbours;
 mod print;
 mod rare;
@@ -23,9 +26,11 @@ mod read;
 mod requests;
 
 pub use self::fact::Fact;
+pub use self::machines::unknown_machine;
 pub use self::read::ReadError;
+pub use self::requests::{print as print_request, print_data};
 use crate::fault::Fault;
-use crate::script::{Ask, Script};
+use crate::script::{Ask, Line, Script};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,11 +45,28 @@ pub struct Scenario {
     pub expect: Expect,
 }
 
+impl Scenario {
+    /// All requests and faults, in the order of their lines.
+    fn actions(&self) -> Vec<(&Line, What)> {
+        let ops = self.script.ops.iter().map(|op| {
+            let (client, ask) = (op.client, op.ask.clone());
+            (&op.line, What::Ask { client, ask })
+        });
+        let faults = self.script.faults.iter();
+        let faults = faults.map(|it| (&it.line, What::Do(it.fault.clone())));
+        let anchored = self.anchored.iter().map(|it| (&it.line, it.what.clone()));
+        let mut actions = Vec::from_iter(ops.chain(faults).chain(anchored));
+        actions.sort_by_key(|(line, _)| line.number);
+        actions
+    }
+}
+
 /// A `when` line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchored {
     pub fact: Fact,
     pub what: What,
+    pub line: Line,
 }
 
 /// A request or a fault.

@@ -31,6 +31,38 @@ pub struct Op {
     /// Which client, from 0.
     pub client: usize,
     pub ask: Ask,
+    pub line: Line,
+}
+
+/// The line of a scenario file that holds a request or a fault. Empty if a seed drew the action.
+#[derive(Clone, Debug, Default, Eq)]
+pub struct Line {
+    /// Counted from 1.
+    pub number: usize,
+    /// Without its comment.
+    pub text: String,
+    /// Whether it ends with `if possible`, so that the action may be skipped.
+    pub is_optional: bool,
+}
+
+/// A scenario stays the same if its file is laid out differently.
+impl PartialEq for Line {
+    fn eq(&self, other: &Self) -> bool {
+        self.is_optional == other.is_optional
+    }
+}
+
+impl Line {
+    /// Why the scenario fails because this line was skipped; `None` if that is allowed.
+    pub fn complaint(&self, why: &str) -> Option<String> {
+        let Line { number, text, .. } = self;
+        (!self.is_optional).then(|| {
+            format!(
+                "line {number} (`{text}`) was skipped, because {why}; \
+                 correct the line, or add `if possible` to its end"
+            )
+        })
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

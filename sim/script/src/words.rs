@@ -204,6 +204,14 @@ fn unquote(text: &str) -> Parsed<(Vec<u8>, &str)> {
                     bytes.push(byte);
                     letters.nth(1);
                 }
+                Some((_, 'n')) => bytes.push(b'\n'),
+                Some((_, 'r')) => bytes.push(b'\r'),
+                Some((_, 't')) => bytes.push(b'\t'),
+                Some((_, escaped)) if escaped.is_alphanumeric() => {
+                    return invalid(format_args!(
+                        "unknown escape \\{escaped}; use \\n, \\r, \\t, \\\", \\\\ or a byte such as \\x00"
+                    ));
+                }
                 Some((_, escaped)) => {
                     bytes.extend_from_slice(escaped.encode_utf8(&mut [0; 4]).as_bytes());
                 }

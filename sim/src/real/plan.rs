@@ -9,7 +9,7 @@ use sim_core::internal::{Micros, Port, Survival};
 use sim_script::fault::{Crash, CrashKind, Fault, Partition};
 use sim_script::names::{Machine, server_name};
 use sim_script::scenario::{Expect, Fact, Scenario, What};
-use sim_script::script::{Ask, Script};
+use sim_script::script::{Ask, Line, Script};
 use sim_script::settings::Settings;
 use std::fmt::Write as _;
 
@@ -100,9 +100,9 @@ pub struct Plan {
     /// Lines of the servers' `zoo.cfg`, including line ends.
     pub lines: String,
     /// The operations, sorted by time.
-    pub timed: Vec<(Micros, Operation)>,
+    pub timed: Vec<(Micros, Operation, Line)>,
     /// The `when` lines, in order.
-    pub anchored: Vec<(Fact, Operation)>,
+    pub anchored: Vec<(Fact, Operation, Line)>,
     /// When the operations end and all faults are healed.
     pub ends: Micros,
     /// How long service may take to come back then.
@@ -145,13 +145,17 @@ impl Plan {
         let mut timed = Vec::new();
         for op in &scenario.script.ops {
             let (client, ask) = (op.client, op.ask.clone());
-            timed.push((op.at * slower, Operation::Ask { client, ask }));
+            timed.push((
+                op.at * slower,
+                Operation::Ask { client, ask },
+                op.line.clone(),
+            ));
         }
         for injection in &scenario.script.faults {
             let operation = translator.operation(&injection.fault);
-            timed.extend(operation.map(|operation| (injection.at * slower, operation)));
+            timed.extend(operation.map(|it| (injection.at * slower, it, injection.line.clone())));
         }
-        timed.sort_by_key(|(at, _)| *at);
+        timed.sort_by_key(|(at, ..)| *at);
         let mut anchored = Vec::new();
         for line in &scenario.anchored {
             let operation = match &line.what {
@@ -161,7 +165,7 @@ impl Plan {
                 }),
                 What::Do(fault) => translator.operation(fault),
             };
-            anchored.extend(operation.map(|operation| (line.fact, operation)));
+            anchored.extend(operation.map(|it| (line.fact, it, line.line.clone())));
         }
         if !translator.refused.is_empty() {
             return Err(translator.refused);
@@ -191,11 +195,20 @@ impl Plan {
             ..Settings::default()
         };
         let mut translator = Translator::of(&knobs, slower);
+        // Real servers take another course than the simulated ones.
+        let optional = Line {
+            is_optional: true,
+            ..Line::default()
+        };
         let mut timed = Vec::new();
         for op in script.ops.iter().filter(|op| op.at < knobs.faults_end) {
             if is_same_on_apache(&op.ask) {
                 let (client, ask) = (op.client, op.ask.clone());
-                timed.push((op.at * slower, Operation::Ask { client, ask }));
+                timed.push((
+                    op.at * slower,
+                    Operation::Ask { client, ask },
+                    optional.clone(),
+                ));
             }
         }
         for injection in script
@@ -204,9 +217,9 @@ impl Plan {
             .filter(|injection| injection.at < knobs.faults_end)
         {
             let operation = translator.operation(&injection.fault);
-            timed.extend(operation.map(|operation| (injection.at * slower, operation)));
+            timed.extend(operation.map(|it| (injection.at * slower, it, optional.clone())));
         }
-        timed.sort_by_key(|(at, _)| *at);
+        timed.sort_by_key(|(at, ..)| *at);
         translator.milder.sort();
         translator.milder.dedup();
         Plan::with(&knobs, slower, timed, Vec::new(), translator.milder)
@@ -215,8 +228,8 @@ impl Plan {
     fn with(
         knobs: &Settings,
         slower: u64,
-        timed: Vec<(Micros, Operation)>,
-        anchored: Vec<(Fact, Operation)>,
+        timed: Vec<(Micros, Operation, Line)>,
+        anchored: Vec<(Fact, Operation, Line)>,
         milder: Vec<String>,
     ) -> Plan {
         let limits = Micros::from(knobs.init_limit) + Micros::from(knobs.sync_limit);

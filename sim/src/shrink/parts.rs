@@ -5,7 +5,8 @@ use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
 use client_core::ClientRequest;
 use sim_model::collections::SortedSet;
-use sim_script::fault::Fault;
+use sim_script::fault::{Fault, Injection};
+use sim_script::scenario::unknown_machine;
 use sim_script::script::{Ask, Script};
 
 /// Gaps and durations below this many microseconds are not worth shortening.
@@ -38,6 +39,7 @@ impl Shrinker<'_> {
                     op.client = active.range(..op.client).count();
                 }
                 script.knobs.clients = active.len().max(1);
+                drop_faults_of_removed_machines(script);
             });
         }
         for servers in 1..self.best.knobs.servers {
@@ -56,10 +58,7 @@ impl Shrinker<'_> {
                 if weights.iter().take(voters).all(|weight| *weight == 0) {
                     weights.clear();
                 }
-                script.faults.retain(|injection| {
-                    let targets = injection.fault.servers();
-                    targets.into_iter().all(|server| server < servers)
-                });
+                drop_faults_of_removed_machines(script);
             });
             if is_smaller {
                 break;
@@ -159,4 +158,9 @@ fn shorter(fault: &Fault) -> Vec<Fault> {
         (*length > GAP_MIN).then_some(shorter)
     });
     divided.collect()
+}
+
+fn drop_faults_of_removed_machines(script: &mut Script) {
+    let is_playable = |it: &Injection| unknown_machine(&it.fault, &script.knobs).is_none();
+    script.faults.retain(is_playable);
 }

@@ -45,6 +45,10 @@ impl Host {
         })
     }
 
+    pub(crate) fn is_paused(&self) -> bool {
+        self.paused_at.is_some()
+    }
+
     /// Makes the disk this many times slower.
     pub(crate) fn slow_disk(&mut self, times: u64) {
         self.disk_slowdown = times;

@@ -36,15 +36,17 @@ impl Host {
         self.schedule_next_step(step, cx)
     }
 
-    /// Asks a leader to reconfigure to this member list.
+    /// Asks a leader to reconfigure to this member list, and tells `on_refusal` why it does not.
     pub(crate) fn propose_members(
         &mut self,
         lines: &str,
+        on_refusal: impl FnOnce(String),
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
         let now = cx.queue.now();
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
         let Some(replica) = self.replica.as_mut().filter(|_| self.paused_at.is_none()) else {
+            on_refusal("the leader was paused".to_owned());
             return Ok(Step::Alive);
         };
         self.records.end();
@@ -52,6 +54,7 @@ impl Host {
         if let Err(code) = catch_panic(self.index, propose)? {
             let text = format!("refuses other members: {code}");
             cx.notes.add(now, server_name(self.index), text);
+            on_refusal(format!("the leader refused it: {code}"));
         }
         let step = self.end_batch(cx)?;
         self.schedule_next_step(step, cx)

@@ -2,7 +2,7 @@
 //! load (*storms*). A fault's `key` is the seed of its random choices.
 
 use super::draw::Draw;
-use super::injector::HealAfter;
+use super::injector::{HealAfter, Possible};
 use crate::event::{ClientEvent, Event};
 use crate::handle::Handle;
 use crate::host::context;
@@ -83,8 +83,8 @@ fn storm(kind: StormKind, draw: &mut Draw<'_>) -> Fault {
     }
 }
 
-pub(super) fn is_possible(fault: &Fault, settings: &Settings) -> bool {
-    match *fault {
+pub(super) fn check(fault: &Fault, settings: &Settings) -> Possible {
+    let exists = match *fault {
         Fault::PauseClient { client, .. } | Fault::Point { client, .. } => {
             client < settings.clients
         }
@@ -92,7 +92,8 @@ pub(super) fn is_possible(fault: &Fault, settings: &Settings) -> bool {
             first <= last && last < settings.clients
         }
         _ => true,
-    }
+    };
+    exists.then_some(()).ok_or("there are no such clients")
 }
 
 pub(super) fn apply(
@@ -126,7 +127,12 @@ pub(super) fn apply(
             kind,
             count,
         } => {
-            for client in &mut workload.clients[first..=last] {
+            let clients = &mut workload.clients[first..=last];
+            if !clients.iter().any(SimClient::can_submit) {
+                cx.env
+                    .miss("each of the clients was paused, or between two sessions");
+            }
+            for client in clients {
                 client.send_load(kind, count.into(), &mut cx.env.taps, context!(cx))?;
             }
         }

@@ -5,7 +5,7 @@
 //! survive.
 
 use super::draw::Draw;
-use super::injector::HealAfter;
+use super::injector::{DOWN, HealAfter, OVER_BUDGET, Possible, require};
 use crate::handle::Handle;
 use crate::host::{LANES, Refusal, context};
 use sim_core::internal::{IoFault, LieKind, is_snapshot, metadata_file};
@@ -226,67 +226,150 @@ fn loses_data(fault: &Fault) -> bool {
     )
 }
 
-pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
-    let (server, ensemble) = (fault.servers()[0], &mut *cx.ensemble);
-    if ensemble.hosts[server].refusal == Some(Refusal::Foreign)
-        || loses_data(fault) && !ensemble.may_lose_data(server, cx.env)?
+/// Replaces a file name that ends with `*` by the last one with that prefix, which is the newest
+/// snapshot or segment. Full names have hashes, which change with the format.
+pub(super) fn expand_file_name(fault: &mut Fault, cx: &Handle<'_>) {
+    if let Fault::FlipBit { server, file, .. }
+    | Fault::MisdirectWrite { server, file, .. }
+    | Fault::MisdirectRead { server, file, .. }
+    | Fault::BreakSector { server, file, .. } = fault
+        && let Some(prefix) = file.strip_suffix('*')
+        && let Some(host) = cx.ensemble.hosts.get(*server)
     {
-        return Ok(false);
+        let names = host.disk.durable_files().map(|(file, _)| &file.name);
+        if let Some(last) = names.filter(|name| name.starts_with(prefix)).max() {
+            file.clone_from(last);
+        }
     }
-    let is_running = ensemble.is_running(server);
-    let is_stopped = fault.crash().is_some()
-        || fault
-            .servers()
-            .iter()
-            .all(|server| !ensemble.is_running(*server));
-    let (host, oracles) = (&ensemble.hosts[server], &mut ensemble.oracles);
-    let disk = &host.disk;
-    Ok(match fault {
+}
+
+pub(super) fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Violation> {
+    let (server, ensemble) = (fault.servers()[0], &mut *cx.ensemble);
+    require!(
+        ensemble.hosts[server].refusal != Some(Refusal::Foreign),
+        "the server had another server's disk"
+    );
+    require!(
+        !loses_data(fault) || ensemble.may_lose_data(server, cx.env)?,
+        OVER_BUDGET
+    );
+    match fault {
         Fault::SlowDisk { .. }
         | Fault::StallDisk { .. }
         | Fault::StallQueue { .. }
-        | Fault::DiskError { .. } => is_running,
-        Fault::Wipe { .. } => ensemble.is_remembered_without(server, cx.env)?,
-        Fault::LosePromise { .. } => disk.has_promise() && !oracles.has_forgotten(server),
+        | Fault::DiskError { .. } => {
+            require!(ensemble.is_running(server), DOWN);
+        }
+        Fault::Wipe { .. } => {
+            require!(
+                ensemble.is_remembered_without(server, cx.env)?,
+                "no other disk would show that the ensemble exists"
+            );
+        }
+        Fault::LoseSegment { .. }
+        | Fault::CorruptCopy { .. }
+        | Fault::CorruptCopies { .. }
+        | Fault::AddStrayFiles { .. }
+        | Fault::RestoreBackup { .. }
+        | Fault::SwapDisks { .. } => {
+            let is_running = fault.servers().iter().any(|it| ensemble.is_running(*it));
+            require!(
+                fault.crash().is_some() || !is_running,
+                "the server was running, and the line has no `and crash`"
+            );
+        }
+        _ => {}
+    }
+    check_files(fault, server, cx)
+}
+
+/// Whether the disk has what the fault is aimed at.
+fn check_files(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> Result<Possible, Violation> {
+    const NO_FILE: &str = "the disk had no such file";
+    const NO_COPIES: &str = "the disk had no such file with two intact copies";
+    const UNPROVEN: &str = "recovery need not detect damage at that offset";
+    const DAMAGED: &str = "the disk had another fault already";
+    let (hosts, oracles) = (&cx.ensemble.hosts, &mut cx.ensemble.oracles);
+    let (host, disk) = (&hosts[server], &hosts[server].disk);
+    match fault {
+        Fault::LosePromise { .. } => {
+            require!(
+                disk.has_promise() && !oracles.has_forgotten(server),
+                "the disk had no promise"
+            );
+        }
         Fault::FlipBit {
             file, offset, bit, ..
-        } => *bit < 8 && oracles.is_corruptible(server, host, file, *offset)?,
+        } => {
+            require!(*bit < 8, "a byte has the bits 0 to 7");
+            require!(disk.durable_named(file).is_some(), NO_FILE);
+            require!(
+                oracles.is_corruptible(server, host, file, *offset)?,
+                UNPROVEN
+            );
+        }
         Fault::MisdirectWrite { file, offset, .. }
         | Fault::MisdirectRead { file, offset, .. }
         | Fault::BreakSector { file, offset, .. } => {
+            require!(disk.durable_named(file).is_some(), NO_FILE);
             let sectors = oracles.proven_sectors(server, host)?;
-            sectors
-                .iter()
-                .any(|(log, at)| log.name == *file && at == offset)
+            require!(
+                sectors
+                    .iter()
+                    .any(|(log, at)| log.name == *file && at == offset),
+                UNPROVEN
+            );
         }
-        Fault::TruncateSnapshot { .. } => disk.newest_snapshot().is_some(),
-        Fault::LoseSegment { .. } => is_stopped && oracles.proven_segment(server).is_some(),
+        Fault::TruncateSnapshot { .. } => {
+            require!(disk.newest_snapshot().is_some(), "the disk had no snapshot");
+        }
+        Fault::LoseSegment { .. } => {
+            require!(
+                oracles.proven_segment(server).is_some(),
+                "the log had no segment whose loss recovery must detect"
+            );
+        }
         Fault::CorruptCopy { file, copy, .. } => {
-            is_stopped
-                && *copy < 2
-                && disk.has_two_copies(file)
-                && oracles.is_intact(server, host)?
+            require!(*copy < 2, "a file has the copies 0 and 1");
+            require!(disk.has_two_copies(file), NO_COPIES);
+            require!(oracles.is_intact(server, host)?, DAMAGED);
         }
-        Fault::CorruptCopies { file, .. } => is_stopped && disk.has_two_copies(file),
+        Fault::CorruptCopies { file, .. } => {
+            require!(disk.has_two_copies(file), NO_COPIES);
+        }
         // Without an identity file, stray files cannot be told from the remains of lost data.
-        Fault::AddStrayFiles { .. } => is_stopped && disk.has_two_copies("identity"),
+        Fault::AddStrayFiles { .. } => {
+            require!(
+                disk.has_two_copies("identity"),
+                "the disk had no intact identity file"
+            );
+        }
         Fault::LyingDisk { .. } => {
-            host.mistake.is_none() && disk.lies().is_none() && disk.has_promise()
+            require!(host.mistake.is_none() && disk.lies().is_none(), DAMAGED);
+            require!(disk.has_promise(), "the disk had no promise");
         }
-        Fault::RestoreBackup { .. } => is_stopped && disk.lies() == Some(LieKind::OldBackup),
+        Fault::RestoreBackup { .. } => {
+            require!(
+                disk.lies() == Some(LieKind::OldBackup),
+                "no backup had been taken"
+            );
+        }
         Fault::SwapDisks { with, .. } => {
-            let other = &ensemble.hosts[*with];
-            is_stopped
-                && *with != server
-                && host.has_own_files()
-                && other.has_own_files()
-                && disk.lies().is_none()
-                && other.disk.lies().is_none()
-                && oracles.is_intact(server, host)?
-                && oracles.is_intact(*with, other)?
+            let other = &hosts[*with];
+            require!(*with != server, "it names one server twice");
+            require!(
+                host.has_own_files()
+                    && other.has_own_files()
+                    && disk.lies().is_none()
+                    && other.disk.lies().is_none()
+                    && oracles.is_intact(server, host)?
+                    && oracles.is_intact(*with, other)?,
+                DAMAGED
+            );
         }
-        _ => true,
-    })
+        _ => {}
+    }
+    Ok(Ok(()))
 }
 
 pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Violation> {
@@ -335,10 +418,28 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
             cx.ensemble.crash(server, crash, cx.env);
         }
     }
+    if !has_kept_target(fault, server, cx) {
+        cx.env
+            .miss("its crash removed the file that it was aimed at");
+        return Ok(None);
+    }
     Ok(apply_after_crash(fault, server, cx))
 }
 
-/// Does nothing if the crash has removed the file that the fault is aimed at.
+/// A crash may remove the file that the fault is aimed at, or tear its other copy.
+fn has_kept_target(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> bool {
+    let disk = &cx.ensemble.hosts[server].disk;
+    match fault {
+        Fault::MisdirectWrite { file, .. }
+        | Fault::MisdirectRead { file, .. }
+        | Fault::BreakSector { file, .. } => disk.durable_named(file).is_some(),
+        Fault::TruncateSnapshot { .. } => disk.newest_snapshot().is_some(),
+        Fault::LoseSegment { .. } => cx.ensemble.oracles.proven_segment(server).is_some(),
+        Fault::CorruptCopy { file, .. } => disk.has_two_copies(file),
+        _ => true,
+    }
+}
+
 fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealAfter {
     let (host, oracles) = (&mut cx.ensemble.hosts[server], &mut cx.ensemble.oracles);
     let disk = &mut host.disk;
@@ -400,10 +501,7 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
             oracles.on_promise_lost(server);
         }
         Fault::CorruptCopy { ref file, copy, .. } => {
-            // The crash may have torn the other copy.
-            if disk.has_two_copies(file) {
-                disk.flip_bit(&metadata_file(file), copy * 4096 + 20, 1);
-            }
+            disk.flip_bit(&metadata_file(file), copy * 4096 + 20, 1);
         }
         Fault::CorruptCopies { ref file, .. } => {
             disk.lose_copies(file);

@@ -10,11 +10,30 @@ use sim_core::internal::{ConnNumber, Micros};
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind, Family, Fault, FaultKind, Injection};
 use sim_script::names::server_name;
+use sim_script::script::Line;
 use sim_trace::shared_list::Log;
 use sim_trace::trace::Kind;
 
 /// The time after which an applied fault must be healed, or `None` if there is nothing to undo.
 pub(super) type HealAfter = Option<Micros>;
+
+/// Whether a fault can happen now. The error completes "it was skipped, because …".
+pub(crate) type Possible = Result<(), &'static str>;
+
+pub(super) const DOWN: &str = "the server was down";
+pub(super) const OVER_BUDGET: &str =
+    "the ensemble need not survive the loss of this server's data now (the fault budget)";
+
+/// Returns the reason from a family's `check`, unless the condition holds.
+macro_rules! require {
+    ($condition:expr, $why:expr) => {
+        let is_met: bool = $condition;
+        if !is_met {
+            return Ok(Err($why));
+        }
+    };
+}
+pub(super) use require;
 
 #[derive(Clone, Default)]
 pub(crate) struct Injector {
@@ -39,16 +58,17 @@ impl Injector {
         processes::apply(&Fault::Crash { server, crash }, cx);
     }
 
-    /// Returns false if the fault has no target now, or exceeds the fault budget.
+    /// Does nothing if the fault has no target now, or exceeds the fault budget.
     pub(crate) fn inject(
         &mut self,
-        fault: Fault,
+        mut fault: Fault,
         kind: Option<FaultKind>,
         workload: &mut Workload,
         cx: &mut Handle<'_>,
-    ) -> Result<bool, Violation> {
-        if !is_possible(&fault, cx)? {
-            return Ok(false);
+    ) -> Result<Possible, Violation> {
+        disks::expand_file_name(&mut fault, cx);
+        if let Err(why) = check(&fault, cx)? {
+            return Ok(Err(why));
         }
         record(&fault, kind, cx.env);
         cx.ensemble
@@ -76,8 +96,9 @@ impl Injector {
             at: cx.env.queue.now(),
             fault,
             kind,
+            line: Line::default(),
         });
-        Ok(true)
+        Ok(Ok(()))
     }
 
     pub(crate) fn heal(&mut self, number: usize, cx: &mut Handle<'_>) {
@@ -108,22 +129,20 @@ impl Injector {
     }
 }
 
-fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
-    if fault
-        .servers()
-        .iter()
-        .any(|server| *server >= cx.ensemble.hosts.len())
-    {
-        return Ok(false);
-    }
+fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Violation> {
+    let servers = cx.ensemble.hosts.len();
+    require!(
+        fault.servers().iter().all(|server| *server < servers),
+        "there is no such server"
+    );
     match fault.family() {
-        Family::Processes => processes::is_possible(fault, cx),
-        Family::Network => Ok(network::is_possible(fault, &cx.env.net)),
-        Family::Disks => disks::is_possible(fault, cx),
-        Family::Mistakes => mistakes::is_possible(fault, cx),
-        Family::Members => members::is_possible(fault, cx),
-        Family::Clients => Ok(clients::is_possible(fault, &cx.env.settings)),
-        Family::Neighbours => Ok(false),
+        Family::Processes => processes::check(fault, cx),
+        Family::Network => Ok(network::check(fault, &cx.env.net)),
+        Family::Disks => disks::check(fault, cx),
+        Family::Mistakes => mistakes::check(fault, cx),
+        Family::Members => members::check(fault, cx),
+        Family::Clients => Ok(clients::check(fault, &cx.env.settings)),
+        Family::Neighbours => Ok(Err("it needs a second ensemble")),
     }
 }
 

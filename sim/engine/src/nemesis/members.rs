@@ -2,7 +2,7 @@
 //! election result.
 
 use super::draw::Draw;
-use super::injector::HealAfter;
+use super::injector::{HealAfter, Possible, require};
 use crate::handle::Handle;
 use crate::host::Host;
 use sim_oracles::violation::Violation;
@@ -122,38 +122,71 @@ fn roles(draw: &mut Draw<'_>) -> Vec<MemberRole> {
     roles
 }
 
-pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
+pub(super) fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Violation> {
     let ensemble = &mut *cx.ensemble;
-    let can_reconfigure = cx.env.settings.reconfigures && ensemble.leader().is_some();
-    let no_move_pending = ensemble.deployment.moved.is_none();
-    let can_move = |server| no_move_pending && cx.env.net.location(server).site < u8::MAX;
-    Ok(match *fault {
-        Fault::Suggest { server, .. } => ensemble.is_looking(server),
-        Fault::Reconfig { ref roles } => {
-            let has_voter = roles
-                .iter()
-                .any(|role| matches!(role, MemberRole::Voter(1..)));
-            can_reconfigure
-                && has_voter
-                && roles.len() == ensemble.hosts.len()
-                && !ensemble
-                    .oracles
-                    .relies_on_hidden_damage(&members_of(roles), &ensemble.hosts)?
+    if let Fault::Reconfig { .. } | Fault::RestateMembers | Fault::ChangePorts { .. } = fault {
+        require!(
+            cx.env.settings.reconfigures,
+            "it needs `knob reconfigures = true`"
+        );
+        require!(ensemble.leader().is_some(), "no server was leading");
+    }
+    let is_move_pending = ensemble.deployment.moved.is_some();
+    match *fault {
+        Fault::Suggest { server, .. } => {
+            require!(
+                ensemble.is_looking(server),
+                "the server was not in an election"
+            );
         }
-        Fault::RestateMembers | Fault::ChangePorts { .. } => can_reconfigure,
-        Fault::MoveAll => (0..ensemble.hosts.len()).all(can_move),
-        Fault::Move { server } => can_move(server),
-        Fault::CorrectAddresses => !no_move_pending,
-        Fault::LoseName { .. } => ensemble.deployment.lost_name.is_none(),
-        _ => true,
-    })
+        Fault::Reconfig { ref roles } => {
+            let is_voter = |role: &MemberRole| matches!(role, MemberRole::Voter(1..));
+            require!(roles.iter().any(is_voter), "no voter would remain");
+            require!(
+                roles.len() == ensemble.hosts.len(),
+                "it needs one role for each server"
+            );
+            let oracles = &mut ensemble.oracles;
+            require!(
+                !oracles.relies_on_hidden_damage(&members_of(roles), &ensemble.hosts)?,
+                "the new quorums would rely on a damaged disk (the fault budget)"
+            );
+        }
+        Fault::MoveAll | Fault::Move { .. } => {
+            require!(
+                !is_move_pending,
+                "an earlier move was waiting for `correct addresses`"
+            );
+            let has_site = |server| cx.env.net.location(server).site < u8::MAX;
+            let has_sites = match *fault {
+                Fault::Move { server } => has_site(server),
+                _ => (0..ensemble.hosts.len()).all(has_site),
+            };
+            require!(has_sites, "no address was left");
+        }
+        Fault::CorrectAddresses => {
+            require!(is_move_pending, "no server had moved");
+        }
+        Fault::LoseName { .. } => {
+            require!(
+                ensemble.deployment.lost_name.is_none(),
+                "another name was lost already"
+            );
+        }
+        _ => {}
+    }
+    Ok(Ok(()))
 }
 
 pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Violation> {
     match *fault {
-        Fault::Suggest { server, leader } => cx
-            .ensemble
-            .step(server, cx.env, |host, cx| host.suggest(leader, cx))?,
+        Fault::Suggest { server, leader } => {
+            if cx.ensemble.hosts[server].is_paused() {
+                cx.env.miss("the server was paused");
+            }
+            cx.ensemble
+                .step(server, cx.env, |host, cx| host.suggest(leader, cx))?;
+        }
         Fault::Reconfig { ref roles } => {
             reconfigure(cx, |leader, _| leader.with_known_hosts(&members_of(roles)))?;
         }
@@ -177,8 +210,14 @@ fn reconfigure(
     let replica = cx.ensemble.hosts[leader].replica().expect("a leader runs");
     let members = replica.known_members().0.clone();
     let lines = change(&cx.ensemble.hosts[leader], members).to_string();
-    cx.ensemble
-        .step(leader, cx.env, |host, cx| host.propose_members(&lines, cx))
+    let mut refusal = None;
+    cx.ensemble.step(leader, cx.env, |host, cx| {
+        host.propose_members(&lines, |why| refusal = Some(why), cx)
+    })?;
+    if let Some(why) = refusal {
+        cx.env.miss(&why);
+    }
+    Ok(())
 }
 
 fn with_ports(members: Membership, quorum: u16) -> Membership {

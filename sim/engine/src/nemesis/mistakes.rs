@@ -2,7 +2,7 @@
 //! together, so one draw strikes any set of servers.
 
 use super::draw::Draw;
-use super::injector::HealAfter;
+use super::injector::{HealAfter, OVER_BUDGET, Possible, require};
 use crate::ensemble::mistakes::{Change, Harm};
 use crate::handle::Handle;
 use crate::host::Unmounted;
@@ -161,25 +161,31 @@ fn refused_mount(fault: &Fault, cx: &mut Handle<'_>) -> Result<Option<Unmounted>
     Ok((!runs).then_some(Unmounted::Directory(directory)))
 }
 
-pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
+pub(super) fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Violation> {
     let server = fault.servers()[0];
     let host = &cx.ensemble.hosts[server];
-    let is_sound = host.has_own_files()
-        && host.disk.lies().is_none()
-        && cx.ensemble.oracles.is_intact(server, host)?;
-    Ok(match fault {
-        _ if !is_sound => false,
-        Fault::CopyFiles { .. } => true,
+    require!(
+        host.has_own_files()
+            && host.disk.lies().is_none()
+            && cx.ensemble.oracles.is_intact(server, host)?,
+        "the server's disk had another fault already"
+    );
+    match fault {
+        Fault::CopyFiles { .. } => {}
         Fault::MountLate {
             mount: Mount::NewLog,
             ..
-        } => false,
-        _ if refused_mount(fault, cx)?.is_some() => true,
+        } => return Ok(Err("a new log volume cannot be mounted late")),
+        _ if refused_mount(fault, cx)?.is_some() => {}
         _ => {
-            cx.ensemble.may_make_mistake(server, cx.env)?
-                && cx.ensemble.has_target(server, harm(fault).0)
+            require!(cx.ensemble.may_make_mistake(server, cx.env)?, OVER_BUDGET);
+            require!(
+                cx.ensemble.has_target(server, harm(fault).0),
+                "there were no such files"
+            );
         }
-    })
+    }
+    Ok(Ok(()))
 }
 
 pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Violation> {

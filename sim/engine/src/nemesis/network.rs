@@ -2,7 +2,7 @@
 //! leads from one machine to a port of another. A *clog* delays the traffic on one path.
 
 use super::draw::Draw;
-use super::injector::HealAfter;
+use super::injector::{HealAfter, Possible};
 use crate::host::CUT;
 use crate::net::Net;
 use sim_core::internal::{ConnNumber, Dials, Node, Port, Resolution, Side};
@@ -198,18 +198,23 @@ fn fail_dials(dials: Dials, draw: &mut Draw<'_>) -> Fault {
     }
 }
 
-pub(super) fn is_possible(fault: &Fault, net: &Net) -> bool {
-    let exists = |machine| net.node(machine).is_some();
+pub(super) fn check(fault: &Fault, net: &Net) -> Possible {
+    let exists = |machine| {
+        net.node(machine)
+            .map(drop)
+            .ok_or("there is no such machine")
+    };
     match *fault {
-        Fault::Clog { from, to, .. } => exists(from) && exists(to),
+        Fault::Clog { from, to, .. } => exists(from).and(exists(to)),
         Fault::Delay { machine, .. } | Fault::Throttle { machine, .. } => exists(machine),
-        // The simulated network has no path from a machine to itself.
-        Fault::Misresolve { from, instead, .. } => {
-            exists(from) && instead.map(Machine::Server) != Some(from)
+        Fault::Misresolve { from, instead, .. } if instead.map(Machine::Server) == Some(from) => {
+            Err("the simulated network has no path from a machine to itself")
         }
-        _ => fault
-            .conn()
-            .is_none_or(|name| net.open_by_name(name).is_some()),
+        Fault::Misresolve { from, .. } => exists(from),
+        _ => match fault.conn() {
+            Some(name) if net.open_by_name(name).is_none() => Err("the connection was not open"),
+            _ => Ok(()),
+        },
     }
 }
 

@@ -2,7 +2,7 @@
 //! write wrongly, so that its tree diverges.
 
 use super::draw::Draw;
-use super::injector::HealAfter;
+use super::injector::{DOWN, HealAfter, OVER_BUDGET, Possible, require};
 use crate::event::{Event, HostEvent};
 use crate::handle::Handle;
 use crate::host::CUT;
@@ -196,24 +196,34 @@ fn limits(draw: &mut Draw<'_>) -> Limits {
     }
 }
 
-pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
-    Ok(match *fault {
+pub(super) fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Violation> {
+    match *fault {
         Fault::Crash { server, .. }
         | Fault::CrashAtOutput { server, .. }
         | Fault::CrashAtFile { server, .. }
-        | Fault::Pause { server, .. } => cx.ensemble.is_running(server),
-        Fault::CrashInRecovery { server, .. } => !cx.ensemble.is_running(server),
+        | Fault::Pause { server, .. } => {
+            require!(cx.ensemble.is_running(server), DOWN);
+        }
+        Fault::CrashInRecovery { server, .. } => {
+            require!(!cx.ensemble.is_running(server), "the server was running");
+        }
         Fault::Misapply { server } => {
             // Of two voters neither is outvoted, so neither gives up its data.
             let settings = &cx.env.settings;
             let keeps_its_data = settings.voters() < 3 && !settings.reconfigures;
-            cx.ensemble.is_running(server)
-                && settings.tolerates_divergence()
-                && cx.ensemble.oracles.may_diverge(server)
-                && (keeps_its_data || cx.ensemble.may_lose_data(server, cx.env)?)
+            require!(cx.ensemble.is_running(server), DOWN);
+            require!(
+                settings.tolerates_divergence() && cx.ensemble.oracles.may_diverge(server),
+                "this ensemble need not survive a wrong tree on the server"
+            );
+            require!(
+                keeps_its_data || cx.ensemble.may_lose_data(server, cx.env)?,
+                OVER_BUDGET
+            );
         }
-        _ => true,
-    })
+        _ => {}
+    }
+    Ok(Ok(()))
 }
 
 pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> HealAfter {

@@ -6,8 +6,8 @@ use crate::host::context;
 use sim_core::internal::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
-use sim_script::fault::FaultKind;
-use sim_script::script::{Ask, Op, Script};
+use sim_script::fault::{Fault, FaultKind};
+use sim_script::script::{Ask, Line, Op, Script};
 use std::sync::Arc;
 
 #[derive(Clone, Debug)]
@@ -120,21 +120,84 @@ impl World {
 
     /// Gives a client an operation, unless it cannot take one now.
     pub(crate) fn submit(&mut self, client: usize, ask: Ask) -> Result<(), Violation> {
-        let op = Op {
+        let op = self.op_now(client, ask);
+        if self.refusal_of(&op).is_some() {
+            return Ok(());
+        }
+        self.workload.clients[client].submit(&op.ask, &mut self.env.taps, context!(self))?;
+        self.ops.push(op);
+        self.flush()
+    }
+
+    fn op_now(&self, client: usize, ask: Ask) -> Op {
+        Op {
             at: self.env.queue.now(),
             client,
             ask,
-        };
-        if self.migration.as_ref().is_some_and(|it| !it.allows(&op)) {
-            return Ok(());
+            line: Line::default(),
         }
-        let client = self.workload.clients.get_mut(op.client);
-        let Some(client) = client.filter(|client| client.can_submit()) else {
-            return Ok(());
-        };
-        client.submit(&op.ask, &mut self.env.taps, context!(self))?;
-        self.ops.push(op);
-        self.flush()
+    }
+
+    /// Why the client cannot take this operation now.
+    fn refusal_of(&self, op: &Op) -> Option<&'static str> {
+        if self.migration.as_ref().is_some_and(|it| !it.allows(op)) {
+            return Some("the Apache servers of the migration do not support the request");
+        }
+        match self.workload.clients.get(op.client) {
+            None => Some("there is no such client"),
+            Some(client) if !client.has_session() => {
+                Some("the client's session had ended, and its next one had not begun")
+            }
+            Some(client) if !client.can_submit() => Some("the client was paused"),
+            Some(_) => None,
+        }
+    }
+
+    /// Submits a scripted request, and tells a scenario what became of it.
+    pub(crate) fn play_request(
+        &mut self,
+        client: usize,
+        ask: &Ask,
+        line: &Line,
+    ) -> Result<(), Violation> {
+        let op = self.op_now(client, ask.clone());
+        let refusal = self.refusal_of(&op);
+        if let Some(playback) = &mut self.env.playback {
+            match refusal {
+                Some(why) => playback.skip(op.at, line, why),
+                None => playback.on_submitted(self.workload.clients[client].next_ticket(), op),
+            }
+        }
+        self.submit(client, ask.clone())
+    }
+
+    /// Injects a scripted fault, and tells a scenario what became of it.
+    pub(crate) fn play_fault(
+        &mut self,
+        fault: &Fault,
+        kind: Option<FaultKind>,
+        line: &Line,
+    ) -> Result<(), Violation> {
+        if let Some(playback) = &mut self.env.playback {
+            playback.miss = None;
+        }
+        let injected = self.try_inject(fault, kind)?;
+        if let Some(playback) = &mut self.env.playback {
+            let miss = playback.miss.take();
+            match injected.err().or(miss.as_deref()) {
+                Some(why) => playback.skip(self.env.queue.now(), line, why),
+                None => playback.on_injected(fault, line),
+            }
+        }
+        Ok(())
+    }
+
+    /// How many of the script's operations and faults have had their turn.
+    pub(crate) fn played(&self) -> (usize, usize) {
+        match self.director {
+            Director::Seed => (0, 0),
+            Director::Script { ops, faults, .. } => (ops, faults),
+        }
     }
 
     fn schedule_scripted_op(&mut self) {
@@ -160,7 +223,7 @@ impl World {
         let op = script.ops[*ops].clone();
         *ops += 1;
         self.schedule_scripted_op();
-        self.submit(op.client, op.ask)
+        self.play_request(op.client, &op.ask, &op.line)
     }
 
     pub(crate) fn play_scripted_fault(&mut self) -> Result<(), Violation> {
@@ -170,8 +233,7 @@ impl World {
         let injection = script.faults[*faults].clone();
         *faults += 1;
         self.schedule_scripted_fault();
-        self.inject(&injection.fault, injection.kind)?;
-        Ok(())
+        self.play_fault(&injection.fault, injection.kind, &injection.line)
     }
 
     /// The run so far, as a script to play again.

@@ -1,50 +1,46 @@
 //! Rejects the lines that a scenario can play only with a second ensemble, or only without one.
 
-use super::{Scenario, What};
+use super::{ReadError, Scenario, What};
 use crate::fault::{Family, Fault, Partition};
 use crate::script::Ask;
 use client_core::{ClientRequest, CreateMode};
 use std::collections::BTreeSet;
 
-pub(super) fn check(scenario: &Scenario) -> Result<(), String> {
-    let script = &scenario.script;
-    let anchored = scenario
-        .anchored
-        .iter()
-        .filter_map(|line| match &line.what {
-            What::Do(fault) => Some(fault),
-            What::Ask { .. } => None,
+pub(super) fn check(scenario: &Scenario) -> Result<(), ReadError> {
+    let has_neighbours = scenario.script.knobs.neighbours;
+    if let Some(first) = scenario.anchored.first().filter(|_| has_neighbours) {
+        return Err(ReadError {
+            line: first.line.number,
+            what: "`when` lines cannot be played with neighbours".to_owned(),
         });
-    for fault in script.faults.iter().map(|it| &it.fault).chain(anchored) {
-        match (
-            script.knobs.neighbours,
-            fault.family() == Family::Neighbours,
-        ) {
-            (false, true) => return Err(format!("`{fault}` needs `knob neighbours = true`")),
-            (true, false) if !is_shared(fault) => {
-                return Err(format!("`{fault}` cannot be played with neighbours"));
-            }
-            _ => {}
-        }
-    }
-    if !script.knobs.neighbours {
-        return Ok(());
-    }
-    if !scenario.anchored.is_empty() {
-        return Err("`when` lines cannot be played with neighbours".to_owned());
     }
     let mut paths = BTreeSet::new();
-    let are_supported = script.ops.iter().all(|op| match &op.ask {
-        Ask::Close => true,
-        Ask::Request(ClientRequest::Create(create)) => {
-            create.mode == CreateMode::Persistent && paths.insert(&create.path)
-        }
-        Ask::Request(_) => false,
-    });
-    if !are_supported {
-        return Err("with neighbours, clients can only `close`, and `create` persistent znodes with distinct paths".to_owned());
+    for (line, action) in scenario.actions() {
+        let what = match action {
+            What::Do(fault) => match (has_neighbours, fault.family() == Family::Neighbours) {
+                (false, true) => format!("`{fault}` needs `knob neighbours = true`"),
+                (true, false) if !is_shared(&fault) => {
+                    format!("`{fault}` cannot be played with neighbours")
+                }
+                _ => continue,
+            },
+            What::Ask { ask, .. } if !has_neighbours || is_supported(&ask, &mut paths) => continue,
+            What::Ask { .. } => "with neighbours, clients can only `close`, and `create` persistent znodes with distinct paths".to_owned(),
+        };
+        let line = line.number;
+        return Err(ReadError { line, what });
     }
     Ok(())
+}
+
+fn is_supported(ask: &Ask, created: &mut BTreeSet<String>) -> bool {
+    match ask {
+        Ask::Close => true,
+        Ask::Request(ClientRequest::Create(create)) => {
+            create.mode == CreateMode::Persistent && created.insert(create.path.clone())
+        }
+        Ask::Request(_) => false,
+    }
 }
 
 fn is_shared(fault: &Fault) -> bool {

@@ -2,6 +2,7 @@
 
 use super::{Expect, Scenario, What, requests};
 use crate::names::client_name;
+use crate::script::Line;
 use crate::settings::Settings;
 use crate::words::Time;
 use serde_json::Value;
@@ -31,13 +32,19 @@ impl Scenario {
                 let op = ops.next().expect("it was seen");
                 let words = requests::print(&op.ask)?;
                 lines.push(format!(
-                    "at {}: {} {words}",
+                    "at {}: {} {words}{}",
                     Time(op.at),
-                    client_name(op.client)
+                    client_name(op.client),
+                    marker(&op.line)
                 ));
             } else {
                 let injection = faults.next().expect("it was seen");
-                lines.push(format!("at {}: {}", Time(injection.at), injection.fault));
+                lines.push(format!(
+                    "at {}: {}{}",
+                    Time(injection.at),
+                    injection.fault,
+                    marker(&injection.line)
+                ));
             }
         }
         for anchored in &self.anchored {
@@ -47,7 +54,11 @@ impl Scenario {
                 }
                 What::Do(fault) => fault.to_string(),
             };
-            lines.push(format!("when {}: {words}", anchored.fact));
+            lines.push(format!(
+                "when {}: {words}{}",
+                anchored.fact,
+                marker(&anchored.line)
+            ));
         }
         lines.push(format!("faults end at {}", Time(script.knobs.faults_end)));
         lines.push(match &self.expect {
@@ -98,6 +109,10 @@ impl Scenario {
             lines.push(format!("seed {} {}", script.seed, script.profile));
         }
     }
+}
+
+fn marker(line: &Line) -> &'static str {
+    if line.is_optional { " if possible" } else { "" }
 }
 
 fn as_value(value: &impl serde::Serialize) -> Value {

@@ -2,11 +2,11 @@
 //! such as latency.
 
 use super::compat;
+use super::layout::{first_word, strip_if_possible, without_comment};
 use super::{Anchored, Expect, Fact, Scenario, Verdict, What, requests};
 use crate::fault::Injection;
-use crate::names::{client_name, server_name};
 use crate::options::Profile;
-use crate::script::{Op, Script};
+use crate::script::{Line, Op, Script};
 use crate::settings::Settings;
 use crate::words::{Parsed, SyntaxError, Words, duration, invalid, numbered};
 use serde_json::Value;
@@ -16,7 +16,7 @@ use sim_core::internal::{Domain, NoiseRules, Rule};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {what}")]
 pub struct ReadError {
-    /// Counted from 1; 0 for an error in the scenario as a whole.
+    /// Counted from 1.
     pub line: usize,
     pub what: String,
 }
@@ -44,55 +44,32 @@ impl Scenario {
             expect: Expect::Pass,
         };
         scenario.script.knobs.has_scripted_faults = true;
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         for (number, line) in (1..).zip(text.lines()) {
             scenario
-                .read_line(line.trim())
+                .read_line(number, line.trim())
                 .map_err(|SyntaxError(what)| ReadError { line: number, what })?;
         }
-        scenario.check_names()?;
-        super::neighbours::check(&scenario).map_err(|what| ReadError { line: 0, what })?;
+        if text.lines().all(|line| without_comment(line).is_empty()) {
+            return Err(ReadError {
+                line: text.lines().count().max(1),
+                what: "the file ends without a statement; see docs/scenarios.md".to_owned(),
+            });
+        }
+        super::machines::check(&scenario)?;
+        super::neighbours::check(&scenario)?;
         scenario.script.ops.sort_by_key(|op| op.at);
         scenario.script.faults.sort_by_key(|injection| injection.at);
         Ok(scenario)
     }
 
-    /// Checks that the named servers and clients exist.
-    fn check_names(&self) -> Result<(), ReadError> {
-        let knobs = &self.script.knobs;
-        let submitting = self.script.ops.iter().map(|op| op.client);
-        let injected = self.script.faults.iter().map(|injection| &injection.fault);
-        let (mut clients, mut faults) =
-            (submitting.collect::<Vec<_>>(), injected.collect::<Vec<_>>());
-        for anchored in &self.anchored {
-            match &anchored.what {
-                What::Ask { client, .. } => clients.push(*client),
-                What::Do(fault) => faults.push(fault),
-            }
-        }
-        let servers = faults.iter().flat_map(|fault| fault.servers());
-        let unknown = if let Some(client) = clients.iter().find(|client| **client >= knobs.clients)
-        {
-            client_name(*client)
-        } else if let Some(server) = servers
-            .into_iter()
-            .find(|server| *server >= knobs.server_machines())
-        {
-            server_name(server)
-        } else {
-            return Ok(());
-        };
-        Err(ReadError {
-            line: 0,
-            what: format!("there is no {unknown}"),
-        })
-    }
-
-    fn read_line(&mut self, line: &str) -> Parsed<()> {
+    fn read_line(&mut self, number: usize, line: &str) -> Parsed<()> {
         if let Some(title) = line.strip_prefix('#') {
             self.title.push(title.trim().to_owned());
             return Ok(());
         }
-        let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
+        let text = without_comment(line);
+        let (verb, rest) = first_word(text);
         match verb {
             "" => Ok(()),
             "ensemble" => self.read_ensemble(rest),
@@ -100,13 +77,20 @@ impl Scenario {
             "noise" => self.read_noise(rest),
             "seed" => self.read_seed(rest),
             "at" | "when" => {
-                let Some((trigger, what)) = rest.split_once(": ") else {
+                let Some((trigger, what)) = rest.split_once(':') else {
                     return invalid("expected a colon, and then a request or a fault");
                 };
+                let optional = strip_if_possible(what);
+                let what = optional.unwrap_or(what).trim();
+                let line = Line {
+                    number,
+                    text: text.to_owned(),
+                    is_optional: optional.is_some(),
+                };
                 if verb == "at" {
-                    self.read_at(trigger, what)
+                    self.read_at(trigger, what, line)
                 } else {
-                    self.read_when(trigger, what)
+                    self.read_when(trigger, what, line)
                 }
             }
             "faults" => {
@@ -124,11 +108,15 @@ impl Scenario {
     fn read_ensemble(&mut self, rest: &str) -> Parsed<()> {
         let words = &mut Words::of(rest)?;
         let servers: usize = words.number("number of servers")?;
-        words.expect("servers")?;
+        if !words.accept("server") {
+            words.expect("servers")?;
+        }
         let clients: usize = words.number("number of clients")?;
-        words.expect("clients")?;
+        if !words.accept("client") {
+            words.expect("clients")?;
+        }
         words.end()?;
-        if servers == 0 || servers + clients > MACHINES_MAX {
+        if servers == 0 || servers.saturating_add(clients) > MACHINES_MAX {
             return invalid(format_args!("1 to {MACHINES_MAX} servers and clients"));
         }
         self.script.knobs.servers = servers;
@@ -137,13 +125,13 @@ impl Scenario {
     }
 
     fn read_knob(&mut self, rest: &str) -> Parsed<()> {
-        let Some((name, value)) = rest.split_once(" = ") else {
-            return invalid("a knob has a name, ` = ` and a value");
+        let Some((name, value)) = rest.split_once('=') else {
+            return invalid("a knob has a name, `=` and a value");
         };
-        let Some(name) = compat::knob_name(name) else {
+        let Some(name) = compat::knob_name(name.trim()) else {
             return Ok(());
         };
-        let mut value: Value = from_json(value)?;
+        let mut value: Value = from_json(value.trim())?;
         compat::upgrade_knob(name, &mut value);
         let knobs = serde_json::to_value(&self.script.knobs).expect("knobs are plain data");
         let Value::Object(mut knobs) = knobs else {
@@ -167,9 +155,13 @@ impl Scenario {
     }
 
     fn read_noise(&mut self, rest: &str) -> Parsed<()> {
-        let (name, rule) = rest.split_once(' ').unwrap_or((rest, "\"on\""));
+        let (name, rule) = first_word(rest);
         let domain: Domain = from_json(&format!("{name:?}"))?;
-        let rule: Rule = from_json(rule)?;
+        let rule = if rule.is_empty() {
+            Rule::On
+        } else {
+            from_json(rule)?
+        };
         match rule {
             Rule::On => self.script.noise.0.remove(&domain),
             Rule::Off | Rule::Only(_) | Rule::Except(_) => self.script.noise.0.insert(domain, rule),
@@ -186,30 +178,36 @@ impl Scenario {
         words.end()
     }
 
-    fn read_at(&mut self, trigger: &str, what: &str) -> Parsed<()> {
+    fn read_at(&mut self, trigger: &str, what: &str, line: Line) -> Parsed<()> {
         let at = duration(trigger.trim())?;
         match read_action(what)? {
-            What::Ask { client, ask } => self.script.ops.push(Op { at, client, ask }),
+            What::Ask { client, ask } => self.script.ops.push(Op {
+                at,
+                client,
+                ask,
+                line,
+            }),
             What::Do(fault) => self.script.faults.push(Injection {
                 at,
                 fault,
                 kind: None,
+                line,
             }),
         }
         Ok(())
     }
 
-    fn read_when(&mut self, trigger: &str, what: &str) -> Parsed<()> {
+    fn read_when(&mut self, trigger: &str, what: &str, line: Line) -> Parsed<()> {
         let words = &mut Words::of(trigger)?;
         let fact = Fact::read(words)?;
         words.end()?;
         let what = read_action(what)?;
-        self.anchored.push(Anchored { fact, what });
+        self.anchored.push(Anchored { fact, what, line });
         Ok(())
     }
 
     fn read_expect(&mut self, rest: &str) -> Parsed<()> {
-        let (verdict, rule) = rest.split_once(' ').unwrap_or((rest, ""));
+        let (verdict, rule) = first_word(rest);
         let verdict: Verdict = from_json(&format!("{verdict:?}"))?;
         self.expect = match verdict {
             Verdict::Pass => Expect::Pass,
@@ -229,13 +227,12 @@ impl Scenario {
 }
 
 fn read_action(line: &str) -> Parsed<What> {
-    if let Some(json) = line.strip_prefix("do ") {
-        return compat::fault(json).map(What::Do);
+    let (first, rest) = first_word(line);
+    if first == "do" {
+        return compat::fault(rest).map(What::Do);
     }
-    let words = &mut Words::of(line)?;
-    let first = line.split(' ').next().unwrap_or_default();
     if let Ok(client) = numbered(first, "c") {
-        words.next();
+        let words = &mut Words::of(rest)?;
         let ask = requests::read(words)?;
         words.end()?;
         return Ok(What::Ask { client, ask });

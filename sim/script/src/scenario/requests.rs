@@ -75,9 +75,12 @@ pub(super) fn read(words: &mut Words) -> Parsed<Ask> {
     Ok(Ask::Request(request))
 }
 
-/// Fails for a request that has no syntax.
+/// A request as a scenario writes it, without its client.
+///
+/// # Errors
+/// If the request has no syntax.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the rest is in `rare`")]
-pub(super) fn print(ask: &Ask) -> Result<String, String> {
+pub fn print(ask: &Ask) -> Result<String, String> {
     let Ask::Request(request) = ask else {
         return Ok("close".to_owned());
     };
@@ -276,7 +279,8 @@ fn read_data(words: &mut Words) -> Parsed<Option<Vec<u8>>> {
     }
 }
 
-fn print_data(data: Option<&[u8]>) -> String {
+/// Data as a scenario writes it.
+pub fn print_data(data: Option<&[u8]>) -> String {
     let Some(data) = data else {
         return "null".to_owned();
     };
@@ -297,7 +301,8 @@ fn print_data(data: Option<&[u8]>) -> String {
 /// Quotes a path if it would not parse as one word.
 pub(super) fn print_path(path: &str) -> String {
     let is_plain = !path.is_empty()
-        && !path.starts_with('"')
+        && !path.starts_with('#')
+        && !path.contains('"')
         && path.chars().all(|letter| !letter.is_whitespace());
     if is_plain {
         path.to_owned()

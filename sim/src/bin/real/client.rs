@@ -100,8 +100,13 @@ impl RealClient {
         }
     }
 
+    /// Whether it is running, and has or will get a session.
+    pub(crate) fn can_execute(&self, now: Micros) -> bool {
+        self.new_session_at.is_none() && self.paused_until <= now
+    }
+
     pub(crate) fn execute(&mut self, ask: &Ask, now: Micros, capture: &mut Capture) {
-        if self.new_session_at.is_some() || self.paused_until > now {
+        if !self.can_execute(now) {
             return;
         }
         match ask {

@@ -6,7 +6,7 @@ use super::monitor::Mode;
 use super::runner::Runner;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use sim::real::{Blob, LogFile, Operation};
-use sim::{Ask, Fact, Micros, Verdict};
+use sim::{Ask, Micros, Verdict};
 use sim_oracles::rule::Rule;
 use std::collections::BTreeSet;
 use std::fs;
@@ -42,11 +42,11 @@ impl Failure {
         }
     }
 
-    pub(crate) fn fact(fact: &Fact) -> Self {
+    pub(crate) fn skipped(seen: String) -> Self {
         Failure {
             verdict: Verdict::Harness,
             rule: Rule::ScenarioPlayed,
-            seen: format!("`when {fact}` never became true"),
+            seen,
         }
     }
 }

@@ -32,15 +32,31 @@ struct Arguments {
     evidence: Option<PathBuf>,
 }
 
+#[expect(clippy::print_stderr, reason = "like the errors of invalid options")]
 fn main() -> ExitCode {
-    let outcome = parse(std::env::args().skip(1)).and_then(|arguments| run(&arguments));
-    match outcome {
+    let input = parse(std::env::args().skip(1)).and_then(|it| Ok((scenario(&it)?, it)));
+    let (scenario, arguments) = match input {
+        Ok(input) => input,
+        Err(error) => {
+            eprintln!("error: {error}");
+            return ExitCode::from(2);
+        }
+    };
+    match run(&arguments, scenario.as_ref()) {
         Ok(verdict) => exit(verdict),
         Err(what) => {
             println!("{what}");
             exit(Verdict::Harness)
         }
     }
+}
+
+/// `None` if the arguments name a seed, or saved evidence.
+fn scenario(arguments: &Arguments) -> Result<Option<Scenario>, String> {
+    let is_scenario = arguments.launcher.is_some() && arguments.seed.is_none();
+    is_scenario
+        .then(|| sim::read_scenario(&arguments.file))
+        .transpose()
 }
 
 fn parse(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
@@ -76,14 +92,14 @@ fn parse(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
     Ok(arguments)
 }
 
-fn run(arguments: &Arguments) -> Result<Verdict, String> {
+fn run(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Verdict, String> {
     let Some(launcher) = &arguments.launcher else {
         let name = arguments.file.display();
         let evidence: Evidence =
             serde_json::from_str(&text(arguments)?).map_err(|error| format!("{name}: {error}"))?;
         return Ok(print_finding(arguments, &check(&evidence), &[]));
     };
-    let plan = plan(arguments)?;
+    let plan = plan(arguments, scenario)?;
     let milder = plan.milder.clone();
     let is_verbose = !arguments.is_json;
     let runner = Runner::new(
@@ -110,19 +126,18 @@ fn text(arguments: &Arguments) -> Result<String, String> {
     fs::read_to_string(&arguments.file).map_err(|error| format!("{name}: {error}"))
 }
 
-fn plan(arguments: &Arguments) -> Result<Plan, String> {
-    if let Some(seed) = arguments.seed {
+fn plan(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Plan, String> {
+    let Some(scenario) = scenario else {
         let options = Options {
-            seed,
+            seed: arguments.seed.expect("only a seed has no scenario"),
             profile: Profile::Lite,
             trace: Tracing::Off,
         };
         let (_, script) = sim::record(&options);
         return Ok(Plan::of_run(&script, arguments.slower));
-    }
+    };
     let name = arguments.file.display();
-    let scenario = Scenario::read(&text(arguments)?).map_err(|error| format!("{name}: {error}"))?;
-    Plan::of(&scenario, arguments.slower).map_err(|refused| {
+    Plan::of(scenario, arguments.slower).map_err(|refused| {
         let lines = refused.iter().map(|line| format!("\n  {line}"));
         let lines = lines.collect::<String>();
         format!("{name} cannot be played on real servers:{lines}")

@@ -7,7 +7,7 @@ use super::ending::{Failure, logs_of, paths};
 use super::launcher::{Launcher, Layout};
 use super::monitor::{Mode, Monitor};
 use sim::real::{Direction, Evidence, Leadership, Operation, Plan, Target, durable};
-use sim::{Fact, Micros};
+use sim::{Fact, Line, Micros};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -46,6 +46,8 @@ pub(crate) struct Runner {
     repairs: Vec<(Micros, Repair)>,
     leaders: BTreeMap<u32, Leadership>,
     modes: Vec<Option<Mode>>,
+    /// The skipped lines that fail the scenario.
+    complaints: Vec<String>,
     is_verbose: bool,
 }
 
@@ -74,6 +76,7 @@ impl Runner {
             partitions: Vec::new(),
             repairs: Vec::new(),
             leaders: BTreeMap::new(),
+            complaints: Vec::new(),
             modes: vec![None; plan.servers],
             plan,
             target,
@@ -92,29 +95,37 @@ impl Runner {
         let timed = std::mem::take(&mut self.plan.timed);
         // These come from `when` lines: they run in order, each as soon as its condition is true.
         let anchored = std::mem::take(&mut self.plan.anchored);
-        let operations = timed.iter().map(|(_, operation)| operation);
-        let paths = paths(operations.chain(anchored.iter().map(|(_, operation)| operation)));
-        let (mut timed, mut anchored) = (timed.into_iter().peekable(), anchored.into_iter());
-        let mut next = anchored.next();
-        while self.clock.now() < self.plan.ends {
+        let operations = timed.iter().map(|(_, operation, _)| operation);
+        let paths = paths(operations.chain(anchored.iter().map(|(_, operation, _)| operation)));
+        let (mut timed, mut anchored) = (timed.iter().peekable(), anchored.iter().peekable());
+        let mut now = 0;
+        while now < self.plan.ends {
             self.poll()?;
-            let now = self.clock.now();
-            while let Some((_, operation)) = timed.next_if(|(at, _)| *at <= now) {
-                self.perform(&operation)?;
+            now = self.clock.now();
+            let ends = self.plan.ends;
+            while let Some((_, operation, line)) = timed.next_if(|it| it.0 <= now.min(ends)) {
+                self.play(operation, line)?;
             }
-            while let Some((fact, operation)) = next.take() {
-                if !self.is_true(&fact)? {
-                    next = Some((fact, operation));
-                    break;
-                }
-                self.perform(&operation)?;
-                next = anchored.next();
+            while let Some((fact, operation, line)) = anchored.peek()
+                && self.is_true(fact)?
+            {
+                self.play(operation, line)?;
+                anchored.next();
+            }
+        }
+        for (.., line) in timed {
+            self.skip(line, "it does not come before `faults end`");
+        }
+        if let Some((fact, ..)) = anchored.peek() {
+            let why = format!("`{fact}` never held while the faults lasted");
+            for (.., line) in anchored {
+                self.skip(line, &why);
             }
         }
         self.heal()?;
         let mut failure = self.check_recovery(&paths)?;
-        if let (None, Some((fact, _))) = (&failure, &next) {
-            failure = Some(Failure::fact(fact));
+        if failure.is_none() && !self.complaints.is_empty() {
+            failure = Some(Failure::skipped(self.complaints.join("\n")));
         }
         self.finish(failure)
     }
@@ -245,6 +256,51 @@ impl Runner {
         })
     }
 
+    fn play(&mut self, operation: &Operation, line: &Line) -> Result<(), String> {
+        match self.refusal_of(operation) {
+            Some(why) => self.skip(line, why),
+            None => self.perform(operation)?,
+        }
+        Ok(())
+    }
+
+    fn skip(&mut self, line: &Line, why: &str) {
+        // The actions of a seed have no lines.
+        if line.number > 0 {
+            self.log(&format!("skipped line {}, because {why}", line.number));
+        }
+        self.complaints.extend(line.complaint(why));
+    }
+
+    /// Why the operation cannot happen now.
+    fn refusal_of(&self, operation: &Operation) -> Option<&'static str> {
+        match *operation {
+            Operation::Ask { client, .. } => (!self.clients[client].can_execute(self.clock.now()))
+                .then_some("the client was paused, or between two sessions"),
+            // As in simulation, at most a minority may have lost its data.
+            Operation::Kill {
+                server,
+                wipes: true,
+                ..
+            } => {
+                let wiped = self.wiped_at.len() + usize::from(!self.wiped_at.contains_key(&server));
+                (wiped > (self.plan.servers - 1) / 2)
+                    .then_some("too many servers had lost their data")
+            }
+            Operation::Kill { server, .. } | Operation::Pause { server, .. }
+                if !self.is_running[server] =>
+            {
+                Some("the server was down")
+            }
+            Operation::Pause { server, .. } => {
+                self.is_paused[server].then_some("the server was paused already")
+            }
+            Operation::Kill { .. } | Operation::PauseClient { .. } | Operation::Block { .. } => {
+                None
+            }
+        }
+    }
+
     fn perform(&mut self, operation: &Operation) -> Result<(), String> {
         let now = self.clock.now();
         match operation {
@@ -257,12 +313,10 @@ impl Runner {
                 back,
             } => self.kill(*server, *wipes, *back)?,
             Operation::Pause { server, length } => {
-                if self.is_running[*server] && !self.is_paused[*server] {
-                    self.log(&format!("s{} is paused", server + 1));
-                    self.launcher.control("stop", *server)?;
-                    self.is_paused[*server] = true;
-                    self.repairs.push((now + length, Repair::Continue(*server)));
-                }
+                self.log(&format!("s{} is paused", server + 1));
+                self.launcher.control("stop", *server)?;
+                self.is_paused[*server] = true;
+                self.repairs.push((now + length, Repair::Continue(*server)));
             }
             Operation::PauseClient { client, length } => {
                 self.log(&format!("c{} is paused", client + 1));
@@ -282,18 +336,6 @@ impl Runner {
     fn kill(&mut self, server: usize, wipes: bool, back: Option<Micros>) -> Result<(), String> {
         let now = self.clock.now();
         let name = format!("s{}", server + 1);
-        if wipes {
-            // As in simulation, at most a minority may have lost its data.
-            let wiped = self.wiped_at.len() + usize::from(!self.wiped_at.contains_key(&server));
-            if wiped > (self.plan.servers - 1) / 2 {
-                self.log(&format!(
-                    "{name} keeps its data: too many others lost theirs"
-                ));
-                return Ok(());
-            }
-        } else if !self.is_running[server] {
-            return Ok(());
-        }
         if self.is_running[server] {
             self.log(&format!("{name} is killed"));
             self.launcher.control("kill", server)?;

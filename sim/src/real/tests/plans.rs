@@ -12,8 +12,8 @@ fn plan(lines: &str, slower: u64) -> Result<Plan, Vec<String>> {
 
 fn operations(lines: &str) -> Vec<Operation> {
     let plan = plan(lines, 1).expect("a valid plan");
-    let anchored = plan.anchored.into_iter().map(|(_, operation)| operation);
-    let timed = plan.timed.into_iter().map(|(_, operation)| operation);
+    let anchored = plan.anchored.into_iter().map(|(_, operation, _)| operation);
+    let timed = plan.timed.into_iter().map(|(_, operation, _)| operation);
     timed.chain(anchored).collect()
 }
 
@@ -87,7 +87,7 @@ fn slower_servers_have_slower_clients_and_later_faults() {
         "tickTime=600\npreAllocSize=64\nextendedTypesEnabled=true\ninitLimit=7\n"
     );
     assert_eq!(one.timed.len(), 2);
-    let times = |plan: &Plan| plan.timed.iter().map(|(at, _)| *at).collect::<Vec<_>>();
+    let times = |plan: &Plan| plan.timed.iter().map(|(at, ..)| *at).collect::<Vec<_>>();
     assert_eq!(times(&three), [3_000_000, 9_000_000]);
     assert_eq!((one.ends * 3, one.tick * 3), (three.ends, three.tick));
     assert_eq!(one.session_timeout * 3, three.session_timeout);
