@@ -19,6 +19,7 @@ mod network_and_clocks;
 mod one_bad_server;
 mod operator;
 mod output;
+mod scenario_actions;
 mod scenario_files;
 mod scenarios;
 mod scripts;
