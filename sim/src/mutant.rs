@@ -7,7 +7,7 @@ use sim_engine::report::Report;
 use sim_script::options::{Options, Tracing};
 
 /// The reports of those `runs` that fail with the mutant and pass without it; a void run does
-/// neither. The active mutant is global, so no other thread may simulate meanwhile.
+/// neither.
 ///
 /// # Panics
 /// In a build without `--cfg mutants`.
@@ -42,7 +42,7 @@ pub fn shrink_with_mutant(
     shrunk
 }
 
-/// Switches one mutant on, and the remaining mutants off; `""` switches all mutants off.
+/// Switches one mutant on for this thread, and the others off; `""` switches all off.
 #[cfg(mutants)]
 pub fn activate(mutant: &str) {
     zk_types::activate_mutant(mutant);

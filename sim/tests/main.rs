@@ -2,6 +2,7 @@
 
 mod beyond;
 mod catalogue;
+mod command_line;
 mod crashes_and_partitions;
 mod debugger;
 mod diagrams;

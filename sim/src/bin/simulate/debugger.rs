@@ -21,13 +21,8 @@ pub(crate) struct Options {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile", "mutant"])]
     trace: Option<PathBuf>,
     /// Turn on a deliberate bug from sim/mutants.md.
-    #[arg(
-        long,
-        value_name = "NAME",
-        default_value = "",
-        hide_default_value = true
-    )]
-    mutant: String,
+    #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
+    mutant: Option<String>,
     /// Run these commands, separated by `;`, instead of reading standard input. docs/testing.md
     /// lists the commands.
     #[arg(long)]
@@ -39,11 +34,12 @@ pub(crate) struct Options {
 
 /// Debugs the first seed, or a saved trace.
 pub(crate) fn run(options: &Options) -> ExitCode {
+    let mutant = options.mutant.as_deref().unwrap_or_default();
     let trace = match &options.trace {
         Some(file) => fs::read(file)
             .map_err(|error| format!("cannot read {}: {error}", file.display()))
             .and_then(|bytes| Trace::from_bytes(&bytes).map_err(|error| error.to_string())),
-        None => diagrams::record(&options.selection.first(), &options.mutant)
+        None => diagrams::record(&options.selection.first(), mutant)
             .map(|trace| *trace)
             .ok_or_else(|| "the run cannot be recorded".to_owned()),
     };

@@ -2,21 +2,20 @@
 //! range of seeds.
 
 use crate::exit;
-use crate::reports::reports;
+use crate::reports::{attempt, in_parallel};
 use crate::run::{Mode, cores};
-use crate::seeds::{range, seed};
+use crate::seeds::{Seeds, range, seed, untraced};
 use clap::Args;
 use serde::Serialize;
 use sim::{Profile, Verdict};
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::process::ExitCode;
 
 #[derive(Args)]
 pub(crate) struct Options {
     /// Seeds to run with both the swarm and lite profiles, from A up to but not including B.
     #[arg(long, value_name = "A..B", value_parser = range, default_value = "0..2000")]
-    seeds: Range<u64>,
+    seeds: Seeds,
     /// Run one seed with both profiles.
     #[arg(long, value_name = "N", value_parser = seed, conflicts_with = "seeds")]
     seed: Option<u64>,
@@ -39,13 +38,14 @@ struct Row {
 /// Prints the counts for the profiles `swarm`, `lite` and `neighbours`. Fails if a fault never
 /// occurred or a run failed.
 pub(crate) fn run(options: &Options) -> ExitCode {
-    let single_seed = options.seed.map(|seed| seed..seed.saturating_add(1));
+    let single_seed = options.seed.map(|seed| seed..=seed);
     let seeds = single_seed.unwrap_or_else(|| options.seeds.clone());
     let jobs = options.jobs.unwrap_or_else(cores).max(1);
     let mut times: BTreeMap<&str, u64> = BTreeMap::new();
     let mut failed: Vec<String> = Vec::new();
     for profile in [Profile::Swarm, Profile::Lite, Profile::Neighbours] {
-        for (report, _) in reports(&seeds, profile, Mode::Once, jobs) {
+        let run = move |seed| attempt(&untraced(seed, profile), Mode::Once);
+        for (report, _) in in_parallel(seeds.clone(), jobs, run) {
             for (counter, count) in &report.faults {
                 *times.entry(counter).or_default() += count;
             }
@@ -69,7 +69,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
         let text = serde_json::to_string_pretty(&rows).expect("plain data serialises");
         println!("{text}");
     } else {
-        let (seeds, failures) = (seeds.end - seeds.start, failed.len());
+        let (seeds, failures) = (seeds.end() - seeds.start() + 1, failed.len());
         let verdict = if never + failures == 0 {
             "Passed"
         } else {

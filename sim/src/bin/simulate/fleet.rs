@@ -21,6 +21,7 @@ use sim::{Profile, Report, Verdict};
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 use std::iter::Take;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -42,7 +43,7 @@ pub(crate) struct Options {
     seconds: Option<u64>,
     /// Stop after this many runs, even if there is time left.
     #[arg(long, value_name = "N")]
-    runs: Option<usize>,
+    runs: Option<NonZeroUsize>,
     /// Discard earlier results and start at this seed, instead of resuming where this command last
     /// stopped.
     #[arg(long, value_name = "N")]
@@ -54,7 +55,7 @@ pub(crate) struct Options {
     /// Turn on a deliberate bug from sim/mutants.md, and stop at the first run that fails only with
     /// it. This search uses one core, limits CPU time instead of elapsed time, and neither reads
     /// nor saves results.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
     /// Continue after the first run that detects the mutant.
     #[arg(long, requires = "mutant", hide = true)]
@@ -90,7 +91,7 @@ impl Options {
             }
             None => Schedule::new(&Profile::FLEET.map(Weight::of), first_seed),
         };
-        schedule.take(self.runs.unwrap_or(usize::MAX))
+        schedule.take(self.runs.map_or(usize::MAX, usize::from))
     }
 }
 

@@ -8,6 +8,7 @@ mod faults;
 mod fleet;
 mod golden;
 mod mutant;
+mod progress;
 mod reports;
 mod run;
 mod scenarios;
@@ -48,7 +49,8 @@ struct Arguments {
 /// No line is longer than 80 columns, so that a terminal does not wrap it again.
 const EXAMPLES: &str = "\
 Examples:
-  Run one seed, or 200 seeds:
+  Run a new seed, a given one, or 200 seeds:
+    cargo xtask simulate
     cargo xtask simulate --seed 7
     cargo xtask simulate --seeds 0..200
   Turn on a deliberate bug, and show the first run that detects it:
@@ -61,16 +63,13 @@ See docs/testing.md.
 
 Exit codes:
   0   passed, or void: the run left the fault model
-  2   invalid options
+  2   invalid options, or a scenario that cannot be read
   10  a server violated an invariant or panicked
   11  a client saw an inconsistent result
   12  the ensemble did not recover after the faults ended
   13  a resource limit was exceeded
   14  two runs of one seed differed
   15  the simulator itself failed, or too many runs of a search were void";
-
-const NO_MUTANTS: &str =
-    "this build has no mutants: run the command through `cargo xtask simulate`";
 
 #[derive(Subcommand)]
 enum Task {
@@ -119,7 +118,7 @@ fn main() -> ExitCode {
         None => run::run(&arguments.run, run::Mode::Once),
         Some(Task::Twice(options)) => run::run(&options, run::Mode::Twice),
         Some(Task::Faults(options)) => faults::run(&options),
-        Some(Task::Sweep(options)) => exit(sweep::run(&options, &seeds::output_directory())),
+        Some(Task::Sweep(options)) => sweep::run(&options, &seeds::output_directory()),
         Some(Task::Fleet(options)) => fleet::run(&options),
         Some(Task::Shrink(shrinking)) => scenarios::shrink(&shrinking),
         Some(Task::Replay(options)) => debugger::run(&options),
@@ -154,6 +153,12 @@ fn code(verdict: Verdict) -> u8 {
         Verdict::Nondeterminism => 14,
         Verdict::Harness => 15,
     }
+}
+
+/// Reports input with which nothing can run.
+fn usage_error(what: impl core::fmt::Display) -> ExitCode {
+    println!("{what}");
+    ExitCode::from(2)
 }
 
 /// Reports an error of the simulator itself.

@@ -1,48 +1,106 @@
 //! Runs a range of seeds with a mutant (a deliberate bug) switched on, to see whether they detect
 //! it.
 
-use crate::run::Options;
-use crate::seeds::untraced;
-use crate::{diagrams, exit, failure};
+use crate::progress::Progress;
+use crate::reports::{attempt, in_parallel, json_with};
+use crate::run::{Mode, Options};
+use crate::seeds::{Seeds, untraced};
+use crate::{diagrams, exit, failure, internal_error};
+use serde_json::json;
 use sim::{Report, Verdict};
 use std::io;
 use std::process::ExitCode;
 
-/// Prints `killed <seed> <rule>` for the first seed that detects the mutant, or with `--count` for
-/// each.
-pub(crate) fn run(mutant: &str, options: &Options) -> ExitCode {
-    let others = options
-        .selection
-        .seeds()
-        .filter(|seed| Some(*seed) != options.first);
-    let seeds = options.first.into_iter().chain(others);
-    let runs = seeds.map(|seed| untraced(seed, options.selection.profile));
-    let mut verdict = Verdict::Pass;
-    for kill in sim::kills(mutant, runs) {
-        println!("killed {} {}", kill.seed, failure::rule(&kill));
-        verdict = kill.verdict;
-        if !options.count {
-            print!("{}", failure::details(&kill.story));
-        }
-        if let Err(error) = show(mutant, &kill, options) {
-            println!("{error}");
-        }
-        if !options.count {
-            println!("{} --mutant {mutant}", failure::command(&kill));
-            break;
-        }
+pub(crate) const NO_MUTANTS: &str =
+    "this build has no mutants: run the command through `cargo xtask simulate`";
+
+/// Reads the name of a mutant. A misspelt one would switch nothing on, and seem to survive.
+pub(crate) fn name(text: &str) -> Result<String, String> {
+    if cfg!(not(mutants)) {
+        return Err(NO_MUTANTS.to_owned());
     }
-    if verdict == Verdict::Pass {
-        println!("{mutant} survived");
+    let rows = include_str!("../../../mutants.md").lines();
+    let names = rows.filter_map(|row| row.strip_prefix("| `")?.split('`').next());
+    match names.min_by_key(|name| strsim::levenshtein(name, text)) {
+        Some(name) if name == text => Ok(name.to_owned()),
+        nearest => Err(format!(
+            "sim/mutants.md lists no such mutant; the nearest name is `{}`",
+            nearest.unwrap_or_default()
+        )),
     }
-    exit(verdict)
 }
 
-fn show(mutant: &str, kill: &Report, options: &Options) -> io::Result<()> {
-    if options.views.is_empty() {
-        return Ok(());
+/// Prints `killed <seed> <rule>` for the first seed that detects the mutant, or with `--count` for
+/// each. A run that also fails without the mutant detects nothing, but is a failure all the same.
+pub(crate) fn run(mutant: &str, seeds: Seeds, options: &Options, mode: Mode) -> ExitCode {
+    let (name, profile) = (mutant.to_owned(), options.selection.profile);
+    let try_seed = move |seed| {
+        let run = untraced(seed, profile);
+        sim::activate(&name);
+        let report = attempt(&run, mode);
+        sim::activate("");
+        let control = report.failed().then(|| attempt(&run, mode));
+        (report, control)
+    };
+    let mut progress = Progress::new(&seeds);
+    let first = options.first.map(|seed| seed..=seed);
+    let runs = (first.into_iter().chain([seeds]))
+        .flat_map(|seeds| in_parallel(seeds, options.jobs(), try_seed.clone()));
+    let mut failures = Vec::new();
+    for ((report, control), cpu_ms) in runs {
+        let is_kill = control.as_ref().is_some_and(Report::passed);
+        let failure = control.filter(Report::failed);
+        if options.json {
+            let more = json!({"mutant": mutant, "killed": is_kill});
+            progress.suspend(|| println!("{}", json_with(&report, cpu_ms, more)));
+        }
+        if is_kill {
+            let mut shown = Ok(());
+            progress.suspend(|| shown = print_kill(mutant, &report, options));
+            if let Err(error) = shown {
+                return internal_error(error);
+            }
+            failures.push(report.verdict);
+        } else if let Some(failure) = failure {
+            if !options.json {
+                progress.suspend(|| print_other_failure(&failure));
+            }
+            failures.push(failure.verdict);
+        }
+        if !failures.is_empty() && !options.count {
+            break;
+        }
+        progress.advance(failures.len());
     }
-    let trace = diagrams::record(&untraced(kill.seed, kill.profile), mutant);
-    let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
-    diagrams::show(&trace, &options.views)
+    drop(progress);
+    if failures.is_empty() && !options.json {
+        println!("{mutant} survived");
+    }
+    exit(failures.first().copied().unwrap_or(Verdict::Pass))
+}
+
+fn print_kill(mutant: &str, kill: &Report, options: &Options) -> io::Result<()> {
+    let has_story = !options.json && !options.count;
+    if !options.json {
+        println!("killed {} {}", kill.seed, failure::rule(kill));
+    }
+    if has_story {
+        print!("{}", failure::details(&kill.story));
+    }
+    if !options.views.is_empty() {
+        let trace = diagrams::record(&untraced(kill.seed, kill.profile), mutant);
+        let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
+        diagrams::show(&trace, &options.views)?;
+    }
+    if has_story {
+        println!("{} --mutant {mutant}", failure::command(kill));
+    }
+    Ok(())
+}
+
+fn print_other_failure(report: &Report) {
+    let (seed, rule) = (report.seed, failure::rule(report));
+    println!("seed {seed} also fails without the mutant: {rule}");
+    print!("{}", failure::details(&report.story));
+    println!("{}", failure::command(report));
 }

@@ -1,53 +1,42 @@
 //! Runs seeds in parallel, and formats their reports as JSON.
 
 use crate::run::Mode;
-use crate::seeds::{cpu_ms, untraced};
+use crate::seeds::{Seeds, cpu_ms};
 use serde::Serialize;
 use sim::{Options, Profile, Recovery, Report, Verdict};
 use std::collections::BTreeMap;
-use std::ops::Range;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc;
+use std::sync::{Arc, Mutex, mpsc};
 use std::{fs, thread};
 
-/// Runs all seeds, and returns the report and CPU milliseconds of each, in the order of the seeds.
-pub(crate) fn reports(
-    seeds: &Range<u64>,
-    profile: Profile,
-    mode: Mode,
+/// Does `work` for all seeds on `jobs` threads. Returns each result with its CPU milliseconds, in
+/// the order of the seeds. The threads end when the results are dropped.
+pub(crate) fn in_parallel<T: Send + 'static>(
+    seeds: Seeds,
     jobs: usize,
-) -> impl Iterator<Item = (Report, f64)> {
-    let (mut expected, end) = (seeds.start, seeds.end);
-    let (sender, receiver) = mpsc::sync_channel::<(Report, f64)>(jobs * 64);
-    let next = Arc::new(AtomicU64::new(seeds.start));
+    work: impl Fn(u64) -> T + Clone + Send + 'static,
+) -> impl Iterator<Item = (T, f64)> {
+    let (sender, receiver) = mpsc::sync_channel(jobs * 64);
+    let pending = Arc::new(Mutex::new(seeds.clone()));
     for _ in 0..jobs {
-        let (sender, next) = (sender.clone(), next.clone());
+        let (sender, pending, work) = (sender.clone(), pending.clone(), work.clone());
         thread::spawn(move || {
-            loop {
-                let seed = next.fetch_add(1, Ordering::Relaxed);
-                if seed >= end {
-                    return;
-                }
+            let next = || pending.lock().expect("a range does not panic").next();
+            while let Some(seed) = next() {
                 let before = cpu_ms();
-                let report = attempt(&untraced(seed, profile), mode);
-                let cpu_ms = cpu_ms() - before;
-                if sender.send((report, cpu_ms)).is_err() {
+                let result = (work(seed), cpu_ms() - before);
+                if sender.send((seed, result)).is_err() {
                     return;
                 }
             }
         });
     }
-    drop(sender);
     let mut out_of_order = BTreeMap::new();
-    std::iter::from_fn(move || {
+    seeds.map(move |seed| {
         loop {
-            if let Some(report) = out_of_order.remove(&expected) {
-                expected += 1;
-                return Some(report);
+            if let Some(result) = out_of_order.remove(&seed) {
+                return result;
             }
-            let report = receiver.recv().ok()?;
-            out_of_order.insert(report.0.seed, report);
+            out_of_order.extend([receiver.recv().expect("every seed has a result")]);
         }
     })
 }
@@ -69,7 +58,7 @@ pub(crate) fn attempt(options: &Options, mode: Mode) -> Report {
 }
 
 #[derive(Serialize)]
-struct Line<'r> {
+struct Line<'r, More> {
     seed: u64,
     profile: Profile,
     verdict: Verdict,
@@ -89,10 +78,17 @@ struct Line<'r> {
     faults: &'r BTreeMap<&'static str, u64>,
     drawn: &'r str,
     story: &'r [String],
+    #[serde(flatten)]
+    more: More,
 }
 
 /// A report as one line of JSON.
 pub(crate) fn json(report: &Report, cpu_ms: f64) -> String {
+    json_with(report, cpu_ms, ())
+}
+
+/// Like [`json`], with the fields of `more` at the end.
+pub(crate) fn json_with(report: &Report, cpu_ms: f64, more: impl Serialize) -> String {
     let line = Line {
         seed: report.seed,
         profile: report.profile,
@@ -112,6 +108,7 @@ pub(crate) fn json(report: &Report, cpu_ms: f64) -> String {
         faults: &report.faults,
         drawn: &report.drawn,
         story: &report.story,
+        more,
     };
     serde_json::to_string(&line).expect("plain data serialises")
 }

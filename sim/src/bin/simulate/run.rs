@@ -1,10 +1,11 @@
 //! Runs one seed or a range of seeds, and reports failures.
 
 use crate::diagrams::{self, Views};
-use crate::reports::{json, reports};
-use crate::seeds::{Selection, now, output_directory, untraced};
+use crate::progress::Progress;
+use crate::reports::{attempt, in_parallel, json};
+use crate::seeds::{Seeds, Selection, draw, now, output_directory, untraced};
 use crate::totals::{Totals, wrapped};
-use crate::{NO_MUTANTS, exit, failure, internal_error, scenarios};
+use crate::{exit, failure, internal_error, mutant, scenarios};
 use clap::Args;
 use sim::{Report, Verdict};
 use std::path::PathBuf;
@@ -24,7 +25,7 @@ pub(crate) struct Options {
     scenario: Option<PathBuf>,
     /// Print one JSON object per run instead of text.
     #[arg(long)]
-    json: bool,
+    pub(crate) json: bool,
     #[command(flatten)]
     pub(crate) views: Views,
     /// How many runs to execute in parallel. The default is the number of cores.
@@ -34,7 +35,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "FOLDER", hide = true)]
     pictures: Option<PathBuf>,
     /// Turn on a deliberate bug from sim/mutants.md, and stop at the first seed that detects it.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = mutant::name)]
     pub(crate) mutant: Option<String>,
     /// Try this seed first.
     #[arg(long, value_name = "N", requires = "mutant", hide = true)]
@@ -42,6 +43,12 @@ pub(crate) struct Options {
     /// Continue after the first seed that detects the mutant.
     #[arg(long, requires = "mutant", hide = true)]
     pub(crate) count: bool,
+}
+
+impl Options {
+    pub(crate) fn jobs(&self) -> usize {
+        self.jobs.unwrap_or_else(cores).max(1)
+    }
 }
 
 /// How each seed is run.
@@ -52,64 +59,85 @@ pub(crate) enum Mode {
 }
 
 pub(crate) fn run(options: &Options, mode: Mode) -> ExitCode {
-    if options.mutant.is_some() && cfg!(not(mutants)) {
-        return internal_error(NO_MUTANTS);
-    }
     if let Some(file) = &options.scenario {
         sim::activate(options.mutant.as_deref().unwrap_or_default());
-        return scenarios::play(file, options.mutant.as_deref(), &options.views);
+        return scenarios::play(&scenarios::Play {
+            file,
+            mutant: options.mutant.as_deref(),
+            views: &options.views,
+            is_json: options.json,
+            mode,
+        });
     }
-    if let Some(mutant) = &options.mutant {
-        return crate::mutant::run(mutant, options);
+    let seeds = options.selection.seeds().unwrap_or_else(|| {
+        let seed = draw();
+        // Before the run, which may hang. A JSON object names its seed.
+        if !options.json {
+            println!("Drew seed {seed}; `--seed {seed}` repeats this run.");
+        }
+        seed..=seed
+    });
+    match &options.mutant {
+        Some(name) => mutant::run(name, seeds, options, mode),
+        None => run_seeds(seeds, options, mode).map_or_else(internal_error, exit),
     }
-    seeds(options, mode)
 }
 
-/// Runs the seeds; exits with the verdict of the lowest failing seed.
-fn seeds(options: &Options, mode: Mode) -> ExitCode {
+/// Runs the seeds, and prints each failure as it occurs. Returns the verdict of the first one.
+fn run_seeds(seeds: Seeds, options: &Options, mode: Mode) -> io::Result<Verdict> {
     let started = now();
-    let (seeds, profile) = (options.selection.seeds(), options.selection.profile);
-    let is_one = seeds.end - seeds.start == 1;
-    let jobs = options.jobs.unwrap_or_else(cores).max(1);
+    let (first, profile) = (*seeds.start(), options.selection.profile);
+    let is_one = first == *seeds.end();
+    let mut progress = Progress::new(&seeds);
     let mut totals = Totals::default();
     let mut failures: Vec<Report> = Vec::new();
-    for (report, cpu_ms) in reports(&seeds, profile, mode, jobs) {
+    let run = move |seed| attempt(&untraced(seed, profile), mode);
+    for (report, cpu_ms) in in_parallel(seeds, options.jobs(), run) {
         totals.add(&report);
-        if options.json {
-            println!("{}", json(&report, cpu_ms));
-        } else if is_one {
-            print_one(&report, options);
-        }
+        progress.suspend(|| match (options.json, is_one, report.failed()) {
+            (true, ..) => println!("{}", json(&report, cpu_ms)),
+            (false, true, _) => print_one(&report),
+            (false, false, true) => print_failure(&report, failures.len(), options),
+            (false, false, false) => {}
+        });
         if report.failed() {
             failures.push(report);
         }
+        progress.advance(failures.len());
     }
-    if !options.json {
+    drop(progress);
+    if !options.json && !is_one {
         let how = match mode {
             Mode::Once => format!("profile {profile}"),
             Mode::Twice => format!("profile {profile}, each run twice"),
         };
-        let seconds = started.elapsed().as_secs_f64();
-        if !is_one {
-            print!("{}", totals.headline(&how, seconds));
+        let gap = if failures.is_empty() { "" } else { "\n" };
+        let headline = totals.headline(&how, started.elapsed().as_secs_f64());
+        print!("{gap}{headline}");
+    }
+    if !options.json && failures.is_empty() {
+        print!("{}", totals.details());
+    }
+    if !options.views.is_empty() {
+        let seed = failures.first().map_or(first, |report| report.seed);
+        let trace = diagrams::record(&untraced(seed, profile), "");
+        let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
+        diagrams::show(&trace, &options.views)?;
+    }
+    let Some(failure) = failures.first() else {
+        return Ok(Verdict::Pass);
+    };
+    // The output ends with a command.
+    match (options.json, is_one) {
+        (true, _) => {}
+        (false, true) => print_failure(failure, 0, options),
+        (false, false) => {
+            let seeds: Vec<String> = failures.iter().map(|it| it.seed.to_string()).collect();
+            println!("Failed seeds: {}", seeds.join(" "));
+            println!("{}", failure::command(failure));
         }
-        if failures.is_empty() {
-            print!("{}", totals.details());
-        }
     }
-    if !options.views.is_empty()
-        && let Err(error) = show_first(&failures, options)
-    {
-        return internal_error(error);
-    }
-    if !options.json {
-        print_failures(&failures, options);
-    }
-    exit(
-        failures
-            .first()
-            .map_or(Verdict::Pass, |report| report.verdict),
-    )
+    Ok(failure.verdict)
 }
 
 /// How many runs can execute at once.
@@ -118,7 +146,7 @@ pub(crate) fn cores() -> usize {
 }
 
 /// The verdict of a single run, and what the run was.
-fn print_one(report: &Report, options: &Options) {
+fn print_one(report: &Report) {
     let (seed, profile) = (report.seed, report.profile);
     let run = format!("seed {seed}, profile {profile}");
     match report.void_reason {
@@ -127,7 +155,7 @@ fn print_one(report: &Report, options: &Options) {
         None => println!("Passed: {run}"),
     }
     if !report.failed() {
-        let settings = sim::drawn(&options.selection.first());
+        let settings = sim::drawn(&untraced(seed, profile));
         print!("{}", wrapped("Setup: ", &settings));
     }
     println!(
@@ -140,17 +168,10 @@ fn print_one(report: &Report, options: &Options) {
     println!("Trace hash: {:032x}", report.trace_hash);
 }
 
-/// Prints the first failures in full, and saves their diagrams. The output ends with a command.
-fn print_failures(failures: &[Report], options: &Options) {
-    if failures.len() > STORIES_MAX {
-        let seeds: Vec<String> = failures
-            .iter()
-            .map(|report| report.seed.to_string())
-            .collect();
-        println!("\nFailed seeds: {}", seeds.join(" "));
-    }
-    for report in failures.iter().take(STORIES_MAX) {
-        println!("\nseed {} failed: {}", report.seed, failure::rule(report));
+/// Prints a failure, in full and with diagrams unless several came `before` it.
+fn print_failure(report: &Report, before: usize, options: &Options) {
+    println!("\nseed {} failed: {}", report.seed, failure::rule(report));
+    if before < STORIES_MAX {
         print!("{}", failure::details(&report.story));
         match save_diagrams(report, options) {
             Ok(files) => {
@@ -160,8 +181,8 @@ fn print_failures(failures: &[Report], options: &Options) {
             }
             Err(error) => println!("  cannot write the diagrams: {error}"),
         }
-        println!("{}", failure::command(report));
     }
+    println!("{}", failure::command(report));
 }
 
 fn save_diagrams(report: &Report, options: &Options) -> io::Result<Vec<PathBuf>> {
@@ -170,13 +191,4 @@ fn save_diagrams(report: &Report, options: &Options) -> io::Result<Vec<PathBuf>>
         Some(trace) => diagrams::save(&trace, &directory),
         None => Ok(Vec::new()),
     }
-}
-
-/// Writes the requested views of the first failure, or else of the first seed.
-fn show_first(failures: &[Report], options: &Options) -> io::Result<()> {
-    let first = options.selection.first();
-    let seed = failures.first().map_or(first.seed, |first| first.seed);
-    let trace = diagrams::record(&untraced(seed, first.profile), "");
-    let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
-    diagrams::show(&trace, &options.views)
 }

@@ -1,10 +1,13 @@
 //! Scenarios at the command line: playing a scenario, and shrinking a failing seed to a scenario.
 
 use crate::diagrams::{self, Views};
-use crate::seeds::{now, profile, seed, untraced};
+use crate::reports;
+use crate::run::Mode;
+use crate::seeds::{cpu_ms, now, profile, seed, untraced};
 use crate::{exit, failure, internal_error};
 use clap::Args;
-use sim::{Profile, Scenario, Tracing, Verdict};
+use serde_json::json;
+use sim::{Outcome, Profile, Scenario, Tracing, Verdict};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -29,8 +32,25 @@ pub(crate) struct ShrinkOptions {
     out: Option<PathBuf>,
 }
 
-pub(crate) fn play(file: &Path, mutant: Option<&str>, views: &Views) -> ExitCode {
-    run_file(file, mutant, views).map_or_else(internal_error, exit)
+/// How to play a scenario file.
+pub(crate) struct Play<'p> {
+    pub(crate) file: &'p Path,
+    /// Only for the command that repeats the run; the caller turns it on.
+    pub(crate) mutant: Option<&'p str>,
+    pub(crate) views: &'p Views,
+    pub(crate) is_json: bool,
+    pub(crate) mode: Mode,
+}
+
+#[expect(clippy::print_stderr, reason = "like the errors of invalid options")]
+pub(crate) fn play(play: &Play<'_>) -> ExitCode {
+    match sim::read_scenario(play.file) {
+        Ok(scenario) => run_and_print(&scenario, play).map_or_else(internal_error, exit),
+        Err(error) => {
+            eprintln!("error: {error}");
+            ExitCode::from(2)
+        }
+    }
 }
 
 pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
@@ -38,46 +58,77 @@ pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
 }
 
 /// Runs a scenario, and prints its result and transcript.
-fn run_file(file: &Path, mutant: Option<&str>, views: &Views) -> Result<Verdict, String> {
-    let name = file.display();
-    let text = fs::read_to_string(file).map_err(|error| format!("{name}: {error}"))?;
-    let scenario = Scenario::read(&text).map_err(|error| format!("{name}: {error}"))?;
-    let outcome = sim::run_scenario(&scenario);
+fn run_and_print(scenario: &Scenario, play: &Play<'_>) -> Result<Verdict, String> {
+    let name = play.file.display().to_string();
+    let before = cpu_ms();
+    let mut outcome = sim::run_scenario(scenario);
+    let hash = outcome.report.trace_hash;
+    if play.mode == Mode::Twice && sim::run_scenario(scenario).report.trace_hash != hash {
+        outcome.report.verdict = Verdict::Nondeterminism;
+        outcome.surprise = Some("two runs had different trace hashes".to_owned());
+    }
+    if outcome.surprise.is_some() && !outcome.report.failed() {
+        outcome.report.verdict = Verdict::Harness;
+    }
+    if play.is_json {
+        println!("{}", as_json(&name, &outcome, cpu_ms() - before));
+    } else {
+        print_transcript(&name, &outcome);
+    }
+    let mutant = play.mutant.map(|name| format!(" --mutant {name}"));
+    let command = format!(
+        "cargo xtask simulate --scenario {name}{}",
+        mutant.unwrap_or_default()
+    );
+    if !play.views.is_empty() {
+        let traced = sim::trace_scenario(scenario, Tracing::Full);
+        let mut trace = traced.report.trace.ok_or("the run cannot be recorded")?;
+        trace.header.command.clone_from(&command);
+        diagrams::show(&trace, play.views).map_err(|error| error.to_string())?;
+    }
+    if outcome.surprise.is_none() {
+        return Ok(Verdict::Pass);
+    }
+    if !play.is_json {
+        // The story's notes are already in the transcript.
+        let mut story = outcome.report.story;
+        story.retain(|line| line.starts_with(char::is_alphabetic));
+        print!("{}", failure::details(&story));
+        println!("{command}");
+    }
+    Ok(outcome.report.verdict)
+}
+
+fn print_transcript(name: &str, outcome: &Outcome) {
     match (&outcome.surprise, outcome.report.void_reason) {
         (None, None) => println!("Passed: {name} ran as expected"),
         (None, Some(reason)) => {
             println!("Void: {name} ran as expected, and left the fault model: {reason}");
         }
-        (Some(surprise), _) => println!("FAILED: {name}: {surprise}"),
+        (Some(surprises), _) => {
+            for surprise in surprises.lines() {
+                println!("FAILED: {name}: {surprise}");
+            }
+        }
     }
     for line in &outcome.transcript {
         println!("{line}");
     }
-    let mutant = mutant.map(|name| format!(" --mutant {name}"));
-    let command = format!(
-        "cargo xtask simulate --scenario {name}{}",
-        mutant.unwrap_or_default()
-    );
-    if !views.is_empty() {
-        let traced = sim::trace_scenario(&scenario, Tracing::Full);
-        let mut trace = traced.report.trace.ok_or("the run cannot be recorded")?;
-        trace.header.command.clone_from(&command);
-        diagrams::show(&trace, views).map_err(|error| error.to_string())?;
-    }
-    if outcome.surprise.is_none() {
-        return Ok(Verdict::Pass);
-    }
-    // The story's notes are already in the transcript.
-    let mut story = outcome.report.story;
-    story.retain(|line| line.starts_with(char::is_alphabetic));
-    print!("{}", failure::details(&story));
-    println!("{command}");
-    let verdict = outcome.report.verdict;
-    Ok(if verdict.is_failure() {
-        verdict
-    } else {
-        Verdict::Harness
-    })
+}
+
+/// The object of a seed's run, with the scenario's own results.
+fn as_json(name: &str, outcome: &Outcome, cpu_ms: f64) -> String {
+    let skipped = outcome.skipped.iter().map(|it| {
+        let line = &it.line;
+        json!({"line": line.number, "text": line.text, "why": it.why, "is_optional": line.is_optional})
+    });
+    let more = json!({
+        "scenario": name,
+        "failure": outcome.surprise,
+        "skipped": Vec::from_iter(skipped),
+        "transcript": outcome.transcript,
+    });
+    reports::json_with(&outcome.report, cpu_ms, more)
 }
 
 /// Shrinks a failing seed, and prints the remaining scenario.

@@ -3,38 +3,46 @@
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use sim::{Options, Profile, Tracing};
-use std::ops::Range;
+use std::hash::{BuildHasher, RandomState};
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::{env, fs};
+
+/// Not a `Range`, which cannot contain the largest seed.
+pub(crate) type Seeds = RangeInclusive<u64>;
 
 /// Independent runs, each decided by its seed.
 #[derive(Args, Clone)]
 pub(crate) struct Selection {
     /// The seed: a decimal number or a commit hash (only the hash's first 16 digits are used).
+    /// Without it, a run draws a new seed and prints it.
     #[arg(long, value_name = "N", value_parser = seed, conflicts_with = "seeds")]
     seed: Option<u64>,
     /// A range of seeds, from A up to but not including B.
     #[arg(long, value_name = "A..B", value_parser = range)]
-    seeds: Option<Range<u64>>,
+    seeds: Option<Seeds>,
     /// The kind of run: its size, workload and faults.
     #[arg(long, default_value = "swarm", value_parser = profile())]
     pub(crate) profile: Profile,
 }
 
 impl Selection {
-    /// The seeds of the runs; seed 0 by default.
-    pub(crate) fn seeds(&self) -> Range<u64> {
-        match (self.seed, &self.seeds) {
-            (Some(seed), _) => seed..seed.saturating_add(1),
-            (None, Some(seeds)) => seeds.clone(),
-            (None, None) => 0..1,
-        }
+    /// The seeds that were asked for, if any.
+    pub(crate) fn seeds(&self) -> Option<Seeds> {
+        self.seed.map(|seed| seed..=seed).or(self.seeds.clone())
     }
 
+    /// The first run; that of seed 0 by default.
     pub(crate) fn first(&self) -> Options {
-        untraced(self.seeds().start, self.profile)
+        let seed = self.seeds().map_or(0, |seeds| *seeds.start());
+        untraced(seed, self.profile)
     }
+}
+
+/// A new seed, short enough to type.
+pub(crate) fn draw() -> u64 {
+    RandomState::new().hash_one(()) >> 32
 }
 
 pub(crate) fn untraced(seed: u64, profile: Profile) -> Options {
@@ -70,25 +78,33 @@ pub(crate) fn profile() -> impl TypedValueParser<Value = Profile> {
 }
 
 /// Reads a range of seeds.
-pub(crate) fn range(text: &str) -> Result<Range<u64>, String> {
+pub(crate) fn range(text: &str) -> Result<Seeds, String> {
     let (from, to) = text
         .split_once("..")
         .ok_or_else(|| format!("{text} is not a range: write it as A..B"))?;
-    let range = seed(from)?..seed(to)?;
-    if range.is_empty() {
+    let (from, to) = (seed(from)?, seed(to)?);
+    if from >= to {
         return Err(format!(
             "{text} is empty: the range A..B does not include B"
         ));
     }
-    Ok(range)
+    Ok(from..=to - 1)
 }
 
 /// Reads a seed: a decimal number, or the name of a commit, of which 16 digits count.
 pub(crate) fn seed(text: &str) -> Result<u64, String> {
-    let head = text.get(..text.len().min(16)).unwrap_or_default();
-    text.parse()
-        .or_else(|_| u64::from_str_radix(head, 16))
-        .map_err(|_| format!("{text} is not a seed: give a decimal number or a commit hash"))
+    // Git abbreviates to no fewer than four digits. `1e3` and a number that overflows are mistakes.
+    let is_commit = text.len() >= 4
+        && text.bytes().all(|digit| digit.is_ascii_hexdigit())
+        && (text.len() >= 40 || text.bytes().any(|digit| digit.is_ascii_alphabetic()));
+    let seed = if is_commit {
+        u64::from_str_radix(&text[..text.len().min(16)], 16)
+    } else {
+        text.parse()
+    };
+    seed.map_err(|_| {
+        format!("{text} is not a seed: give a decimal number below 2^64, or a commit hash")
+    })
 }
 
 /// The default directory for diagrams and reports.
@@ -141,12 +157,14 @@ mod tests {
         let commit = "0502987a1b2c3d4e5f60718293a4b5c6d7e8f901";
         assert_eq!(seed(commit), Ok(0x0502_987a_1b2c_3d4e));
         assert_eq!(seed("ed6b583"), Ok(0xed6_b583));
-        assert!(seed("seven").is_err() && seed("").is_err());
+        for wrong in ["seven", "", "1e3", "18446744073709551616"] {
+            assert!(seed(wrong).is_err(), "{wrong}");
+        }
     }
 
     #[test]
     fn a_range_of_seeds_leaves_its_end_out() {
-        assert_eq!(range("3..7"), Ok(3..7));
+        assert_eq!(range("3..7"), Ok(3..=6));
         for wrong in ["3-7", "0..0", "7..3", "..", "0..x"] {
             assert!(range(wrong).is_err(), "{wrong}");
         }

@@ -1,10 +1,11 @@
 //! `simulate sweep`: repeats a fixed run, crashing the servers at a different step each time.
 
-use crate::{diagrams, now};
+use crate::{diagrams, exit, internal_error, now, usage_error};
 use clap::Args;
 use serde::Serialize;
 use sim::{Boundary, CrashRun, Sweep, SweepCounts, Tracing, Unsynced, Verdict};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::sync::mpsc;
 use std::thread;
 
@@ -31,8 +32,8 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=64))]
     jobs: u64,
     /// Turn on a deliberate bug from sim/mutants.md.
-    #[arg(long, value_name = "NAME", default_value = "")]
-    mutant: String,
+    #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
+    mutant: Option<String>,
     /// Stop at the first failure.
     #[arg(long)]
     first: bool,
@@ -63,10 +64,10 @@ struct Summary<'c> {
     seconds: f64,
 }
 
-/// Runs the sweep, and returns the verdict of the first failure.
-pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
+/// Runs the sweep, and exits with the verdict of the first failure.
+pub(crate) fn run(options: &Options, directory: &Path) -> ExitCode {
     let started = now();
-    sim::activate(&options.mutant);
+    sim::activate(options.mutant.as_deref().unwrap_or_default());
     let mut failures: Vec<CrashRun> = Vec::new();
     let result = sweep(options, |crash| {
         if options.json {
@@ -79,11 +80,9 @@ pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
         !options.first
     });
     let counts = match result {
+        Ok(counts) if counts.runs == 0 => return usage_error("the sweep has no such step"),
         Ok(counts) => counts,
-        Err(what) => {
-            println!("{what}");
-            return Verdict::Harness;
-        }
+        Err(what) => return internal_error(what),
     };
     failures.sort_by_key(|crash| (crash.boundary.number, crash.unsynced, crash.down));
     let summary = Summary {
@@ -104,7 +103,7 @@ pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
         print_failures(&failures, options, directory);
     }
     let first = failures.first();
-    first.map_or(Verdict::Pass, |crash| crash.report.verdict)
+    exit(first.map_or(Verdict::Pass, |crash| crash.report.verdict))
 }
 
 /// Runs the sweep on `--jobs` threads until `each` returns false.
@@ -119,7 +118,9 @@ fn sweep(
             let (at, every, sender) = (options.at, options.every, sender.clone());
             let mut sweep = Sweep::default();
             sweep.outcomes = options.outcome.map_or(sweep.outcomes, |one| vec![one]);
+            let mutant = options.mutant.clone().unwrap_or_default();
             thread::spawn(move || {
+                sim::activate(&mutant);
                 let mut is_wanted = true;
                 let chosen = |number: u64| match at {
                     Some(at) => job == 0 && at == number,
@@ -198,9 +199,9 @@ fn description(crash: &CrashRun) -> String {
 
 fn command(crash: &CrashRun, options: &Options) -> String {
     let mut command = crash.command();
-    if !options.mutant.is_empty() {
+    if let Some(mutant) = &options.mutant {
         command.push_str(" --mutant ");
-        command.push_str(&options.mutant);
+        command.push_str(mutant);
     }
     command
 }

@@ -2,9 +2,10 @@
 //! All profiles search for a sample of the mutants (deliberate bugs), and each gets a share in
 //! proportion to those it detects ("kills") first.
 
+use crate::internal_error;
+use crate::mutant::NO_MUTANTS;
 use crate::schedule::{Schedule, Weight};
 use crate::seeds::{cpu_ms, for_cpu_seconds, untraced};
-use crate::{NO_MUTANTS, internal_error};
 use clap::Args;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};

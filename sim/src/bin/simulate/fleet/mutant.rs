@@ -3,15 +3,12 @@
 
 use super::Options;
 use crate::seeds::{cpu_ms, for_cpu_seconds};
-use crate::{NO_MUTANTS, exit, failure, internal_error};
+use crate::{exit, failure};
 use serde_json::{Value, json};
 use sim::{Report, Verdict};
 use std::process::ExitCode;
 
 pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
-    if cfg!(not(mutants)) {
-        return internal_error(NO_MUTANTS);
-    }
     let started = cpu_ms();
     let mut runs = 0_u64;
     let schedule = options.schedule(options.from.unwrap_or(0));
