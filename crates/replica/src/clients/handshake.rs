@@ -329,6 +329,12 @@ impl Clients {
         self.effects.push_back(Effect::Close(conn));
     }
 
+    /// The session that a connection's unanswered handshake asks to resume.
+    pub(crate) fn resuming(&self, conn: ConnId) -> Option<SessionId> {
+        let opening = self.opening_of(conn)?;
+        (!opening.is_new).then_some(opening.session)
+    }
+
     fn opening_of(&self, conn: ConnId) -> Option<Opening> {
         match self.connections.get(conn)?.phase {
             Phase::Opening(opening) => Some(opening),

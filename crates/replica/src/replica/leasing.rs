@@ -157,7 +157,16 @@ impl Replica {
     pub(super) fn close_unconfirmed_if_due(&mut self) {
         if self.order.lease_deadline().is_some_and(|at| at <= self.now) {
             let is_exempt = self.clients.mode() == Mode::ReadOnly;
+            // A client asks for its own timeout again, which may be too short for the leader to
+            // confirm that its session has expired. It would then never learn that.
+            let handshake_min = self.session_timeout_min().unwrap_or_default();
             let conns = self.clients.timeouts(self.state.sessions());
+            let conns = conns.map(|(conn, timeout)| match self.clients.resuming(conn) {
+                Some(session) if !self.state.sessions().contains(session) => {
+                    (conn, timeout.max(handshake_min))
+                }
+                Some(_) | None => (conn, timeout),
+            });
             self.order
                 .close_unconfirmed(self.now, conns.filter(|_| !is_exempt));
         }
