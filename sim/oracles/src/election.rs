@@ -113,6 +113,9 @@ impl Votes {
         let serves = matches!(zab.role, Role::Leading { .. } | Role::Following { .. });
         if serves && previous_role != Some(zab.role) {
             inbox.lost = 0;
+        } else if zab.role == Role::Looking {
+            // A peer that asks to follow says so too, even if its link closes afterwards.
+            inbox.lost |= links.waiting_without_vote();
         }
         inbox.has_joined = zab.standing != Standing::Fresh;
         inbox.end_step();

@@ -373,9 +373,9 @@ impl Links {
         self.waiting | self.with_learners(Link::may_promise) & !bit(self.server)
     }
 
-    /// The peers that have asked to follow this server, and have lost data.
+    /// The peers that have asked to follow this server, and have said that they are no members.
     pub(crate) fn waiting_without_vote(&self) -> Servers {
-        self.with_learners(|link| link.has_sent_follower_info() && !link.may_promise())
+        self.with_learners(|link| link.has_sent_follower_info() && !link.is_member())
             & !bit(self.server)
     }
 

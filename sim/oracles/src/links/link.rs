@@ -134,6 +134,10 @@ impl Link {
         matches!(self.standing, Some(VoterState::Fresh | VoterState::Member))
     }
 
+    pub(super) fn is_member(&self) -> bool {
+        self.standing == Some(VoterState::Member)
+    }
+
     /// Whether the learner counts in the leader's quorums, provided that the configuration gives it
     /// a vote.
     pub(super) fn counts(&self) -> bool {
