@@ -10,7 +10,7 @@ mod scenario_file;
 mod shrink;
 
 pub use self::catalogue::{CatalogueEntry, catalogue};
-pub use self::mutant::{activate, kills, shrink_with_mutant};
+pub use self::mutant::{activate, kills, shrink_with_mutant, take_reached};
 pub use self::recordings::replay_recording;
 pub use self::run::{
     record, run, run_scenario, run_script, run_script_with_tape, run_twice, run_with_hash_salt,
@@ -33,7 +33,7 @@ pub use sim_script::fault::{
     Crash, CrashKind, Fault, Injection, Limits, MemberRole, Partition, StormKind,
 };
 pub use sim_script::names::{ConnName, Machine};
-pub use sim_script::options::{Options, Profile, Tracing};
+pub use sim_script::options::{Options, Profile, Tracing, Variant};
 pub use sim_script::scenario::{Anchored, Expect, Fact, ReadError, Scenario, Verdict, What};
 pub use sim_script::script::{Ask, Line, Op, Script};
 pub use sim_script::settings::{

@@ -5,6 +5,7 @@ use crate::run::{record, run, run_script};
 use crate::shrink::{Shrunk, shrink};
 use sim_engine::report::Report;
 use sim_script::options::{Options, Tracing};
+use std::collections::BTreeSet;
 
 /// The reports of those `runs` that fail with the mutant and pass without it; a void run does
 /// neither.
@@ -58,4 +59,12 @@ pub fn activate(mutant: &str) {
         mutant.is_empty(),
         "mutant {mutant:?} needs a build with --cfg mutants"
     );
+}
+
+/// The probes that this thread has reached since the last call; none without `--cfg mutants`.
+pub fn take_reached() -> BTreeSet<&'static str> {
+    #[cfg(mutants)]
+    return zk_types::probes::take_reached();
+    #[cfg(not(mutants))]
+    BTreeSet::new()
 }

@@ -4,7 +4,7 @@ use sim_core::internal::Tape;
 use sim_engine::report::Report;
 use sim_engine::run as engine;
 use sim_engine::scenario::{self, Outcome};
-use sim_neighbours::{draw, play};
+use sim_neighbours::play;
 use sim_oracles::rule::Rule;
 use sim_script::options::{Options, Profile, Tracing};
 use sim_script::scenario::{Scenario, Verdict};
@@ -20,8 +20,7 @@ pub fn record(options: &Options) -> (Report, Script) {
     if options.profile != Profile::Neighbours {
         return engine::record(options);
     }
-    let script = draw(options.seed);
-    (run_script(&script, options.trace), script)
+    sim_neighbours::record(options, 0)
 }
 
 /// Runs a seed with other keys in the hash tables of its servers. The run must be the same.
@@ -29,7 +28,7 @@ pub fn run_with_hash_salt(options: &Options, salt: u64) -> Report {
     if options.profile != Profile::Neighbours {
         return engine::run_with_hash_salt(options, salt);
     }
-    play(&draw(options.seed), options.trace, salt).report
+    sim_neighbours::record(options, salt).0
 }
 
 /// Runs one seed twice; the verdict is [`Verdict::Nondeterminism`] if the trace hashes differ.

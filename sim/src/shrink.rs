@@ -224,9 +224,8 @@ impl Shrinker<'_> {
                 break;
             }
             let options = Options {
-                seed,
                 profile: self.best.profile,
-                trace: Tracing::Off,
+                ..Options::seed(seed)
             };
             let (report, mut script) = crate::run::record(&options);
             self.tries += 1;
@@ -251,9 +250,8 @@ mod tests {
     #[test]
     fn a_run_that_passes_is_not_shrunk() {
         let (_, script) = crate::run::record(&Options {
-            seed: 1,
             profile: crate::Profile::Lite,
-            trace: Tracing::Off,
+            ..Options::seed(1)
         });
         assert_eq!(shrink(script, &mut || true, &mut |_| true), None);
     }

@@ -59,3 +59,41 @@ fn a_search_for_a_mutant_prints_json_and_stops_at_the_kill() {
     assert_eq!(kills.count(), 1);
     assert_eq!(runs.last().unwrap()["killed"], true);
 }
+
+#[cfg(mutants)]
+#[test]
+fn an_aimed_search_fails_unless_it_reaches_its_probe() {
+    let search = "fleet --from 0 --runs 2 --profile quiet --json --out aimed --near";
+    let summary = &objects(&simulate(&format!("{search} bootstrap-begins"), 0).0)[0];
+    assert_eq!(summary["near"]["reached"], 2);
+    let summary = &objects(&simulate(&format!("{search} fault-in-a-restore"), 15).0)[0];
+    let never = summary["probes"]["never_reached"].as_array().unwrap();
+    assert!(never.contains(&"fault-in-a-restore".into()));
+    let (_, err) = simulate(&format!("{search} fault-in-restore"), 2);
+    assert!(err.contains("`fault-in-a-restore`"), "{err}");
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_printed_command_repeats_a_variant() {
+    let mut hashes = std::collections::BTreeSet::new();
+    for variant in ["", " --settings 2", " --settings 2 --noise 9"] {
+        let mutant = "--json --mutant commit-without-a-quorum";
+        let runs = objects(&simulate(&format!("--seeds 2..50{variant} {mutant}"), 10).0);
+        let kill = runs.last().unwrap();
+        let command = kill["story"].as_array().unwrap().last().unwrap();
+        let options = command
+            .as_str()
+            .unwrap()
+            .strip_prefix("cargo xtask simulate ");
+        let again = objects(&simulate(&format!("{} {mutant}", options.unwrap()), 10).0);
+        assert_eq!(again[0]["chain"], kill["chain"]);
+        hashes.insert(kill["chain"].to_string());
+    }
+    assert!(hashes.len() > 1);
+}
+
+#[test]
+fn a_run_without_a_script_cannot_have_other_noise() {
+    simulate("--seed 1 --profile recipes --noise 2", 2);
+}

@@ -1,6 +1,6 @@
 //! Helpers that several test modules share.
 
-use sim::{ConnName, Machine, Options, Port, Profile, Report, Stage, Tracing};
+use sim::{ConnName, Machine, Options, Port, Profile, Report, Stage};
 
 /// How often the named fault or effect occurred in the run.
 pub(crate) fn counter(report: &Report, name: &str) -> u64 {
@@ -19,8 +19,7 @@ pub(crate) fn follower_conn(stage: &mut Stage) -> ConnName {
 
 pub(crate) fn options(seed: u64, profile: Profile) -> Options {
     Options {
-        seed,
         profile,
-        trace: Tracing::Off,
+        ..Options::seed(seed)
     }
 }

@@ -74,9 +74,9 @@ fn the_events_of_stories_have_no_debug_text() {
     for profile in [Profile::Lite, Profile::Operator, Profile::Migration] {
         for seed in 0..4 {
             let report = sim::run(&Options {
-                seed,
                 profile,
                 trace: Tracing::Full,
+                ..Options::seed(seed)
             });
             let mut events = report.trace.expect("tracing is on").events;
             // Traffic can contain any bytes.

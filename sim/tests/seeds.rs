@@ -3,7 +3,6 @@
 use crate::helpers::options;
 use sim::{Checkpoint, Options, Profile, Report, Tracing};
 use sim_oracles::rule::{Family, Rule};
-use sim_script::fault::InProgress;
 
 #[test]
 fn the_same_seed_is_the_same_run() {
@@ -88,13 +87,17 @@ fn degraded_runs_check_all_availability_rules() {
     assert!(is_covered, "no run checks {unchecked:?}");
 }
 
+#[cfg(mutants)]
 #[test]
 fn faults_hit_everything_that_they_are_aimed_at() {
-    let mut missed = Vec::from(InProgress::ALL.map(|state| state.counters().1));
+    let mut missed = xtask::probes::in_sources().unwrap();
+    missed.retain(|name, _| name.starts_with("fault-in-a-"));
+    assert!(missed.len() >= sim_script::fault::InProgress::ALL.len());
     let is_covered = (0..1_000).any(|seed| {
         let profile = [Profile::Lite, Profile::Operator][usize::from(seed % 2 == 1)];
-        let report = sim::run(&options(seed, profile));
-        missed.retain(|counter| !report.faults.contains_key(counter));
+        sim::run(&options(seed, profile));
+        let reached = sim::take_reached();
+        missed.retain(|name, _| !reached.contains(name.as_str()));
         missed.is_empty()
     });
     assert!(is_covered, "no run had a {missed:?}");

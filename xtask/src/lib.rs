@@ -1,7 +1,8 @@
-//! Helpers shared by the development tools: building and running programs, and a client protocol
-//! codec.
+//! Helpers shared by the development tools: building and running programs, finding probes, and a
+//! client protocol codec.
 
 pub mod codec;
+pub mod probes;
 
 use anyhow::{Context, Result, bail, ensure};
 use std::ffi::OsStr;
@@ -146,9 +147,8 @@ pub enum Search {
     Long,
 }
 
-/// Builds the simulator and returns its path. The build for a long search has the mutants only if
-/// it `needs_mutants`.
-pub fn build_simulator(search: Search, needs_mutants: bool) -> Result<PathBuf> {
+/// Builds the simulator and returns its path. Both builds have the probes and mutants.
+pub fn build_simulator(search: Search) -> Result<PathBuf> {
     let mut command = cargo();
     command.args(["build", "--bin", "simulate"]);
     let directory = if search == Search::Short {
@@ -157,21 +157,12 @@ pub fn build_simulator(search: Search, needs_mutants: bool) -> Result<PathBuf> {
     } else {
         eprintln!("building simulate with full optimisation");
         command.args(["--profile", "dist", "--package", "sim"]);
-        if needs_mutants {
-            with_mutants(&mut command);
-            "mutants/dist"
-        } else {
-            "dist"
-        }
+        with_mutants(&mut command);
+        "mutants/dist"
     };
     run(&mut command)?;
     let name = format!("simulate{}", std::env::consts::EXE_SUFFIX);
     Ok(target().join(directory).join(name))
-}
-
-/// Builds the simulator with mutants for a long search, and returns its path.
-pub fn build_mutants() -> Result<PathBuf> {
-    build_simulator(Search::Long, true)
 }
 
 /// Makes a cargo command compile the mutants, in a separate target directory.
@@ -193,6 +184,21 @@ pub fn llvm_tool(name: &str) -> Result<PathBuf> {
         "{name} not found: run `rustup component add llvm-tools`"
     );
     Ok(tool)
+}
+
+/// Fails with the nearest name unless `name` is one of `names`.
+pub fn check_name(
+    kind: &str,
+    name: &str,
+    names: impl Iterator<Item: AsRef<str>>,
+) -> Result<(), String> {
+    let nearest = names.min_by_key(|known| strsim::levenshtein(known.as_ref(), name));
+    match nearest.as_ref().map_or("", AsRef::as_ref) {
+        nearest if nearest == name => Ok(()),
+        nearest => Err(format!(
+            "`{name}` is no {kind}; the nearest name is `{nearest}`"
+        )),
+    }
 }
 
 /// A command as typed in a shell.

@@ -1,7 +1,7 @@
 //! Rejects misspelt names and empty ranges, before a build that may take minutes.
 
 use std::fs;
-use xtask::root;
+use xtask::probes::{self, Kind};
 
 /// `main` exits with 2 after this kind of error.
 type Usage = Result<(), lexopt::Error>;
@@ -10,6 +10,7 @@ type Usage = Result<(), lexopt::Error>;
 pub(crate) fn check_options(args: &[&str]) -> Usage {
     let is_for_mutants = args.first() == Some(&"mutants");
     values(args, "--mutant").try_for_each(check_mutant)?;
+    values(args, "--near").try_for_each(|name| probes::check(Kind::Probe, name))?;
     values(args, "--seeds").try_for_each(check_range)?;
     if is_for_mutants {
         let lists = values(args, "--only");
@@ -48,20 +49,12 @@ pub(crate) fn check_range(range: &str) -> Usage {
 
 /// A misspelt mutant would switch nothing on, and seem to survive.
 pub(crate) fn check_mutant(mutant: &str) -> Usage {
-    let table = fs::read_to_string(root().join("sim/mutants.md"))
-        .map_err(|error| format!("cannot read sim/mutants.md: {error}"))?;
-    let rows = table.lines();
-    let names = rows.filter_map(|row| row.strip_prefix("| `")?.split('`').next());
-    check("mutant in sim/mutants.md", mutant, names)
+    Ok(probes::check(Kind::Mutant, mutant)?)
 }
 
 /// Fails with the nearest name unless `name` is one of `names`.
 pub(crate) fn check(kind: &str, name: &str, names: impl Iterator<Item: AsRef<str>>) -> Usage {
-    let nearest = names.min_by_key(|known| strsim::levenshtein(known.as_ref(), name));
-    match nearest.as_ref().map_or("", AsRef::as_ref) {
-        nearest if nearest == name => Ok(()),
-        nearest => Err(format!("`{name}` is no {kind}; the nearest name is `{nearest}`").into()),
-    }
+    Ok(xtask::check_name(kind, name, names)?)
 }
 
 #[cfg(test)]
@@ -84,6 +77,15 @@ mod tests {
             let error = error(args).expect(args);
             assert!(error.ends_with("`commit-without-a-quorum`"), "{error}");
         }
+    }
+
+    #[test]
+    fn a_mutant_is_a_probe_but_a_probe_is_no_mutant() {
+        assert_eq!(error("fleet --near commit-without-a-quorum"), None);
+        assert_eq!(error("fleet --near fault-in-a-restore"), None);
+        assert!(error("fleet --mutant fault-in-a-restore").is_some());
+        let error = error("fleet --near=fault-in-restore").unwrap();
+        assert!(error.ends_with("`fault-in-a-restore`"), "{error}");
     }
 
     #[test]

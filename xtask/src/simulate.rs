@@ -29,9 +29,7 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
     let texts = texts(args);
     names::check_options(&texts)?;
     let building = || "simulate: building".to_owned();
-    let simulator = with_progress(building, || {
-        build_simulator(search(&texts), has_mutant(&texts))
-    })?;
+    let simulator = with_progress(building, || build_simulator(search(&texts)))?;
     // In the caller's directory: arguments may contain relative paths.
     let status = Command::new(simulator).args(args).status();
     let status = status.context("cannot start the simulator")?;
@@ -64,10 +62,6 @@ fn search(args: &[&str]) -> Search {
     } else {
         Search::Short
     }
-}
-
-fn has_mutant(args: &[&str]) -> bool {
-    args.first() == Some(&"weights") || names::values(args, "--mutant").next().is_some()
 }
 
 #[cfg(test)]
@@ -107,13 +101,5 @@ mod tests {
         ] {
             assert_eq!(search(&texts(&args(long))), Search::Long, "{long}");
         }
-    }
-
-    #[test]
-    fn the_mutant_option_is_detected() {
-        assert!(has_mutant(&texts(&args("--seed 3 --mutant ack-early"))));
-        assert!(has_mutant(&texts(&args("shrink --mutant=ack-early"))));
-        assert!(has_mutant(&texts(&args("weights"))));
-        assert!(!has_mutant(&texts(&args("--seeds 0..3"))));
     }
 }

@@ -4,7 +4,7 @@ use serde::Serialize;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
-use sim_script::options::{Options, Profile};
+use sim_script::options::{Options, Profile, Variant};
 use sim_script::scenario::Verdict;
 use sim_trace::story::command;
 use sim_trace::trace::{Header, Trace};
@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 pub struct Report {
     pub seed: u64,
     pub profile: Profile,
+    #[serde(skip_serializing_if = "Variant::is_plain")]
+    pub variant: Variant,
     pub verdict: Verdict,
     /// How the run left the fault model, if it did. It may have failed nevertheless.
     pub void_reason: Option<&'static str>,
@@ -54,6 +56,7 @@ impl Report {
         Report {
             seed: options.seed,
             profile: options.profile,
+            variant: options.variant,
             verdict: Verdict::Harness,
             void_reason: None,
             rule: Some(Rule::NoSimulatorPanic.to_string()),
@@ -92,6 +95,15 @@ impl Report {
             story: self.story.clone(),
         };
         self.trace = Some(trace);
+    }
+
+    /// The options that repeat the run, without a trace.
+    pub fn options(&self) -> Options {
+        Options {
+            profile: self.profile,
+            variant: self.variant,
+            ..Options::seed(self.seed)
+        }
     }
 
     /// False for a void run, like [`Report::failed`].

@@ -32,6 +32,17 @@ pub fn record(options: &Options) -> (Report, Script) {
     (report, world.script())
 }
 
+/// The script of the run that `options` vary, with another seed for its noise.
+pub(crate) fn script_with_noise(options: &Options, seed: u64) -> Script {
+    let mut original = options.clone();
+    (original.variant.noise, original.trace) = (None, Tracing::Off);
+    let (_, script) = record(&original);
+    // What the original reached must not count for its variant.
+    #[cfg(mutants)]
+    zk_types::probes::take_reached();
+    Script { seed, ..script }
+}
+
 /// Runs a seed with other keys in the hash tables of its servers. The run must be the same.
 pub fn run_with_hash_salt(options: &Options, salt: u64) -> Report {
     let mut world = World::new(options);
@@ -43,11 +54,7 @@ pub fn run_with_hash_salt(options: &Options, salt: u64) -> Report {
 
 /// Runs a script to its verdict. A recorded script repeats the events of the recorded run.
 pub fn run_script(script: &Script, trace: Tracing) -> Report {
-    let options = Options {
-        seed: script.seed,
-        profile: script.profile,
-        trace,
-    };
+    let options = script.options(trace);
     let noise = Noise::new(script.seed, &script.noise);
     let mut world = World::play(Arc::new(script.clone()), noise, trace);
     finish(&options, &mut world)
@@ -56,11 +63,7 @@ pub fn run_script(script: &Script, trace: Tracing) -> Report {
 /// As [`run_script`]; also returns the random choices that differed from their defaults, and the
 /// executed part of the script.
 pub fn run_script_with_tape(script: &Script) -> (Report, Tape, Script) {
-    let options = Options {
-        seed: script.seed,
-        profile: script.profile,
-        trace: Tracing::Off,
-    };
+    let options = script.options(Tracing::Off);
     let noise = Noise::new(script.seed, &script.noise).taped();
     let mut world = World::play(Arc::new(script.clone()), noise, Tracing::Off);
     let report = finish(&options, &mut world);
@@ -105,8 +108,8 @@ pub fn run_twice(options: &Options) -> Report {
         let window = one.env.trace_hash.differs_within(&other.env.trace_hash);
         second.story.extend(difference(options, window));
         let command = format!(
-            "cargo xtask simulate twice --seed {} --profile {}",
-            options.seed, options.profile
+            "cargo xtask simulate twice --seed {} --profile {}{}",
+            options.seed, options.profile, options.variant
         );
         second.story.push(command);
     }
@@ -145,7 +148,7 @@ fn difference(options: &Options, window: Range<u64>) -> Vec<String> {
 
 /// A seed's settings, in one line.
 pub fn drawn(options: &Options) -> String {
-    Settings::draw(options.seed, options.profile).describe()
+    Settings::draw(options.settings_seed(), options.profile).describe()
 }
 
 /// Runs a seed, and records the processes of its servers in directories below `directory`.
@@ -189,6 +192,7 @@ pub(crate) fn report(
     let mut report = Report {
         seed: options.seed,
         profile: options.profile,
+        variant: options.variant,
         verdict,
         void_reason: world.ensemble.void.map(Void::reason),
         rule: violation.map(|it| it.rule.to_string()),

@@ -9,7 +9,7 @@ use crate::world::World;
 use sim_core::internal::Noise;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_script::options::{Options, Tracing};
+use sim_script::options::Tracing;
 use sim_script::scenario::{Anchored, Expect, Fact, Scenario, Verdict, What};
 use std::sync::Arc;
 use zab_core::Role;
@@ -27,11 +27,7 @@ pub struct Outcome {
 
 pub fn run_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
     let script = &scenario.script;
-    let options = Options {
-        seed: script.seed,
-        profile: script.profile,
-        trace,
-    };
+    let options = script.options(trace);
     let noise = Noise::new(script.seed, &script.noise);
     let mut world = World::play(Arc::new(script.clone()), noise, trace);
     world.env.playback = Some(Box::default());

@@ -16,7 +16,7 @@ use sim_core::internal::{Micros, Noise, Survival};
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind, Fault};
 use sim_script::names::server_name;
-use sim_script::options::{Options, Tracing};
+use sim_script::options::Tracing;
 use sim_script::scenario::Scenario;
 use sim_script::script::Script;
 use std::sync::Arc;
@@ -277,11 +277,7 @@ impl Sweep {
 
     /// Crashes a server in the next step, and finishes the run.
     fn crash(&self, before: &World, boundary: &Boundary, crash: Crash) -> Report {
-        let options = Options {
-            seed: self.script.seed,
-            profile: self.script.profile,
-            trace: self.trace,
-        };
+        let options = self.script.options(self.trace);
         let mut world = before.clone();
         let mut report = run::finish_with(&options, &mut world, |world| {
             plan_crash(world, boundary.server, boundary.place, crash)?;

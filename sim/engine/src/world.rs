@@ -76,7 +76,12 @@ use lend;
 
 impl World {
     pub(crate) fn new(options: &Options) -> Self {
-        let settings = Settings::draw(options.seed, options.profile);
+        if let Some(seed) = options.variant.noise {
+            let script = crate::run::script_with_noise(options, seed);
+            let noise = Noise::new(seed, &script.noise);
+            return World::play(Arc::new(script), noise, options.trace);
+        }
+        let settings = Settings::draw(options.settings_seed(), options.profile);
         let noise = Noise::new(options.seed, &NoiseRules::default());
         let mut world = World::build(noise, options.profile, settings, options.trace);
         if options.profile == Profile::Recipes {
@@ -363,7 +368,7 @@ impl World {
             .inject(fault.clone(), kind, workload, lend!(self))?;
         if injected.is_ok() {
             self.availability.on_fault(self.env.queue.now(), fault);
-            self.count_hits(fault);
+            self.probe_hits(fault);
             self.flush()?;
         }
         Ok(injected)

@@ -11,5 +11,4 @@ mod run;
 mod server;
 mod site;
 
-pub use self::draw::draw;
-pub use self::run::{Played, play};
+pub use self::run::{Played, play, record};

@@ -38,12 +38,22 @@ pub struct Played {
 /// Runs a script to its verdict. `hash_salt` keys the hash tables of the servers, and must not
 /// change the run.
 pub fn play(script: &Script, trace: Tracing, hash_salt: u64) -> Played {
-    Tally::default().resume();
-    let options = Options {
-        seed: script.seed,
-        profile: script.profile,
-        trace,
+    play_as(script, &script.options(trace), hash_salt)
+}
+
+/// Draws the script of a seed, and plays it.
+pub fn record(options: &Options, hash_salt: u64) -> (Report, Script) {
+    let script = Script {
+        seed: options.seed,
+        ..crate::draw::draw(options.settings_seed())
     };
+    (play_as(&script, options, hash_salt).report, script)
+}
+
+/// `options` name the run in its report.
+fn play_as(script: &Script, options: &Options, hash_salt: u64) -> Played {
+    Tally::default().resume();
+    let trace = options.trace;
     let servers = script.knobs.server_machines();
     let notes = Notes::new(trace, servers, servers);
     let mut run = Run {
@@ -65,7 +75,7 @@ pub fn play(script: &Script, trace: Tracing, hash_salt: u64) -> Played {
     };
     let report = panics::catch(|| {
         let outcome = run.play(script);
-        run.report(&options, outcome.err().as_ref())
+        run.report(options, outcome.err().as_ref())
     });
     Played {
         report: report.unwrap_or_else(|panic| Report::of_harness(&options, &panic)),
@@ -471,6 +481,7 @@ impl Run {
         let mut report = Report {
             seed: options.seed,
             profile: options.profile,
+            variant: options.variant,
             verdict,
             void_reason: self.site.void.map(Void::reason),
             rule: violation.map(|it| it.rule.to_string()),

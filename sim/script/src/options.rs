@@ -9,7 +9,37 @@ use serde::{Deserialize, Serialize};
 pub struct Options {
     pub seed: u64,
     pub profile: Profile,
+    pub variant: Variant,
     pub trace: Tracing,
+}
+
+/// How a run differs from the one that its seed alone gives.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Variant {
+    /// The seed that draws the settings, instead of the run's own.
+    pub settings: Option<u64>,
+    /// Records the run as a script, and plays that with the noise of this seed.
+    pub noise: Option<u64>,
+}
+
+impl Variant {
+    /// Whether the seed alone decides the run.
+    pub fn is_plain(&self) -> bool {
+        *self == Variant::default()
+    }
+}
+
+/// The options on a command line, each after a space.
+impl fmt::Display for Variant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(seed) = self.settings {
+            write!(f, " --settings {seed}")?;
+        }
+        if let Some(seed) = self.noise {
+            write!(f, " --noise {seed}")?;
+        }
+        Ok(())
+    }
 }
 
 impl Options {
@@ -18,8 +48,14 @@ impl Options {
         Options {
             seed,
             profile: Profile::Swarm,
+            variant: Variant::default(),
             trace: Tracing::Off,
         }
+    }
+
+    /// The seed that draws the settings.
+    pub fn settings_seed(&self) -> u64 {
+        self.variant.settings.unwrap_or(self.seed)
     }
 }
 
@@ -75,6 +111,14 @@ impl Profile {
 
     /// The profiles that `fleet` runs.
     pub const FLEET: [Profile; 12] = Profile::ALL;
+
+    /// Whether its runs have scripts, and noise that can differ when they are played.
+    pub fn can_vary_noise(self) -> bool {
+        !matches!(
+            self,
+            Profile::Recipes | Profile::Operator | Profile::Neighbours
+        )
+    }
 
     /// The profile's name on a command line.
     pub fn name(self) -> &'static str {

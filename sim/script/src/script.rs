@@ -1,7 +1,7 @@
 //! A script is a simulated run written down as data, so that it can be replayed and minimized.
 
 use crate::fault::Injection;
-use crate::options::Profile;
+use crate::options::{Options, Profile, Tracing};
 use crate::settings::Settings;
 use client_core::ClientRequest;
 use sim_core::internal::{Micros, NoiseRules};
@@ -22,6 +22,17 @@ pub struct Script {
     pub faults: Vec<Injection>,
     /// Which categories of noise are enabled.
     pub noise: NoiseRules,
+}
+
+impl Script {
+    /// What a report calls the run of this script.
+    pub fn options(&self, trace: Tracing) -> Options {
+        Options {
+            profile: self.profile,
+            trace,
+            ..Options::seed(self.seed)
+        }
+    }
 }
 
 /// A request of a client, or the end of its session.

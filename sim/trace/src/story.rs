@@ -24,7 +24,10 @@ pub fn lines(
     notes: &Notes,
 ) -> Vec<String> {
     let mut story = vec![
-        format!("seed {} ({}): {settings}", options.seed, options.profile),
+        format!(
+            "seed {}{} ({}): {settings}",
+            options.seed, options.variant, options.profile
+        ),
         format!("{RULE_PREFIX}{}", violation.rule),
         format!("seen: {}", violation.seen),
     ];
@@ -51,7 +54,10 @@ pub fn command(options: &Options) -> String {
     } else {
         format!(" --profile {}", options.profile)
     };
-    format!("{COMMAND_PREFIX} --seed {}{profile}", options.seed)
+    format!(
+        "{COMMAND_PREFIX} --seed {}{profile}{}",
+        options.seed, options.variant
+    )
 }
 
 /// The last notes about faults, and about the servers and clients concerned, in order.

@@ -5,7 +5,7 @@
 mod table;
 
 use self::table::Table;
-use crate::process::{build_mutants, cargo, output, program, root, with_mutants};
+use crate::process::{cargo, output, program, root, with_mutants};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde::Deserialize;
@@ -118,9 +118,9 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     }
     mutants.retain(|name, _| only.is_empty() || only.contains(name));
     let simulator = if options.quick {
-        xtask::build_simulator(xtask::Search::Short, true)?
+        xtask::build_simulator(xtask::Search::Short)?
     } else {
-        build_mutants()?
+        xtask::build_simulator(xtask::Search::Long)?
     };
     let mut updated_table = table.clone();
     if !options.json {

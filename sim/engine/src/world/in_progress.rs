@@ -1,9 +1,10 @@
-//! Follows what is in progress at each server, for aimed faults and for the report's counters.
+//! Follows what is in progress at each server, for aimed faults and for probes.
 
 use super::director::Director;
 use super::{World, lend};
 use crate::handle::Handle;
 use sim_script::fault::{Fault, InProgress};
+use zk_types::probe;
 
 /// By [`InProgress::ALL`].
 pub(super) type States = [bool; InProgress::ALL.len()];
@@ -16,21 +17,43 @@ impl World {
             if !states[index] || before[index] {
                 continue;
             }
-            self.env.count(state.counters().0);
+            probe_start(state);
             if matches!(self.director, Director::Seed) && self.env.injects_faults() {
                 self.nemesis.aim(server, state, lend!(self));
             }
         }
     }
 
-    /// Counts a fault for everything that was in progress at its servers.
-    pub(super) fn count_hits(&mut self, fault: &Fault) {
+    /// Reaches a probe for everything that was in progress at the servers of a fault.
+    pub(super) fn probe_hits(&self, fault: &Fault) {
         for server in fault.servers() {
             for (state, is_in) in InProgress::ALL.into_iter().zip(self.in_progress[server]) {
                 if is_in {
-                    self.env.count(state.counters().1);
+                    probe_hit(state);
                 }
             }
         }
+    }
+}
+
+fn probe_start(state: InProgress) {
+    match state {
+        InProgress::Bootstrap => probe!("bootstrap-begins"),
+        InProgress::Snapshot => probe!("snapshot-begins"),
+        InProgress::SnapshotTransfer => probe!("snapshot-transfer-begins"),
+        InProgress::Restore => probe!("restore-begins"),
+        InProgress::Promotion => probe!("promotion-begins"),
+        InProgress::SlicedTransaction => probe!("sliced-transaction-begins"),
+    }
+}
+
+fn probe_hit(state: InProgress) {
+    match state {
+        InProgress::Bootstrap => probe!("fault-in-a-bootstrap"),
+        InProgress::Snapshot => probe!("fault-in-a-snapshot"),
+        InProgress::SnapshotTransfer => probe!("fault-in-a-snapshot-transfer"),
+        InProgress::Restore => probe!("fault-in-a-restore"),
+        InProgress::Promotion => probe!("fault-in-a-promotion"),
+        InProgress::SlicedTransaction => probe!("fault-in-a-sliced-transaction"),
     }
 }

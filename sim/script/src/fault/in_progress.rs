@@ -25,18 +25,4 @@ impl InProgress {
         InProgress::Promotion,
         InProgress::SlicedTransaction,
     ];
-
-    /// The counters in reports: how often it began, and how often a fault hit it.
-    pub fn counters(self) -> (&'static str, &'static str) {
-        match self {
-            InProgress::Bootstrap => ("bootstrap", "fault in a bootstrap"),
-            InProgress::Snapshot => ("snapshot", "fault in a snapshot"),
-            InProgress::SnapshotTransfer => ("snapshot transfer", "fault in a snapshot transfer"),
-            InProgress::Restore => ("restore", "fault in a restore"),
-            InProgress::Promotion => ("promotion", "fault in a promotion"),
-            InProgress::SlicedTransaction => {
-                ("sliced transaction", "fault in a sliced transaction")
-            }
-        }
-    }
 }

@@ -13,7 +13,7 @@ use self::launcher::Launcher;
 use self::runner::Runner;
 use serde_json::json;
 use sim::real::{Evidence, Finding, Plan, Target, check};
-use sim::{Options, Profile, Scenario, Tracing, Verdict};
+use sim::{Options, Profile, Scenario, Verdict};
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -129,9 +129,8 @@ fn text(arguments: &Arguments) -> Result<String, String> {
 fn plan(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Plan, String> {
     let Some(scenario) = scenario else {
         let options = Options {
-            seed: arguments.seed.expect("only a seed has no scenario"),
             profile: Profile::Lite,
-            trace: Tracing::Off,
+            ..Options::seed(arguments.seed.expect("only a seed has no scenario"))
         };
         let (_, script) = sim::record(&options);
         return Ok(Plan::of_run(&script, arguments.slower));

@@ -18,7 +18,7 @@ pub(crate) struct Options {
     #[command(flatten)]
     selection: Selection,
     /// Read a saved trace instead of running a seed.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile", "mutant"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile", "settings", "noise", "mutant"])]
     trace: Option<PathBuf>,
     /// Turn on a deliberate bug from sim/mutants.md.
     #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]

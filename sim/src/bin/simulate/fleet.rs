@@ -4,10 +4,15 @@
 mod findings;
 mod mutant;
 mod page;
+mod parents;
+mod plan;
+mod probes;
 mod rules;
 mod statistics;
 
 use self::findings::{Failure, Findings};
+use self::plan::{Plan, number};
+use self::probes::{Probes, Reached};
 use self::statistics::{Statistics, VOID_PERCENT_MAX};
 use crate::reports::attempt;
 use crate::run::{Mode, cores};
@@ -20,12 +25,11 @@ use serde_json::json;
 use sim::{Profile, Report, Verdict};
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
-use std::iter::Take;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -57,6 +61,10 @@ pub(crate) struct Options {
     /// nor saves results.
     #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
+    /// Find runs that reach this `probe!` or `mutant!`, and spend most of the time on their
+    /// variants: other seeds with the same settings, and the same script with other noise.
+    #[arg(long, value_name = "NAME", value_parser = crate::mutant::probe)]
+    near: Option<String>,
     /// Continue after the first run that detects the mutant.
     #[arg(long, requires = "mutant", hide = true)]
     count: bool,
@@ -76,7 +84,7 @@ impl Options {
         Duration::from_secs(self.seconds.unwrap_or(self.minutes.saturating_mul(60)))
     }
 
-    fn schedule(&self, first_seed: u64) -> Take<Schedule> {
+    fn plan(&self, first_seed: u64) -> Plan {
         let schedule = match self.profile {
             Some(profile) => {
                 let (share, run_ms) = (1, 1);
@@ -91,7 +99,21 @@ impl Options {
             }
             None => Schedule::new(&Profile::FLEET.map(Weight::of), first_seed),
         };
-        schedule.take(self.runs.map_or(usize::MAX, usize::from))
+        let runs = schedule.take(self.runs.map_or(usize::MAX, usize::from));
+        Plan::new(runs, self.near.clone())
+    }
+
+    /// An aimed search keeps its results apart from those of other searches.
+    fn directory(&self) -> PathBuf {
+        let name = self.near.as_ref().map_or("fleet".to_owned(), |probe| {
+            format!(
+                "fleet-near-{}",
+                probe.replace(|it: char| !it.is_alphanumeric(), "-")
+            )
+        });
+        self.out
+            .clone()
+            .unwrap_or_else(|| output_directory().join(name))
     }
 }
 
@@ -104,10 +126,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
 }
 
 fn search_and_report(options: &Options) -> Result<Verdict, String> {
-    let directory = options
-        .out
-        .clone()
-        .unwrap_or_else(|| output_directory().join("fleet"));
+    let directory = options.directory();
     let mut findings = match options.from {
         Some(seed) => Findings::starting_with(seed),
         None => Findings::load(&directory)?,
@@ -121,7 +140,7 @@ fn search_and_report(options: &Options) -> Result<Verdict, String> {
     }
     Ok(match findings.failures.first() {
         Some(failure) => failure.verdict,
-        None if statistics.misses_rules() || statistics.has_too_many_voids() => Verdict::Harness,
+        None if statistics.is_inconclusive() => Verdict::Harness,
         None => Verdict::Pass,
     })
 }
@@ -134,20 +153,25 @@ fn search(
     let started = now();
     let reports = start_workers(options, findings.next, started);
     let bar = progress_bar(options);
-    let mut statistics = Statistics::default();
+    let mut statistics = Statistics {
+        probes: Probes::new(options.near.clone())?,
+        ..Statistics::default()
+    };
     let mut finished = BTreeSet::new();
     let mut saved = started;
     loop {
         match reports.recv_timeout(Duration::from_secs(1)) {
-            Ok((report, cpu_ms)) => {
+            Ok((report, reached, cpu_ms)) => {
+                statistics.probes.add(&report, &reached);
                 statistics.add(&report, cpu_ms, started.elapsed());
                 if findings.add(&report) && options.json {
                     let mut line = json!(Failure::of(&report));
                     line["seed"] = json!(report.seed);
                     line["profile"] = json!(report.profile);
+                    line["command"] = json!(Failure::of(&report).command());
                     println!("{line}");
                 }
-                finished.insert(report.seed);
+                finished.insert(number(&report.options()));
                 while finished.remove(&findings.next) {
                     findings.next += 1;
                 }
@@ -172,32 +196,40 @@ fn search(
     Ok(statistics)
 }
 
-/// Returns a channel with each run's report and CPU milliseconds, which closes when the search is
-/// over.
+/// Returns a channel with each run's report, probes and CPU milliseconds, which closes when the
+/// search is over.
 fn start_workers(
     options: &Options,
     first_seed: u64,
     started: Instant,
-) -> mpsc::Receiver<(Report, f64)> {
+) -> mpsc::Receiver<(Report, Reached, f64)> {
     let jobs = options.jobs.unwrap_or_else(cores).max(1);
     let duration = options.duration();
     let (sender, receiver) = mpsc::sync_channel(jobs * 64);
-    let schedule = Arc::new(Mutex::new(options.schedule(first_seed)));
+    let shared = Arc::new((Mutex::new(options.plan(first_seed)), Condvar::new()));
     for _ in 0..jobs {
-        let (sender, schedule) = (sender.clone(), schedule.clone());
+        let (sender, shared) = (sender.clone(), shared.clone());
         thread::spawn(move || {
-            let next = || schedule.lock().expect("the schedule does not panic").next();
+            let (plan, has_result) = &*shared;
+            let lock = || plan.lock().expect("the plan does not panic");
+            let next = || {
+                let ready = has_result.wait_while(lock(), |plan| plan.awaits_result());
+                ready.expect("the plan does not panic").next_run()
+            };
             while started.elapsed() < duration
                 && let Some(run) = next()
             {
-                let mode = if run.seed.is_multiple_of(TWICE_EVERY) {
+                let mode = if number(&run).is_multiple_of(TWICE_EVERY) {
                     Mode::Twice
                 } else {
                     Mode::Once
                 };
                 let before = cpu_ms();
                 let report = attempt(&run, mode);
-                if sender.send((report, cpu_ms() - before)).is_err() {
+                let reached = sim::take_reached();
+                lock().note(&report, &reached);
+                has_result.notify_all();
+                if sender.send((report, reached, cpu_ms() - before)).is_err() {
                     return;
                 }
             }
@@ -244,6 +276,8 @@ fn print_json(findings: &Findings, statistics: &Statistics, page: &Path) {
         "worlds": statistics.runs(),
         "cpu_ms": statistics.cpu_ms(),
         "profiles": statistics.profiles,
+        "probes": statistics.probes.json(),
+        "near": statistics.probes.aim,
         "rules": rules::rows(tally),
         "never_checked": rules::never_checked(tally),
         "void": {
@@ -265,7 +299,7 @@ fn print_text(findings: &Findings, statistics: &Statistics, page: &Path) {
     println!(
         "{}\n{}\n{}",
         rules::table(&totals.rules),
-        statistics.progress_table(),
+        statistics.probes.text(),
         statistics.profile_table()
     );
     println!("{}{}", totals.faults_text(), totals.recovery_text());
@@ -273,6 +307,7 @@ fn print_text(findings: &Findings, statistics: &Statistics, page: &Path) {
     print!("{}", totals.headline(&seeds, statistics.cpu_ms() / 1_000.0));
     print!("{}", statistics.void_limit_text());
     print!("{}", statistics.never_checked_text());
+    print!("{}", statistics.probes.aim_text());
     println!("see {}", page.display());
     for failure in &findings.failures {
         println!("\n{failure}");

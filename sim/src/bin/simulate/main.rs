@@ -57,6 +57,8 @@ Examples:
     cargo xtask simulate --seeds 0..50 --mutant quorum-off-by-one --ladder
   Use all cores for ten minutes, and write an HTML report:
     cargo xtask simulate fleet --minutes 10
+  Concentrate on the runs that reach a probe or a mutant:
+    cargo xtask simulate fleet --near fault-in-a-restore --minutes 1
 
 When a run fails, the output ends with a command that reproduces it.
 See docs/testing.md.
@@ -69,7 +71,8 @@ Exit codes:
   12  the ensemble did not recover after the faults ended
   13  a resource limit was exceeded
   14  two runs of one seed differed
-  15  the simulator itself failed, or too many runs of a search were void";
+  15  the simulator itself failed, too many runs of a search were void,
+      or no run reached the probe of --near";
 
 #[derive(Subcommand)]
 enum Task {

@@ -4,38 +4,40 @@
 use crate::progress::Progress;
 use crate::reports::{attempt, in_parallel, json_with};
 use crate::run::{Mode, Options};
-use crate::seeds::{Seeds, untraced};
+use crate::seeds::Seeds;
 use crate::{diagrams, exit, failure, internal_error};
 use serde_json::json;
 use sim::{Report, Verdict};
 use std::io;
 use std::process::ExitCode;
+use xtask::probes::{self, Kind};
 
 pub(crate) const NO_MUTANTS: &str =
     "this build has no mutants: run the command through `cargo xtask simulate`";
 
 /// Reads the name of a mutant. A misspelt one would switch nothing on, and seem to survive.
 pub(crate) fn name(text: &str) -> Result<String, String> {
+    known(Kind::Mutant, text)
+}
+
+/// Reads the name of a probe, which may be a mutant.
+pub(crate) fn probe(text: &str) -> Result<String, String> {
+    known(Kind::Probe, text)
+}
+
+fn known(kind: Kind, name: &str) -> Result<String, String> {
     if cfg!(not(mutants)) {
         return Err(NO_MUTANTS.to_owned());
     }
-    let rows = include_str!("../../../mutants.md").lines();
-    let names = rows.filter_map(|row| row.strip_prefix("| `")?.split('`').next());
-    match names.min_by_key(|name| strsim::levenshtein(name, text)) {
-        Some(name) if name == text => Ok(name.to_owned()),
-        nearest => Err(format!(
-            "sim/mutants.md lists no such mutant; the nearest name is `{}`",
-            nearest.unwrap_or_default()
-        )),
-    }
+    probes::check(kind, name).map(|()| name.to_owned())
 }
 
 /// Prints `killed <seed> <rule>` for the first seed that detects the mutant, or with `--count` for
 /// each. A run that also fails without the mutant detects nothing, but is a failure all the same.
 pub(crate) fn run(mutant: &str, seeds: Seeds, options: &Options, mode: Mode) -> ExitCode {
-    let (name, profile) = (mutant.to_owned(), options.selection.profile);
+    let (name, run_of) = (mutant.to_owned(), options.selection.runs());
     let try_seed = move |seed| {
-        let run = untraced(seed, profile);
+        let run = run_of(seed);
         sim::activate(&name);
         let report = attempt(&run, mode);
         sim::activate("");
@@ -88,7 +90,7 @@ fn print_kill(mutant: &str, kill: &Report, options: &Options) -> io::Result<()> 
         print!("{}", failure::details(&kill.story));
     }
     if !options.views.is_empty() {
-        let trace = diagrams::record(&untraced(kill.seed, kill.profile), mutant);
+        let trace = diagrams::record(&kill.options(), mutant);
         let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
         diagrams::show(&trace, &options.views)?;
     }

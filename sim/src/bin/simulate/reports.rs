@@ -3,7 +3,7 @@
 use crate::run::Mode;
 use crate::seeds::{Seeds, cpu_ms};
 use serde::Serialize;
-use sim::{Options, Profile, Recovery, Report, Verdict};
+use sim::{Options, Profile, Recovery, Report, Variant, Verdict};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, mpsc};
 use std::{fs, thread};
@@ -61,6 +61,8 @@ pub(crate) fn attempt(options: &Options, mode: Mode) -> Report {
 struct Line<'r, More> {
     seed: u64,
     profile: Profile,
+    #[serde(skip_serializing_if = "Variant::is_plain")]
+    variant: Variant,
     verdict: Verdict,
     void_reason: Option<&'static str>,
     rule: Option<&'r str>,
@@ -92,6 +94,7 @@ pub(crate) fn json_with(report: &Report, cpu_ms: f64, more: impl Serialize) -> S
     let line = Line {
         seed: report.seed,
         profile: report.profile,
+        variant: report.variant,
         verdict: report.verdict,
         void_reason: report.void_reason,
         rule: report.rule.as_deref(),

@@ -3,7 +3,7 @@
 use crate::diagrams::{self, Views};
 use crate::progress::Progress;
 use crate::reports::{attempt, in_parallel, json};
-use crate::seeds::{Seeds, Selection, draw, now, output_directory, untraced};
+use crate::seeds::{Seeds, Selection, draw, now, output_directory};
 use crate::totals::{Totals, wrapped};
 use crate::{exit, failure, internal_error, mutant, scenarios};
 use clap::Args;
@@ -21,7 +21,7 @@ pub(crate) struct Options {
     #[command(flatten)]
     pub(crate) selection: Selection,
     /// Run a scenario file; see docs/scenarios.md.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile", "settings", "noise"])]
     scenario: Option<PathBuf>,
     /// Print one JSON object per run instead of text.
     #[arg(long)]
@@ -91,7 +91,8 @@ fn run_seeds(seeds: Seeds, options: &Options, mode: Mode) -> io::Result<Verdict>
     let mut progress = Progress::new(&seeds);
     let mut totals = Totals::default();
     let mut failures: Vec<Report> = Vec::new();
-    let run = move |seed| attempt(&untraced(seed, profile), mode);
+    let run_of = options.selection.runs();
+    let run = move |seed| attempt(&run_of(seed), mode);
     for (report, cpu_ms) in in_parallel(seeds, options.jobs(), run) {
         totals.add(&report);
         progress.suspend(|| match (options.json, is_one, report.failed()) {
@@ -120,7 +121,7 @@ fn run_seeds(seeds: Seeds, options: &Options, mode: Mode) -> io::Result<Verdict>
     }
     if !options.views.is_empty() {
         let seed = failures.first().map_or(first, |report| report.seed);
-        let trace = diagrams::record(&untraced(seed, profile), "");
+        let trace = diagrams::record(&run_of(seed), "");
         let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
         diagrams::show(&trace, &options.views)?;
     }
@@ -148,14 +149,14 @@ pub(crate) fn cores() -> usize {
 /// The verdict of a single run, and what the run was.
 fn print_one(report: &Report) {
     let (seed, profile) = (report.seed, report.profile);
-    let run = format!("seed {seed}, profile {profile}");
+    let run = format!("seed {seed}{}, profile {profile}", report.variant);
     match report.void_reason {
         _ if report.failed() => println!("FAILED: {run}"),
         Some(reason) => println!("Void: {run} left the fault model: {reason}"),
         None => println!("Passed: {run}"),
     }
     if !report.failed() {
-        let settings = sim::drawn(&untraced(seed, profile));
+        let settings = sim::drawn(&report.options());
         print!("{}", wrapped("Setup: ", &settings));
     }
     println!(
@@ -187,7 +188,7 @@ fn print_failure(report: &Report, before: usize, options: &Options) {
 
 fn save_diagrams(report: &Report, options: &Options) -> io::Result<Vec<PathBuf>> {
     let directory = options.pictures.clone().unwrap_or_else(output_directory);
-    match diagrams::record(&untraced(report.seed, report.profile), "") {
+    match diagrams::record(&report.options(), "") {
         Some(trace) => diagrams::save(&trace, &directory),
         None => Ok(Vec::new()),
     }

@@ -3,7 +3,7 @@
 use crate::diagrams::{self, Views};
 use crate::reports;
 use crate::run::Mode;
-use crate::seeds::{cpu_ms, now, profile, seed, untraced};
+use crate::seeds::{Variation, cpu_ms, now, profile, seed};
 use crate::{exit, failure, internal_error};
 use clap::Args;
 use serde_json::json;
@@ -21,11 +21,13 @@ pub(crate) struct ShrinkOptions {
     /// The kind of run: its size, workload and faults.
     #[arg(long, default_value = "swarm", value_parser = profile())]
     profile: Profile,
+    #[command(flatten)]
+    variation: Variation,
     /// Stop reducing after this many seconds.
     #[arg(long, value_name = "N", default_value_t = 60)]
     seconds: u64,
     /// Turn on a deliberate bug from sim/mutants.md.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
     /// Write the reduced scenario to this file.
     #[arg(long, value_name = "FILE")]
@@ -135,7 +137,7 @@ fn as_json(name: &str, outcome: &Outcome, cpu_ms: f64) -> String {
 fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
     let started = now();
     let until = started + Duration::from_secs(shrinking.seconds);
-    let options = untraced(shrinking.seed, shrinking.profile);
+    let options = shrinking.variation.runs(shrinking.profile)(shrinking.seed);
     let has_time_left = &mut || now() < until;
     let shrunk = match &shrinking.mutant {
         Some(mutant) => sim::shrink_with_mutant(mutant, &options, has_time_left),

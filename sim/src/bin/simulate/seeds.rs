@@ -2,7 +2,8 @@
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use sim::{Options, Profile, Tracing};
+use clap::error::ErrorKind;
+use sim::{Options, Profile, Variant};
 use std::hash::{BuildHasher, RandomState};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -25,6 +26,35 @@ pub(crate) struct Selection {
     /// The kind of run: its size, workload and faults.
     #[arg(long, default_value = "swarm", value_parser = profile())]
     pub(crate) profile: Profile,
+    #[command(flatten)]
+    variation: Variation,
+}
+
+/// Selects a variant of a run, as `fleet --near` prints it.
+#[derive(Args, Clone, Copy)]
+pub(crate) struct Variation {
+    /// Take the settings from this seed, and everything else from --seed.
+    #[arg(long, value_name = "N", value_parser = seed)]
+    settings: Option<u64>,
+    /// Repeat the requests and faults of the run with the noise, such as latencies, of this seed.
+    #[arg(long, value_name = "N", value_parser = seed)]
+    noise: Option<u64>,
+}
+
+impl Variation {
+    /// Exits with a usage error if the profile has no such variant.
+    pub(crate) fn runs(self, profile: Profile) -> impl Fn(u64) -> Options + Copy + use<> {
+        let Variation { settings, noise } = self;
+        if noise.is_some() && !profile.can_vary_noise() {
+            let text =
+                format!("a run of {profile} cannot be repeated with other noise: use --settings\n");
+            clap::Error::raw(ErrorKind::ArgumentConflict, text).exit();
+        }
+        move |seed| Options {
+            variant: Variant { settings, noise },
+            ..untraced(seed, profile)
+        }
+    }
 }
 
 impl Selection {
@@ -36,7 +66,12 @@ impl Selection {
     /// The first run; that of seed 0 by default.
     pub(crate) fn first(&self) -> Options {
         let seed = self.seeds().map_or(0, |seeds| *seeds.start());
-        untraced(seed, self.profile)
+        self.runs()(seed)
+    }
+
+    /// Gives the run of each seed.
+    pub(crate) fn runs(&self) -> impl Fn(u64) -> Options + Copy + use<> {
+        self.variation.runs(self.profile)
     }
 }
 
@@ -47,9 +82,8 @@ pub(crate) fn draw() -> u64 {
 
 pub(crate) fn untraced(seed: u64, profile: Profile) -> Options {
     Options {
-        seed,
         profile,
-        trace: Tracing::Off,
+        ..Options::seed(seed)
     }
 }
 

@@ -3,7 +3,7 @@
 
 use crate::failure;
 use serde::{Deserialize, Serialize};
-use sim::{Profile, Report, Verdict};
+use sim::{Profile, Report, Variant, Verdict};
 use std::fmt;
 use std::fs;
 use std::io::ErrorKind;
@@ -30,11 +30,19 @@ pub(crate) struct Failure {
     pub(crate) rule: String,
     /// Seeds with this failure; the seed with the fewest events comes first.
     #[serde(rename = "worlds")]
-    pub(crate) runs: Vec<(Profile, u64)>,
+    pub(crate) runs: Vec<Run>,
     pub(crate) events: u64,
     pub(crate) times: u64,
     pub(crate) story: Vec<String>,
 }
+
+/// A run's profile, seed and variant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Run(
+    Profile,
+    u64,
+    #[serde(default, skip_serializing_if = "Variant::is_plain")] Variant,
+);
 
 impl Findings {
     pub(crate) fn starting_with(seed: u64) -> Self {
@@ -100,7 +108,7 @@ impl Failure {
             signature: report.signature.clone().unwrap_or_else(|| rule.clone()),
             verdict: report.verdict,
             rule,
-            runs: vec![(report.profile, report.seed)],
+            runs: vec![Run(report.profile, report.seed, report.variant)],
             events: report.events,
             times: 1,
             story: report.story.clone(),
@@ -124,8 +132,8 @@ impl Failure {
     }
 
     fn options(&self) -> String {
-        let (profile, seed) = self.runs[0];
-        format!("--seed {seed} --profile {profile}")
+        let Run(profile, seed, variant) = self.runs[0];
+        format!("--seed {seed} --profile {profile}{variant}")
     }
 
     pub(crate) fn command(&self) -> String {
@@ -145,7 +153,10 @@ impl Failure {
     }
 
     pub(crate) fn seeds(&self) -> String {
-        let names = self.runs.iter().map(|(p, seed)| format!("{p} {seed}"));
+        let names = self
+            .runs
+            .iter()
+            .map(|Run(profile, seed, variant)| format!("{profile} {seed}{variant}"));
         names.collect::<Vec<String>>().join(", ")
     }
 }
@@ -193,7 +204,7 @@ mod tests {
             panic!("{findings:?}")
         };
         assert_eq!((first.times, first.events), (2, 20));
-        assert_eq!(first.runs, [(Profile::Lite, 3), (Profile::Lite, 1)]);
+        assert_eq!(first.seeds(), "lite 3, lite 1");
         assert_eq!(
             first.command(),
             "cargo xtask simulate --seed 3 --profile lite"
@@ -209,6 +220,10 @@ mod tests {
         let mut findings = Findings::starting_with(7);
         findings.next = 12;
         findings.add(&failing(1, 90, "a"));
+        let mut variant = failing(2, 30, "a");
+        variant.variant.noise = Some(9);
+        findings.add(&variant);
+        assert!(findings.failures[0].command().ends_with("--noise 9"));
         findings.save(&directory).unwrap();
         assert_eq!(Findings::load(&directory).unwrap(), findings);
         fs::write(Findings::file(&directory), "{").unwrap();

@@ -2,7 +2,8 @@
 //! ("kills") it or time is up.
 
 use super::Options;
-use crate::seeds::{cpu_ms, for_cpu_seconds};
+use super::probes::Aim;
+use crate::seeds::cpu_ms;
 use crate::{exit, failure};
 use serde_json::{Value, json};
 use sim::{Report, Verdict};
@@ -11,19 +12,49 @@ use std::process::ExitCode;
 pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
     let started = cpu_ms();
     let mut runs = 0_u64;
-    let schedule = options.schedule(options.from.unwrap_or(0));
-    let schedule =
-        for_cpu_seconds(schedule, options.duration().as_secs_f64()).inspect(|_| runs += 1);
-    let kills_max = if options.count { usize::MAX } else { 1 };
-    let kills: Vec<Report> = sim::kills(mutant, schedule).take(kills_max).collect();
+    let end = started + options.duration().as_secs_f64() * 1_000.0;
+    let mut plan = options.plan(options.from.unwrap_or(0));
+    let mut aim = options.near.clone().map(Aim::new);
+    let mut kills = Vec::new();
+    while (options.count || kills.is_empty())
+        && cpu_ms() < end
+        && let Some(run) = plan.next_run()
+    {
+        runs += 1;
+        sim::activate(mutant);
+        let report = sim::run(&run);
+        sim::activate("");
+        let reached = sim::take_reached();
+        plan.note(&report, &reached);
+        if let Some(aim) = &mut aim {
+            aim.add(&report, &reached);
+        }
+        if report.failed() && sim::run(&run).passed() {
+            kills.push(report);
+        }
+        // What the run without the mutant reached must not count for the next one.
+        sim::take_reached();
+    }
+    let command = |kill: &Report| format!("{} --mutant {mutant}", failure::command(kill));
     let seconds = (cpu_ms() - started) / 1_000.0;
 
     if options.json {
-        let object =
-            |kill: &Report| json!({"seed": kill.seed, "profile": kill.profile, "rule": kill.rule});
+        let object = |kill: &Report| {
+            json!({
+                "seed": kill.seed,
+                "profile": kill.profile,
+                "rule": kill.rule,
+                "command": command(kill),
+            })
+        };
         let kills: Vec<Value> = kills.iter().map(object).collect();
-        let result =
-            json!({"mutant": mutant, "kills": kills, "runs": runs, "cpu_seconds": seconds});
+        let result = json!({
+            "mutant": mutant,
+            "kills": kills,
+            "runs": runs,
+            "cpu_seconds": seconds,
+            "near": aim,
+        });
         println!("{result}");
     } else {
         let outcome = if kills.is_empty() {
@@ -32,11 +63,16 @@ pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
             "was killed in"
         };
         println!("{mutant} {outcome} {runs} runs ({seconds:.2} s of CPU time)");
+        print!("{}", aim.as_ref().map(Aim::text).unwrap_or_default());
         for kill in &kills {
             println!("\n{}", failure::rule(kill));
             print!("{}", failure::details(&kill.story));
-            println!("{} --mutant {mutant}", failure::command(kill));
+            println!("{}", command(kill));
         }
     }
-    exit(kills.first().map_or(Verdict::Pass, |kill| kill.verdict))
+    exit(match kills.first() {
+        Some(kill) => kill.verdict,
+        None if aim.is_some_and(|aim| aim.is_missed()) => Verdict::Harness,
+        None => Verdict::Pass,
+    })
 }

@@ -42,6 +42,7 @@ pub(super) fn page(found: &Findings, statistics: &Statistics, elapsed: Duration)
     throughput_chart(&mut page, statistics, elapsed);
     recovery(&mut page, statistics);
     rule_table(&mut page, statistics);
+    probes(&mut page, statistics);
     counters(&mut page, statistics);
     page.push_str("</body></html>\n");
     page
@@ -51,6 +52,7 @@ fn verdict(found: &Findings, statistics: &Statistics) -> String {
     match found.failures.len() {
         0 if statistics.misses_rules() => "some rules were never checked".to_owned(),
         0 if statistics.has_too_many_voids() => "too many runs were void".to_owned(),
+        0 if statistics.misses_probe() => "no run reached the probe".to_owned(),
         0 => "nothing failed".to_owned(),
         1 => "one failure".to_owned(),
         kinds => format!("{kinds} failures"),
@@ -58,13 +60,12 @@ fn verdict(found: &Findings, statistics: &Statistics) -> String {
 }
 
 fn heading(page: &mut String, found: &Findings, statistics: &Statistics, elapsed: Duration) {
-    let has_passed =
-        found.failures.is_empty() && !statistics.misses_rules() && !statistics.has_too_many_voids();
+    let has_passed = found.failures.is_empty() && !statistics.is_inconclusive();
     append(
         page,
         format_args!(
             "<h1 class=\"{}\">{}</h1>\n<p class=\"pale\">{} runs in {} s. The failures cover seeds {}..{}.</p>\n\
-             <pre>{}{}{}</pre>\n",
+             <pre>{}{}{}{}</pre>\n",
             if has_passed { "ok" } else { "missed" },
             verdict(found, statistics),
             statistics.runs(),
@@ -73,7 +74,8 @@ fn heading(page: &mut String, found: &Findings, statistics: &Statistics, elapsed
             found.next,
             statistics.profile_table(),
             escaped(&statistics.totals.voids.text()),
-            statistics.void_limit_text()
+            statistics.void_limit_text(),
+            escaped(&statistics.probes.aim_text())
         ),
     );
 }
@@ -161,6 +163,11 @@ fn recovery(page: &mut String, statistics: &Statistics) {
         );
     }
     page.push_str("</table>\n");
+}
+
+fn probes(page: &mut String, statistics: &Statistics) {
+    let text = escaped(&statistics.probes.text());
+    append(page, format_args!("<h2>Probes</h2>\n<pre>{text}</pre>\n"));
 }
 
 fn counters(page: &mut String, statistics: &Statistics) {

@@ -1,10 +1,10 @@
 //! The statistics of one invocation of `simulate fleet`, a timed search of many seeds.
 
+use super::probes::{Aim, Probes};
 use super::rules::never_checked;
 use crate::totals::{Totals, wrapped};
 use serde::Serialize;
 use sim::{Profile, Report, Verdict};
-use sim_script::fault::InProgress;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -20,6 +20,7 @@ const VOID_SAMPLE_MIN: u64 = 2_000;
 pub(super) struct Statistics {
     pub(super) totals: Totals,
     pub(super) profiles: BTreeMap<Profile, Usage>,
+    pub(super) probes: Probes,
     pub(super) counters: BTreeMap<&'static str, Counter>,
     /// The number of runs that ended in each tenth of a minute.
     pub(super) pace: Vec<u64>,
@@ -28,6 +29,7 @@ pub(super) struct Statistics {
 #[derive(Default, Serialize)]
 pub(super) struct Usage {
     runs: u64,
+    failed: u64,
     void: u64,
     cpu_ms: f64,
 }
@@ -44,6 +46,7 @@ impl Statistics {
         self.totals.add(report);
         let usage = self.profiles.entry(report.profile).or_default();
         usage.runs += 1;
+        usage.failed += u64::from(report.failed());
         usage.void += u64::from(report.verdict == Verdict::Void);
         usage.cpu_ms += cpu_ms;
         for (name, times) in &report.faults {
@@ -66,15 +69,26 @@ impl Statistics {
         self.profiles.values().map(|usage| usage.cpu_ms).sum()
     }
 
+    /// Whether the search fails even if no run does.
+    pub(super) fn is_inconclusive(&self) -> bool {
+        self.misses_rules() || self.has_too_many_voids() || self.misses_probe()
+    }
+
+    pub(super) fn misses_probe(&self) -> bool {
+        self.probes.aim.as_ref().is_some_and(Aim::is_missed)
+    }
+
     /// Whether the search was long enough to check every rule, and did not.
     pub(super) fn misses_rules(&self) -> bool {
         self.cpu_ms() >= LONG_SEARCH_MS
+            && self.probes.aim.is_none()
             && self.profiles.len() == Profile::FLEET.len()
             && !never_checked(&self.totals.rules).is_empty()
     }
 
     pub(super) fn has_too_many_voids(&self) -> bool {
         self.runs() >= VOID_SAMPLE_MIN
+            && self.probes.aim.is_none()
             && self.profiles.len() > 1
             && self.totals.voids.percent() > VOID_PERCENT_MAX
     }
@@ -98,30 +112,18 @@ impl Statistics {
         }
     }
 
-    /// In how many runs each short-lived state occurred, and in how many a fault hit it.
-    pub(super) fn progress_table(&self) -> String {
-        let runs = |name| self.counters.get(name).map_or(0, |counter| counter.runs);
-        let mut lines = vec![format!(
-            "{:<20} {:>9} {:>13}\n",
-            "In progress", "runs", "with a fault"
-        )];
-        for (name, hit) in InProgress::ALL.map(InProgress::counters) {
-            lines.push(format!("{name:<20} {:>9} {:>13}\n", runs(name), runs(hit)));
-        }
-        lines.concat()
-    }
-
     pub(super) fn profile_table(&self) -> String {
         let mut lines = vec![format!(
-            "{:<10} {:>9} {:>6} {:>12}\n",
-            "Profile", "runs", "void", "CPU seconds"
+            "{:<10} {:>9} {:>6} {:>6} {:>12}\n",
+            "Profile", "runs", "failed", "void", "CPU seconds"
         )];
         for (profile, usage) in &self.profiles {
             let seconds = usage.cpu_ms / 1_000.0;
             lines.push(format!(
-                "{:<10} {:>9} {:>6} {seconds:>12.1}\n",
+                "{:<10} {:>9} {:>6} {:>6} {seconds:>12.1}\n",
                 profile.name(),
                 usage.runs,
+                usage.failed,
                 usage.void
             ));
         }
@@ -133,6 +135,21 @@ impl Statistics {
 mod tests {
     use super::*;
     use crate::seeds::untraced;
+
+    #[test]
+    fn failures_are_counted_for_each_profile() {
+        let mut statistics = Statistics::default();
+        for (profile, verdict) in [
+            (Profile::Lite, Verdict::Pass),
+            (Profile::Hostile, Verdict::Safety),
+        ] {
+            let mut report = Report::of_harness(&untraced(0, profile), "");
+            report.verdict = verdict;
+            statistics.add(&report, 1.0, Duration::ZERO);
+        }
+        assert_eq!(statistics.profiles[&Profile::Lite].failed, 0);
+        assert_eq!(statistics.profiles[&Profile::Hostile].failed, 1);
+    }
 
     #[test]
     fn only_a_long_search_of_all_profiles_fails_for_unchecked_rules() {
