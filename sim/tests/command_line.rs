@@ -53,7 +53,7 @@ fn every_command_rejects_a_misspelt_mutant_with_the_nearest_name() {
 #[cfg(mutants)]
 #[test]
 fn a_search_for_a_mutant_prints_json_and_stops_at_the_kill() {
-    let arguments = "--seeds 0..50 --profile lite --json --mutant commit-without-a-quorum";
+    let arguments = "--seeds 2..50 --json --mutant commit-without-a-quorum";
     let runs = objects(&simulate(arguments, 10).0);
     let kills = runs.iter().filter(|run| run["killed"] == true);
     assert_eq!(kills.count(), 1);

@@ -74,7 +74,8 @@ fn calls(text: &str) -> impl Iterator<Item = (&str, Kind)> {
             arguments = arguments.split_once('\n')?.1.trim_start();
         }
         let (name, _) = arguments.strip_prefix('"')?.split_once('"')?;
-        (!line.trim_start().starts_with("//")).then_some((name, kind))
+        let is_in_string = line.matches('"').count() % 2 == 1;
+        (!is_in_string && !line.trim_start().starts_with("//")).then_some((name, kind))
     })
 }
 
@@ -83,9 +84,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn calls_are_found_across_lines_but_not_in_comments() {
+    fn calls_are_found_across_lines_but_not_in_comments_or_strings() {
         let text = "zk_types::probe!(\"a\");\nlet x = mutant!(\n  // Why.\n  \"b\", 1, 2);\n\
-                    /// probe!(\"c\")\nother_probe!(\"d\"); mutant!($name, 1);";
+                    /// probe!(\"c\")\nother_probe!(\"d\"); mutant!($name, 1);\n\
+                    find(\"mutant!(\", \"e\");";
         let found = Vec::from_iter(calls(text));
         assert_eq!(found, [("a", Kind::Probe), ("b", Kind::Mutant)]);
     }
