@@ -1,8 +1,12 @@
 //! Measures the line coverage that the simulator alone achieves in the protocol crates.
 
+mod functions;
 mod lines;
+mod reasons;
 
+use self::functions::Unentered;
 use self::lines::Lines;
+use self::reasons::{REASONS, Reason};
 use crate::process::{cargo, exists, llvm_tool, output, program, root, run as run_program, target};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -52,10 +56,11 @@ pub(crate) struct Options {
     lines: bool,
 }
 
-/// Runs an instrumented simulator. Fails if a crate's coverage is too low, or a file is never
-/// reached.
+/// Runs an instrumented simulator. Fails if a crate's coverage is too low, a file is never
+/// reached, or a stated reason is stale.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let (profdata, cov) = (tool("llvm-profdata")?, tool("llvm-cov")?);
+    let reasons = Reason::load()?;
     let directory = target().join("coverage");
     let simulator = build(&directory)?;
     let counters = tempfile::tempdir_in(&directory)?;
@@ -72,17 +77,30 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     merge.args(["merge", "--sparse", "--output"]).arg(&merged);
     run_program(merge.args(entries(counters.path())?))?;
     let mut export = program(cov);
-    export.args(["export", "--format=lcov", "--skip-functions"]);
+    export.args(["export", "--format=lcov"]);
     export.arg("--instr-profile").arg(merged).arg(simulator);
     export.args(CRATES.map(|name| root().join("crates").join(name)));
-    let lines = Lines::parse(&output(&mut export)?)?;
+    let lcov = output(&mut export)?;
+    let lines = Lines::parse(&lcov)?;
+    let unentered = Unentered::parse(&lcov, |file| {
+        fs::read_to_string(root().join("crates").join(file))
+            .with_context(|| format!("cannot read crates/{file}"))
+    })?;
 
-    let problems = lines.problems(&CRATES);
+    let mut problems = lines.problems(&CRATES, &reasons);
+    problems.extend(unentered.stale(&reasons));
     match problems.len() {
         0 => println!("Passed: simulated runs reach enough of every crate."),
         _ => println!("Failed:\n  {}", problems.join("\n  ")),
     }
     print!("{}", lines.table(&CRATES));
+    let functions = unentered.unexplained(&reasons);
+    if !functions.is_empty() {
+        println!(
+            "No run enters these functions. Make one reach them, delete them, or add a reason to {REASONS}:"
+        );
+        println!("  {}", functions.join("\n  "));
+    }
     if options.lines {
         print!("{}", lines.unreached());
     }

@@ -1,5 +1,6 @@
 //! Parses the simulator's line coverage from `llvm-cov`, and checks it against the minimum.
 
+use super::reasons::Reason;
 use anyhow::{Context, Result};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -17,17 +18,17 @@ const PRINTING: [&str; 2] = [
 /// Excluded because the ZooKeeper server does not use it. The tests of `sim-core` cover it.
 const NODE: &str = "zab-node/src/node";
 
-/// Files that no run has to reach, and why. Their lines still count against their crate.
-const EXCEPTIONS: [(&str, &str); 2] = [
-    (
-        "replica/src/compat/finish.rs",
-        "it is a deprecated adapter onto `ops-core`",
-    ),
-    (
-        "wal/src/recovery/bootstrap.rs",
-        "only offline commands use it, on a directory without a running server",
-    ),
-];
+/// The LCOV records of the files that count, with their paths below `crates/`.
+pub(super) fn measured_files(lcov: &str) -> impl Iterator<Item = (&str, &str)> {
+    lcov.split("SF:").skip(1).filter_map(|record| {
+        let path = record.lines().next()?;
+        let path = path.rsplit_once("crates/").map_or(path, |(_, path)| path);
+        let is_excluded = path.ends_with("/compat.rs")
+            || path.starts_with(NODE)
+            || PRINTING.iter().any(|start| path.starts_with(start));
+        (!is_excluded).then_some((path, record))
+    })
+}
 
 /// For each file below `crates/`: its lines of code, and whether a run reached them.
 pub(super) struct Lines(BTreeMap<String, BTreeMap<u32, bool>>);
@@ -36,15 +37,7 @@ impl Lines {
     /// Reads the LCOV format.
     pub(super) fn parse(lcov: &str) -> Result<Lines> {
         let mut files = BTreeMap::new();
-        for record in lcov.split("SF:").skip(1) {
-            let path = record.lines().next().unwrap_or_default();
-            let path = path.rsplit_once("crates/").map_or(path, |(_, path)| path);
-            if path.ends_with("/compat.rs")
-                || path.starts_with(NODE)
-                || PRINTING.iter().any(|start| path.starts_with(start))
-            {
-                continue;
-            }
+        for (path, record) in measured_files(lcov) {
             let counts = record.lines().filter_map(|line| line.strip_prefix("DA:"));
             let lines = counts.map(|count| {
                 let (line, times) = count.split_once(',')?;
@@ -68,7 +61,7 @@ impl Lines {
     }
 
     /// Why the coverage is not enough.
-    pub(super) fn problems(&self, crates: &[&str]) -> Vec<String> {
+    pub(super) fn problems(&self, crates: &[&str], reasons: &[Reason]) -> Vec<String> {
         let mut problems = Vec::new();
         for name in crates {
             let (reached, all) = self.count(name);
@@ -79,7 +72,7 @@ impl Lines {
             }
         }
         for (path, lines) in &self.0 {
-            let is_excepted = EXCEPTIONS.iter().any(|(file, _)| file == path);
+            let is_excepted = reasons.iter().any(|reason| reason.covers(path, "*"));
             if !is_excepted && !lines.values().any(|is_reached| *is_reached) {
                 problems.push(format!("no run reaches crates/{path}"));
             }
@@ -87,17 +80,13 @@ impl Lines {
         problems
     }
 
-    /// One row for each crate, and the exceptions.
+    /// One row for each crate.
     pub(super) fn table(&self, crates: &[&str]) -> String {
         let mut text = format!("{:<12} {:>7} {:>7}\n", "crate", "reached", "lines");
         for name in crates {
             let (reached, all) = self.count(name);
             let percent = 100.0 * reached as f64 / all.max(1) as f64;
             writeln!(text, "{name:<12} {reached:>7} {all:>7} {percent:>6.1} %")
-                .expect("writing to a string cannot fail");
-        }
-        for (file, reason) in EXCEPTIONS {
-            writeln!(text, "No run has to reach crates/{file}: {reason}.")
                 .expect("writing to a string cannot fail");
         }
         text
@@ -137,7 +126,7 @@ mod tests {
     }
 
     fn problems(lcov: &str) -> Vec<String> {
-        Lines::parse(lcov).unwrap().problems(&["wal"])
+        Lines::parse(lcov).unwrap().problems(&["wal"], &[])
     }
 
     #[test]
@@ -161,8 +150,7 @@ mod tests {
 
     #[test]
     fn the_listed_files_exist() {
-        let excepted = EXCEPTIONS.map(|(file, _)| file);
-        for path in PRINTING.iter().chain(&excepted) {
+        for path in PRINTING {
             assert!(root().join("crates").join(path).exists(), "{path}");
         }
     }
