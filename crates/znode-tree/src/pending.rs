@@ -386,7 +386,11 @@ impl Pending {
                 Note::Node(note) => self.undo_node(&note),
                 Note::EphemeralCreated(session) => {
                     let created = self.created.get_mut(&session).expect("it was noted");
-                    created.pop_back();
+                    zk_types::mutant!(
+                        "rollback-forgets-the-oldest-ephemeral",
+                        created.pop_back(),
+                        created.pop_front()
+                    );
                     if created.is_empty() {
                         self.created.remove(&session);
                     }

@@ -3,6 +3,7 @@
 
 mod actor;
 pub(crate) mod client;
+mod failing;
 mod holders;
 pub(crate) mod hostile;
 mod known;
@@ -52,6 +53,7 @@ pub(crate) fn next(
         weights.watch,
         weights.sync,
         weights.close,
+        weights.failing,
     ];
     let chosen = weighted_index(draw.rng, &table.map(u64::from));
     let requests = match chosen {
@@ -70,7 +72,8 @@ pub(crate) fn next(
             },
             draw.read(None),
         ],
-        _ => return vec![Ask::Close],
+        9 => return vec![Ask::Close],
+        _ => return draw.writes_around_a_failure(),
     };
     requests.into_iter().map(Ask::Request).collect()
 }

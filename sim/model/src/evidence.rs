@@ -7,6 +7,9 @@ use wal::File;
 /// The znode that lists a server's extensions.
 pub const FEATURES: &str = "/vivarium/features";
 
+/// The virtual znode from which `vivarium top` reads the load.
+pub const TOP: &str = "/zookeeper/vivarium/top";
+
 /// The znode that lists the supported features of ClickHouse Keeper.
 pub const KEEPER_FLAGS: &str = "/keeper/feature_flags";
 

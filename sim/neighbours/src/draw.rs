@@ -184,7 +184,9 @@ impl Draw {
             self.disturb(ensemble, 2 * duration);
         }
         for machine in ensemble.clone() {
-            if self.rng.percent(70) {
+            if machine == server && self.rng.percent(35) {
+                self.stop_after_first_write(server, duration);
+            } else if self.rng.percent(70) {
                 let writes = self.rng.percent(65);
                 self.requests(&(machine..machine + 1), duration, writes);
             }
@@ -214,6 +216,10 @@ impl Draw {
         self.inject(Fault::Grow { count, duration });
         let spares = 2 * self.size..3 * self.size;
         for machine in spares.clone().take(count) {
+            if self.rng.percent(15) {
+                self.stop_after_first_write(machine, duration);
+                continue;
+            }
             let writes = self.rng.percent(55);
             self.requests(&(machine..machine + 1), duration, writes);
         }
@@ -221,6 +227,22 @@ impl Draw {
         self.now += duration;
         self.requests(&spares, duration, true);
         self.now += duration;
+    }
+
+    /// The server's client writes once. The server stops before it has logged that write, or with
+    /// the write as its last record.
+    fn stop_after_first_write(&mut self, server: usize, within: Micros) {
+        let at = self.now + self.rng.range(within / 2, within * 3 / 4);
+        self.ops.push(Op {
+            at,
+            client: server,
+            ask: create(&format!("write{:03}", self.ops.len())),
+            line: Line::default(),
+        });
+        let crash = self.rng.pick(&[Crash::process(), Crash::lost()]);
+        let crash = crash.back_after(self.rng.log_uniform(self.tick / 20, within));
+        let delay = self.rng.log_uniform(2_000, 50_000);
+        self.inject_at(at + delay, Fault::Crash { server, crash });
     }
 
     /// Sometimes adds crashes and partitions.

@@ -6,7 +6,7 @@ use crate::timeline::Timeline;
 use sim_model::acl::{Acl, Caller, perms};
 use sim_model::bytes::{Bytes, Malformed};
 use sim_model::collections;
-use sim_model::evidence::{FEATURES, KEEPER_FLAGS};
+use sim_model::evidence::{FEATURES, KEEPER_FLAGS, TOP};
 use sim_model::model::{CONFIG, Node, code, is_valid_path};
 use sim_model::query::Query;
 use sim_model::wire::{Request, opcode, stat};
@@ -33,6 +33,19 @@ pub(crate) fn announcement(request: &Request) -> Option<&'static [u8]> {
     }
 }
 
+pub(crate) fn reads_top(request: &Request) -> bool {
+    matches!(request, Request::GetData { path, .. } if path == TOP)
+}
+
+/// Only the super user gets the load report. The model does not predict its contents.
+pub(crate) fn top_is_right(caller: &Caller, error: i32, body: &[u8]) -> Result<bool, Malformed> {
+    if !caller.has_scheme("super") {
+        return Ok(error == zk_types::ErrorCode::NoAuth.code());
+    }
+    let bytes = &mut Bytes(body);
+    Ok(error == 0 && bytes.buffer()?.is_some() && stat(bytes).is_ok())
+}
+
 impl<'t> Reader<'t> {
     /// Whether a reply has the right error, or the right contents.
     pub(crate) fn is_right(
@@ -44,6 +57,9 @@ impl<'t> Reader<'t> {
         let bytes = &mut Bytes(body);
         if let Some(data) = announcement(request) {
             return Ok(error == 0 && bytes.buffer()? == Some(data));
+        }
+        if reads_top(request) {
+            return top_is_right(self.caller, error, body);
         }
         let is_checked_elsewhere = matches!(request, Request::Other(_))
             || matches!(request, Request::Query(query) if matches!(**query, Query::Watches { .. }));

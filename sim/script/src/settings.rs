@@ -227,6 +227,9 @@ pub struct WorkWeights {
     pub sync: u32,
     /// Close the session and open another.
     pub close: u32,
+    /// Pipeline several writes around a multi that fails halfway.
+    #[serde(default)]
+    pub failing: u32,
     /// The number of hot paths, which all clients write to.
     pub paths: usize,
     /// How many values in 20 are long.

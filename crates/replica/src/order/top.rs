@@ -24,7 +24,9 @@ impl Order {
     ) -> AfterAnswer {
         let out = &mut self.pipelines.expect_mut(conn).out;
         let before = out.len();
-        if identities.iter().any(|one| one.scheme == "super") {
+        let is_super = identities.iter().any(|one| one.scheme == "super");
+        zk_types::mutant!("anybody-reads-top", is_super = true);
+        if is_super {
             reply::data(out, xid, applied, Some(&*self.top.0), &self.top.stat());
             self.effects.push_back(Effect::TopRead);
         } else {

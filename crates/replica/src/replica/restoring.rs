@@ -21,6 +21,9 @@ impl Restoring {
 
 impl Replica {
     pub(super) fn on_restore(&mut self, steps: &[RestoreStep]) {
+        zk_types::mutant!("second-restore-swallows-the-first", {
+            self.restoring = Restoring::NOTHING;
+        });
         self.abandon_restore();
         let tag = self.order.next_tag();
         self.restoring = Restoring::Proposed(tag);

@@ -72,7 +72,9 @@ impl Forecast {
     }
 
     fn needed(&self, live: &Tree) -> u64 {
-        live.memory_bytes().saturating_sub(self.released) + self.backup_nodes + self.backup_acls
+        let kept = live.memory_bytes().saturating_sub(self.released);
+        zk_types::mutant!("forecast-ignores-the-live-tree", kept = 0);
+        kept + self.backup_nodes + self.backup_acls
     }
 
     pub(super) fn obstacle(&self, live: &Tree, allowed: u64) -> Option<Obstacle> {

@@ -3,7 +3,9 @@
 use super::{Context, Host, Step};
 use replica::io::{Input, RestoreError};
 use replica::{Command, RestoreStep};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
 use zk_types::{Membership, SessionId, Zxid};
 
 /// The batches of restore operations that a process has submitted. They are answered in order.
@@ -49,7 +51,14 @@ impl Host {
     ) -> Result<Step, Violation> {
         self.restores.unanswered += 1;
         self.restores.last_outcome = None;
-        self.administer(Input::Restore(steps), cx)
+        let step = self.administer(Input::Restore(steps), cx)?;
+        // Outcomes are matched by their order, so the next restore would get this one's.
+        if self.restores.unanswered > 1 {
+            let name = server_name(self.index);
+            let seen = format!("{name} took a batch, and reported no outcome for the one before");
+            return Err(Rule::FailedRestore.violated(seen).server(self.index));
+        }
+        Ok(step)
     }
 
     /// The outcome of the last batch, once it is known.

@@ -30,6 +30,8 @@ pub(super) struct Backups {
     restores: Vec<Run>,
     /// The last restore that did not complete.
     to_repeat: Option<RestorePlan>,
+    /// The server at which a second restore starts now, while a batch of the first is in flight.
+    second_at: Option<usize>,
 }
 
 #[derive(Clone, Debug)]
@@ -101,21 +103,27 @@ impl Operator {
 
     /// Repeats the unfinished restore, or restores any backup, wholly or in part.
     pub(super) fn start_restore(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
-        let Some(server) = self.draw_active_server(cx) else {
-            return Ok(());
-        };
-        let backups = &mut self.backups;
-        if backups.taken.is_empty() {
+        if self.backups.taken.is_empty() {
             return self.start_backup(cx);
         }
-        // The admin port of a server runs one restore at a time.
-        if backups.restores.iter().any(|run| run.plan.server == server) {
-            return Ok(());
+        match self.draw_active_server(cx) {
+            Some(server) => self.start_restore_at(server, cx),
+            None => Ok(()),
         }
-        let mut plan = match backups.to_repeat.take() {
+    }
+
+    fn start_restore_at(&mut self, server: usize, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let mut plan = match self.backups.to_repeat.take() {
             Some(unfinished) => unfinished,
             None => self.draw_restore(server, cx),
         };
+        // The admin port runs one restore at a time, so the operator interrupts the first. Its last
+        // batch may still be in flight.
+        let restores = &mut self.backups.restores;
+        if let Some(first) = restores.iter().position(|run| run.plan.server == server) {
+            let first = restores.remove(first);
+            self.abandon_restore(first.plan, "a second restore replaces it", cx);
+        }
         (plan.server, plan.ledger_start) = (server, cx.ensemble.oracles.ledger.entries().len());
         let Ok(mut restoration) = Restoration::of(spooled(&plan.backup), &plan.subtree) else {
             return backup_oracle::check_not_restorable(&plan.backup, &plan.subtree);
@@ -139,6 +147,8 @@ impl Operator {
         }
         let replica = cx.ensemble.hosts[server].replica().expect("it is active");
         let memory = replica.show_memory();
+        plan.knew_the_room =
+            memory.data_limit.is_some() && replica.applied() == cx.ensemble.oracles.ledger.last();
         if let Some(limit) = memory.data_limit {
             let sessions = memory.data - replica.tree().memory_bytes();
             restoration.limit_memory(limit.saturating_sub(sessions));
@@ -194,7 +204,9 @@ impl Operator {
             paths.truncate(1);
         }
         let subtree = paths.swap_remove(rng.index(paths.len()));
-        let kind = rng.below(10);
+        // Copies make the data grow towards a small limit.
+        let has_small_limit = cx.ensemble.oracles.ledger.data_limits.is_some();
+        let kind = rng.below(if has_small_limit { 4 } else { 10 });
         let target = match kind {
             0 => "/copy".to_owned(),
             1 => "/copies/one".to_owned(),
@@ -219,6 +231,7 @@ impl Operator {
             subtree,
             target,
             ledger_start: 0,
+            knew_the_room: false,
         }
     }
 
@@ -228,10 +241,17 @@ impl Operator {
         if !cx.env.injects_faults() && backups.restores.is_empty() && backups.to_repeat.is_some() {
             self.start_restore(cx)?;
         }
-        for run in std::mem::take(&mut self.backups.restores) {
-            self.drive_restore(run, cx)?;
+        loop {
+            for run in std::mem::take(&mut self.backups.restores) {
+                self.drive_restore(run, cx)?;
+            }
+            let second_at = self.backups.second_at.take();
+            let Some(server) = second_at.filter(|it| cx.ensemble.hosts[*it].is_active()) else {
+                return Ok(());
+            };
+            cx.env.count("operator: second restore");
+            self.start_restore_at(server, cx)?;
         }
-        Ok(())
     }
 
     /// Reads the requested snapshot from the server's disk, once it is there.
@@ -281,6 +301,10 @@ impl Operator {
                 Some(Output::Submit(steps)) => {
                     cx.ensemble
                         .step(server, cx.env, |host, cx| host.submit_restore(steps, cx))?;
+                    if cx.env.injects_faults() && self.rng.percent(4) {
+                        let any = self.rng.index(cx.ensemble.hosts.len());
+                        self.backups.second_at = Some(self.rng.pick(&[server, any]));
+                    }
                 }
                 Some(Output::Finished(Ok(_))) => {
                     cx.env.count("operator: restore completed");
@@ -295,9 +319,17 @@ impl Operator {
                     cx.env.count("operator: restore failed");
                     run.plan
                         .check_failed(&failure, &cx.ensemble.oracles.ledger)?;
-                    let is_rejected = failure.reason.contains("ephemeral");
+                    run.plan.check_room(
+                        &failure,
+                        &cx.ensemble.oracles.ledger,
+                        &cx.ensemble.hosts,
+                    )?;
+                    let is_rejected = ["ephemeral", "memory limit"]
+                        .iter()
+                        .any(|cause| failure.reason.contains(cause));
                     self.abandon_restore(run.plan, &failure.to_string(), cx);
-                    // That znode stays as long as its session, so repeating does not help.
+                    // Repeating does not help: that znode stays as long as its session, and nobody
+                    // makes room.
                     self.backups.to_repeat.take_if(|_| is_rejected);
                     return Ok(());
                 }

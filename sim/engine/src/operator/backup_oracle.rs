@@ -2,6 +2,7 @@
 //! The [`Ledger`] lists all committed transactions. A marker is a znode below [`MARKERS`] that
 //! flags an incomplete restore.
 
+use crate::host::Host;
 use ops_core::restore::{Failure, Input, Output, Restore};
 use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::model::{CONFIG, split};
@@ -28,6 +29,8 @@ pub(super) struct RestorePlan {
     pub(super) target: String,
     /// The length of the ledger when the restore began.
     pub(super) ledger_start: usize,
+    /// Whether the server had a memory limit and every committed write when the restore began.
+    pub(super) knew_the_room: bool,
 }
 
 /// What was committed during a restore.
@@ -39,6 +42,8 @@ struct Commits {
     own_zxids: Vec<u64>,
     /// The paths that they changed.
     by_restore: SortedSet<String>,
+    /// Whether a transaction of others may have taken memory.
+    have_others_grown: bool,
 }
 
 impl RestorePlan {
@@ -48,6 +53,7 @@ impl RestorePlan {
             mut by_others,
             own_zxids,
             by_restore,
+            ..
         } = self.commits(ledger);
         let violation = |path: &str, what: &str| {
             let (subtree, name) = (&self.subtree, server_name(self.server));
@@ -231,6 +237,27 @@ impl RestorePlan {
         Err(Rule::FailedRestore.violated(seen).server(self.server))
     }
 
+    /// Checks that a restore which does not fit is refused before its first change.
+    pub(super) fn check_room(
+        &self,
+        failure: &Failure,
+        ledger: &Ledger,
+        hosts: &[Host],
+    ) -> Result<(), Violation> {
+        if failure.progress.changes == 0 || !failure.reason.contains("memory limit") {
+            return Ok(());
+        }
+        // The leader also counts the writes that it has only proposed.
+        let mut replicas = hosts.iter().filter_map(Host::replica);
+        let has_proposals = replicas.any(|it| it.observe().zab.last > ledger.last());
+        if !self.knew_the_room || has_proposals || self.commits(ledger).have_others_grown {
+            Rule::FailedRestore.excused("because other writes may have used up the room");
+            return Ok(());
+        }
+        let what = format!("ran out of memory halfway, on an idle tree: {failure}");
+        Err(self.violation(Rule::FailedRestore, &what))
+    }
+
     fn violation(&self, rule: Rule, what: &str) -> Violation {
         let (target, name) = (&self.target, server_name(self.server));
         rule.violated(format!("the restore of {target} at {name} {what}"))
@@ -285,6 +312,7 @@ impl RestorePlan {
                 add_paths(&entry.change, &mut commits.by_restore);
             } else {
                 add_paths(&entry.change, &mut commits.by_others);
+                commits.have_others_grown |= may_grow(&entry.change);
             }
         }
         commits
@@ -350,6 +378,20 @@ fn add_paths(change: &Change, paths: &mut SortedSet<String>) {
         | Change::Check
         | Change::Error(_) => {}
     }
+}
+
+fn may_grow(change: &Change) -> bool {
+    if let Change::Multi(parts) = change {
+        return parts.iter().any(may_grow);
+    }
+    !matches!(
+        change,
+        Change::Delete { .. }
+            | Change::Reap { .. }
+            | Change::CloseSession { .. }
+            | Change::Check
+            | Change::Error(_)
+    )
 }
 
 fn is_ephemeral(tree: &Tree, path: &str) -> bool {

@@ -59,7 +59,10 @@ impl Draw<'_> {
             Pattern::Deep => self.deep(),
             Pattern::Wide => self.wide(),
             Pattern::Access => self.access(),
-            Pattern::Quota => self.quota(),
+            Pattern::Quota => {
+                let path = self.top_level_path();
+                vec![self.quota_of(&path)]
+            }
             Pattern::Expiring => self.expiring(),
             Pattern::Watching => self.watching(),
             Pattern::Subscription => self.subscription(),
@@ -256,8 +259,9 @@ impl Draw<'_> {
         }
     }
 
-    fn quota(&mut self) -> Vec<ClientRequest> {
-        let quota = format!("/zookeeper/quota/k{}", self.rng.index(self.weights.paths));
+    /// Sets or removes the quota of a top-level znode.
+    pub(super) fn quota_of(&mut self, path: &str) -> ClientRequest {
+        let quota = format!("/zookeeper/quota{path}");
         let part = |path: String, data: &str| {
             let data = Some(data.as_bytes().to_vec());
             MultiOp::Create(node(path, CreateMode::Persistent, data))
@@ -267,19 +271,19 @@ impl Draw<'_> {
                 path,
                 version: None,
             };
-            return vec![ClientRequest::Multi(vec![
+            return ClientRequest::Multi(vec![
                 deletion(format!("{quota}/zookeeper_limits")),
                 deletion(format!("{quota}/zookeeper_stats")),
                 deletion(quota),
-            ])];
+            ]);
         }
         let kind = self.rng.pick(&["count", "countHardLimit"]);
         let limits = format!("{kind}={},bytes=-1", self.rng.below(20));
-        vec![ClientRequest::Multi(vec![
+        ClientRequest::Multi(vec![
             part(quota.clone(), ""),
             part(format!("{quota}/zookeeper_limits"), &limits),
             part(format!("{quota}/zookeeper_stats"), "count=0,bytes=0"),
-        ])]
+        ])
     }
 
     fn expiring(&mut self) -> Vec<ClientRequest> {

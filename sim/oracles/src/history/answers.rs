@@ -1,6 +1,6 @@
 //! Compares the bytes of a reply with the model's prediction.
 
-use crate::reads::announcement;
+use crate::reads::{announcement, reads_top, top_is_right};
 use sim_model::acl::{Caller, perms};
 use sim_model::bytes::{Bytes, Malformed};
 use sim_model::model::{Answer, Node};
@@ -154,6 +154,9 @@ pub(super) fn read_matches(
 ) -> Result<bool, Malformed> {
     if announcement(request).is_some() {
         return Ok(error == 0);
+    }
+    if reads_top(request) {
+        return top_is_right(caller, error, body);
     }
     let mut bytes = Bytes(body);
     let Some(node) = node else {

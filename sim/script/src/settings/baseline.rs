@@ -83,6 +83,7 @@ impl Default for Settings {
                 watch: 1,
                 sync: 1,
                 close: 0,
+                failing: 0,
                 paths: 4,
                 long: 1,
                 has_large_values: false,

@@ -6,6 +6,7 @@ use crate::workload::probe::credentials::LOGINS;
 use crate::workload::raw::Message;
 use sim_core::internal::Rng;
 use sim_model::acl::perms;
+use sim_model::evidence::TOP;
 use sim_model::login::digest_id;
 use sim_model::model::QUOTAS;
 use sim_model::wire::{Request, Tap};
@@ -72,7 +73,7 @@ impl<'r> Requests<'r> {
     }
 
     pub(super) fn next(&mut self) -> Message {
-        match self.rng.below(32) {
+        match self.rng.below(33) {
             0..9 => self.write(),
             9..12 => {
                 let parts = (0..self.rng.range(1, 4)).map(|_| self.multi_part());
@@ -91,6 +92,7 @@ impl<'r> Requests<'r> {
             24 | 25 if self.may_watch => self.watch(),
             26 | 27 if self.uses_keeper => self.keeper_check(),
             28 | 29 => self.quota(),
+            30 => request(Op::GetData).text(TOP).flag(false),
             _ => self.rare(),
         }
     }

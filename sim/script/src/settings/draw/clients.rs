@@ -22,6 +22,7 @@ pub(super) fn work(rng: &mut Rng, seed: u64) -> WorkWeights {
         watch: weight(20),
         sync: weight(6),
         close: weight(2),
+        failing: Substream::FailingWrites.rng(seed).pick(&[0, 1, 2, 4]),
         paths: 2 + usize::try_from(weight(10)).expect("small"),
         long: 1 + u64::from(weight(12).saturating_sub(6)),
         has_large_values: false,

@@ -23,6 +23,10 @@ impl Settings {
         let rng = &mut Rng::new(seed, Stream::Operator, 2);
         self.reconfigures = rng.percent(95);
         self.deployment.is_writable = rng.percent(60);
+        if rng.percent(50) {
+            // The data fills a good part of this, so a copy or an old backup may not fit.
+            self.memory_limits = vec![rng.log_uniform(8_000, 40_000); self.servers];
+        }
         // The operator's actions are faults too.
         self.has_scripted_faults = true;
     }

@@ -40,6 +40,7 @@ pub(super) enum Substream {
     Scrubbing = 84,
     HighCounters = 85,
     LinearizableReads = 90,
+    FailingWrites = 91,
     Deployment = 0xde9,
 }
 
