@@ -22,6 +22,8 @@ pub(crate) struct Mistake {
     duration: Micros,
     /// Acknowledged writes that must stay on a server's disk.
     kept: Vec<(usize, String)>,
+    /// Whether the returned member has writes that only an operator may give up.
+    has_standalone_writes: bool,
     /// The volumes that were copied so far.
     copies: Vec<Volume>,
 }
@@ -182,7 +184,11 @@ impl Mistake {
         if let Stage::Shrunk { .. } = self.stage {
             site.servers[serving].standalone_after = end_of_previous_epoch(serving, site);
         } else if let Stage::Returned { parent, .. } = self.stage {
-            // It may rejoin if it sets its own writes aside.
+            if self.has_standalone_writes && !has_more_than(serving, parent, site) {
+                let seen = "gave up the writes of its standalone run without an operator";
+                return Err(Rule::DataKept.violated_by(serving, seen));
+            }
+            // A fork may rejoin if it sets its own writes aside.
             site.servers[serving].history = parent;
         } else if let Stage::Merged { .. } = self.stage {
             return Err(
@@ -302,6 +308,7 @@ impl Mistake {
             until: site.machines.now() + duration,
             duration,
             kept,
+            has_standalone_writes: false,
             copies: Vec::new(),
         }
     }
@@ -360,13 +367,10 @@ impl Mistake {
             site.servers[server].history = parent;
         }
         if matches!(self.stage, Stage::Standalone { .. }) {
-            return has_written.then(|| {
-                Mistake::new(
-                    Stage::Returned { server, parent },
-                    vec![server],
-                    self.duration,
-                    site,
-                )
+            let stage = Stage::Returned { server, parent };
+            return has_written.then(|| Mistake {
+                has_standalone_writes: true,
+                ..Mistake::new(stage, vec![server], self.duration, site)
             });
         }
         let group = site.machines.group_of(server);
