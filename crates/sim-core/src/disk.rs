@@ -139,6 +139,13 @@ impl SimDisk {
         disk
     }
 
+    /// Whether a power loss could take the file's name, or any of its writes.
+    pub fn risks(&self, file: &File) -> bool {
+        self.cached.get(file).is_some_and(|number| {
+            self.durable.get(file) != Some(number) || !self.inodes[number].pending.is_empty()
+        })
+    }
+
     /// Whether writes to both halves of a file may still be lost or torn.
     pub fn risks_both_halves(&self, file: &File, half: usize) -> bool {
         let Some(number) = self.cached.get(file) else {

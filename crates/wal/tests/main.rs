@@ -16,6 +16,7 @@ mod hostile;
 mod lost_files;
 mod misuse;
 mod not_whole;
+mod power_cuts;
 mod read_size;
 mod recovered;
 mod released_data;

@@ -23,7 +23,7 @@ mod volume;
 
 use std::panic::catch_unwind;
 
-const MUTANTS: [&str; 33] = [
+const MUTANTS: [&str; 34] = [
     "any-disk-is-claimed",
     "damaged-log-is-cut",
     "files-set-aside-at-the-start",
@@ -42,6 +42,7 @@ const MUTANTS: [&str; 33] = [
     "no-fsync-before-ack",
     "old-files-fill-the-volume",
     "old-log-survives-install",
+    "owner-change-not-synced",
     "promise-from-log",
     "recovery-does-not-sync",
     "recovery-trusts-the-cache",
@@ -61,7 +62,8 @@ const MUTANTS: [&str; 33] = [
 
 type Check = (&'static str, fn());
 
-const CHECKS: [Check; 21] = [
+const CHECKS: [Check; 22] = [
+    ("a new owner", standalone::claiming_standalone_data_survives_a_crash_at_any_step),
     ("an unreadable block", unreadable::a_bad_block_costs_the_vote_if_and_only_if_it_may_cost_a_record),
     ("not whole", not_whole::files_that_are_not_whole_are_only_read_and_the_defect_names_one),
     (

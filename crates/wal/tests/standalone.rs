@@ -56,7 +56,7 @@ pub(crate) fn interrupted(disk: &MemDisk, run: impl Fn(&mut MemDisk) -> bool) ->
 }
 
 #[test]
-fn claiming_standalone_data_survives_a_crash_at_any_step() {
+pub(crate) fn claiming_standalone_data_survives_a_crash_at_any_step() {
     for mut disk in interrupted(&written(Mode::Standalone, 2), |disk| {
         Wal::claim(disk, OTHER).is_ok()
     }) {

@@ -101,7 +101,12 @@ impl Limits {
         ];
         for (measure, limit, before, after) in measures {
             let Some(limit) = limit else { continue };
-            if before <= limit.value() && after > limit.value() {
+            let was_within = zk_types::mutant!(
+                "quota-passed-from-its-limit-unreported",
+                before <= limit.value(),
+                before < limit.value()
+            );
+            if was_within && after > limit.value() {
                 exceeded.push(QuotaPassed {
                     path: Box::from(path),
                     measure,

@@ -4,6 +4,7 @@
 mod addresses;
 mod budget;
 pub(crate) mod mistakes;
+mod promises;
 mod reasons;
 pub(crate) mod remedies;
 
@@ -178,6 +179,7 @@ impl Ensemble {
         if step == Step::Alive {
             self.oracles
                 .check_client_ports(server, env.queue.now(), &self.hosts)?;
+            self.check_promises(server, env)?;
             self.check_reason(server, env)?;
         }
         self.watch_moved_server(server);

@@ -9,7 +9,7 @@ mod tests;
 
 pub use self::expect::Writer;
 use self::paths::{Paths, Touched};
-pub use self::quota::QUOTAS;
+pub use self::quota::{Excess, QUOTAS, quota_of};
 use crate::acl::{Acl, Caller};
 use crate::collections::{SortedMap, SortedSet};
 use crate::txn::{Change, Created, Mortality};

@@ -31,6 +31,7 @@ use crate::memory::DataLimits;
 use crate::observation::{Notice, Observation, Server};
 use crate::peer_auth::Unauthenticated;
 use crate::quorum_model::QuorumRule;
+use crate::quota_notices::QuotaNotices;
 use crate::replication::Peers;
 use crate::rule::Rule;
 use crate::service::Service;
@@ -63,6 +64,7 @@ pub struct Oracles {
     votes: Votes,
     divergence: Divergence,
     scrubs: Vec<Scrub>,
+    quota_notices: QuotaNotices,
     /// The leaders of epochs, past and present.
     leaders: SortedMap<u32, Term>,
     roles: Vec<Option<Role>>,
@@ -101,6 +103,7 @@ impl Oracles {
             votes: Votes::new(servers),
             divergence: Divergence::new(settings),
             scrubs: vec![Scrub::default(); servers],
+            quota_notices: QuotaNotices::default(),
             leaders: SortedMap::new(),
             roles: vec![None; servers],
             delivered: vec![Zxid::ZERO; servers],
@@ -172,6 +175,9 @@ impl Oracles {
     ) -> Result<(), Violation> {
         if let Notice::Role { role } = notice {
             self.load.on_role(server, role)?;
+        }
+        if let Notice::QuotaPassed(passed) = notice {
+            self.quota_notices.on_notice(server, observed, passed);
         }
         self.check_protocol_notice(server, now, &observed.zab, notice)?;
         self.check_retention(server, now, observed, notice)?;
@@ -366,6 +372,12 @@ impl Oracles {
         let snapshot_bytes = usize::try_from(snapshot_bytes).expect("a small snapshot");
         self.links_at(server, now)
             .check_window(&observed.zab, snapshot_bytes)?;
+        let newest = observed.newest_snapshot.map(|id| id.zxid);
+        let links = self.links[server].as_mut().expect("the server has started");
+        links.check_queue(&observed.zab, newest, &self.durability.quorums)?;
+        if matches!(role, Role::Leading { .. }) && links.is_step_complete() {
+            self.quota_notices.on_leader_step(&observed);
+        }
         let committed = self.durability.last_committed();
         self.peers.check_observer_stream(server, committed)
     }

@@ -20,6 +20,7 @@ mod memory;
 pub mod observation;
 pub mod peer_auth;
 pub mod quorum_model;
+mod quota_notices;
 mod reads;
 pub mod reconfig;
 pub mod replication;

@@ -310,6 +310,10 @@ impl Links {
         self.step.is_complete = true;
     }
 
+    pub(crate) fn is_step_complete(&self) -> bool {
+        self.step.is_complete
+    }
+
     /// Checks the server after a step. Deadlines are skipped if a pause or a crash has interrupted
     /// the step.
     pub(crate) fn check_step(

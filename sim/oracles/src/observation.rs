@@ -10,7 +10,7 @@ use wal::File;
 use zab_core::io::Note;
 use zab_core::{Role, Summary};
 use zk_types::{Membership, ServerId, SnapshotId, Zxid};
-use znode_tree::Tree;
+use znode_tree::{QuotaPassed, Tree};
 
 /// A machine with a disk, on which a server may be running.
 pub trait Server {
@@ -115,6 +115,7 @@ pub enum Notice<'s> {
     FilesSetAside,
     SnapshotTaken,
     FileCorrupt(&'s File),
+    QuotaPassed(&'s QuotaPassed),
 }
 
 /// A client at the end of a run.

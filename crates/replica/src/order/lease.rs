@@ -102,6 +102,11 @@ impl Order {
         &self.leasing.lease
     }
 
+    /// Until when each connection with a lease may be answered.
+    pub(crate) fn lease_ends(&self) -> impl Iterator<Item = (ConnId, Instant)> {
+        (self.pipelines.iter()).filter_map(|it| Some((it.conn, it.lease.send_until?)))
+    }
+
     pub(crate) fn lease_deadline(&self) -> Option<Instant> {
         let applies = self.leasing.is_enforced() || self.is_holding();
         self.leasing.check_at.filter(|_| applies)

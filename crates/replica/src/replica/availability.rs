@@ -7,6 +7,7 @@ use crate::report::Mode;
 use server_metrics::status::{Availability, Reason};
 use zab_core::Role;
 use zab_node::links::{Need, Waiting};
+use zk_types::mutant;
 
 impl Replica {
     /// Why this server does not serve or has no vote; `None` if it lacks nothing.
@@ -41,7 +42,8 @@ impl Replica {
             let mut reason = Reason::default();
             reason.name = waiting.need.name().into();
             reason.message = advice(&waiting.need, &waiting.unreachable);
-            reason.is_ready = self.is_serving() && waiting.need != Need::Vote;
+            let lacks_vote = mutant!("ready-without-a-vote", waiting.need == Need::Vote, false);
+            reason.is_ready = self.is_serving() && !lacks_vote;
             reason
         });
         if !self.members.is_empty() && !self.is_zab_paused {

@@ -3,7 +3,7 @@
 use super::Replica;
 use crate::api::ConnId;
 use alloc::vec::Vec;
-use zk_types::{ErrorCode, Instant, Membership, Record, ServerId, WallTime, Zxid};
+use zk_types::{ErrorCode, Instant, Membership, Record, ServerId, SessionId, WallTime, Zxid};
 
 /// Test-only access to a server. Not a stable API.
 #[doc(hidden)]
@@ -25,6 +25,23 @@ impl Replica {
     #[doc(hidden)]
     pub fn reconfiguring_servers(&self) -> impl Iterator<Item = ServerId> {
         self.readiness.senders()
+    }
+
+    /// The connected sessions that have a lease, with their timeouts in milliseconds, and until
+    /// when this server may answer them.
+    #[doc(hidden)]
+    pub fn lease_ends(&self) -> impl Iterator<Item = (SessionId, i32, Instant)> {
+        self.order.lease_ends().filter_map(|(conn, until)| {
+            let session = self.clients.session_of(conn)?;
+            Some((session, self.clients.timeout_of(session)?, until))
+        })
+    }
+
+    /// When this leader will expire each session, unless it is renewed.
+    #[doc(hidden)]
+    pub fn session_deadlines(&self) -> impl Iterator<Item = (SessionId, Instant)> {
+        let buckets = self.leader.session_set().into_iter().flat_map(|set| set.0);
+        buckets.flat_map(|bucket| bucket.sessions.into_iter().map(move |id| (id, bucket.at)))
     }
 
     /// The last record after which a comparison of digests verified the tree.

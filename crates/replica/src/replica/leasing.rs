@@ -94,7 +94,13 @@ impl Replica {
             if let Some(conn) = self.clients.of_session(session)
                 && let Some(timeout_ms) = self.clients.timeout_of(session)
             {
-                self.order.extend_lease(conn, report.sent_at, timeout_ms);
+                // The leader may have counted from any time since the report was sent.
+                let since = mutant!(
+                    "lease-counts-from-the-confirmation",
+                    report.sent_at,
+                    self.now
+                );
+                self.order.extend_lease(conn, since, timeout_ms);
             }
         }
         self.uplink.pacer.on_answer(tag.0, self.now);

@@ -94,6 +94,8 @@ fn change_owner<D: Disk>(
     owner::check_pairing(access, found)?;
     let file = names::log_identity();
     access.run(&DiskOp::Remove { file })?;
-    access.sync_directory(Directory::Data)?;
+    if mutant!("owner-change-not-synced", true, false) {
+        access.sync_directory(Directory::Data)?;
+    }
     access.run_all(&owner::replace_identity(DataIdentity { server, ..found }))
 }

@@ -200,6 +200,10 @@ impl Leader {
             return cx.store.configs().is_quorum_in_force(servers)
         );
         let rule = cx.quorum();
+        mutant!(
+            "discovery-needs-a-plain-quorum",
+            return rule.is_quorum(servers)
+        );
         Electorate { rule, lost }.is_quorum(servers)
     }
 

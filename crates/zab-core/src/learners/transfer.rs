@@ -10,7 +10,7 @@ use crate::message::Message;
 use crate::plan::{Plan, Position};
 use alloc::vec::Vec;
 use xxhash_rust::xxh3::xxh3_64;
-use zk_types::{Bytes, Instant, SnapshotId, SnapshotMeta, Zxid};
+use zk_types::{Bytes, Instant, SnapshotId, SnapshotMeta, Zxid, mutant};
 
 /// The most outstanding chunk requests per learner.
 pub(crate) const CHUNK_REQUESTS_MAX: usize = 2;
@@ -69,6 +69,7 @@ impl Learners {
 
     /// The observers that are queued for a transfer, to be retried at each pulse.
     pub(crate) fn queued(&self) -> Vec<(LinkId, Position)> {
+        mutant!("queued-observer-not-retried", return Vec::new());
         let mut waiting = self.waiting();
         waiting.retain(|(link, _)| self.by_link[link].is_queued);
         waiting

@@ -132,11 +132,11 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Service has not returned. That is correct only if no quorum has its data.
+    /// Service has not returned. That is correct only if too few voters have their data.
     pub(crate) fn check_outage(&mut self, env: &mut Environment) -> Result<(), Violation> {
         Rule::JustifiedOutage.checked();
         if self.leader().is_none() && self.oracles.has_intact_quorum(&self.hosts)? {
-            let seen = "the disks of a quorum are undamaged, and no server leads".to_owned();
+            let seen = "enough disks are undamaged, and no server leads".to_owned();
             return Err(Rule::JustifiedOutage.violated(seen));
         }
         env.count("a stop with a reason");

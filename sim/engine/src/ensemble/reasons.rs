@@ -21,7 +21,7 @@ const VERDICT_INTERVAL_MAX: Micros = 62 * SECOND;
 /// The checks of one server's reason, which are at least a tick apart.
 #[derive(Clone, Default)]
 pub(super) struct ReasonChecks {
-    due: Micros,
+    pub(super) due: Micros,
     /// How many in a row have found it false.
     failed: u32,
     /// Since when the disk of a server that says that it is not whole has had no defect.
@@ -180,7 +180,7 @@ fn refute_all_members(others: &[Option<bool>]) -> Option<&'static str> {
 }
 
 /// Asks the protocol, because a server keeps its role in Apache's ensemble beyond the cutover.
-fn has_leader(replica: &Replica) -> bool {
+pub(super) fn has_leader(replica: &Replica) -> bool {
     matches!(
         replica.summary().role,
         Role::Leading { .. } | Role::Following { .. }

@@ -11,7 +11,7 @@ use sim_script::fault::{Crash, CrashKind};
 use sim_script::names::server_name;
 use std::collections::VecDeque;
 use std::mem;
-use wal::{DiskOp, DiskTask};
+use wal::{DiskOp, DiskTask, File};
 
 /// The number of lanes: the log's, and a background lane for each directory.
 pub(crate) const LANES: usize = 3;
@@ -41,6 +41,9 @@ pub(super) struct LaneState {
     begun: u64,
     /// The buffer of the last write, which is returned for reuse as in production.
     buffer: Vec<u8>,
+    /// The files that the current request has written, and those that it has only renamed.
+    written: Vec<File>,
+    renamed: Vec<File>,
 }
 
 #[derive(Clone, Debug)]
@@ -119,6 +122,9 @@ impl Host {
         } else {
             self.disk.finish_task(&task, last_write)
         };
+        if lane == LOG_LANE {
+            self.check_written_files(&task)?;
+        }
         if task.is_verdict() {
             self.last_verdict = cx.queue.now();
         }
@@ -338,6 +344,41 @@ impl Host {
             server_name(self.index)
         );
         Err(Rule::SnapshotFlowControl.violated(seen).server(self.index))
+    }
+
+    /// The last task of a request has an id. Once it is done, the server relies on the request.
+    fn check_written_files(&mut self, done: &DiskTask) -> Result<(), Violation> {
+        let lane = &mut self.lanes[LOG_LANE];
+        if let DiskOp::Write { file, .. } = &done.op {
+            lane.written.push(file.clone());
+        } else if let DiskOp::Rename { from, to } = &done.op {
+            // A file that is only renamed may have unsynced writes of a crashed process.
+            let files = if lane.written.contains(from) {
+                &mut lane.written
+            } else {
+                &mut lane.renamed
+            };
+            files.retain(|file| file != from);
+            files.push(to.clone());
+        }
+        if done.id.is_none() {
+            return Ok(());
+        }
+        let disk = &self.disk;
+        let lacks_name = |file: &File| disk.risks(file) && disk.durable_file(file).is_none();
+        let written = lane.written.drain(..).map(|it| (disk.risks(&it), it));
+        let renamed = lane.renamed.drain(..).map(|it| (lacks_name(&it), it));
+        for (is_at_risk, file) in written.chain(renamed) {
+            Rule::DurableFiles.checked();
+            if is_at_risk {
+                let what = format!(
+                    "is told that {} is written, but a power cut could undo that",
+                    file.name
+                );
+                return Err(Rule::DurableFiles.violated_by(self.index, &what));
+            }
+        }
+        Ok(())
     }
 
     /// A crash must not be able to tear both copies of the promise or the manifest.

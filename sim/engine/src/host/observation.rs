@@ -11,6 +11,7 @@ use sim_oracles::observation::{
 };
 use sim_oracles::violation::Violation;
 use std::time::Duration;
+use zk_types::Instant;
 
 pub(super) fn limits(settings: &replica::Settings) -> Limits {
     let config = &settings.config;
@@ -87,6 +88,11 @@ impl Server for Host {
 }
 
 impl Host {
+    /// The simulated time at which this server's clock shows `local`.
+    pub(crate) fn true_time(&self, local: Instant) -> Micros {
+        self.clock.when(local)
+    }
+
     /// Remembers the other end of a connection that this server has dialled or accepted.
     pub(super) fn add_peer_link(&mut self, conn: ConnNumber, side: Side, cx: &Context<'_>) {
         if let Some((dialler, accepter, port)) = cx.net.ends(conn) {
@@ -154,6 +160,7 @@ impl Host {
             }
             Notice::SnapshotTaken { .. } => Observed::SnapshotTaken,
             Notice::FileCorrupt(file) => Observed::FileCorrupt(file),
+            Notice::QuotaPassed(passed) => Observed::QuotaPassed(passed),
             _ => return Ok(()),
         };
         let state = self.observe().expect("only a running server reports");

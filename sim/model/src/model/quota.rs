@@ -6,8 +6,34 @@ use std::rc::Rc;
 /// The parent of the nodes that define quotas.
 pub const QUOTAS: &str = "/zookeeper/quota";
 
+const SOFT_KEYS: [&str; 2] = ["count=", "bytes="];
+const HARD_KEYS: [&str; 2] = ["countHardLimit=", "byteHardLimit="];
+
 /// A number of nodes, and of bytes.
 pub(super) type Usage = [i64; 2];
+
+/// A subtree's usage is beyond a limit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Excess {
+    pub root: String,
+    /// Whether bytes are counted, and not nodes.
+    pub is_bytes: bool,
+    pub limit: i64,
+    pub used: i64,
+}
+
+/// The subtree whose limits the node at `path` holds.
+pub fn quota_of(path: &str) -> Option<&str> {
+    path.strip_prefix(QUOTAS)?.strip_suffix("/zookeeper_limits")
+}
+
+/// The value of a field such as `count=`. A negative one sets no limit.
+fn limit(limits: &Node, key: &str) -> Option<i64> {
+    let text = str::from_utf8(limits.data.as_deref()?).ok()?;
+    let value = text.split([',', ';']).find_map(|it| it.strip_prefix(key))?;
+    let value = value.trim_end_matches('=').parse().ok();
+    value.filter(|limit| *limit >= 0)
+}
 
 pub(super) fn limits_path(root: &str) -> String {
     format!("{QUOTAS}{root}/zookeeper_limits")
@@ -25,12 +51,8 @@ pub(super) fn usage<'n>(nodes: impl Iterator<Item = &'n Node>) -> Usage {
 
 /// Fails if the node count or the byte count changes, and then exceeds its hard limit.
 pub(super) fn check(limits: &Node, used: impl Fn() -> Usage, change: Usage) -> Result<(), i32> {
-    let text = str::from_utf8(limits.data.as_deref().unwrap_or_default()).unwrap_or_default();
-    let keys = ["countHardLimit=", "byteHardLimit="];
-    for (measure, key) in keys.into_iter().enumerate() {
-        let mut parts = text.split([',', ';']);
-        let limit = parts.find_map(|part| part.strip_prefix(key)?.parse::<i64>().ok());
-        if let Some(limit @ 0..) = limit
+    for (measure, key) in HARD_KEYS.into_iter().enumerate() {
+        if let Some(limit) = limit(limits, key)
             && change[measure] != 0
             && used()[measure] + change[measure] > limit
         {
@@ -41,13 +63,37 @@ pub(super) fn check(limits: &Node, used: impl Fn() -> Usage, change: Usage) -> R
 }
 
 impl Model {
+    fn usage_at(&self, root: &str, zxid: u64) -> Usage {
+        let below = self.within(format!("{root}/"), zxid).map(|(_, node)| node);
+        usage(below.chain(self.node_at(root, zxid)))
+    }
+
+    /// The limits of `root` that the transaction `zxid` has passed. A hard limit hides a soft one.
+    pub fn limits_passed(&self, root: &str, zxid: u64) -> Vec<Excess> {
+        let Some(limits) = self.node_at(&limits_path(root), zxid) else {
+            return Vec::new();
+        };
+        let (before, after) = (self.usage_at(root, zxid - 1), self.usage_at(root, zxid));
+        let passed = |measure: usize| {
+            let limit = limit(limits, HARD_KEYS[measure]).or(limit(limits, SOFT_KEYS[measure]))?;
+            (before[measure]..after[measure])
+                .contains(&limit)
+                .then(|| Excess {
+                    root: root.to_owned(),
+                    is_bytes: measure == 1,
+                    limit,
+                    used: after[measure],
+                })
+        };
+        (0..2).filter_map(passed).collect()
+    }
+
     /// The node at `path` with the usage that servers write into it, if it belongs to a quota.
     pub fn usage_node(&self, path: &str, zxid: u64) -> Option<Node> {
         let root = path.strip_prefix(QUOTAS)?;
         let root = root.strip_suffix("/zookeeper_stats")?;
         self.node_at(&limits_path(root), zxid)?;
-        let below = self.within(format!("{root}/"), zxid).map(|(_, node)| node);
-        let [count, bytes] = usage(below.chain(self.node_at(root, zxid)));
+        let [count, bytes] = self.usage_at(root, zxid);
         Some(Node {
             data: Some(format!("count={count},bytes={bytes}").as_bytes().into()),
             ..self.node_at(path, zxid)?.clone()

@@ -120,12 +120,18 @@ impl Oracles {
         self.durability.is_intact(server, host.disk())
     }
 
-    /// Whether a quorum of running servers has all its data.
+    /// Whether the running servers with all their data can begin an epoch: they are a quorum, or
+    /// they meet every quorum while all voters run.
     pub fn has_intact_quorum(&mut self, hosts: &[impl Server]) -> Result<bool, Violation> {
         let down = (0..hosts.len()).filter(|server| hosts[*server].observe().is_none());
-        let lost = down.fold(self.lost_servers(hosts)?, |set, server| set | bit(server));
+        let down: Servers = down.fold(0, |set, server| set | bit(server));
+        let lost = self.lost_servers(hosts)? | down;
         let rule = self.durability.quorums.listed();
-        Ok(rule.is_quorum(rule.voters & !lost))
+        let do_all_run = rule.weighted() & down == 0;
+        Ok(
+            rule.is_quorum(rule.voters & !lost)
+                || do_all_run && !rule.is_quorum(rule.voters & lost),
+        )
     }
 
     /// Whether a server lost its promise, and has no new one yet.

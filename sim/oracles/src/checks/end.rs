@@ -74,6 +74,7 @@ impl Oracles {
         sessions::check_moves(&timeline, end.moves)?;
         self.check_sessions(&timeline, taps, &writes, hosts)?;
         self.service.check_reaping(&timeline)?;
+        self.quota_notices.check(&timeline)?;
         self.service
             .check_requests_in_progress(&timeline, |zxid| self.first_proposed_at(zxid))?;
         memory::check_watch_share(taps, settings)?;

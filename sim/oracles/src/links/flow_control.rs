@@ -10,6 +10,7 @@ use crate::violation::Violation;
 use sim_core::internal::{Micros, Port, SECOND};
 use sim_script::names::server_name;
 use zab_core::{Phase, Summary};
+use zk_types::Zxid;
 
 /// Pauses that double from 20 ms allow nine dials per second and address. Without the doubling
 /// there are fifty.
@@ -60,6 +61,42 @@ impl Links {
                 link.name()
             )
         })
+    }
+
+    /// Queued observers are retried twice per tick. One that the `newest` snapshot does not help
+    /// may wait for another.
+    pub(crate) fn check_queue(
+        &mut self,
+        zab: &Summary,
+        newest: Option<Zxid>,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let server = self.server;
+        let is_at = |link: &Link, stage| {
+            link.stage == stage
+                && link.is_learner
+                && link.is_open()
+                && !quorums.had_vote(server, link.peer)
+        };
+        let transfers = self.links.iter().filter(|it| is_at(it, Stage::Transfer));
+        let is_full = transfers.count() >= self.limits.observer_snapshots;
+        let newest = newest.filter(|zxid| *zxid >= zab.window_start);
+        for link in &mut self.links {
+            link.is_queued = is_at(link, Stage::AwaitsPlan) && (link.is_queued || is_full);
+            let has_turn = link.is_queued && !is_full && newest.is_some_and(|it| it.0 > link.sent);
+            link.turn_since = has_turn.then(|| link.turn_since.unwrap_or(self.now));
+        }
+        for link in self.links.iter().filter(|_| self.step.is_complete) {
+            let Some(since) = link.turn_since else {
+                continue;
+            };
+            let waited = self.now - since;
+            self.require(Rule::ObserverTurn, waited <= self.limits.tick, || {
+                let (name, ms) = (link.name(), waited / 1_000);
+                format!("keeps {name} queued, although a slot has been free for {ms} ms")
+            })?;
+        }
+        Ok(())
     }
 
     /// `snapshot_bytes` is the size of the server's newest snapshot.

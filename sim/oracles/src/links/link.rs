@@ -47,6 +47,10 @@ pub(super) struct Link {
     pub(super) stage_since: Micros,
     /// When the learner last reported its position or asked for a chunk.
     pub(super) progress_at: Micros,
+    /// Whether it has asked for a plan while all slots for transfers were taken.
+    pub(super) is_queued: bool,
+    /// Since when it could have been offered a snapshot.
+    pub(super) turn_since: Option<Micros>,
     /// The voter state in the learner's latest FOLLOWERINFO.
     standing: Option<VoterState>,
     pub(super) has_epoch: bool,

@@ -242,11 +242,14 @@ rules! {
         RefusalAdvice D19 Safety "refusal advice"
             "a server recovers all its data once the operator has moved the files that its error message names"
             "every start with a new log disk";
+        DurableFiles D20 Safety "durable files"
+            "every file that the log reports as written survives a power cut, whatever its name"
+            "the end of every request of the log lane, for each file that it wrote or renamed";
     }
     Beyond {
         JustifiedOutage B1 Liveness "justified outage"
             "service stops only if too many disks lost data"
-            "the end of such a run: there is a leader if a quorum has all its data";
+            "the end of such a run: there is a leader if the running servers with all their data would satisfy S5";
         WorkingAdvice B2 Liveness "working advice"
             "an operator who does what the servers' messages say restores service, and loses no write"
             "the end of such a run, if the servers advise `refound` and some disk has every committed write";
@@ -357,6 +360,9 @@ rules! {
         TrueReason L36 Liveness "true reason"
             "a server that does not serve or has no vote gives a reason, which is false for at most twice initLimit + syncLimit"
             "every server, once a tick";
+        ObserverTurn L37 Liveness "observer's turn"
+            "a queued observer is offered a snapshot within a tick of a free slot"
+            "every step of its leader or observer master, while that has a snapshot that fits";
     }
     Clients {
         ConfirmedSync G5 History "confirmed sync"
@@ -527,6 +533,9 @@ rules! {
         TimeToMove E20 History "time to move"
             "a server without a leader leaves a pinging client a third of its timeout to reach another"
             "every expiry before that server has a leader again";
+        LeaseWithinDeadline E21 History "lease within deadline"
+            "a lease ends 2T/3 and a quarter tick before the leader would expire its session"
+            "every server, once a tick: its leases against its leader's deadlines, in simulated time";
     }
     Connections {
         NoHang C1 Liveness "no hang"
@@ -781,6 +790,12 @@ rules! {
         Eviction V3 Safety "eviction"
             "a session is over when its eviction succeeds"
             "every answer to an eviction; E3 exempts these sessions, and E7 holds for them";
+        Readiness V4 Safety "readiness"
+            "a server is ready if and only if it serves clients and, as a voter with a leader, has its vote"
+            "every server, once a tick; every step in which it serves although its disk is not a member's";
+        QuotaNotice V5 History "quota notice"
+            "a leader reports each write that takes a quota beyond its limit, and no other"
+            "at the end, every notice and every transaction under a quota; of a multi, only the net change";
     }
     Harness {
         NoSimulatorPanic X1 Harness "no simulator panic"
