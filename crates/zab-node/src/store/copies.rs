@@ -15,6 +15,8 @@ pub enum Copies {
     Nowhere,
     /// On the voters that the log names: the configuration file names no other voter.
     WhereTheLogSays,
+    /// Likewise, but only if the log names them in a later version than the file's.
+    WhereTheLogSaysAfter(u64),
     /// On other voters.
     Elsewhere,
 }
@@ -26,6 +28,8 @@ impl Copies {
             Copies::Nowhere
         } else if has_another_voter(listed, me) {
             Copies::Elsewhere
+        } else if listed.version() > 0 {
+            Copies::WhereTheLogSaysAfter(listed.version())
         } else {
             Copies::WhereTheLogSays
         }
@@ -48,9 +52,10 @@ pub(super) fn recover<D: Disk>(
     new_storage_id: u64,
     loader: &mut dyn Loader,
 ) -> Result<Found, RecoveryError<D::Error>> {
-    let repair = match copies {
-        Copies::Nowhere | Copies::WhereTheLogSays => Repair::Nobody,
-        Copies::Elsewhere => Repair::Peers,
+    let (repair, listed_version) = match copies {
+        Copies::Nowhere | Copies::WhereTheLogSays => (Repair::Nobody, 0),
+        Copies::WhereTheLogSaysAfter(version) => (Repair::Nobody, version),
+        Copies::Elsewhere => (Repair::Peers, 0),
     };
     let config = WalConfig {
         repair,
@@ -60,6 +65,7 @@ pub(super) fn recover<D: Disk>(
     let mut sink = VoterCheckingSink {
         loader,
         member: (copies != Copies::Nowhere).then_some(config.me),
+        listed_version,
         found: Cell::new(None),
     };
     let (wal, recovered) = Wal::recover(config, disk, new_storage_id, &mut sink)?;
@@ -81,6 +87,8 @@ struct VoterCheckingSink<'l> {
     loader: &'l mut dyn Loader,
     /// This server, unless it is standalone.
     member: Option<ServerId>,
+    /// The version of a configuration file that names no other voter.
+    listed_version: u64,
     /// The newest members that were read, if they include another voter.
     found: Cell<Option<Membership>>,
 }
@@ -107,7 +115,12 @@ impl SnapshotSink for VoterCheckingSink<'_> {
         for record in log {
             keep_newer_members(&mut newest, record);
         }
-        let has_others = self.member.is_some_and(|me| has_another_voter(&newest, me));
+        // What can be read may be outdated:
+        // 1. A becomes the only voter of {A, B}, and its config file says so.
+        // 2. Its newest records cannot be read, and the others still name B.
+        // 3. A starts empty to wait for B, finds itself alone in its file, and leads.
+        let has_others = newest.version() > self.listed_version
+            && self.member.is_some_and(|me| has_another_voter(&newest, me));
         self.found.set(has_others.then_some(newest));
         has_others
     }
