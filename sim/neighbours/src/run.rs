@@ -78,7 +78,7 @@ fn play_as(script: &Script, options: &Options, hash_salt: u64) -> Played {
         run.report(options, outcome.err().as_ref())
     });
     Played {
-        report: report.unwrap_or_else(|panic| Report::of_harness(&options, &panic)),
+        report: report.unwrap_or_else(|panic| Report::of_harness(options, &panic)),
         playback: run.clients.into_playback(run.site.machines.now()),
         notes: run.site.machines.notes,
     }

@@ -65,7 +65,7 @@ impl QuotaNotices {
                 roots.insert(root);
             }
             let zxid = moment.zxid;
-            for &root in roots.iter() {
+            for &root in &roots {
                 let writes = writes_within(root, moment);
                 if writes == 0 {
                     continue;

@@ -608,7 +608,7 @@ rules! {
             "a server serves all acknowledged writes of its volume's history, and no write of another"
             "the tree, when a server starts to serve and at every acknowledged write";
         DataKept I2 Safety "data kept"
-            "an acknowledged write is never deleted to make way for another history"
+            "an acknowledged write is never deleted to make way for another history, and only an operator gives up the writes of a standalone run"
             "the files of each misplaced volume, including those set aside, when the mistake is corrected";
         MajorityServes I3 Liveness "majority serves"
             "the servers that a mistake does not involve serve clients"
@@ -762,7 +762,7 @@ rules! {
             "after a restore the tree equals the backup, and no sequential name is handed out again"
             "every successful restore; paths that others wrote meanwhile and ephemeral znodes are exempt";
         FailedRestore O7 History "failed restore"
-            "a failed restore says \"nothing was changed\" only if that is true"
+            "a failed restore says \"nothing was changed\" only if that is true, and one that does not fit an idle tree is refused before its first change"
             "every failed restore: the ledger";
         Refound O8 Safety "refound"
             "`refound` accepts complete data and nothing else"
