@@ -11,6 +11,7 @@ mod recorded;
 mod recorder;
 mod replay;
 mod secrets;
+mod session_passwords;
 
 #[expect(deprecated, reason = "released names stay")]
 pub use compat::{Lent, lend};

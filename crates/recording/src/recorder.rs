@@ -5,6 +5,7 @@
 use crate::digest;
 use crate::entry::{Ending, Entry, FORMAT_VERSION, Moment, RecordedInput, file_key};
 use crate::secrets::Redactor;
+use crate::session_passwords::SessionPasswords;
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -22,6 +23,7 @@ pub struct Recorder {
     output_hash: u64,
     outputs_since_hash: u32,
     secrets: Redactor,
+    session_passwords: SessionPasswords,
     pending: Arc<Pending>,
     has_stopped: bool,
     reason_taken: bool,
@@ -52,6 +54,7 @@ impl Recorder {
             output_hash: 0,
             outputs_since_hash: 0,
             secrets: Redactor::default(),
+            session_passwords: SessionPasswords::default(),
             pending: Arc::clone(&pending),
             has_stopped: false,
             reason_taken: false,
@@ -91,6 +94,7 @@ impl Recorder {
     fn begin(&mut self, settings: &Settings, now: Instant, wall: WallTime) {
         self.moment = Moment::new(now, wall);
         self.secrets = Redactor::new(settings.config.auth.digest);
+        self.session_passwords = SessionPasswords::new(settings.session_secrets.clone());
         let mut settings = settings.clone();
         settings.config.auth = settings.config.auth.without_passwords();
         settings.peer_auth = settings.peer_auth.without_passwords();
@@ -111,15 +115,18 @@ impl Recorder {
         let redacted;
         if let Input::ClientClosed { conn } = *input {
             self.secrets.forget(conn);
+            self.session_passwords.forget(conn);
         }
         if let Input::ClientBytes { conn, bytes } = *input
             && !self.has_stopped
         {
+            let replaced = self.session_passwords.replace_in_input(conn, bytes);
+            let bytes = replaced.as_deref().unwrap_or(bytes);
             let (digests, redacted_copy) = self.secrets.redact(conn, bytes);
             for id in &digests {
                 self.push(&Entry::Digest(conn.0, id));
             }
-            redacted = redacted_copy;
+            redacted = redacted_copy.or(replaced);
             if let Some(bytes) = &redacted {
                 recorded = RecordedInput::ClientBytes(conn.0, bytes);
             }
@@ -136,6 +143,8 @@ impl Recorder {
         if self.has_stopped {
             return;
         }
+        let replaced = self.session_passwords.replace_in_output(output);
+        let output = replaced.as_ref().unwrap_or(output);
         let Some((seen, hash)) = digest::summarise(output) else {
             return self.push(&Entry::Notice(&digest::text(output)));
         };

@@ -61,6 +61,7 @@ pub use rules::{
     CertificateRules, KerberosRules, LocalSessions, ReadOnlyMode, ReaperRules, ReconfigRules,
     SessionRules,
 };
+pub use session::{SessionSecret, SessionSecrets};
 pub use settings::Settings;
 pub use state::{
     BackupReader, Moment, Past, PastState, Reach, ReadStateError, Replayed, StoredState,

@@ -10,6 +10,7 @@ use auth::{AuthRules, PeerAuthRules};
 use core::num::NonZeroUsize;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
+use session::SessionSecrets;
 use zk_types::{Membership, ServerId, Sizes};
 
 /// The settings of a server. Start from [`Settings::new`], and change the fields that you need.
@@ -42,6 +43,11 @@ pub struct Settings {
     /// Authentication between servers (`quorum.auth.*`); off by default.
     #[serde(default)]
     pub peer_auth: PeerAuthRules,
+    /// The secrets from which session passwords are derived (`vivarium.sessionSecretsFile`). The
+    /// default is Apache's function, which must be the one that issues during a migration. They are
+    /// never serialised.
+    #[serde(skip)]
+    pub session_secrets: SessionSecrets,
     /// The quorum addresses of a running Apache ensemble to migrate from. Until the cutover, this
     /// server serves clients as its observer. Ignored once this server has its own data.
     #[serde(default)]
@@ -166,6 +172,7 @@ impl From<Config> for Settings {
             audits: false,
             is_new: false,
             peer_auth: PeerAuthRules::default(),
+            session_secrets: SessionSecrets::default(),
             migrate_from: Vec::new(),
             observer_masters: false,
             observer_snapshots_max: observer_snapshots_default(),

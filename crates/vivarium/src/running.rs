@@ -38,6 +38,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
         election_port_tries,
         peer_auth,
         peer_kerberos,
+        session_secrets,
         migrate_from,
         observer_port,
         observer_snapshots_max,
@@ -76,6 +77,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     settings.replica.certificates = encryption.certificates;
     settings.encryption = loaded;
     settings.replica.peer_auth = peer_auth;
+    settings.replica.session_secrets = session_secrets;
     settings.replica.migrate_from = migrate_from;
     settings.replica.failover_timeout = failover_timeout;
     settings.replica.holds_connections = holds_connections;

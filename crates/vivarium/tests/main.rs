@@ -20,6 +20,7 @@ mod packaging;
 mod recording;
 mod released_paths;
 mod servers;
+mod session_secrets;
 mod shared_options;
 mod shell;
 mod super_user;

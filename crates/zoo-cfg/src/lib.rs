@@ -28,6 +28,7 @@ mod peer_kerberos;
 mod properties;
 mod secure_port;
 mod server_config;
+mod session_secrets;
 mod settings;
 mod sources;
 mod spelling;

@@ -9,6 +9,7 @@ use crate::memory::memory_limit;
 use crate::migration::migrate_from;
 use crate::observer_port::observer_port;
 use crate::peer_auth::peer_auth_rules;
+use crate::session_secrets::session_secrets;
 use crate::settings::redacted;
 use crate::text::path_syntax_hint;
 use crate::values::strict_boolean;
@@ -17,6 +18,7 @@ use crate::{
     MetricsPort, Origin, PeerKerberosSettings, PropertiesError, Property, ServerConfig, Settings,
     Warning, find_key, parse_properties,
 };
+use replica::SessionSecrets;
 use replica::auth::PeerAuthRules;
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -45,6 +47,8 @@ pub struct Configured {
     pub peer_auth: PeerAuthRules,
     /// The keys for such tickets.
     pub peer_kerberos: PeerKerberosSettings,
+    /// The secrets for session passwords (`vivarium.sessionSecretsFile`).
+    pub session_secrets: SessionSecrets,
     /// The quorum addresses of the Apache ensemble to migrate from (`migrate.from`).
     pub migrate_from: Vec<(String, u16)>,
     /// The port at which observers may follow this server; `None` if only leaders have observers
@@ -141,6 +145,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     warnings.extend(encryption.trust_store_warning());
     let (peer_auth, peer_kerberos) = peer_auth_rules(&settings, &read).map_err(invalid)?;
     let migrate_from = migrate_from(&settings).map_err(invalid)?;
+    let session_secrets = session_secrets(&settings, &read, &mut warnings).map_err(invalid)?;
     let observer_port = observer_port(&settings).map_err(invalid)?;
     let kerberos = KerberosSettings::build(&settings, &read).map_err(invalid)?;
     let audit = AuditSettings::build(&settings).map_err(invalid)?;
@@ -159,6 +164,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         encryption,
         peer_auth,
         peer_kerberos,
+        session_secrets,
         migrate_from,
         observer_port,
         observer_snapshots_max: settings.count("leader.maxConcurrentSnapSyncs"),

@@ -68,6 +68,7 @@ const SECURITY_PREFIXES: &[&str] = &[
     "sasl.",
     "superUser",
     "skipACL",
+    "vivarium.sessionSecretsFile",
     "allowSaslFailedClients",
     "letAnySaslUserDoX",
     "ensembleAuthName",

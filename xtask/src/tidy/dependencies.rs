@@ -7,13 +7,14 @@ use std::collections::BTreeSet;
 use xtask::{cargo, output};
 
 /// Allowed libraries; all build without std. Without std, `time` cannot read the clock.
-const ALLOWED_LIBRARIES: [&str; 19] = [
+const ALLOWED_LIBRARIES: [&str; 20] = [
     "adler2",
     "base64",
     "ciborium",
     "constant_time_eq",
     "crc32fast",
     "hashbrown",
+    "hmac",
     "md-5",
     "postcard",
     "rand_chacha",

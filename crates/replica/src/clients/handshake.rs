@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use rand_chacha::rand_core::Rng;
-use session::{Sessions, negotiate, password};
+use session::{Sessions, negotiate};
 use zk_proto::{ConnectRequest, ConnectResponse};
 use zk_types::{Instant, SessionId, Zxid, mutant};
 
@@ -204,7 +204,9 @@ impl Clients {
     ) {
         let session = request.session;
         let read_only = request.read_only.map(|_| false);
-        let password_matches = request.password == Some(&password(session)[..]);
+        let password_matches = self
+            .secrets
+            .accepts(session, request.password.unwrap_or_default());
         if !mutant!("password-not-checked", password_matches, true) {
             return self.reject_session(conn, read_only);
         }
@@ -254,7 +256,9 @@ impl Clients {
             SessionId::NONE => self.ids.next(sessions),
             _ if may_live_elsewhere => return self.close(conn),
             session => {
-                let password_matches = request.password == Some(&password(session)[..]);
+                let password_matches = self
+                    .secrets
+                    .accepts(session, request.password.unwrap_or_default());
                 let is_known = is_local || readers.contains(session);
                 if !password_matches || !is_known {
                     return self.reject_session(conn, Some(true));
@@ -289,7 +293,8 @@ impl Clients {
         let response = ConnectResponse {
             timeout_ms,
             session,
-            password: &password(session),
+            // A resumed session gets the current password too, so that old secrets can be dropped.
+            password: &self.secrets.issue(session),
             read_only,
         };
         let mut frame = Vec::new();

@@ -48,7 +48,7 @@ use core::net::IpAddr;
 use intake::Intake;
 use rand_chacha::ChaCha8Rng;
 use service::Service;
-use session::{IdGenerator, LocalTable, Touches};
+use session::{IdGenerator, LocalTable, SessionSecrets, Touches};
 use spare::SpareConnections;
 use throttle::{Bucket, ReadRounds, ThrottleQueue};
 use zk_proto::{OpCode, RequestHeader};
@@ -74,6 +74,7 @@ pub(crate) struct Clients {
     read_rounds: ReadRounds,
     connect_tokens: Option<Bucket>,
     authenticator: Authenticator,
+    secrets: SessionSecrets,
     /// Only in replays: the digest ids of each connection's next auth packets.
     digests: BTreeMap<ConnId, VecDeque<String>>,
     certificates: CertificateRules,
@@ -157,6 +158,7 @@ impl Clients {
             read_rounds: ReadRounds::new(settings.linearizable_reads),
             connect_tokens: limits.map(|limits| Bucket::new(limits, now)),
             authenticator: Authenticator::new(config.auth.clone()),
+            secrets: settings.session_secrets.clone(),
             digests: BTreeMap::new(),
             certificates: settings.certificates.clone(),
             kerberos: settings.kerberos.clone(),

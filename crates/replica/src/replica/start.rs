@@ -96,6 +96,7 @@ impl Replica {
             audits,
             is_new,
             peer_auth,
+            session_secrets: _,
             migrate_from,
             observer_masters,
             observer_snapshots_max,

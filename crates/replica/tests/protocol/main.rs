@@ -37,6 +37,7 @@ mod reconfig;
 mod released_data;
 mod reserves;
 mod restored_volumes;
+mod session_secrets;
 mod sessions;
 mod stale_members;
 mod status;

@@ -48,6 +48,7 @@ pub(crate) struct Ensemble {
 struct Server {
     config: Config,
     peer_auth: PeerAuthRules,
+    session_secrets: replica::SessionSecrets,
     principal: String,
     has_masters: bool,
     holds_connections: bool,
@@ -160,6 +161,7 @@ impl Ensemble {
                 ..config()
             },
             peer_auth: PeerAuthRules::default(),
+            session_secrets: replica::SessionSecrets::default(),
             principal: format!("zkquorum/host{index}@R"),
             has_masters: false,
             holds_connections: true,
@@ -286,6 +288,7 @@ impl Ensemble {
         server.config.seed = [server.starts * 16 + me; 32];
         let mut settings = Settings::from(server.config.clone());
         settings.peer_auth = server.peer_auth.clone();
+        settings.session_secrets = server.session_secrets.clone();
         settings.members = server.members.clone();
         settings.observer_masters = server.has_masters;
         settings.holds_connections = server.holds_connections;
@@ -327,6 +330,10 @@ impl Ensemble {
     /// A server's peer authentication, from its next start on.
     pub(crate) fn set_peer_auth(&mut self, index: usize, rules: PeerAuthRules) {
         self.servers[index].peer_auth = rules;
+    }
+
+    pub(crate) fn set_session_secrets(&mut self, index: usize, secrets: replica::SessionSecrets) {
+        self.servers[index].session_secrets = secrets;
     }
 
     /// Changes a server's Kerberos principal immediately.

@@ -53,6 +53,12 @@ pub(super) const SECURITY: Topic = Topic {
                  `super:PASSWORD`.",
         ),
         property(
+            "vivarium.sessionSecretsFile",
+            Reads::Strictly,
+            "none",
+            "File of [secrets for session passwords](security.md#session-passwords), one per line.",
+        ),
+        property(
             "authProvider.*",
             Reads::Strictly,
             "none",

@@ -1,0 +1,70 @@
+//! `vivarium.sessionSecretsFile`: the secrets from which session passwords are derived.
+
+use crate::files::text;
+use crate::settings::{ConfigError, Settings, Warning};
+use crate::text::trim;
+use crate::values::{ReadFile, config_error};
+use replica::{SessionSecret, SessionSecrets};
+
+const KEY: &str = "vivarium.sessionSecretsFile";
+/// The line that stands for Apache's function.
+const APACHE: &str = "apache";
+const REMEDY: &str = "generate one with `openssl rand -hex 32`";
+
+/// Reads the file of secrets. No message quotes a line of it.
+pub(crate) fn session_secrets(
+    settings: &Settings,
+    read: ReadFile<'_>,
+    warnings: &mut Vec<Warning>,
+) -> Result<SessionSecrets, ConfigError> {
+    let Some((file, _)) = settings.get(KEY) else {
+        return Ok(SessionSecrets::default());
+    };
+    if file.is_empty() {
+        return Err(config_error(format!(
+            "{KEY} is empty; set it to the file of secrets, or remove the line"
+        )));
+    }
+    let text = text(file, read)?;
+    let lines = text.lines().map(trim).zip(1..);
+    let secrets = lines
+        .filter(|(line, _)| !line.is_empty() && !line.starts_with('#'))
+        .map(|(line, number): (&str, usize)| {
+            secret(line).map_err(|why| config_error(format!("{file} line {number}: {why}")))
+        })
+        .collect::<Result<Vec<_>, _>>()?;
+    let issues_own = secrets.first().is_some_and(|first| !first.is_apache());
+    // A client gets its password here and moves to an Apache server, which does not accept it and
+    // tells the client that its session has expired.
+    if issues_own && settings.get("migrate.from").is_some() {
+        return Err(config_error(format!(
+            "migrate.from requires `{APACHE}` as the first line of {file}, because Apache's servers accept no \
+             other session passwords; put it first, or remove migrate.from if the migration is finished"
+        )));
+    }
+    if secrets.iter().any(SessionSecret::is_apache) {
+        warnings.push(Warning::actionable(format!(
+            "{file} lists `{APACHE}`, so anybody can still take over a session; remove that line once all \
+             servers issue passwords from a secret"
+        )));
+    }
+    SessionSecrets::new(secrets).ok_or_else(|| {
+        config_error(format!(
+            "{file}, which {KEY} names, has no secret (lines that start with # are comments); {REMEDY}"
+        ))
+    })
+}
+
+fn secret(line: &str) -> Result<SessionSecret, String> {
+    let mut words = line.split(|it: char| it.is_whitespace() || it == '#');
+    let first = words.next().unwrap_or_default();
+    match (first.eq_ignore_ascii_case(APACHE), words.next()) {
+        (true, None) => Ok(SessionSecret::APACHE),
+        // With a trailing comment, the line would be a secret that is easy to guess.
+        (true, Some(_)) => Err(format!("`{APACHE}` must be alone on its line")),
+        (false, _) => SessionSecret::new(line.as_bytes()).ok_or_else(|| {
+            let min = SessionSecret::BYTES_MIN;
+            format!("expected `{APACHE}` or a secret of at least {min} bytes; {REMEDY}")
+        }),
+    }
+}
