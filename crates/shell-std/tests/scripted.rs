@@ -105,6 +105,7 @@ fn for_the_same_seed_the_loop_of_the_shells_has_the_chain_of_the_simulators_host
         let options = move |seed| Options {
             seed,
             profile,
+            variant: sim::Variant::default(),
             trace: Tracing::Off,
         };
         let all = (0..).map(options);

@@ -15,6 +15,8 @@ mod file_reuse;
 mod hostile;
 mod lost_files;
 mod misuse;
+#[cfg(mutants)]
+mod mutants;
 mod not_whole;
 mod power_cuts;
 mod read_size;

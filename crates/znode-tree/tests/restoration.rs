@@ -426,6 +426,18 @@ fn a_backup_that_does_not_fit_is_refused_before_the_first_step() {
     assert_matches_backup(&server.tree, &nodes(&backup));
 }
 
+#[cfg(mutants)]
+#[test]
+fn the_mutant_of_the_forecast_is_found() {
+    let name = "forecast-ignores-the-live-tree";
+    zk_types::activate_mutant(name);
+    let outcome =
+        std::panic::catch_unwind(a_backup_that_does_not_fit_is_refused_before_the_first_step);
+    zk_types::activate_mutant("");
+    assert!(outcome.is_err());
+    println!("{name}: killed");
+}
+
 #[test]
 fn values_shrink_before_others_grow_if_memory_is_short() {
     let [small, large] = [[("/a", 10), ("/b", 9_000)], [("/a", 9_000), ("/b", 10)]];
