@@ -75,6 +75,13 @@ impl DigestAlgorithm {
         format!("{user}:{}", STANDARD.encode(hash))
     }
 
+    /// The user of a digest id, for logs. Credentials without a colon are their own user name, but
+    /// are usually a password whose user was forgotten, so they are shown as `…`.
+    pub fn user_of(self, id: &str) -> &str {
+        let user = id.split(':').next().unwrap_or("");
+        if self.id_of(user) == id { "…" } else { user }
+    }
+
     fn hash(self, bytes: &[u8]) -> Vec<u8> {
         match self {
             DigestAlgorithm::Md5 => Md5::digest(bytes).to_vec(),

@@ -11,7 +11,7 @@ use replica::{AuditEntry, Notice};
 use shell_std::{Clock, ServerEvent};
 use std::io::{self, Write};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
 use std::thread;
 use std::time::Duration;
@@ -60,7 +60,20 @@ enum Event {
     Server(&'static str, &'static str),
 }
 
+impl Event {
+    /// The size of the text that a client has chosen.
+    fn text_bytes(&self) -> usize {
+        let Event::Change(entry) = self else {
+            return 0;
+        };
+        let fields = [&entry.user, &entry.path, &entry.acl];
+        fields.into_iter().flatten().map(String::len).sum()
+    }
+}
+
 struct AuditLog {
+    /// The [`Event::text_bytes`] of the queue.
+    queued_bytes: Arc<AtomicUsize>,
     entries: Option<SyncSender<Entry>>,
     lost: Arc<AtomicU64>,
     clock: Clock,
@@ -77,9 +90,11 @@ impl AuditLog {
         };
         let (sender, entries) = mpsc::sync_channel(ENTRIES_MAX);
         let lost = Arc::new(AtomicU64::new(0));
+        let queued_bytes = Arc::new(AtomicUsize::new(0));
         let (done, writer_exited) = mpsc::channel();
         let writer = Writer {
             entries,
+            queued_bytes: Arc::clone(&queued_bytes),
             formatter: Formatter::new(settings.format, facts::user()),
             target,
             lost: Arc::clone(&lost),
@@ -89,6 +104,7 @@ impl AuditLog {
         let thread = thread::Builder::new().name("audit".to_owned());
         thread.spawn(move || writer.run())?;
         Ok(AuditLog {
+            queued_bytes,
             entries: Some(sender),
             lost,
             clock: Clock::start(),
@@ -101,7 +117,10 @@ impl AuditLog {
     fn enqueue(&self, event: Event) {
         let at = self.clock.wall();
         let sender = self.entries.as_ref().expect("only `drop` takes it");
-        if sender.try_send(Entry { at, event }).is_err() {
+        let bytes = event.text_bytes();
+        let queued = self.queued_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        if queued > QUEUED_BYTES_MAX || sender.try_send(Entry { at, event }).is_err() {
+            self.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -123,6 +142,7 @@ impl Drop for AuditLog {
 /// The state of the writer thread.
 struct Writer {
     entries: Receiver<Entry>,
+    queued_bytes: Arc<AtomicUsize>,
     formatter: Formatter,
     target: Box<dyn Write + Send>,
     lost: Arc<AtomicU64>,
@@ -140,11 +160,14 @@ impl Writer {
             if missing > 0 {
                 self.formatter.lost(first.at, missing, &mut text);
             }
-            for entry in
-                std::iter::once(first).chain(self.entries.try_iter().take(BATCH_ENTRIES_MAX))
-            {
+            for entry in std::iter::once(first).chain(self.entries.try_iter()) {
                 self.formatter.entry(&entry, &mut text);
+                self.queued_bytes
+                    .fetch_sub(entry.event.text_bytes(), Ordering::Relaxed);
                 lines += 1;
+                if text.len() >= BATCH_BYTES {
+                    break;
+                }
             }
             let written = self.target.write_all(text.as_bytes());
             if let Err(error) = written.and_then(|()| self.target.flush()) {
@@ -164,6 +187,35 @@ impl Writer {
 
 /// The capacity of the queue.
 const ENTRIES_MAX: usize = 50_000;
-const BATCH_ENTRIES_MAX: usize = 500;
+const QUEUED_BYTES_MAX: usize = 16 << 20;
+/// A batch is written once it has this size.
+const BATCH_BYTES: usize = 64 << 10;
 /// How long shutdown waits for the writer.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use replica::AuditResult;
+
+    #[test]
+    fn the_queue_of_a_stalled_writer_is_limited_in_bytes() {
+        let (sender, entries) = mpsc::sync_channel(ENTRIES_MAX);
+        let audit = AuditLog {
+            queued_bytes: Arc::default(),
+            entries: Some(sender),
+            lost: Arc::default(),
+            clock: Clock::start(),
+            is_running: true,
+            writer_exited: mpsc::channel().1,
+        };
+        let (ip, path) = ([127, 0, 0, 1].into(), Some("/a".repeat(2_048)));
+        let entry = AuditEntry::of_admin(String::new(), ip, "delete", path, AuditResult::Failure);
+        let fitting = QUEUED_BYTES_MAX / 4_096;
+        for _ in 0..10 * fitting {
+            audit.enqueue(Event::Change(entry.clone()));
+        }
+        assert_eq!(entries.try_iter().count(), fitting);
+        assert_eq!(audit.lost.load(Ordering::Relaxed), 9 * fitting as u64);
+    }
+}

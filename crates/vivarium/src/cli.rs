@@ -52,6 +52,12 @@ pub fn parse(mut words: Vec<OsString>) -> Result<(CommandLine, SessionOptions), 
     let mut command = command();
     let matches = command.try_get_matches_from_mut(words)?;
     let (name, flags) = matches.subcommand().expect("clap requires a subcommand");
+    if let Ok(Some(server)) = flags.try_get_one::<String>("server")
+        && has_credentials(server)
+    {
+        let why = "--server must not contain a user or password; pass only HOST:PORT, and use --user and --password-file";
+        return Err(command.error(ErrorKind::InvalidValue, why));
+    }
     let options = flags::read(name, flags)
         .map_err(|why| command.error(ErrorKind::MissingRequiredArgument, why))?;
     let mut line = CommandLine::from_arg_matches(&matches)?;
@@ -62,6 +68,14 @@ pub fn parse(mut words: Vec<OsString>) -> Result<(CommandLine, SessionOptions), 
         _ => {}
     }
     Ok((line, options))
+}
+
+/// Whether a server looks like `USER:PASSWORD@HOST`, which errors would print and DNS would be asked
+/// for. Only a valid chroot may contain `@`.
+fn has_credentials(server: &str) -> bool {
+    let hosts = server.split('/').next().unwrap_or_default();
+    hosts.contains('@')
+        || server.contains('@') && vivarium_client::Addresses::parse(server).is_err()
 }
 
 /// A ZooKeeper server and its command-line tools.
@@ -364,5 +378,27 @@ mod tests {
         ] {
             assert_eq!(parsed(line).unwrap_err().exit_code(), 2, "{line}");
         }
+    }
+
+    #[test]
+    fn a_password_in_the_server_is_refused_and_not_printed() {
+        for command in [
+            "backup f",
+            "restore f",
+            "shell",
+            "status",
+            "top",
+            "members list",
+        ] {
+            for server in ["http://u:Zx9@h:1", "u:Zx9@h:1", "h:1,u:Zx9/x@h"] {
+                let error = parsed(&format!("{command} -s {server}")).unwrap_err();
+                let text = error.to_string();
+                assert!(
+                    text.contains("must not contain") && !text.contains("Zx9"),
+                    "{text}"
+                );
+            }
+        }
+        assert_eq!(shell("shell -s h:1/a@b").0.server, "h:1/a@b");
     }
 }

@@ -349,8 +349,9 @@ async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
 
     zk.shell(&["delete", "/lock"]);
     // What an interrupted restore leaves behind.
-    zk.shell(&["create", "/zookeeper/restoring"]);
-    zk.shell(&["create", "/zookeeper/restoring/%2F"]);
+    for marker in ["/zookeeper/restoring", "/zookeeper/restoring/%2F"] {
+        zk.shell(&["--auth", "digest:super:secret", "create", marker]);
+    }
     zk.server.kill();
     let mut zk = AdminServer::start(&home);
     let status = |more: &[&str]| run(&[&["status", "-s", &zk.server.address()], more].concat()).1;

@@ -19,7 +19,7 @@ fn a_config_error_is_one_line_and_exit_code_2() {
         ),
         (
             "dataDir=DATA\nclientPort=0\nssl.context.supplier.class=a.B\n",
-            "line 3: `ssl.context.supplier.class=a.B` is not supported",
+            "line 3: `ssl.context.supplier.class=…` is not supported",
         ),
         (
             three,

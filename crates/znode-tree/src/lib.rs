@@ -42,7 +42,7 @@ pub use change::{Applied, Change, ChangeKind};
 pub use config::TreeConfig;
 pub use limits::{Limit, Limits, Measure, QuotaPassed};
 pub use listing::{Before, Child, Page, Reader, Walk};
-pub use path::is_within;
+pub use path::{is_within, nearest_container};
 pub use pending::Pending;
 pub use progress::Progress;
 pub use read::{AclEntry, AclList, Children, EphemeralCursor};

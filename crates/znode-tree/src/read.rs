@@ -2,6 +2,7 @@
 
 use crate::access::redacted_id;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
+use crate::path::deepest_ancestor;
 use crate::{AccessList, Tree};
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -111,6 +112,15 @@ impl Tree {
     pub fn acl_of(&self, path: &str) -> Option<&AccessList> {
         self.find(path)
             .map(|index| self.acls.get(self.nodes[index].acl))
+    }
+
+    /// The ACLs of the existing ancestors of `path`, from the nearest up to the root, without any
+    /// permission check. `path` itself need not exist.
+    pub fn ancestor_acls(&self, path: &str) -> impl Iterator<Item = &AccessList> {
+        let nearest = deepest_ancestor(path, |ancestor| self.find(ancestor).is_some());
+        let parent = |at: &NodeIndex| (*at != ROOT).then(|| self.nodes[*at].parent);
+        core::iter::successors(nearest.and_then(|path| self.find(path)), parent)
+            .map(|at| self.acls.get(self.nodes[at].acl))
     }
 
     /// Whether `acl` grants one of `needed` to the identities; always, under `skip_acl`.

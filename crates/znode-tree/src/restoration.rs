@@ -21,7 +21,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use forecast::Forecast;
-use marker::MARKERS;
+pub(crate) use marker::MARKERS;
 use path_stack::PathStack;
 use step::Blob;
 use zk_types::{ErrorCode, Identity, NodeKind, ZnodePath, Zxid};

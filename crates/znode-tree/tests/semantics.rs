@@ -490,3 +490,15 @@ fn listings_check_the_acl_of_each_child() {
     paths.sort();
     assert_eq!(paths, ["/d/0", "/d/2"]);
 }
+
+#[test]
+fn only_the_super_user_creates_markers_of_a_restore() {
+    let mut server = Server::new();
+    let identities = superuser();
+    let admin = Requester::new(zk_types::SessionId(1), &identities);
+    for path in ["/zookeeper/restoring", "/zookeeper/restoring/%2Fapp"] {
+        server.rejects(&create(path, 0), ErrorCode::NoAuth);
+        server.write_as(&admin, &create(path, 0)).unwrap();
+    }
+    server.make("/zookeeper/restoring2");
+}

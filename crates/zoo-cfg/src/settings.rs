@@ -4,7 +4,7 @@ mod validator;
 
 use crate::keys::{Origin, find_key};
 use crate::properties::Property;
-use crate::spelling::{misspelling, restricts};
+use crate::spelling::{is_used, misspelling, restricts};
 use crate::text::{syntax_hint, trim, visible};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -252,13 +252,14 @@ impl Settings {
     }
 }
 
-/// The text of a value for the log; secrets are left out.
+/// The text of a value for logs and answers. Secrets are left out, and so is the value of a key
+/// that the server does not use, because it may be anything.
 pub(crate) fn redacted(key: &str, value: &str) -> String {
-    let key = key.to_lowercase();
+    let lower = key.to_lowercase();
     let is_secret = ["pass", "superdigest"]
         .iter()
-        .any(|part| key.contains(part));
-    if is_secret {
+        .any(|part| lower.contains(part));
+    if is_secret || !is_used(key) {
         "…".to_owned()
     } else {
         visible(value)
@@ -545,5 +546,35 @@ mod tests {
         let (settings, warnings) = resolve("jute.maxbuffer=2000000", &[]).unwrap();
         assert!(settings.get("jute.maxbuffer").is_some());
         assert!(warnings[0].text.contains("takes effect here"));
+    }
+
+    #[test]
+    fn only_values_that_the_server_uses_are_shown() {
+        let unused = keys::KEYS
+            .iter()
+            .filter(|group| group.class != Class::Works);
+        let unused = unused.flat_map(|group| group.names).copied();
+        let others = [
+            "user_super",
+            "SERVER_JVMFLAGS",
+            "ssl.keyStore.pwd",
+            "ssl.quorum.pin.1",
+        ];
+        for name in unused.chain(others) {
+            let key = name.replace('*', "example");
+            assert_eq!(redacted(&key, "Zx9"), "…", "{key}");
+            let property = format!("zookeeper.{key}");
+            let shown = match resolve(&format!("{key}=Zx9"), &[(&property, "Zx9")]) {
+                Ok((settings, warnings)) => {
+                    format!("{:?} {warnings:?}", settings.system_properties())
+                }
+                Err(error) => error.to_string(),
+            };
+            assert!(!shown.contains("Zx9"), "{shown}");
+        }
+        for key in ["tickTime", "server.1", "ssl.quorum.keyStore.location"] {
+            assert_eq!(redacted(key, "Zx9"), "Zx9", "{key}");
+        }
+        assert_eq!(redacted("ssl.keyStore.password", "Zx9"), "…");
     }
 }

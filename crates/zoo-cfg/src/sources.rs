@@ -11,7 +11,7 @@ use crate::observer_port::observer_port;
 use crate::peer_auth::peer_auth_rules;
 use crate::session_secrets::session_secrets;
 use crate::settings::redacted;
-use crate::text::path_syntax_hint;
+use crate::text::{path_syntax_hint, trim};
 use crate::values::strict_boolean;
 use crate::{
     AdminPort, AuditSettings, Class, ConfigError, Define, EncryptionSettings, KerberosSettings,
@@ -155,7 +155,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     let metrics = MetricsPort::build(&settings, &mut warnings).map_err(invalid)?;
     let admin = AdminPort::build(&settings, &mut warnings).map_err(invalid)?;
     let file = properties.into_iter().map(|Property { key, value, .. }| {
-        let value = redacted(&key, &value);
+        let value = redacted(trim(&key), &value);
         (key, value)
     });
     Ok(Configured {
@@ -313,7 +313,7 @@ fn defines(given: &[String]) -> Result<(Vec<Define>, Vec<Warning>), LoadError> {
         if !others.is_empty() {
             warnings.push(Warning::note(format!(
                 "{variable}: ignoring {}; only -D flags have an effect",
-                others.join(" ")
+                flag_names(&others)
             )));
         }
     }
@@ -326,6 +326,17 @@ fn defines(given: &[String]) -> Result<(Vec<Define>, Vec<Warning>), LoadError> {
         defines.push(parse_define(define));
     }
     Ok((defines, warnings))
+}
+
+/// The flags without their values. A word that is not a flag may be part of a password.
+fn flag_names(words: &[&str]) -> String {
+    let names = words
+        .iter()
+        .map(|word| match word.split(['=', ':']).next() {
+            Some(name) if name.starts_with('-') => name,
+            _ => "…",
+        });
+    names.collect::<Vec<_>>().join(" ")
 }
 
 /// Warns about `-D` flags in `zookeeper-env.sh` and `java.env` that did not reach this process. The
@@ -453,5 +464,17 @@ mod tests {
             directory(&["/donn\u{c3}\u{a9}es"]),
             ("/donn\u{c3}\u{a9}es".to_owned(), 1)
         );
+    }
+
+    #[test]
+    fn ignored_flags_are_named_without_their_values() {
+        let words = [
+            "-server",
+            "-javaagent:a.jar=password=Zx9",
+            "--pin=Zx9",
+            "--pin",
+            "Zx9",
+        ];
+        assert_eq!(flag_names(&words), "-server -javaagent --pin --pin …");
     }
 }

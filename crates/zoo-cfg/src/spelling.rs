@@ -92,6 +92,17 @@ pub(super) struct Misspelling {
     pub(super) is_security: bool,
 }
 
+/// Whether the server reads `key`. A pattern such as `ssl.keyStore.*` also covers keys that it does
+/// not read.
+pub(super) fn is_used(key: &str) -> bool {
+    let is_numbered = || {
+        key.rsplit_once('.')
+            .is_some_and(|(_, last)| last.parse::<u64>().is_ok())
+    };
+    find_key(key).is_some_and(|group| group.class == Class::Works)
+        && (spellings(key).iter().any(|name| name == key) || is_numbered() && !key.contains("ssl."))
+}
+
 /// What `key` is a misspelling of; `None` if it is correct, or resembles no key.
 pub(super) fn misspelling(key: &str) -> Option<Misspelling> {
     let names = spellings(key);

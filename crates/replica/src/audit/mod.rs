@@ -11,6 +11,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use auth::DigestAlgorithm;
 use core::net::IpAddr;
 use zk_proto::{OpCode, Request};
 use zk_types::{
@@ -18,11 +19,19 @@ use zk_types::{
     SessionId, Txn, TxnHeader,
 };
 
+/// Longer lists of users are cut. Every part of a multi copies the list, so a long name would
+/// otherwise turn one request into gigabytes of entries.
+const USERS_BYTES_MAX: usize = 256;
+
+/// Longer paths and ACLs are cut.
+const FIELD_BYTES_MAX: usize = 4_096;
+
 /// The pending requests, and the entries that the shell has not taken yet.
 #[derive(Clone)]
 pub(crate) struct Audit {
     /// Whether there is an audit log ([`crate::Settings::audits`]).
     is_enabled: bool,
+    digest: DigestAlgorithm,
     pending: BTreeMap<RequestTag, PendingRequest>,
     entries: VecDeque<AuditEntry>,
 }
@@ -47,9 +56,10 @@ struct Details {
 }
 
 impl Audit {
-    pub(crate) fn new(is_enabled: bool) -> Self {
+    pub(crate) fn new(is_enabled: bool, digest: DigestAlgorithm) -> Self {
         Audit {
             is_enabled,
+            digest,
             pending: BTreeMap::new(),
             entries: VecDeque::new(),
         }
@@ -92,7 +102,7 @@ impl Audit {
                     user: None,
                     ip: None,
                     operation: "ephemeralZNodeDeletionOnSessionCloseOrExpire",
-                    path: Some(path.as_ref().to_owned()),
+                    path: Some(cut(path, FIELD_BYTES_MAX)),
                     node_type: None,
                     acl: None,
                     result: AuditResult::Success,
@@ -143,10 +153,10 @@ impl Audit {
             (Ok(Request::Write(Op::Multi(parts))), Some(Txn::Multi(txns))) => {
                 let parts = parts.iter().zip(txns);
                 parts
-                    .filter_map(|(op, txn)| details(op, Some(txn)))
+                    .filter_map(|(op, txn)| details(op, Some(txn), self.digest))
                     .collect()
             }
-            (Ok(Request::Write(op)), txn) => details(&op, txn).into_iter().collect(),
+            (Ok(Request::Write(op)), txn) => details(&op, txn, self.digest).into_iter().collect(),
             (Ok(Request::Reconfig(_)), _) => Vec::from([Details {
                 operation: "reconfig",
                 ..Details::default()
@@ -154,10 +164,11 @@ impl Audit {
             // A malformed request has no path to log.
             (Ok(_) | Err(_), _) => Vec::new(),
         };
+        let users = users(&pending.identities, self.digest);
         for details in details {
             self.entries.push_back(AuditEntry {
                 session: pending.session,
-                user: Some(users(&pending.identities)),
+                user: Some(users.clone()),
                 ip: pending.ip,
                 operation: details.operation,
                 path: details.path,
@@ -170,18 +181,18 @@ impl Audit {
 }
 
 /// The audited facts of an operation; `None` for operations that change nothing.
-fn details(op: &Op<'_>, txn: Option<&Txn>) -> Option<Details> {
+fn details(op: &Op<'_>, txn: Option<&Txn>, digest: DigestAlgorithm) -> Option<Details> {
     let with_path = |operation, path: &RawPath<'_>| {
         Some(Details {
             operation,
-            path: path.as_deref().map(ToOwned::to_owned),
+            path: path.as_deref().map(|path| cut(path, FIELD_BYTES_MAX)),
             ..Details::default()
         })
     };
     match op {
         Op::Create(create) => {
             let details = with_path("create", &create.path)?;
-            let path = created_path(txn).map(ToOwned::to_owned);
+            let path = created_path(txn).map(|path| cut(path, FIELD_BYTES_MAX));
             Some(Details {
                 path: path.or(details.path),
                 node_type: node_type(create),
@@ -196,7 +207,7 @@ fn details(op: &Op<'_>, txn: Option<&Txn>) -> Option<Details> {
         }
         Op::SetData { path, .. } => with_path("setData", path),
         Op::SetAcl { path, acl, .. } => {
-            let acl = acl.as_deref().map(format_acl);
+            let acl = acl.as_deref().map(|acl| format_acl(acl, digest));
             with_path("setAcl", path).map(|details| Details { acl, ..details })
         }
         Op::Multi(_) => with_path("multiOperation", &None),
@@ -236,20 +247,42 @@ fn node_type(create: &CreateOp<'_>) -> Option<&'static str> {
 }
 
 /// A client's identities, without password hashes.
-fn users(identities: &[Identity]) -> String {
-    let names = identities.iter().map(|one| user_name(&one.scheme, &one.id));
-    let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
-    names.join(",")
+fn users(identities: &[Identity], digest: DigestAlgorithm) -> String {
+    let mut names: Vec<(bool, &str)> = identities
+        .iter()
+        .map(|one| {
+            (
+                one.scheme == "digest",
+                user_name(&one.scheme, &one.id, digest),
+            )
+        })
+        .filter(|(_, name)| !name.is_empty())
+        .collect();
+    if names.iter().map(|(_, name)| name.len() + 1).sum::<usize>() > USERS_BYTES_MAX + 1 {
+        // Anybody can add a long digest name. It must not push a verified name out of the entry.
+        names.sort_by_key(|(is_digest, name)| (*is_digest, name.len()));
+    }
+    let names: Vec<&str> = names.into_iter().map(|(_, name)| name).collect();
+    cut(&names.join(","), USERS_BYTES_MAX)
 }
 
-fn user_name<'a>(scheme: &str, id: &'a str) -> &'a str {
-    match id.split_once(':') {
-        Some((user, _)) if scheme == "digest" => user,
-        Some(_) | None => id,
+fn user_name<'a>(scheme: &str, id: &'a str, digest: DigestAlgorithm) -> &'a str {
+    if scheme == "digest" {
+        digest.user_of(id)
+    } else {
+        id
     }
 }
 
-fn format_acl(entries: &[RawAcl<'_>]) -> String {
+/// Copies at most `bytes_max` bytes of `text`, and marks a cut with `…`.
+fn cut(text: &str, bytes_max: usize) -> String {
+    if text.len() <= bytes_max {
+        return text.to_owned();
+    }
+    [&text[..text.floor_char_boundary(bytes_max)], "…"].concat()
+}
+
+fn format_acl(entries: &[RawAcl<'_>], digest: DigestAlgorithm) -> String {
     let letters = [
         (Perms::CREATE, 'c'),
         (Perms::DELETE, 'd'),
@@ -259,18 +292,25 @@ fn format_acl(entries: &[RawAcl<'_>]) -> String {
     ];
     let mut text = String::new();
     for entry in entries {
+        if text.len() > FIELD_BYTES_MAX {
+            break;
+        }
         if !text.is_empty() {
             text.push(',');
         }
         let scheme = entry.scheme.as_deref().unwrap_or_default();
         text.push_str(scheme);
         text.push(':');
-        text.push_str(user_name(scheme, entry.id.as_deref().unwrap_or_default()));
+        text.push_str(user_name(
+            scheme,
+            entry.id.as_deref().unwrap_or_default(),
+            digest,
+        ));
         text.push(':');
         let given = letters
             .iter()
             .filter(|(perm, _)| entry.perms.intersects(*perm));
         text.extend(given.map(|(_, letter)| letter));
     }
-    text
+    cut(&text, FIELD_BYTES_MAX)
 }

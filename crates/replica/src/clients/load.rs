@@ -6,6 +6,7 @@ use crate::api::ConnId;
 use crate::request::{is_update, leading_path};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use auth::DigestAlgorithm;
 use core::mem;
 use core::net::SocketAddr;
 use server_metrics::status::{ServerLoad, SessionLoad};
@@ -70,10 +71,10 @@ fn shortened(text: &str) -> &str {
 }
 
 /// The users that a client has authenticated as, without password hashes.
-fn users(identities: &[Identity]) -> String {
+fn users(identities: &[Identity], digest: DigestAlgorithm) -> String {
     let names = identities.iter().filter_map(|one| match &*one.scheme {
         "ip" | "super" => None,
-        "digest" => one.id.split(':').next(),
+        "digest" => Some(digest.user_of(&one.id)),
         _ => Some(&*one.id),
     });
     shortened(&names.collect::<Vec<_>>().join(",")).into()
@@ -134,11 +135,12 @@ impl Clients {
             add_owned(connection.conn, &mut session);
             sessions.push(session);
         }
+        let digest = self.config.auth.digest.unwrap_or_default();
         let describe = &|session: &mut SessionLoad| {
             let conn = self.connections.of_session(session.id);
             if let Some(connection) = conn.and_then(|conn| self.connections.get(conn)) {
                 session.address = SocketAddr::new(connection.ip, connection.port).to_string();
-                session.user = users(&connection.identities);
+                session.user = users(&connection.identities, digest);
             }
         };
         Some(ServerLoad::new(server, sessions, &taken, elapsed, describe))

@@ -264,7 +264,7 @@ impl Replica {
             roster: Roster::new(config.me, now),
             monitor: Monitor::new(&settings, now),
             evictions: BTreeMap::new(),
-            audit: Audit::new(audits),
+            audit: Audit::new(audits, config.auth.digest.unwrap_or_default()),
             memory: Memory::new(budget, config.me),
             state,
             zab,

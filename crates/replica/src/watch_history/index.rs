@@ -7,9 +7,10 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec::Vec;
 use core::mem;
+use core::ops::Bound::{Included, Unbounded};
 use core::ops::Range;
 use zk_types::{Zxid, mutant};
-use znode_tree::ChangeKind;
+use znode_tree::{ChangeKind, nearest_container};
 
 const BLOCK_ENTRIES: usize = 4_096;
 
@@ -24,12 +25,12 @@ pub(crate) struct Watched<'w> {
 
 impl Watched<'_> {
     fn matches(&self, kind: ChangeKind, path: &str) -> bool {
-        let ancestors = path.match_indices('/').map(|(end, _)| &path[..end.max(1)]);
+        let floor = |path: &str| {
+            let mut before = self.recursive.range::<str, _>((Unbounded, Included(path)));
+            before.next_back().copied()
+        };
         self.persistent.contains(path)
-            || kind != ChangeKind::ChildrenChanged
-                && ancestors
-                    .chain([path])
-                    .any(|path| self.recursive.contains(path))
+            || kind != ChangeKind::ChildrenChanged && nearest_container(path, floor).is_some()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::support::*;
 use replica::{AuditEntry, Notice, Settings};
+use std::time::Duration;
 use zk_proto::{AuthPacket, Request};
 use zk_types::{Op, Perms, RawAcl};
 
@@ -132,4 +133,73 @@ fn users_are_named_and_hashes_of_passwords_are_not_shown() {
         assert!(lines[0].contains(part), "{lines:?}");
     }
     assert!(!lines[0].contains("hash") && !lines[0].contains("secret"));
+}
+
+fn log_in(server: &mut Standalone, client: &mut Client, credentials: &str) {
+    let packet = AuthPacket {
+        scheme: Some("digest".into()),
+        auth: Some(credentials.as_bytes().into()),
+    };
+    server.ask(client, &Request::Auth(packet));
+}
+
+#[test]
+fn a_password_without_a_user_is_not_shown() {
+    let mut server = server();
+    let mut client = server.connect();
+    log_in(&mut server, &mut client, "secret");
+    server.ask(&mut client, &create("/a", b"", 0));
+    let lines = lines(&mut server);
+    assert!(
+        lines[0].contains('…') && !lines[0].contains("secret"),
+        "{lines:?}"
+    );
+}
+
+#[test]
+fn a_long_user_name_is_not_copied_for_each_part_of_a_multi() {
+    const PARTS: usize = 4_000;
+    let mut server = server();
+    let mut client = server.connect();
+    server.ask(&mut client, &create("/m", b"", 0));
+    log_in(
+        &mut server,
+        &mut client,
+        &format!("{}:pw", "é".repeat(30_000)),
+    );
+    log_in(&mut server, &mut client, "bob:pw");
+    lines(&mut server);
+    let Request::Write(part) = set("/m", b"", -1) else {
+        panic!("setData is a write");
+    };
+    server.ask(&mut client, &Request::Write(Op::Multi(vec![part; PARTS])));
+    // A large multi takes several turns.
+    server.advance(Duration::from_millis(100));
+    let lines = lines(&mut server);
+    assert_eq!(lines.len(), PARTS);
+    assert!(lines.iter().map(String::len).sum::<usize>() < PARTS * 400);
+    assert!(
+        lines[0].starts_with("user=127.0.0.1,bob,éé"),
+        "{}",
+        lines[0]
+    );
+}
+
+#[test]
+fn long_paths_and_acls_are_cut() {
+    let mut server = server();
+    let mut client = server.connect();
+    let entry = RawAcl {
+        perms: Perms::ALL,
+        scheme: Some("digest".into()),
+        id: Some(format!("{}:hash", "u".repeat(400_000)).into()),
+    };
+    let set_acl = Op::SetAcl {
+        path: Some("/a".repeat(200_000).into()),
+        acl: Some(vec![entry]),
+        version: -1,
+    };
+    server.ask(&mut client, &Request::Write(set_acl));
+    let line = lines(&mut server).remove(0);
+    assert!(line.len() < 8_400 && line.ends_with("… result=failure"));
 }

@@ -2,8 +2,10 @@
 
 use super::{Context, Preparation, parent_of, validate_path};
 use crate::node::{kind_of_owner, owner_of_kind};
+use crate::path::is_within;
 use crate::pending::NodeState;
 use crate::requester::EphemeralRight;
+use crate::restoration::MARKERS;
 use crate::usage::Usage;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -55,6 +57,11 @@ impl Preparation<'_> {
         );
         let path = full_path(path, mode.naming, counter);
         validate_path(Some(&path))?;
+        // A forged marker would make `status` advise a restore, which overwrites current data.
+        let identities = self.requester.identities;
+        if is_within(&path, MARKERS) && !identities.iter().any(|one| one.scheme == "super") {
+            return Err(ErrorCode::NoAuth);
+        }
         if let NodeKind::Ephemeral(session) = mode.kind
             && self.tree.has_too_many_ephemerals(session, &path)
         {

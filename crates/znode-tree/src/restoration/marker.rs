@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use zk_types::{Acl, Perms};
 
 /// The parent of the markers. It exists only while there are any.
-pub(super) const MARKERS: &str = "/zookeeper/restoring";
+pub(crate) const MARKERS: &str = "/zookeeper/restoring";
 
 impl Tree {
     /// The paths of the subtrees whose restore is running, or was interrupted.

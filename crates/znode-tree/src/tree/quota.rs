@@ -7,12 +7,13 @@
 use super::Tree;
 use crate::limits::{Limit, Limits, QuotaPassed};
 use crate::node::NO_NODE;
-use crate::path::split;
+use crate::path::{nearest_container, split};
 use crate::usage::Usage;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
+use core::ops::Bound::{Included, Unbounded};
 use zk_types::{Bytes, ErrorCode};
 
 const QUOTA_ROOT: &str = "/zookeeper/quota";
@@ -48,13 +49,11 @@ impl Quotas {
         if self.active.is_empty() {
             return None;
         }
-        let mut prefix = path;
-        loop {
-            if self.active.contains_key(prefix) {
-                return Some(prefix);
-            }
-            prefix = split(prefix)?.0;
-        }
+        let quota = nearest_container(path, |path| {
+            let mut before = self.active.range::<str, _>((Unbounded, Included(path)));
+            before.next_back().map(|(quota, _)| &**quota)
+        });
+        quota.map(|quota| &path[..quota.len()])
     }
 
     pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&str, Usage)> {

@@ -187,7 +187,13 @@ impl Overlay<'_> {
         } else {
             path.clone()
         };
-        match self.get(valid(&path)?) {
+        let is_marker = valid(&path)?
+            .strip_prefix("/zookeeper/restoring")
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        if is_marker && !self.writer.caller.has_scheme("super") {
+            return Err(code::NO_AUTH);
+        }
+        match self.get(&path) {
             Some(_) if *may_exist => {
                 return Ok((Change::Check, Answer::Created { path, stat: None }));
             }

@@ -136,8 +136,9 @@ fn descendants(replica: &Replica, viewer: Viewer, root: &str, walk: &mut Walk) -
     // With `skipACL`, the walk also enters subtrees that the viewer may not list.
     let skips_acls = replica.config().skip_acl;
     let is_hidden = |path: &str| {
-        let mut ancestors = path.match_indices('/').filter(|&(end, _)| end >= prefix);
-        ancestors.any(|(end, _)| viewer.check(tree, &path[..end]).is_err())
+        let below_root = path[prefix..].matches('/').count();
+        let mut acls = tree.ancestor_acls(path).take(below_root);
+        acls.any(|acl| !viewer.may_read(acl))
     };
     let mut paths = String::new();
     tree.go_on_walking(walk, &viewer.identities(), BATCH_ZNODES, &mut |path| {

@@ -6,7 +6,7 @@ use crate::http::Request;
 use replica::Replica;
 use vivarium_client::Auth;
 use zk_types::{Acl, ErrorCode, Identity, Perms};
-use znode_tree::Tree;
+use znode_tree::{AccessList, Tree};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::admin) enum Viewer {
@@ -62,23 +62,25 @@ impl Viewer {
         requires_tls: bool,
         path: &str,
     ) -> bool {
-        let mut ancestors = path.match_indices('/').map(|(end, _)| &path[..end.max(1)]);
         self == Viewer::SuperUser
             || self.check_access(replica, requires_tls).is_ok()
-                && ancestors.all(|it| self.check(replica.tree(), it) != Err(ErrorCode::NoAuth))
+                && replica
+                    .tree()
+                    .ancestor_acls(path)
+                    .all(|acl| self.may_read(acl))
     }
 
     /// Checks that a znode exists and that the viewer may read it. Unlike the tree's own check,
     /// this ignores `skipACL`.
     pub(super) fn check(self, tree: &Tree, path: &str) -> Result<(), ErrorCode> {
         let acl = tree.acl_of(path).ok_or(ErrorCode::NoNode)?;
+        self.may_read(acl).then_some(()).ok_or(ErrorCode::NoAuth)
+    }
+
+    pub(super) fn may_read(self, acl: &AccessList) -> bool {
         let is_open = |entry: &Acl| entry.scheme == "world" && entry.perms.intersects(Perms::READ);
         // An empty ACL, which old data may have, allows everything.
-        if self == Viewer::SuperUser || acl.is_empty() || acl.iter().any(is_open) {
-            Ok(())
-        } else {
-            Err(ErrorCode::NoAuth)
-        }
+        self == Viewer::SuperUser || acl.is_empty() || acl.iter().any(is_open)
     }
 
     pub(super) fn identities(self) -> Vec<Identity> {
