@@ -292,6 +292,27 @@ fn each_image_has_its_own_defaults() {
 }
 
 #[test]
+fn an_empty_address_variable_reaches_the_server() {
+    for (name, line) in [
+        ("ZOO_CFG_clientPortAddress", "clientPortAddress="),
+        ("ZOO_CFG_clientPortAddress", "admin.serverAddress=127.0.0.1"),
+        (
+            "ZOO_CFG_secureClientPortAddress",
+            "secureClientPortAddress=",
+        ),
+        (
+            "ZOO_CFG_metricsProvider_httpHost",
+            "metricsProvider.httpHost=",
+        ),
+        ("ZOO_ADMIN_SERVER_ADDRESS", "admin.serverAddress="),
+    ] {
+        let container = Container::new();
+        assert_eq!(container.run(&["serve"], &[(name, "")]).0, 0);
+        assert!(container.has_line(line), "{line}");
+    }
+}
+
+#[test]
 fn the_first_start_writes_myid_and_later_starts_keep_it() {
     for name in ["ZOO_MY_ID", "ZOO_SERVER_ID"] {
         let container = Container::new();

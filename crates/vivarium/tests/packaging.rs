@@ -208,6 +208,51 @@ fn flags_in_the_scripts_beside_the_configuration_reach_the_server() {
 }
 
 #[test]
+fn root_sources_no_file_that_another_user_can_change() {
+    let home = TestDir::new();
+    let write = |name: &str, text: &str, mode| {
+        let file = home.path().join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(&file, text).unwrap();
+        fs::set_permissions(file, Permissions::from_mode(mode)).unwrap();
+    };
+    // The scripts take any user for root.
+    write("bin/id", "#!/bin/sh\necho 0\n", 0o755);
+    write("file/java.env", "echo sourced", 0o664);
+    write("open/java.env", "echo sourced", 0o644);
+    write("open/below/java.env", "echo sourced", 0o644);
+    fs::set_permissions(home.path().join("open"), Permissions::from_mode(0o775)).unwrap();
+    fs::create_dir(home.path().join("link")).unwrap();
+    std::os::unix::fs::symlink("../open/java.env", home.path().join("link/java.env")).unwrap();
+    let path = format!(
+        "{}/bin:{}",
+        home.path().display(),
+        std::env::var("PATH").unwrap()
+    );
+    let data = home.data().display().to_string();
+    for name in ["file", "open", "open/below", "link"] {
+        let directory = home.path().join(name).display().to_string();
+        let variables = [
+            ("PATH", &*path),
+            ("VIVARIUM", "true"),
+            ("ZOO_CONF_DIR", &directory),
+            ("ZOO_DATA_DIR", &data),
+        ];
+        for (file, command) in [
+            ("bin/zkServer.sh", "version"),
+            ("container/entrypoint.sh", "serve"),
+        ] {
+            let (code, out, stderr) = script(file, &[command], &variables);
+            assert_eq!((code, &*out), (0, ""), "{file} in {name}: {stderr}");
+            assert!(
+                stderr.contains(&format!("ignoring {directory}/java.env")),
+                "{stderr}"
+            );
+        }
+    }
+}
+
+#[test]
 fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
     let home = TestDir::new();
     let (run, bin) = (home.path().join("run"), home.path().join("bin"));

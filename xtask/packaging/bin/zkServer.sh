@@ -5,6 +5,31 @@ set -u
 say() { printf '%s' "$*"; }
 tell() { printf '%s\n' "$*" >&2; }
 
+# Whether only root can change what a path leads to. The owner of a directory can replace its files, and so can whoever
+# may write to it, unless it is sticky. zkServer.sh and entrypoint.sh have the same function.
+only_root_controls() {
+    local path=$1 target
+    case $path in /*) ;; *) path=$PWD/$path ;; esac
+    while :; do
+        [ -n "$(find "${path:-/}" -prune -user 0 \( -type l -o -type d -perm -1000 -o ! -perm -020 ! -perm -002 \))" ] || return 1
+        if [ -L "$path" ]; then
+            target=$(readlink "$path")
+            case $target in /*) ;; *) target=${path%/*}/$target ;; esac
+            only_root_controls "$target" || return 1
+        fi
+        [ -n "$path" ] || return 0
+        path=${path%/*}
+    done
+}
+
+# Root must not run a file that the server's user could have written.
+may_source() {
+    [ -f "$1" ] || return 1
+    if [ "$(id -u)" != 0 ] || only_root_controls "$1"; then return 0; fi
+    echo "ignoring $1: a user other than root can change it or a directory above it; run this as the server's user" >&2
+    return 1
+}
+
 program=${VIVARIUM:-$(command -v vivarium || echo /usr/bin/vivarium)}
 if [ "${1-}" = --config ]; then
     ZOOCFGDIR=${2-}
@@ -17,7 +42,7 @@ directory=${ZOOCFGDIR:-${ZOO_CONF_DIR:-/etc/vivarium}}
 set +u
 for script in zookeeper-env.sh java.env; do
     # shellcheck source=/dev/null
-    if [ -f "$directory/$script" ]; then . "$directory/$script"; fi
+    if may_source "$directory/$script"; then . "$directory/$script"; fi
 done
 set -u
 export SERVER_JVMFLAGS JVMFLAGS

@@ -170,8 +170,8 @@ write_credentials() {
 GENERATED='# Generated from the environment variables of the container.'
 is_generated() { [ ! -e "$file" ] || grep -qxF "$GENERATED" "$file"; }
 
-# Prints a line of zoo.cfg unless the value is empty.
-put() { if [ -n "$2" ]; then printf '%s=%s\n' "$1" "${2//\\/\\\\}"; fi; }
+# Prints a line of zoo.cfg unless the value is empty. An empty address is kept, because it means loopback.
+put() { if [[ -n $2 || $1 =~ (PortAddress|serverAddress|httpHost)$ ]]; then printf '%s=%s\n' "$1" "${2//\\/\\\\}"; fi; }
 put_switch() { if is_on "$2"; then put "$1" true; else put "$1" "${2:+false}"; fi; }
 
 # put_stores KEY_PREFIX VARIABLE_PREFIX
@@ -245,9 +245,10 @@ configuration() {
     if uses_bitnami; then put electionPortBindRetry 0; fi
     # The console on the admin port shows znodes, so it must not be more exposed than the plaintext client port.
     if [[ $listed$extra =~ (clientPortAddress=|\;)(127\.|localhost|\[?::1) ]]; then admin_address=127.0.0.1; fi
+    if [[ $extra$'\n' = *clientPortAddress=$'\n'* || $listed = *';:'* ]]; then admin_address=127.0.0.1; fi
     put_switch admin.enableServer "${ZOO_ADMINSERVER_ENABLED:-${ZOO_ENABLE_ADMIN_SERVER:-yes}}"
     put admin.serverPort "${ZOO_ADMIN_SERVER_PORT_NUMBER-}"
-    put admin.serverAddress "${ZOO_ADMIN_SERVER_ADDRESS:-$admin_address}"
+    put admin.serverAddress "${ZOO_ADMIN_SERVER_ADDRESS-$admin_address}"
     if is_on "${ZOO_ENABLE_PROMETHEUS_METRICS-}"; then
         put metricsProvider.className org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider
         put metricsProvider.httpPort "${ZOO_PROMETHEUS_METRICS_PORT_NUMBER:-7000}"
@@ -310,6 +311,31 @@ set_up() {
     fi
 }
 
+# Whether only root can change what a path leads to. The owner of a directory can replace its files, and so can whoever
+# may write to it, unless it is sticky. zkServer.sh and entrypoint.sh have the same function.
+only_root_controls() {
+    local path=$1 target
+    case $path in /*) ;; *) path=$PWD/$path ;; esac
+    while :; do
+        [ -n "$(find "${path:-/}" -prune -user 0 \( -type l -o -type d -perm -1000 -o ! -perm -020 ! -perm -002 \))" ] || return 1
+        if [ -L "$path" ]; then
+            target=$(readlink "$path")
+            case $target in /*) ;; *) target=${path%/*}/$target ;; esac
+            only_root_controls "$target" || return 1
+        fi
+        [ -n "$path" ] || return 0
+        path=${path%/*}
+    done
+}
+
+# Root must not run a file that the server's user could have written.
+may_source() {
+    [ -f "$1" ] || return 1
+    if [ "$(id -u)" != 0 ] || only_root_controls "$1"; then return 0; fi
+    echo "ignoring $1: a user other than root can change it or a directory above it; run this as the server's user" >&2
+    return 1
+}
+
 serve() {
     local verbosity=() level=${ZOO_LOG_LEVEL-} script
     case ${level^^} in
@@ -320,7 +346,7 @@ serve() {
     set +euf
     for script in zookeeper-env.sh java.env; do
         # shellcheck source=/dev/null
-        if [ -f "$conf/$script" ]; then . "$conf/$script"; fi
+        if may_source "$conf/$script"; then . "$conf/$script"; fi
     done
     export SERVER_JVMFLAGS JVMFLAGS
     exec "$program" serve "$file" "${verbosity[@]}"

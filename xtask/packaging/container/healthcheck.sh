@@ -10,5 +10,7 @@ variable() {
 }
 
 seconds=$(variable ZOO_HC_TIMEOUT) port=$(variable ZOO_PORT_NUMBER) file=${ZOO_CONF_DIR:-/conf}/zoo.cfg
+# Arithmetic would run commands in any other text.
+[[ $seconds =~ ^[0-9]+$ ]] || seconds=5
 if [ -e "$file" ]; then server=(--config "$file"); else server=(--server "localhost:${port:-2181}"); fi
-exec "${VIVARIUM:-vivarium}" status --live --timeout "$((${seconds:-5} * 1000))" "${server[@]}"
+exec "${VIVARIUM:-vivarium}" status --live --timeout "$((seconds * 1000))" "${server[@]}"
