@@ -134,6 +134,11 @@ pub enum Notice {
         /// The servers.
         servers: Vec<ServerId>,
     },
+    /// This server's line has changed in a way that its listeners follow only at the next start.
+    PortsNeedRestart {
+        /// The ports that differ from the line.
+        ports: Vec<crate::PortRole>,
+    },
     /// A file could not be updated. The server keeps trying, and reports only the first of a series
     /// of failures.
     FileNotUpdated {

@@ -6,7 +6,7 @@ use crate::io::Listener;
 use crate::mailbox::Mailbox;
 use crate::ports::{Accepts, BindError, PORT_AGAIN, Port};
 use crate::starting::Ports;
-use replica::ListenAddress;
+use replica::{ListenAddress, PortRole};
 use std::io;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
@@ -49,6 +49,17 @@ struct Listening {
     due: Option<Instant>,
 }
 
+impl Listening {
+    fn close(&mut self) {
+        self.port = self.port.moved(self.port.listen_address().address);
+        (self.accept, self.due) = (None, None);
+    }
+
+    fn is_closed(&self) -> bool {
+        self.accept.is_none() && self.due.is_none()
+    }
+}
+
 impl From<Port> for Listening {
     fn from(port: Port) -> Listening {
         Listening {
@@ -87,7 +98,7 @@ impl Listeners {
         Ok(listeners)
     }
 
-    /// The address of the client port. Panics after all ports were closed.
+    /// The address of the client port.
     pub fn client_address(&self) -> SocketAddr {
         self.ports[0].port.listen_address().address
     }
@@ -95,15 +106,31 @@ impl Listeners {
     /// Makes the listeners match `wanted`, for [`crate::Io::listen`]. Accepted connections stay
     /// open.
     pub fn set(&mut self, wanted: &[ListenAddress]) {
-        self.ports.truncate(wanted.len());
-        for (index, wanted) in wanted.iter().enumerate() {
-            let mut ports = self.ports.iter().map(|open| &open.port);
-            let same_role = ports.find(|port| port.listen_address().role == wanted.role);
-            let same_role = same_role.expect("only configured kinds of ports move");
-            let port = same_role.moved(wanted.address);
-            match self.ports.get_mut(index) {
-                Some(open) if open.port.listen_address() == *wanted => {}
-                Some(open) => *open = port.into(),
+        // A closed listener keeps its place, because the runtime knows the others by their index.
+        for listening in &mut self.ports {
+            if !wanted.contains(&listening.port.listen_address()) {
+                listening.close();
+            }
+        }
+        for wanted in wanted {
+            let is_open = |it: &Listening| !it.is_closed() && it.port.listen_address() == *wanted;
+            if self.ports.iter().any(is_open) {
+                continue;
+            }
+            let has_role = |it: &Listening| it.port.listen_address().role == wanted.role;
+            let port = match self.ports.iter().find(|it| has_role(it)) {
+                Some(same_role) => same_role.port.moved(wanted.address),
+                None if wanted.role == PortRole::Client => {
+                    Port::unbound(Listener::Client, wanted.address)
+                }
+                None => panic!("only the plaintext client port can be added"),
+            };
+            match self
+                .ports
+                .iter_mut()
+                .find(|it| it.is_closed() && has_role(it))
+            {
+                Some(closed) => *closed = port.into(),
                 None => self.ports.push(port.into()),
             }
         }
@@ -112,8 +139,13 @@ impl Listeners {
     /// Marks the listener at `index` as having a pending connection. Returns false if there is no
     /// such listener.
     pub fn set_ready(&mut self, index: usize) -> bool {
-        let due = self.ports.get_mut(index).map(|port| &mut port.due);
-        due.map(|due| due.get_or_insert(Instant::ZERO)).is_some()
+        let Some(listening) = self.ports.get_mut(index) else {
+            return false;
+        };
+        if !listening.is_closed() {
+            listening.due.get_or_insert(Instant::ZERO);
+        }
+        true
     }
 
     /// When [`Listeners::accept`] must be called, even without an event.

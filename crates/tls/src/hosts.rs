@@ -84,9 +84,11 @@ impl HostLookup {
         let cert_matches_source = || matches_host(names, &from.to_string(), dns);
         let resolves_to_source = || {
             let hosts = names.hosts.iter().filter(|host| !host.contains('*'));
-            hosts
-                .take(LOOKUPS_MAX)
-                .any(|host| dns.addresses(host).contains(from))
+            // With `allowReverseDnsLookup=false`, DNS must not vouch for a name that no member has.
+            self.resolver.allows_reverse
+                && hosts
+                    .take(LOOKUPS_MAX)
+                    .any(|host| dns.addresses(host).contains(from))
         };
         let cert_matches_member =
             |members: &[String]| members.iter().any(|host| matches_host(names, host, dns));
@@ -152,20 +154,23 @@ mod tests {
     }
 
     fn admits(name: &str, from: u8, expected: Expected) -> bool {
+        lookup(name, from, expected).succeeds(&FakeDns)
+    }
+
+    fn lookup(name: &str, from: u8, expected: Expected) -> HostLookup {
         let mut names = HostNames::default();
         match address_of(name) {
             Some(address) => names.addresses.push(address),
             None => names.hosts.push(name.to_owned()),
         }
-        let lookup = HostLookup {
+        HostLookup {
             names,
             from: [10, 0, 0, from].into(),
             expected,
             resolver: Resolver {
                 allows_reverse: true,
             },
-        };
-        lookup.succeeds(&FakeDns)
+        }
     }
 
     #[test]
@@ -190,6 +195,25 @@ mod tests {
             ];
             let outcomes = outcomes.map(|expected| admits(name, from, expected));
             assert_eq!(outcomes, [is_member, may_join], "{name} from {from}");
+        }
+    }
+
+    #[test]
+    fn without_reverse_lookups_only_the_hosts_of_members_are_resolved() {
+        let members = || vec!["zk2.test".to_owned()];
+        for (name, is_admitted) in [
+            ("alias.test", false),
+            ("zk2.test", true),
+            ("10.0.0.2", true),
+        ] {
+            for expected in [
+                Expected::Member(members()),
+                Expected::MemberOrNew(members()),
+            ] {
+                let mut lookup = lookup(name, 2, expected);
+                lookup.resolver.allows_reverse = false;
+                assert_eq!(lookup.succeeds(&FakeDns), is_admitted, "{name}");
+            }
         }
     }
 

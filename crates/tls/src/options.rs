@@ -37,7 +37,8 @@ pub struct TlsOptions {
     /// connects from.
     pub admits_new_peers: bool,
     /// An address also matches the name that reverse DNS gives for it (`allowReverseDnsLookup`). If
-    /// it is not set, this holds between servers only.
+    /// it is not set, this holds between servers only. If it is false, the names in a certificate
+    /// are not resolved either.
     pub reverse_lookup: Option<bool>,
     /// Where an acceptor with these options, or with a clone of them, records when its certificate
     /// expires.

@@ -13,7 +13,7 @@ use messages::{
     finding_level, note_message, quota_message, role_message, servers,
 };
 use repeats::{RepeatCounts, throttled_level};
-use replica::{FileUpdate, Migration, Notice, PeerPort, is_old_server};
+use replica::{FileUpdate, Migration, Notice, PeerPort, PortRole, is_old_server};
 use shell_std::{EventSink, ServerEvent, serves};
 use std::collections::BTreeMap;
 use std::io;
@@ -204,6 +204,20 @@ impl EventFormatter {
                     "the config file differs from the ensemble's membership for {}; using the membership; to add, \
                      remove or move a server, run `vivarium members`",
                     servers(stale)
+                );
+                (Level::Warn, text)
+            }
+            Notice::PortsNeedRestart { ports } => {
+                let name = |role: &PortRole| match role {
+                    PortRole::Client => "client port",
+                    PortRole::SecureClient => "TLS client port",
+                    PortRole::Election => "election port",
+                    _ => "quorum port",
+                };
+                let names: Vec<&str> = ports.iter().map(name).collect();
+                let text = format!(
+                    "this server's server.N line has changed; restart the server to apply the change to its {}",
+                    names.join(" and ")
                 );
                 (Level::Warn, text)
             }

@@ -3,12 +3,12 @@
 //! Source: `operations.md` §2.5 and §7.
 
 use super::encryption::PortTls;
+use super::listen_host::{LOOPBACK, listen_host};
 use super::settings::{ConfigError, Settings, Warning};
 use super::values::{config_error, number};
 use shell_core::Accepts;
 use std::time::Duration;
 use tls::{ClientAuth, TlsOptions};
-use zk_types::is_wildcard_host;
 
 /// The admin port (`admin.*`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,10 +110,10 @@ impl AdminPort {
                 .clone_from(&wanted.trust.revocation_lists);
         }
         let port = number(settings, "admin.serverPort", 0..=65_535)?.unwrap_or(8_080);
-        let host = settings.get("admin.serverAddress");
-        let host = host.map(|(host, _)| host.trim_matches(['[', ']']));
-        // An empty value must not open the port to other machines.
-        let host = host.filter(|host| !host.is_empty()).unwrap_or("127.0.0.1");
+        let key = "admin.serverAddress";
+        let host = settings
+            .get(key)
+            .map_or(Some(LOOPBACK), |_| listen_host(settings, key));
         let url = settings.get("admin.commandURL");
         let url = url.map_or("/commands", |(url, _)| url.trim_end_matches('/'));
         if !url.starts_with('/') {
@@ -123,7 +123,7 @@ impl AdminPort {
         }
         let idle = settings.count("admin.idleTimeout").filter(|ms| *ms > 0);
         Ok(AdminPort {
-            host: (!is_wildcard_host(host)).then(|| host.to_owned()),
+            host: host.map(str::to_owned),
             port: u16::try_from(port).expect("it is at most 65535"),
             command_url: url.to_owned(),
             idle: Duration::from_millis(idle.unwrap_or(30_000).into()),

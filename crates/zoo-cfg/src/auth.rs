@@ -141,7 +141,7 @@ fn sasl_rules(
     warnings: &mut Vec<Warning>,
 ) -> Result<Option<SaslRules>, ConfigError> {
     let mut users = jaas_users(settings, read, warnings)?;
-    users.extend(plain_users(settings, read)?);
+    users.extend(plain_users(settings, read, warnings)?);
     let has_kerberos = KerberosSettings::build(settings, read)?.is_some();
     let enabled = enabled || has_kerberos;
     if users.is_empty() && !enabled {
@@ -236,28 +236,45 @@ pub(super) fn users_of(section: &JaasSection) -> Users {
 }
 
 /// The users of `sasl.usersFile`, one `name:password` a line.
-fn plain_users(settings: &Settings, read: ReadFile<'_>) -> Result<Users, ConfigError> {
+fn plain_users(
+    settings: &Settings,
+    read: ReadFile<'_>,
+    warnings: &mut Vec<Warning>,
+) -> Result<Users, ConfigError> {
     let Some((file, _)) = settings.get("sasl.usersFile") else {
         return Ok(Users::new());
     };
     let text = text(file, read)?;
-    let lines = text.lines().map(trim).enumerate();
-    let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
-    lines
-        .map(|(index, line)| {
-            // Reject an empty password, which a script with an unset variable would produce.
-            let is_complete =
-                |(user, password): &(&str, &str)| !user.is_empty() && !password.is_empty();
-            let user = line.split_once(':').filter(is_complete);
-            let (user, password) = user.ok_or_else(|| {
-                config_error(format!(
-                    "{file} line {}: expected `name:password`",
-                    index + 1
-                ))
-            })?;
-            Ok((user.to_owned(), Password(password.to_owned())))
-        })
-        .collect()
+    let mut users = Users::new();
+    for (number, written) in (1..).zip(text.lines()) {
+        let line = trim(written);
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+        // Reject an empty password, which a script with an unset variable would produce.
+        let is_complete =
+            |(user, password): &(&str, &str)| !user.is_empty() && !password.is_empty();
+        let user = line.split_once(':').filter(is_complete);
+        let (user, password) = user.ok_or_else(|| {
+            config_error(format!("{file} line {number}: expected `name:password`"))
+        })?;
+        let is_repeated = users
+            .insert(user.to_owned(), Password(password.to_owned()))
+            .is_some();
+        let slip = if trim(user) != user || trim(password) != password {
+            "the white space next to `:` is part of the name or password; remove it unless it is meant"
+        } else if !written.ends_with(password) {
+            "the white space at the end is not part of the password; remove it"
+        } else if password.contains(" #") {
+            "the text from `#` on is part of the password; a comment must be on its own line"
+        } else if is_repeated {
+            "an earlier line has the same user, and is ignored; remove one of them"
+        } else {
+            continue;
+        };
+        warnings.push(Warning::actionable(format!("{file} line {number}: {slip}")));
+    }
+    Ok(users)
 }
 
 fn enforced_schemes(settings: &Settings, rules: &AuthRules) -> Result<Vec<String>, ConfigError> {

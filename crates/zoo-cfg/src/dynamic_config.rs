@@ -4,6 +4,7 @@
 //!
 //! Source: `operations.md` §4.3; Apache `QuorumPeerConfig.java`, `editStaticConfig`.
 
+use crate::listen_host::{is_empty_host, with_client_hosts};
 use crate::{Property, decode, parse_properties};
 use std::fs::{self, OpenOptions, Permissions};
 use std::io::{self, Write};
@@ -28,6 +29,7 @@ pub fn write_members(
     let properties = parse_properties(&before).map_err(io::Error::other)?;
     // The file may have passwords.
     let permissions = fs::metadata(file)?.permissions();
+    let former = former_line(&properties, me);
     let left_out = (!is_member).then_some(me);
     replace(&dynamic, lines(members, left_out).as_bytes(), &permissions)?;
     if !properties
@@ -37,7 +39,7 @@ pub fn write_members(
         replace(&with_suffix(file, ".bak"), &before, &permissions)?;
     }
     let own = members.get(me);
-    let must_move = |property: &&Property| must_move(&property.key, own);
+    let must_move = |property: &&Property| must_move(property, [own, former.as_ref()]);
     let moved: Vec<usize> = properties
         .iter()
         .filter(must_move)
@@ -62,11 +64,31 @@ fn with_suffix(file: &Path, suffix: &str) -> PathBuf {
     PathBuf::from(name)
 }
 
-/// Whether a key must leave the main file: it describes the membership, or may contradict the
-/// server's own line.
-fn must_move(key: &str, own: Option<&Member>) -> bool {
-    let has_client_port = own.is_some_and(|own| own.client.is_some());
-    let has_secure_port = own.is_some_and(|own| own.secure_client.is_some());
+/// The server's line in the config file with these properties, or in its dynamic file.
+fn former_line(properties: &[Property], me: ServerId) -> Option<Member> {
+    let value = |properties: &[Property], key: &str| {
+        let found = properties.iter().rfind(|property| property.key == key);
+        found.map(|property| property.value.trim().to_owned())
+    };
+    let key = format!("server.{me}");
+    let line = match value(properties, "dynamicConfigFile") {
+        Some(file) => value(&parse_properties(&fs::read(file).ok()?).ok()?, &key),
+        None => value(properties, &key),
+    };
+    Member::parse(with_client_hosts(&line?).trim_end_matches([';', ' '])).ok()
+}
+
+/// Whether a property must leave the main file: it describes the membership, or may contradict the
+/// server's own line. `own` has the new line and the former one, because a `clientPort` that stayed
+/// behind would reopen a removed port at the next start.
+fn must_move(property: &Property, own: [Option<&Member>; 2]) -> bool {
+    let key = property.key.as_str();
+    // An empty address keeps the line's port on loopback.
+    if key.ends_with("PortAddress") && is_empty_host(&property.value) {
+        return false;
+    }
+    let has_client_port = own.iter().flatten().any(|own| own.client.is_some());
+    let has_secure_port = own.iter().flatten().any(|own| own.secure_client.is_some());
     let of_members = ["server.", "group.", "weight.", NON_MEMBER_KEY];
     of_members.iter().any(|prefix| key.starts_with(prefix))
         || ["dynamicConfigFile", "peerType"].contains(&key)

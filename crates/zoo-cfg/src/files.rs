@@ -1,10 +1,11 @@
 //! Reads the text files that settings refer to, such as JAAS and password files.
 
 use super::jaas::parse_jaas;
-use super::settings::{ConfigError, Settings};
+use super::settings::{ConfigError, Settings, Warning};
 use super::text::{decode, hint, trim, visible};
 use super::values::{ReadFile, config_error};
 use std::fs;
+use std::io::{self, Write};
 use std::path::Path;
 
 /// The name and the text of the JAAS file, if there is one.
@@ -47,14 +48,43 @@ pub(super) fn text(file: &str, read: ReadFile<'_>) -> Result<String, ConfigError
         .ok_or_else(|| config_error(format!("{file} is not UTF-8 text; save it as UTF-8")))
 }
 
-/// The password in a password file: its only line that is not blank.
+/// The password in a password file: its only line that is not blank. White space around it is kept,
+/// with a warning on standard error.
 ///
 /// # Errors
 /// A message that names the file and the cause.
 pub fn read_password(file: &Path) -> Result<String, String> {
     let name = file.display();
     let bytes = fs::read(file).map_err(|error| format!("{name} cannot be read: {error}"))?;
-    password(&bytes).map_err(|why| format!("the password file {name} {why}"))
+    let password = password(&bytes).map_err(|why| format!("the password file {name} {why}"))?;
+    if let Some(warning) = outer_space_warning(file, &bytes) {
+        // The login does not depend on the warning.
+        _ = writeln!(io::stderr(), "warning: {warning}");
+    }
+    Ok(password)
+}
+
+/// Warns about white space around the passwords of key stores and trust stores.
+pub(super) fn password_path_warnings(settings: &Settings, read: ReadFile<'_>) -> Vec<Warning> {
+    let files = settings
+        .with_prefix("")
+        .filter(|(key, ..)| key.ends_with(".passwordPath"));
+    let files = files.map(|(_, file, _)| Path::new(file));
+    let warnings = files.filter_map(|file| outer_space_warning(file, &read(file).ok()?));
+    warnings.map(Warning::actionable).collect()
+}
+
+fn outer_space_warning(file: &Path, bytes: &[u8]) -> Option<String> {
+    let text = decode(bytes)?;
+    let (number, line) = (1..)
+        .zip(text.lines())
+        .find(|(_, line)| !trim(line).is_empty())?;
+    (trim(line) != line).then(|| {
+        format!(
+            "{} line {number}: the white space around the password is part of it; remove it unless it is meant",
+            file.display()
+        )
+    })
 }
 
 fn password(bytes: &[u8]) -> Result<String, &'static str> {
@@ -83,6 +113,13 @@ mod tests {
         assert!(text.ends_with("c=d; };"));
         let error = read(b"A { B required c=\"\xe9\"; };").unwrap_err();
         assert!(error.to_string().contains("UTF-8"), "{error}");
+    }
+
+    #[test]
+    fn white_space_around_a_password_gets_a_warning() {
+        let warning = |bytes: &[u8]| outer_space_warning(Path::new("/p"), bytes);
+        assert_eq!(warning(b"p w\r\n \n"), None);
+        assert!(warning(b"\nsecret \n").unwrap().starts_with("/p line 2: "));
     }
 
     #[test]

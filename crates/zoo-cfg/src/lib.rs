@@ -16,6 +16,7 @@ mod keys;
 mod limits;
 mod linearizable;
 mod listed_secure_port;
+mod listen_host;
 mod local_client;
 mod members;
 mod memory;
@@ -52,7 +53,7 @@ pub use properties::{PropertiesError, Property, parse_properties};
 pub use server_config::{BACKLOG, PeerListenOn, ServerConfig};
 pub use settings::{ConfigError, Define, Place, Settings, Warning};
 pub use sources::{Configured, LoadError, client_port_of, load};
-pub use text::decode;
+pub use text::{decode, syntax_hint};
 pub use values::ReadFile;
 
 #[cfg(test)]

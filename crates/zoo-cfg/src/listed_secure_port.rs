@@ -1,10 +1,12 @@
 //! The TLS client port at the end of a `server.N` line, as Apache's next release writes it.
 
+use super::listen_host::has_empty_host;
 use super::members::{my_id, server_lines};
 use super::secure_port::secure_address;
 use super::settings::{ConfigError, Place, Settings};
 use super::values::{ReadFile, config_error};
 use std::path::Path;
+use zk_types::is_wildcard_host;
 
 /// Makes the TLS address in this server's own line its `secureClientPort`.
 pub(crate) fn adopt_listed_secure_port(
@@ -31,7 +33,10 @@ pub(crate) fn adopt_listed_secure_port(
         Some((Some(_), _)) => Ok(()),
         Some((None, _)) | None => {
             settings.set("secureClientPort", &listed.port.to_string(), Place::Define);
-            settings.set("secureClientPortAddress", &listed.host, Place::Define);
+            let key = "secureClientPortAddress";
+            if !has_empty_host(settings, key) || !is_wildcard_host(&listed.host) {
+                settings.set(key, &listed.host, Place::Define);
+            }
             Ok(())
         }
     }
@@ -67,6 +72,8 @@ mod tests {
         assert_eq!(ports("2181;b:2281", "secureClientPort=2281").unwrap(), both);
         assert_eq!(ports(";b:2281", "clientPort=2181").unwrap(), both);
         assert_eq!(ports(";2281", "").unwrap(), (2281, Accepts::Tls, None));
+        let (.., secure) = ports("2181;2281", "secureClientPortAddress=").unwrap();
+        assert_eq!(secure, Some((Some("127.0.0.1".into()), 2281)));
         let error = ports("2181;2281", "secureClientPort=2282").unwrap_err();
         assert!(error.to_string().contains("remove one of them"), "{error}");
     }

@@ -2,6 +2,7 @@
 //! server's `myid`.
 
 use super::keys::find_key;
+use super::listen_host::with_client_hosts;
 use super::properties::{Property, parse_properties};
 use super::settings::{ConfigError, Place, Settings, Warning};
 use super::text::{decode, hint, syntax_hint, trim, visible};
@@ -20,11 +21,14 @@ pub(super) struct ServerEntry {
     pub(super) line: ServerLine,
     /// The server with all its addresses.
     pub(super) member: Member,
+    /// Whether a client host was left empty.
+    pub(super) has_empty_host: bool,
 }
 
 impl ServerEntry {
     fn parse(number: &str, text: &str) -> Result<ServerEntry, ServerLineError> {
-        let member = Member::parse(text.trim_end_matches([';', ' ']))?;
+        let filled = with_client_hosts(text);
+        let member = Member::parse(filled.trim_end_matches([';', ' ']))?;
         // Sort the addresses, as the canonical form does, so that all servers agree on which is
         // first.
         let mut first = member.clone();
@@ -32,7 +36,11 @@ impl ServerEntry {
         first.addresses.truncate(1);
         first.secure_client = None;
         let line = ServerLine::parse(number, &first.to_string())?;
-        Ok(ServerEntry { line, member })
+        Ok(ServerEntry {
+            line,
+            member,
+            has_empty_host: filled != text,
+        })
     }
 }
 
@@ -104,8 +112,12 @@ pub(super) fn server_lines(
         )));
     }
     let parse = |(number, (value, line)): (String, (String, usize))| {
-        ServerEntry::parse(&number, &value)
-            .map_err(|error| config_error(format!("{file} line {line}: server.{number}: {error}")))
+        ServerEntry::parse(&number, &value).map_err(|error| {
+            config_error(format!(
+                "{file} line {line}: server.{number}: {error}{}",
+                hint(&value)
+            ))
+        })
     };
     let mut listed = latest
         .into_iter()
@@ -123,8 +135,12 @@ pub(super) fn server_lines(
 /// omits it.
 fn non_members(settings: &Settings) -> Result<Vec<ServerEntry>, ConfigError> {
     let parse = |(number, value, place): (&str, &str, Place)| {
-        ServerEntry::parse(number, value)
-            .map_err(|error| config_error(format!("{place}: vivarium.nonMember.{number}: {error}")))
+        ServerEntry::parse(number, value).map_err(|error| {
+            config_error(format!(
+                "{place}: vivarium.nonMember.{number}: {error}{}",
+                hint(value)
+            ))
+        })
     };
     let lines = settings.with_prefix("vivarium.nonMember.");
     let has_file = settings.get("dynamicConfigFile").is_some();
@@ -167,10 +183,13 @@ pub(crate) fn listed_members(
         ));
         entries.retain(|(key, _)| !trim(key).starts_with("weight."));
     }
+    for (_, value) in &mut entries {
+        *value = with_client_hosts(value);
+    }
     let entries = entries.iter().map(|(key, value)| (&**key, &**value));
     let mut members =
         Membership::of_entries(entries).map_err(|error| config_error(error.to_string()))?;
-    for ServerEntry { line, member } in non_members(settings)? {
+    for ServerEntry { line, member, .. } in non_members(settings)? {
         if members.get(line.id).is_none() {
             let own = Membership::parse(&format!("server.{}={member}", line.id));
             members = members.for_file_of(line.id, &own.expect("a member's text is valid"));

@@ -3,10 +3,10 @@
 //! Source: `operations.md` §8.
 
 use super::encryption::PortTls;
+use super::listen_host::listen_host;
 use super::settings::{ConfigError, Settings, Warning};
 use super::values::{number, strict_boolean};
 use shell_core::Accepts;
-use zk_types::is_wildcard_host;
 
 /// A port for Prometheus (`metricsProvider.*`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,9 +58,7 @@ impl MetricsPort {
             None if https.is_some() => None,
             port => Some(port.unwrap_or(7_000)),
         };
-        let host = settings.get("metricsProvider.httpHost");
-        let host = host.map(|(host, _)| host.trim_matches(['[', ']']));
-        let host = host.filter(|host| !host.is_empty() && !is_wildcard_host(host));
+        let host = listen_host(settings, "metricsProvider.httpHost");
         let port = |number, tls| MetricsPort {
             host: host.map(str::to_owned),
             port: u16::try_from(number).expect("it is at most 65535"),

@@ -1,8 +1,8 @@
 //! The settings of `secureClientPort`.
 
+use super::listen_host::{has_empty_host, listen_host};
 use super::settings::{ConfigError, Settings};
 use super::values::config_error;
-use zk_types::is_wildcard_host;
 
 /// The address of `secureClientPort`: the host, if one is set, and the port.
 pub(super) fn secure_address(
@@ -11,10 +11,9 @@ pub(super) fn secure_address(
     let port = settings.parsed("secureClientPort", "a port", |value| {
         value.parse::<u16>().ok()
     })?;
-    let host = settings.get("secureClientPortAddress");
-    let host = host.map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
-    let host = host.filter(|host| !host.is_empty() && !is_wildcard_host(host));
-    if port.is_none() && host.is_some() {
+    let key = "secureClientPortAddress";
+    let host = listen_host(settings, key).map(str::to_owned);
+    if port.is_none() && host.is_some() && !has_empty_host(settings, key) {
         return Err(config_error(
             "secureClientPortAddress is set but secureClientPort is not; set both or neither",
         ));

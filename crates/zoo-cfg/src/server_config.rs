@@ -1,7 +1,11 @@
 //! Builds a server's core configuration from the settings, validating them and applying defaults.
 
 use crate::auth::auth_rules;
+use crate::files::password_path_warnings;
 use crate::limits::limits;
+use crate::listen_host::{
+    empty_host_warning, empty_host_warnings, has_empty_host, listed_host, listen_host,
+};
 use crate::members::{ensemble_or_none, my_id, server_lines};
 use crate::secure_port::secure_address;
 use crate::settings::{ConfigError, Settings, Warning};
@@ -16,7 +20,7 @@ use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 use std::time::Duration;
 use wal_fs::WhenMissing;
-use zk_types::{ServerId, is_wildcard_host};
+use zk_types::ServerId;
 
 /// The configuration of a server.
 #[derive(Clone, Debug)]
@@ -70,6 +74,12 @@ impl ServerConfig {
         })?;
         let data_log_dir = directory("dataLogDir").unwrap_or_else(|| data_dir.clone());
         let entries = server_lines(settings, read)?;
+        warnings.extend(empty_host_warnings(settings));
+        for entry in entries.iter().filter(|entry| entry.has_empty_host) {
+            let subject = format!("the client host of server.{}", entry.line.id);
+            warnings.push(empty_host_warning(&subject));
+        }
+        warnings.extend(password_path_warnings(settings, read));
         let listed: Vec<ServerLine> = entries.iter().map(|listed| listed.line.clone()).collect();
         let standalone = strict_boolean(settings, "standaloneEnabled")?;
         let reconfigures = strict_boolean(settings, "reconfigEnabled")? == Some(true);
@@ -134,12 +144,14 @@ pub(super) fn client_address(
 ) -> Result<(Option<String>, u16), ConfigError> {
     let port = number(settings, "clientPort", 0..=65_535)?;
     let port = port.map(|port| u16::try_from(port).expect("it is at most 65535"));
-    let host = settings
-        .get("clientPortAddress")
-        .map(|(host, _)| host.trim_matches(['[', ']']));
-    let is_any = |host: &str| host.is_empty() || is_wildcard_host(host);
-    let host = host.filter(|host| !is_any(host)).map(str::to_owned);
+    let key = "clientPortAddress";
     let from_line = own.and_then(|line| line.client.as_ref());
+    // An empty address contradicts nothing.
+    let applies = !has_empty_host(settings, key) || (port.is_some() && from_line.is_none());
+    let host = listen_host(settings, key)
+        .filter(|_| applies)
+        .map(str::to_owned);
+    let of_line = |host: &str| Some(listed_host(settings, key, host).to_owned());
     match (port, from_line) {
         (None, _) if host.is_some() => Err(config_error(
             "clientPortAddress is set but clientPort is not; set both or neither",
@@ -151,7 +163,7 @@ pub(super) fn client_address(
         // port may open.
         (None, Some(line)) => Ok(secure_address(settings)?
             .filter(|(_, port)| *port == line.port)
-            .unwrap_or_else(|| (Some(line.host.clone()), line.port))),
+            .unwrap_or_else(|| (of_line(&line.host), line.port))),
         (Some(port), None) => Ok((host, port)),
         (Some(port), Some(line)) => {
             let agrees = line.port == port
@@ -159,7 +171,7 @@ pub(super) fn client_address(
                     .as_ref()
                     .is_none_or(|host| is_same_host(host, &line.host));
             if agrees {
-                Ok((Some(line.host.clone()), port))
+                Ok((of_line(&line.host), port))
             } else {
                 Err(config_error(format!(
                     "the client address is {} in clientPort but {}:{} in this server's server.N line; \

@@ -344,6 +344,55 @@ fn the_client_port_may_come_from_the_servers_own_line() {
 }
 
 #[test]
+fn a_likely_slip_in_the_users_file_is_named_by_its_line() {
+    let file = format!("{STANDALONE}sasl.usersFile=/u\n");
+    for line in [
+        "bob: secret",
+        "bob :secret",
+        "bob:secret ",
+        "bob:secret # x",
+        "al:secret",
+    ] {
+        let users = format!("al:a b\r\n{line}\n");
+        let (_, warnings) = build_with(&file, &[("/u", &users)]).unwrap();
+        let [warning] = &warnings[..] else {
+            panic!("{line}: {warnings:?}")
+        };
+        assert!(warning.text.starts_with("/u line 2: ") && !warning.text.contains("secret"));
+    }
+}
+
+#[test]
+fn a_comment_or_quotes_in_a_dynamic_file_are_named() {
+    let file = format!("{STANDALONE}dynamicConfigFile=/m\n");
+    for (line, cause) in [
+        ("server.1=a:1:2 # x", "comment"),
+        ("server.1=\"a:1:2\"", "quotes"),
+    ] {
+        let error = refusal(&file, &[("/m", line)]);
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn a_removed_client_port_leaves_the_config_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("zoo.cfg");
+    std::fs::write(
+        &file,
+        "clientPort=7\nsecureClientPortAddress=\nserver.1=a:1:2;7;8\n",
+    )
+    .unwrap();
+    let members = zk_types::Membership::parse("server.1=a:1:2;;8\nversion=5").unwrap();
+    crate::dynamic_config::write_members(&file, ServerId(1), &members, true).unwrap();
+    let text = std::fs::read_to_string(file).unwrap();
+    assert!(
+        text.starts_with("secureClientPortAddress=\ndynamicConfigFile="),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_wildcard_client_address_does_not_override_the_server_line() {
     for any in ["0.0.0.0", "[::]"] {
         let file = format!(

@@ -56,7 +56,7 @@ fn is_invisible(character: char) -> bool {
 
 /// A hint if the value uses syntax that properties files lack: trailing comments, quotes or
 /// variables.
-pub(super) fn syntax_hint(value: &str) -> Option<&'static str> {
+pub fn syntax_hint(value: &str) -> Option<&'static str> {
     let is_quoted =
         |quote: char| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
     if value.contains(" #") || value.contains("\t#") {

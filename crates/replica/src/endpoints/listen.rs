@@ -1,10 +1,11 @@
 //! Which ports a server listens on, during and after a reconfiguration.
 
+use super::client_ports::ClientPorts;
 use super::dialable;
 use crate::addresses::{ListenAddress, PortRole};
 use alloc::vec::Vec;
-use core::net::{IpAddr, Ipv6Addr, SocketAddr};
-use zk_types::{ClientAddress, Member, is_wildcard_host, mutant};
+use core::net::SocketAddr;
+use zk_types::{Member, mutant};
 
 /// The listeners of one server.
 #[derive(Clone)]
@@ -12,14 +13,25 @@ pub(super) struct Listeners {
     /// The configured listeners, then those that are only open during a reconfiguration.
     open: Vec<ListenAddress>,
     configured: usize,
+    clients: ClientPorts,
+    /// The last line that [`Listeners::need_restart`] has seen.
+    checked: Option<Member>,
 }
 
 impl Listeners {
-    pub(super) fn new(configured: Vec<ListenAddress>) -> Listeners {
+    /// `own` is the server's line in the config file.
+    pub(super) fn new(configured: Vec<ListenAddress>, own: Option<&Member>) -> Listeners {
         Listeners {
             configured: configured.len(),
             open: configured,
+            clients: ClientPorts::new(own),
+            checked: own.cloned(),
         }
+    }
+
+    /// The server serves under a list in which `own` is its line.
+    pub(super) fn on_serving(&mut self, own: Option<&Member>) {
+        self.clients.may_open |= own.is_some_and(|own| own.client.is_none());
     }
 
     /// Returns all listeners if they change. `settled` is this server's entry in the committed
@@ -34,13 +46,15 @@ impl Listeners {
         dialled: &[Member],
     ) -> Option<Vec<ListenAddress>> {
         let mut wanted = self.open[..self.configured].to_vec();
-        if let Some(client) = settled.and_then(|own| own.client.as_ref()) {
-            move_client_port(&mut wanted, client);
+        if let Some(own) = settled {
+            self.clients.follow(&mut wanted, own);
         }
+        self.configured = wanted.len();
+        let configured = wanted.clone();
         let moves = |own: &Member| {
             mutant!(
                 "peer-ports-never-move",
-                peer_ports(&self.open[..self.configured], own),
+                peer_ports(&configured, own),
                 Vec::new()
             )
         };
@@ -71,23 +85,22 @@ impl Listeners {
             wanted
         })
     }
-}
 
-fn move_client_port(listeners: &mut [ListenAddress], client: &ClientAddress) {
-    let Some(listener) = listeners
-        .iter_mut()
-        .find(|listener| listener.role == PortRole::Client)
-    else {
-        return;
-    };
-    if listener.address.port() != client.port {
-        let ip = match client.host.parse::<IpAddr>() {
-            _ if is_wildcard_host(&client.host) => Ipv6Addr::UNSPECIFIED.into(),
-            Ok(ip) => ip,
-            // The next start resolves the name.
-            Err(_) => listener.address.ip(),
-        };
-        listener.address = SocketAddr::new(ip, client.port);
+    /// The ports that [`Listeners::follow`] could not match to the committed line `own`. Each new
+    /// line is reported once.
+    pub(super) fn need_restart(&mut self, own: &Member) -> Vec<PortRole> {
+        let before = self.checked.replace(own.clone());
+        if self.open.is_empty() || before.as_ref() == Some(own) {
+            return Vec::new();
+        }
+        let open = &self.open[..self.configured];
+        let mut roles = self.clients.outdated(open, own);
+        for (index, port) in peer_ports(open, own) {
+            if open[index].address.port() != port && !roles.contains(&open[index].role) {
+                roles.push(open[index].role);
+            }
+        }
+        roles
     }
 }
 

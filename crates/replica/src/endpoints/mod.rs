@@ -4,6 +4,7 @@
 //! The log decides who is a member. [`Routes`] combines its addresses with those of the config
 //! file.
 
+mod client_ports;
 mod dial;
 mod files;
 mod listen;
@@ -107,7 +108,7 @@ impl Endpoints {
             routes: Routes::new(me, file, &settings.address_history, &logged),
             saved: settings.address_history.clone(),
             dials: Dials::new(settings.observer_port),
-            listeners: Listeners::new(settings.listen.clone()),
+            listeners: Listeners::new(settings.listen.clone(), file.get(me)),
             files: Files::new(settings.config.tick),
             outputs: VecDeque::new(),
         };
@@ -234,6 +235,10 @@ impl Endpoints {
         if let Some(listeners) = self.listeners.follow(settled.as_ref(), &dialled) {
             self.outputs.push_back(Output::Listen(listeners));
         }
+        let ports = settled.map(|own| self.listeners.need_restart(&own));
+        if let Some(ports) = ports.filter(|ports| !ports.is_empty()) {
+            self.notify(Notice::PortsNeedRestart { ports });
+        }
     }
 
     fn members_to_write(&mut self) -> Option<FileUpdate> {
@@ -290,6 +295,7 @@ impl Endpoints {
 
     /// The server serves clients, so its disk is no longer new.
     pub(crate) fn on_serving(&mut self, in_force: &Membership, epoch: Epoch) {
+        self.listeners.on_serving(in_force.get(self.me));
         self.has_served = true;
         if !self.file.is_empty() {
             self.routes.on_serving(in_force, epoch);

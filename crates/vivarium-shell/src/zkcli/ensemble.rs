@@ -8,7 +8,7 @@ use serde_json::json;
 use std::fs;
 use vivarium_client::{Client, Node};
 use zk_types::{Membership, is_wildcard_host};
-use zoo_cfg::parse_properties;
+use zoo_cfg::{parse_properties, syntax_hint};
 
 pub(crate) async fn config(client: &Client, call: &Call) -> Result<Answer, Failure> {
     let Node { data, stat } = if call.has("w") {
@@ -72,7 +72,13 @@ fn members_of(bytes: &[u8]) -> Result<String, String> {
         return Err("the file lists no servers".to_owned());
     }
     // Validate locally, because the server would only reply with `BadArguments`.
-    Membership::of_entries(entries).map_err(|error| error.to_string())?;
+    Membership::of_entries(entries).map_err(|error| {
+        let cause = properties.iter().find_map(|entry| {
+            let hint = syntax_hint(entry.value.trim())?;
+            Some(format!("line {}: {}: {hint}", entry.line, entry.key))
+        });
+        cause.unwrap_or_else(|| error.to_string())
+    })?;
     Ok(members)
 }
 

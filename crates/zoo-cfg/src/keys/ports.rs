@@ -89,7 +89,7 @@ pub(super) const METRICS: Topic = Topic {
         file_only(
             "metricsProvider.httpHost",
             "all addresses",
-            "Address that the metrics ports bind to.",
+            "Address that the metrics ports bind to. Empty means loopback.",
         ),
         file_only(
             "metricsProvider.httpsPort",

@@ -179,7 +179,7 @@ pub(super) const TLS: Topic = Topic {
         file_only(
             "secureClientPortAddress",
             "all addresses",
-            "Address that `secureClientPort` binds to.",
+            "Address that `secureClientPort` binds to. Empty means loopback.",
         ),
         property(
             "client.portUnification",
@@ -285,10 +285,12 @@ pub(super) const TLS: Topic = Topic {
         property(
             "ssl.quorum.*",
             Reads::Strictly,
-            "as for `ssl.*`",
+            "mostly as for `ssl.*`",
             "The same settings for connections between servers. Without a trust store, the system CAs are \
                  trusted. `ssl.quorum.hostnameVerification=true` checks hosts in both directions; if it is \
-                 unset, a dialling server is checked when this server's own certificate names a member's host.",
+                 unset, a dialling server is checked when this server's own certificate names a member's host. \
+                 `ssl.quorum.allowReverseDnsLookup` is true by default. With `false`, only the hosts of \
+                 `server.N` lines are resolved, and a certificate must name such a host or its address.",
         ),
     ],
 };

@@ -27,7 +27,7 @@ pub const TOPICS: &[Topic] = &[
             file_only(
                 "clientPortAddress",
                 "all addresses",
-                "Host name or address that the client port binds to.",
+                "Host name or address that the client port binds to. Empty means loopback.",
             ),
             file_only(
                 "tickTime",

@@ -37,6 +37,7 @@ pub fn notice_text(notice: &Notice) -> String {
         Notice::ConfigFileOverridden { servers } => {
             format!("ignores outdated config lines for {}", names(servers))
         }
+        Notice::PortsNeedRestart { .. } => "needs a restart to change its ports".into(),
         Notice::PeerRejected { why, .. } => format!("rejected a peer: {why}"),
         Notice::Migration(event) => migration_text(event),
         Notice::FileNotUpdated { why, .. } => format!("cannot update a file: {why}"),

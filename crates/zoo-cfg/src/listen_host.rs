@@ -1,0 +1,102 @@
+//! The address that a port binds to. An empty one means loopback: a template with an unset variable
+//! must not open a port to other machines.
+
+use super::settings::{Settings, Warning};
+use zk_types::is_wildcard_host;
+
+pub(crate) const LOOPBACK: &str = "127.0.0.1";
+
+const KEYS: [&str; 4] = [
+    "clientPortAddress",
+    "secureClientPortAddress",
+    "metricsProvider.httpHost",
+    "admin.serverAddress",
+];
+
+/// The host that `key` names; `None` if the key is not set, or stands for all addresses.
+pub(crate) fn listen_host<'s>(settings: &'s Settings, key: &str) -> Option<&'s str> {
+    match settings.value(key)? {
+        host if is_empty_host(host) => Some(LOOPBACK),
+        host if is_wildcard_host(host) => None,
+        host => Some(host.trim_matches(['[', ']'])),
+    }
+}
+
+/// The host of a port in this server's `server.N` line. If the line names none, an empty `key`
+/// still applies.
+pub(crate) fn listed_host<'h>(settings: &Settings, key: &str, listed: &'h str) -> &'h str {
+    if has_empty_host(settings, key) && is_wildcard_host(listed) {
+        LOOPBACK
+    } else {
+        listed
+    }
+}
+
+pub(crate) fn has_empty_host(settings: &Settings, key: &str) -> bool {
+    settings.value(key).is_some_and(is_empty_host)
+}
+
+pub(crate) fn is_empty_host(host: &str) -> bool {
+    host.trim_matches(['[', ']', ' ', '\t']).is_empty()
+}
+
+/// Fills in the empty client hosts of a `server.N` line, as in `zk1:2888:3888;:2181`.
+pub(crate) fn with_client_hosts(line: &str) -> String {
+    line.replace(";:", &format!(";{LOOPBACK}:"))
+}
+
+/// A warning for each key with an empty address.
+pub(crate) fn empty_host_warnings(settings: &Settings) -> impl Iterator<Item = Warning> {
+    KEYS.into_iter().filter_map(|key| {
+        let (host, place) = settings.get(key)?;
+        is_empty_host(host).then(|| empty_host_warning(&format!("{place}: {key}")))
+    })
+}
+
+pub(crate) fn empty_host_warning(subject: &str) -> Warning {
+    Warning::actionable(format!(
+        "{subject} is empty, which means loopback ({LOOPBACK}); to accept connections from other \
+         machines, set an address, or 0.0.0.0 for all"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{STANDALONE, build};
+    use crate::{Place, secure_port::secure_address};
+
+    #[test]
+    fn an_empty_address_means_loopback_with_a_warning() {
+        for key in KEYS {
+            let (_, warnings) = build(&format!("{STANDALONE}{key}=\n")).unwrap();
+            let expected = format!("line 3: {key} is empty");
+            assert!(
+                warnings.iter().any(|it| it.text.starts_with(&expected)),
+                "{key}"
+            );
+        }
+        for lines in [
+            "clientPort=9\nclientPortAddress=",
+            "clientPort=9\nclientPortAddress=[]",
+            "clientPort=9\nclientPortAddress=\nserver.1=a:1:2;9",
+            "clientPortAddress=\nserver.1=a:1:2;9",
+            "server.1=a:1:2;:9",
+            "secureClientPort=9\nsecureClientPortAddress=",
+        ] {
+            let (config, warnings) = build(&format!("dataDir=/d\n{lines}\n")).unwrap();
+            assert_eq!(config.client_host.as_deref(), Some(LOOPBACK), "{lines}");
+            assert!(
+                warnings.iter().any(|it| it.text.contains("is empty")),
+                "{lines}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_empty_address_needs_no_port() {
+        let mut settings = Settings::default();
+        settings.set("secureClientPortAddress", "", Place::Define);
+        assert_eq!(secure_address(&settings), Ok(None));
+    }
+}
