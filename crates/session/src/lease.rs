@@ -2,16 +2,18 @@
 //! session can expire. The crate's README has the argument.
 //!
 //! Every server keeps a [`Lease`], the leader also a [`Lessor`], and every other voter a copy of
-//! the lessor's [`ActivityTable`].
+//! the lessor's [`ActivityTable`]. [`Member`] combines the three, for a service with fixed voters.
 
 mod activity;
 mod latency;
 mod lessee;
 mod lessor;
+mod member;
 
 pub use self::activity::ActivityTable;
 pub use self::lessee::{Lease, Report};
 pub use self::lessor::Lessor;
+pub use self::member::{Member, Message};
 
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
