@@ -8,8 +8,8 @@ mod leaders;
 mod tests;
 
 use self::claims::{
-    check_ack, check_commit_point, check_committed, check_order, check_promise,
-    check_reported_history, check_truncation, check_vote, check_voter_state,
+    check_ack, check_commit_point, check_order, check_promise, check_reported_history,
+    check_truncation, check_vote, check_voter_state,
 };
 use self::leaders::Leaders;
 use crate::durability::{DAMAGED, Durability};
@@ -253,8 +253,10 @@ impl Peers {
                 check_commit_point(link, committed, sending, disks)
             }
             // This one only says that the epoch is established. The learner applies nothing yet.
-            PeerMessage::Ping { committed, .. } if follows_the_offer && committed > 0 => {
-                check_committed(link, committed, sending, disks)
+            PeerMessage::Ping { committed, .. }
+                if follows_the_offer && link.epoch.map(u64::from) == Some(committed >> 32) =>
+            {
+                Ok(())
             }
             PeerMessage::Commit { zxid: committed } | PeerMessage::Ping { committed, .. } => {
                 check_commit_point(link, committed, sending, disks)

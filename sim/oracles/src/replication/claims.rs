@@ -201,16 +201,6 @@ pub(super) fn check_commit_point(
         );
         return Err(violation(Rule::LegalMessages, seen, sending).at(committed));
     }
-    check_committed(link, committed, sending, disks)
-}
-
-/// What a server calls committed is on a quorum of disks.
-pub(super) fn check_committed(
-    link: &Link,
-    committed: u64,
-    sending: &Sending<'_>,
-    disks: &mut Durability,
-) -> Result<(), Violation> {
     let Some(epoch) = link.epoch else {
         return Ok(());
     };
