@@ -1,6 +1,6 @@
 //! Configures and starts a node.
 
-use crate::changes::{Feed, FeedLimits};
+use crate::changes::{AnyDepth, Feed, FeedLimits};
 use crate::driver::{self, Channels, Event};
 use crate::handle::Shared;
 use crate::lifecycle::Lifecycle;
@@ -20,7 +20,7 @@ use zab_node::{MemberAddress, ServerId, Settings, StateMachine, Wal};
 
 /// Serde recurses into nested states, with large frames in an unoptimised build. Only the part that
 /// is used takes memory.
-const STACK_BYTES: usize = 64 << 20;
+pub(crate) const STACK_BYTES: usize = 64 << 20;
 
 /// The configuration of a node.
 #[must_use]
@@ -170,6 +170,7 @@ impl Builder {
             waiting,
             status: channels.status.sender.subscribe(),
             feed: channels.feed.subscribe(),
+            decoder: Arc::new(AnyDepth),
             lifecycle: Lifecycle(lifecycle),
         }));
 

@@ -1,9 +1,12 @@
 //! The stream of changes to a node's state.
 
 use crate::StopReason;
+use crate::builder::STACK_BYTES;
 use crate::lifecycle::Lifecycle;
 use std::collections::VecDeque;
-use std::marker::PhantomData;
+use std::panic::resume_unwind;
+use std::sync::Arc;
+use std::thread;
 use tokio::sync::watch;
 use zab_node::{Context, StateMachine};
 
@@ -13,7 +16,34 @@ pub struct Changes<M> {
     /// The number of the next change.
     next: u64,
     lifecycle: Lifecycle,
-    machine: PhantomData<fn() -> M>,
+    decoder: Arc<dyn Decoder<M>>,
+}
+
+/// Decodes commands. As a trait object, it spares [`Changes`] the bound that they are `Send`.
+pub(crate) trait Decoder<M>: Send + Sync {
+    fn decode(&self, change: &zab_node::Change) -> Option<M::Command>
+    where
+        M: StateMachine;
+}
+
+/// Decodes a deep command on a stack as large as the node's. On the subscriber's stack, a command
+/// that the node has accepted could abort the process.
+pub(crate) struct AnyDepth;
+
+impl<M: StateMachine<Command: Send>> Decoder<M> for AnyDepth {
+    fn decode(&self, change: &zab_node::Change) -> Option<M::Command> {
+        if !change.is_deep() {
+            return change.command();
+        }
+        thread::scope(|scope| {
+            let builder = thread::Builder::new().stack_size(STACK_BYTES);
+            let decoding = builder.spawn_scoped(scope, || change.command());
+            let decoded = decoding
+                .expect("cannot start a thread to decode a command")
+                .join();
+            decoded.unwrap_or_else(|panic| resume_unwind(panic))
+        })
+    }
 }
 
 /// A change to a state whose commands are `C`.
@@ -74,13 +104,17 @@ impl Feed {
 }
 
 impl<M: StateMachine> Changes<M> {
-    pub(crate) fn new(feed: watch::Receiver<Feed>, lifecycle: Lifecycle) -> Self {
+    pub(crate) fn new(
+        feed: watch::Receiver<Feed>,
+        decoder: Arc<dyn Decoder<M>>,
+        lifecycle: Lifecycle,
+    ) -> Self {
         let next = feed.borrow().end();
         Changes {
             feed,
             next,
             lifecycle,
-            machine: PhantomData,
+            decoder,
         }
     }
 
@@ -88,6 +122,9 @@ impl<M: StateMachine> Changes<M> {
     ///
     /// # Errors
     /// When the node has stopped, and all earlier changes have been returned.
+    ///
+    /// # Panics
+    /// If a deeply nested command needs a thread for its stack, and the system refuses one.
     pub async fn recv(&mut self) -> Result<Change<M::Command>, StopReason> {
         let next = self.next;
         let waited = self.feed.wait_for(|feed| feed.end() > next).await;
@@ -100,7 +137,7 @@ impl<M: StateMachine> Changes<M> {
             Ok(Ok(change)) => {
                 self.next += 1;
                 let context = change.context;
-                Ok(match change.command() {
+                Ok(match self.decoder.decode(&change) {
                     Some(command) => Change::Applied { command, context },
                     None => Change::Snapshot { context },
                 })

@@ -9,7 +9,7 @@ use crate::network::Dial;
 use crate::notice::{Notify, Throttled};
 use crate::requests::Requests;
 use crate::status::Publisher;
-use crate::{Notice, StartError, StopReason};
+use crate::{Error, Notice, StartError, StopReason};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -248,6 +248,7 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
         // A node fails its requests just before it stops. Their callers get the reason for the stop
         // instead.
         let mut failures = Vec::new();
+        let mut refusal = None;
         while let Some(output) = self.node.poll() {
             match output {
                 Output::Applied { id, reply } => {
@@ -257,7 +258,12 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
                 Output::Readable { id } | Output::Reconfigured { id } => {
                     self.channels.requests.succeed(id, None, &self.node);
                 }
-                Output::Failed { id, error } => failures.push((id, error)),
+                Output::Notice(zab_node::Notice::CommandRefused { reason, .. }) => {
+                    refusal = Some(Error::Encoding { reason });
+                }
+                Output::Failed { id, error } => {
+                    failures.push((id, refusal.take().unwrap_or(error.into())));
+                }
                 Output::Members(members) => {
                     let members: crate::Members = members.into_iter().collect();
                     let status = &self.channels.status.sender;

@@ -18,6 +18,13 @@ pub enum Error {
     /// effect on the other nodes.
     #[error(transparent)]
     Stopped(#[from] StopReason),
+    /// The command cannot be encoded and read back, so it was not submitted.
+    #[error("the command cannot be read back ({reason}); change its type or its serde attributes")]
+    #[non_exhaustive]
+    Encoding {
+        /// Serde's error.
+        reason: String,
+    },
 }
 
 /// Why a node has stopped.

@@ -1,6 +1,6 @@
 //! The caller's side of a running node.
 
-use crate::changes::Feed;
+use crate::changes::{Decoder, Feed};
 use crate::driver::Event;
 use crate::lifecycle::Lifecycle;
 use crate::waiting::{Action, Waiting};
@@ -9,7 +9,9 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, mpsc};
 use tokio::sync::{oneshot, watch};
-use zab_node::{MemberAddress, RequestError, ServerId, StateMachine, Zxid};
+#[cfg(doc)]
+use zab_node::RequestError;
+use zab_node::{MemberAddress, ServerId, StateMachine, Zxid};
 
 /// A running node. Clones refer to the same node, and dropping the last one shuts it down.
 ///
@@ -21,6 +23,7 @@ pub(crate) struct Shared<M: StateMachine> {
     pub(crate) waiting: Arc<Waiting<M>>,
     pub(crate) status: watch::Receiver<Status>,
     pub(crate) feed: watch::Receiver<Feed>,
+    pub(crate) decoder: Arc<dyn Decoder<M>>,
     pub(crate) lifecycle: Lifecycle,
 }
 
@@ -40,8 +43,10 @@ impl<M: StateMachine> Handle<M> {
     /// - [`Error::Stopped`]: this node stopped. If the call began before that, the command was or
     ///   will be applied at most once. To retry it at another node, give it a key that the state
     ///   machine checks.
-    /// - [`RequestError::TooLarge`], [`RequestError::TooDeep`], [`RequestError::InvalidCommand`]:
-    ///   the command was not applied.
+    /// - [`RequestError::TooLarge`], [`RequestError::TooDeep`], [`Error::Encoding`]: the command
+    ///   was not applied.
+    /// - [`RequestError::InvalidCommand`]: it was not applied, because a node of an earlier version
+    ///   could not have decoded it.
     /// - [`RequestError::ReplyLost`]: it was applied, but this node caught up from a snapshot.
     /// - [`RequestError::OutcomeUnknown`]: it was applied at most once. This needs a node that
     ///   caught up from a snapshot without a record of its commands, or a cluster that still has
@@ -120,7 +125,11 @@ impl<M: StateMachine> Handle<M> {
     /// Subscribes to the changes that this node applies from now on. A slow subscriber never delays
     /// the node.
     pub fn changes(&self) -> Changes<M> {
-        Changes::new(self.0.feed.clone(), self.0.lifecycle.clone())
+        Changes::new(
+            self.0.feed.clone(),
+            Arc::clone(&self.0.decoder),
+            self.0.lifecycle.clone(),
+        )
     }
 
     /// Waits until the node has stopped, for any reason.
@@ -148,7 +157,7 @@ impl<M: StateMachine> Handle<M> {
 
     async fn call<T>(
         &self,
-        action: impl FnOnce(oneshot::Sender<Result<T, RequestError>>) -> Action<M>,
+        action: impl FnOnce(oneshot::Sender<Result<T, Error>>) -> Action<M>,
     ) -> Result<T, Error> {
         let (answer, answered) = oneshot::channel();
         let place = self.0.waiting.join(action(answer));
@@ -158,7 +167,7 @@ impl<M: StateMachine> Handle<M> {
         let answer = answered.await;
         place.on_answered();
         match answer {
-            Ok(result) => Ok(result?),
+            Ok(result) => result,
             Err(_) => Err(self.stopped().await.into()),
         }
     }

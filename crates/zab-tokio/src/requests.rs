@@ -3,6 +3,7 @@
 //! The node retries commands across elections. This module only holds back what the node has no
 //! room for, or has refused without effect.
 
+use crate::Error;
 use crate::waiting::{Action, COMMANDS, QUEUES, Waiting};
 use std::array;
 use std::collections::BTreeMap;
@@ -90,9 +91,12 @@ impl<M: StateMachine<Command: Clone>> Requests<M> {
         }
     }
 
-    pub(crate) fn fail(&mut self, now: Instant, id: RequestId, error: RequestError) {
+    pub(crate) fn fail(&mut self, now: Instant, id: RequestId, error: Error) {
         let action = self.take(id);
-        if matches!(error, RequestError::Busy | RequestError::NoLeader) {
+        if matches!(
+            error,
+            Error::Request(RequestError::Busy | RequestError::NoLeader)
+        ) {
             self.ready_at[action.queue()] = now + RETRY_PAUSE;
             return self.waiting.put_back(id, action);
         }

@@ -4,12 +4,13 @@
 //! no call depends on another one's future being polled. It leaves when its future is dropped, so
 //! the queues hold no more than the callers would hold themselves.
 
+use crate::Error;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
-use zab_node::{MemberAddress, RequestError, RequestId, ServerId, StateMachine, Zxid};
+use zab_node::{MemberAddress, RequestId, ServerId, StateMachine, Zxid};
 
-type Answer<T> = oneshot::Sender<Result<T, RequestError>>;
+type Answer<T> = oneshot::Sender<Result<T, Error>>;
 type Reader<M> = Box<dyn FnOnce(&M, Zxid) + Send>;
 
 pub(crate) enum Action<M: StateMachine> {

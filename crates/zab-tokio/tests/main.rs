@@ -8,6 +8,7 @@
 mod cluster;
 mod commands;
 mod directories;
+mod encoding;
 mod lifecycle;
 mod members;
 #[cfg(feature = "tls")]

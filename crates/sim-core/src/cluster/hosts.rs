@@ -330,6 +330,8 @@ impl<M: Checkable> Cluster<M> {
             self.oracle.check_snapshot()
         } else if let Notice::SnapshotFailed(_) = notice {
             Err(format!("snapshot: node {node} {notice}"))
+        } else if let Notice::CommandRefused { id, .. } = notice {
+            Err(format!("encoding: request {}: node {node} {notice}", id.0))
         } else if let Notice::StateDiffers { .. } = notice {
             Err(format!("agreement: at node {node}, {notice}"))
         } else {

@@ -23,9 +23,11 @@ const BYTES_PER_MILLISECOND: u64 = 250;
 #[derive(Serialize, Deserialize)]
 enum Message {
     Wanted(Zxid),
+    /// From release 0.1.4, which hashes equal states differently. It is ignored.
+    EarlierDigest,
+    Differs(Zxid),
     /// With [`StateMachine::VERSION`].
     Digest(Zxid, u32, StateDigest),
-    Differs(Zxid),
 }
 
 /// The comparisons of one term.

@@ -4,6 +4,7 @@
 //! between versions. CBOR and postcard are written only for nodes of earlier releases.
 
 mod digest;
+mod outline;
 mod reader;
 #[cfg(test)]
 mod tests;
@@ -13,6 +14,7 @@ mod writer;
 pub use digest::StateDigest;
 pub(super) use token::Error;
 
+use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec;
@@ -62,7 +64,10 @@ impl Encoding {
     /// variant that took the position of an old one would be applied in its place.
     pub(super) fn decode<T: Serialize + DeserializeOwned>(self, bytes: &[u8]) -> Result<T, String> {
         self.decode_strictly(bytes).or_else(|reason| {
-            let has_names = |value: &T| self.encode(value, Vec::new()).is_ok_and(|it| it == bytes);
+            let has_names = |value: &T| {
+                let copy = self.encode(value, Vec::new());
+                copy.is_ok_and(|copy| have_same_contents(bytes, &copy))
+            };
             self.decode_by_position(bytes)
                 .filter(has_names)
                 .ok_or(reason)
@@ -73,6 +78,14 @@ impl Encoding {
     pub(super) fn decode_again<T: DeserializeOwned>(self, bytes: &[u8]) -> Option<T> {
         let value = self.decode_strictly(bytes).ok();
         value.or_else(|| self.decode_by_position(bytes))
+    }
+
+    /// Whether an encoded value is known to have at most this many levels.
+    pub(super) fn is_within(self, levels: usize, bytes: &[u8]) -> bool {
+        let mut tokens = token::Tokens::new(bytes);
+        bytes.len() <= levels
+            || self == Encoding::Tokens
+                && outline::skip(&mut tokens, levels, &mut VecDeque::new()).is_ok()
     }
 
     fn decode_by_position<T: DeserializeOwned>(self, bytes: &[u8]) -> Option<T> {
@@ -116,8 +129,7 @@ impl Encoding {
         let length = compared.len();
         compared = writer::write(&copy, Purpose::Comparison, compared)?;
         let (original, copy) = compared.split_at(length);
-        // Equal hash maps are written in different orders.
-        if original == copy || StateDigest::new(original).has_contents_of(&StateDigest::new(copy)) {
+        if have_same_contents(original, copy) {
             Ok(bytes)
         } else {
             Err(Error::other(CHANGED))
@@ -136,6 +148,12 @@ impl Encoding {
             _ => encode(Encoding::Cbor).or_else(|_| encode(Encoding::Postcard)),
         }
     }
+}
+
+/// Equal hash maps are written in different orders. If only bytes were compared, one node could
+/// accept a command by chance, and the others would stop when they fail to decode it.
+fn have_same_contents(original: &[u8], copy: &[u8]) -> bool {
+    original == copy || StateDigest::new(original).has_contents_of(&StateDigest::new(copy))
 }
 
 /// Why a value differs from its decoded copy.

@@ -212,6 +212,13 @@ impl Change {
         encoding.decode_again(bytes)
     }
 
+    /// Whether the command may have so many levels that [`Change::command`] needs a large stack.
+    pub fn is_deep(&self) -> bool {
+        const LEVELS: usize = 64;
+        let command = self.command.as_ref();
+        command.is_some_and(|(encoding, bytes)| !encoding.is_within(LEVELS, bytes))
+    }
+
     /// The size of the encoded command, for a caller that limits how many changes it keeps.
     pub fn bytes(&self) -> usize {
         self.command.as_ref().map_or(0, |(_, bytes)| bytes.len())
@@ -238,7 +245,8 @@ pub enum RequestError {
     /// The encoded command exceeds [`crate::Settings::command_bytes_max`].
     #[error("the command is larger than command_bytes_max")]
     TooLarge,
-    /// The command changes when it is encoded and decoded, or the leader cannot decode it.
+    /// The command changes when it is encoded and decoded, or the leader cannot decode it. In the
+    /// first case, [`Notice::CommandRefused`] comes first, with the reason.
     #[error(
         "the command does not survive serialisation, or the leader runs a version that cannot decode it"
     )]

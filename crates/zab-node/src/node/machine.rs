@@ -17,8 +17,9 @@ use zk_types::Zxid;
 /// [`StateMachine::apply`] or [`StateMachine::apply_with`].
 pub trait StateMachine: Default + Snapshot {
     /// A change to the state. The log stores it with the names of its fields, so a later version
-    /// may add enum variants, and fields with `#[serde(default)]`. Upgrade every node before you
-    /// submit a command that uses them.
+    /// may add enum variants, and named fields with `#[serde(default)]`. Upgrade every node before
+    /// you submit a command that uses them. To rename one, keep its stored name with
+    /// `#[serde(rename)]`.
     type Command: Serialize + DeserializeOwned;
 
     /// The result of a command, for the node that submitted it.
@@ -83,8 +84,8 @@ impl Context {
 /// Saves and restores a state, so that the log can be shortened and a node that lags can catch up.
 ///
 /// Any type that implements `Serialize` and `DeserializeOwned` has this trait, and is saved in one
-/// piece. The node pauses for that long, so implement the trait yourself for a state of more than
-/// some tens of megabytes.
+/// piece. The node pauses for that long, so implement the trait yourself for a state that
+/// approaches 20 MB, at which the pause can reach the default failover timeout.
 ///
 /// A node restores each snapshot into a second copy of the state, and keeps its log unless that
 /// succeeds and the copy has the same [`Snapshot::state_digest`].

@@ -1,5 +1,6 @@
 //! Messages for a node's log.
 
+use super::RequestId;
 use crate::links::{Need, Rejection, Waiting};
 use alloc::string::String;
 use core::fmt;
@@ -59,6 +60,15 @@ pub enum Notice {
         peer: ServerId,
         /// The record after which they were compared.
         zxid: Zxid,
+    },
+    /// A command cannot be encoded and read back. Its request fails next, with
+    /// [`crate::RequestError::InvalidCommand`].
+    #[non_exhaustive]
+    CommandRefused {
+        /// The request.
+        id: RequestId,
+        /// Serde's error.
+        reason: String,
     },
 }
 
@@ -145,6 +155,10 @@ impl fmt::Display for Notice {
                 "this node's state differs from that of node {peer} at zxid {zxid}; make `apply` \
                  deterministic and the same on all nodes, then restart the nodes with a wrong state \
                  one at a time, each with an empty directory"
+            ),
+            Notice::CommandRefused { reason, .. } => write!(
+                f,
+                "refused a command that cannot be read back ({reason}); change its type or its serde attributes"
             ),
             Notice::SnapshotInstalled(zxid) => {
                 write!(f, "installed the leader's snapshot at zxid {zxid}")

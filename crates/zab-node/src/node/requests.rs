@@ -9,7 +9,7 @@ use super::entry::Sequence;
 use super::io::{Output, RequestError, RequestId};
 use super::proposals::{Answer, Position, Proposal, RETRIED_TAG, Submission};
 use super::settings::COMMAND_BYTES_MAX;
-use super::{Node, StateMachine, Work};
+use super::{Node, Notice, StateMachine, Work};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::mem::take;
@@ -112,7 +112,7 @@ fn remove<K: Ord + Copy>(queue: &mut VecDeque<(K, Pending)>, key: K) -> Option<P
 
 impl<M: StateMachine> Node<M> {
     pub(super) fn submit(&mut self, id: RequestId, command: &M::Command, retry: Retry) {
-        let body = match self.encode_command(command) {
+        let body = match self.encode_command(id, command) {
             Ok(body) => body,
             Err(error) => return self.fail(id, error),
         };
@@ -135,11 +135,19 @@ impl<M: StateMachine> Node<M> {
         }
     }
 
-    fn encode_command(&mut self, command: &M::Command) -> Result<Bytes, RequestError> {
+    fn encode_command(
+        &mut self,
+        id: RequestId,
+        command: &M::Command,
+    ) -> Result<Bytes, RequestError> {
         let encoded = Encoding::Tokens.encode_verified(command, take(&mut self.requests.buffer));
         let body = encoded.map_err(|error| match error {
             encoding::Error::TooDeep => RequestError::TooDeep,
-            encoding::Error::Other(_) => RequestError::InvalidCommand,
+            encoding::Error::Other(reason) => {
+                let reason = reason.into();
+                self.notify(Notice::CommandRefused { id, reason });
+                RequestError::InvalidCommand
+            }
         })?;
         let fits = |body: &[u8]| body.len() <= self.settings.command_bytes_max;
         // Earlier releases accepted whatever fitted in one of these.

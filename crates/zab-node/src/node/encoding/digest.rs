@@ -7,6 +7,9 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
+/// Limits the size of the layout if a hand-written `Serialize` makes data look like an enum's tag.
+const VARIANTS_MAX: u64 = 4_096;
+
 /// A hash of a state; see [`crate::Snapshot::state_digest`]. It does not depend on the order in
 /// which a map or a set is written.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -54,7 +57,8 @@ impl StateDigest {
     }
 
     /// Whether this is a faithful copy of `original`. No encoding changes the order of a sequence.
-    pub(crate) fn has_contents_of(&self, original: &StateDigest) -> bool {
+    #[doc(hidden)]
+    pub fn has_contents_of(&self, original: &StateDigest) -> bool {
         self.hashes.contents == original.hashes.contents
     }
 
@@ -107,6 +111,7 @@ impl Walk<'_> {
         let (tag, tokens) = (self.tokens.tag()?, &mut self.tokens);
         let hash = match tag {
             tag::SEQ..=tag::LIST => return self.compound(tag, place),
+            tag::ENUM_TAG => return self.value(place),
             tag::SOME => return Ok(Hashes::leaf(tag, 0).with(self.value(place)?, mix)),
             tag::UNIT_VARIANT | tag::VARIANT => {
                 let (index, name) = tokens.variant()?;
@@ -129,8 +134,8 @@ impl Walk<'_> {
         Ok(Hashes::leaf(tag, hash))
     }
 
-    fn compound(&mut self, tag: u8, place: u64) -> Result<Hashes, Error> {
-        let (mut whole, mut count) = (Hashes::leaf(0, 0), 0);
+    fn compound(&mut self, tag: u8, mut place: u64) -> Result<Hashes, Error> {
+        let (mut whole, mut count, mut variant) = (Hashes::leaf(0, 0), 0, 0);
         while self.tokens.peek() != Some(tag::END) {
             let part = self.value(place)?;
             count += 1;
@@ -146,12 +151,19 @@ impl Walk<'_> {
                         self.names.insert((place, part.contents));
                     }
                     // Other keys can be data, and would make the layout as large as the state.
-                    let place = if tag == tag::STRUCT {
-                        part.contents
+                    let inner = if tag == tag::STRUCT {
+                        mix(variant, part.contents)
                     } else {
                         place
                     };
-                    whole.with(part.with(self.value(place)?, mix), add)
+                    let is_enum_tag = self.tokens.peek() == Some(tag::ENUM_TAG);
+                    let value = self.value(inner)?;
+                    if is_enum_tag {
+                        // Each variant has its own fields, and which one occurs is data.
+                        variant = 1 + value.contents % VARIANTS_MAX;
+                        place = mix(place, variant);
+                    }
+                    whole.with(part.with(value, mix), add)
                 }
             };
         }

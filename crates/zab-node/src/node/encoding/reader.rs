@@ -1,6 +1,8 @@
 //! Reads any serde value from tokens.
 
+use super::outline;
 use super::token::{DEPTH_MAX, Error, LEFTOVER, Tokens, tag};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use serde::de::value::{MapAccessDeserializer, SeqDeserializer};
 use serde::de::{
@@ -24,6 +26,7 @@ pub(super) fn read<'b, T: Deserialize<'b>>(
         tokens: Tokens::new(bytes),
         matching,
         depth: 0,
+        lengths: VecDeque::new(),
     };
     let value = T::deserialize(&mut reader)?;
     match reader.tokens.peek() {
@@ -36,6 +39,8 @@ struct Reader<'b> {
     tokens: Tokens<'b>,
     matching: Matching,
     depth: usize,
+    /// Those of the next sequences. One pass finds all that are nested in each other.
+    lengths: VecDeque<usize>,
 }
 
 impl<'b> Reader<'b> {
@@ -60,6 +65,20 @@ impl<'b> Reader<'b> {
         } else {
             Err(Error::other("the value has more parts than its type"))
         }
+    }
+
+    /// Reads a sequence. Without its length, a `Vec` would reserve up to twice what it needs.
+    fn sequence<V: Visitor<'b>>(&mut self, visitor: V) -> Result<V::Value, Error> {
+        if self.lengths.is_empty() {
+            outline::skip(
+                &mut self.tokens.clone(),
+                2 * DEPTH_MAX + 2,
+                &mut self.lengths,
+            )?;
+        }
+        let left = self.lengths.pop_front().unwrap_or(0);
+        self.tokens.tag()?;
+        self.parts(|reader| visitor.visit_seq(Elements { reader, left }))
     }
 
     /// Takes the next tag if it is this one.
@@ -124,9 +143,12 @@ impl<'b> Deserializer<'b> for &mut Reader<'b> {
     }
 
     fn deserialize_any<V: Visitor<'b>>(self, visitor: V) -> Result<V::Value, Error> {
+        if self.tokens.peek() == Some(tag::SEQ) {
+            return self.sequence(visitor);
+        }
         match self.tokens.tag()? {
             tag::SOME => self.nested(|it| visitor.visit_some(it)),
-            tag::SEQ | tag::TUPLE => self.parts(|it| visitor.visit_seq(it)),
+            tag::TUPLE => self.parts(|it| visitor.visit_seq(it)),
             tag::MAP | tag::STRUCT | tag::FLATTENED => self.parts(|it| visitor.visit_map(it)),
             // As in JSON, which is what serde's buffer for tagged and untagged enums expects.
             tag::VARIANT => {
@@ -243,6 +265,29 @@ impl<'b> MapAccess<'b> for Reader<'b> {
 
     fn next_value_seed<S: DeserializeSeed<'b>>(&mut self, seed: S) -> Result<S::Value, Error> {
         seed.deserialize(self)
+    }
+}
+
+/// A sequence of known length.
+struct Elements<'r, 'b> {
+    reader: &'r mut Reader<'b>,
+    left: usize,
+}
+
+impl<'b> SeqAccess<'b> for Elements<'_, 'b> {
+    type Error = Error;
+
+    #[inline]
+    fn next_element_seed<S: DeserializeSeed<'b>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Error> {
+        self.left = self.left.saturating_sub(1);
+        self.reader.next_part(seed)
+    }
+
+    fn size_hint(&self) -> Option<usize> {
+        Some(self.left)
     }
 }
 

@@ -279,3 +279,73 @@ fn digests_show_different_data_and_ignore_different_types() {
     ));
     assert!(!contradict(&(1, 2), &(1, 2, 0)));
 }
+
+#[test]
+fn a_hash_map_in_a_type_that_is_read_by_position_is_always_decoded() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(rename_all(serialize = "camelCase"))]
+    struct Labels {
+        by_name: HashMap<u16, u16>,
+    }
+    let by_name = (0..20).map(|it| (it, it)).collect();
+    let labels = Labels { by_name };
+    for _ in 0..20 {
+        assert_eq!(read_as::<Labels>(&labels).as_ref(), Ok(&labels));
+    }
+}
+
+#[test]
+fn decoded_vectors_have_no_spare_capacity() {
+    type Rows = Vec<(Option<u8>, u8, Vec<u8>, Vec<String>)>;
+    let row = |length| (Some(1), 2, vec![7; length], vec![String::new(); length % 7]);
+    let rows: Rows = read_as(&[1_100, 0, 1, 129, 5].map(row).to_vec()).unwrap();
+    assert_eq!(rows.capacity(), 5);
+    for (_, _, bytes, names) in rows {
+        assert_eq!(
+            (bytes.capacity(), names.capacity()),
+            (bytes.len(), names.len())
+        );
+    }
+}
+
+#[test]
+fn skipped_fields_and_tags_hide_no_difference() {
+    let unit = || Box::new(Shape::Unit);
+    let record = |left| Shape::Struct {
+        left,
+        right: unit(),
+    };
+    assert!(contradict(&record(None), &record(Some(unit()))));
+    let (inner, rest) = (Shape::Unit, BTreeMap::new());
+    assert!(contradict(
+        &Internal::Unit,
+        &Internal::Flattened { inner, rest }
+    ));
+    assert!(contradict(&Adjacent::Unit, &Adjacent::Pair(Shape::Unit, 1)));
+    assert!(contradict(
+        &serde_json::json!([1, 2]),
+        &serde_json::json!([2, 1])
+    ));
+}
+
+#[test]
+fn a_new_field_of_a_tagged_enum_is_no_difference() {
+    #[derive(Serialize)]
+    #[serde(tag = "kind")]
+    enum Old {
+        Idle,
+        Busy { job: u8 },
+    }
+    #[derive(Serialize)]
+    #[serde(tag = "kind")]
+    enum New {
+        Busy {
+            job: u8,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            since: Option<u8>,
+        },
+    }
+    let (job, since) = (1, None);
+    assert!(contradict(&Old::Idle, &Old::Busy { job }));
+    assert!(!contradict(&Old::Busy { job }, &New::Busy { job, since }));
+}

@@ -43,6 +43,8 @@ pub(super) mod tag {
     pub(crate) const FLATTENED: u8 = 26;
     /// A sequence whose order matters. Only comparisons tell it from `SEQ`, so it is never stored.
     pub(crate) const LIST: u8 = 27;
+    /// Precedes the name of a variant of an enum with `#[serde(tag)]`. It is never stored either.
+    pub(crate) const ENUM_TAG: u8 = 28;
     /// Plus the length of a string of up to 63 bytes.
     pub(crate) const SHORT_STR: u8 = 0x40;
     /// Plus the number of further values, for up to 128 of type `u8` in a row.
@@ -77,6 +79,7 @@ impl serde::de::Error for Error {
 }
 
 /// Reads tokens: first the tag, and then what that tag says follows.
+#[derive(Clone)]
 pub(super) struct Tokens<'b> {
     rest: &'b [u8],
     /// How many values of the current run of `u8` are unread.
@@ -110,6 +113,16 @@ impl<'b> Tokens<'b> {
         let [tag] = self.array()?;
         self.run = tag.saturating_sub(tag::U8_RUN);
         Ok(tag.min(tag::U8_RUN))
+    }
+
+    /// Skips the rest of the current run of `u8`, and returns how many values that was.
+    #[inline]
+    pub(super) fn skip_run(&mut self) -> Result<usize, Error> {
+        let count = core::mem::take(&mut self.run).into();
+        let skipped = self.rest.split_off(..count);
+        skipped
+            .map(<[u8]>::len)
+            .ok_or_else(|| Error::other(INCOMPLETE))
     }
 
     #[inline]

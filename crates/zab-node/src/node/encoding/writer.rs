@@ -44,13 +44,24 @@ struct Writer {
 /// can hide a difference, but never invents one.
 fn is_list<T: ?Sized>() -> bool {
     let name = core::any::type_name::<T>().trim_start_matches('&');
-    name.starts_with("alloc::vec::Vec<") || name.starts_with("alloc::collections::vec_deque::")
+    name.starts_with("alloc::vec::Vec<")
+        || name.starts_with("alloc::collections::vec_deque::")
+        || name == "serde_json::value::Value"
+}
+
+/// Serde writes a `#[serde(tag)]` like a field, but with a type that no real field has.
+fn is_enum_tag<T: ?Sized>() -> bool {
+    let name = core::any::type_name::<T>();
+    name == "str" || name.ends_with("::AdjacentlyTaggedEnumVariant")
 }
 
 impl Writer {
     #[inline]
     fn value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
         self.is_list = self.purpose == Purpose::Comparison && is_list::<T>();
+        if self.purpose == Purpose::Comparison && is_enum_tag::<T>() {
+            self.out.push(tag::ENUM_TAG);
+        }
         value.serialize(self)
     }
 
@@ -303,7 +314,16 @@ macro_rules! compounds {
             ) -> Result<(), Error> {
                 $(self.serialize_str($name)?;)?
                 self.value(value)
-            })*
+            }
+
+            $(/// The type has this field, so its absence must not pass for another version.
+            fn skip_field(&mut self, $name: &'static str) -> Result<(), Error> {
+                if self.purpose == Purpose::Comparison {
+                    self.serialize_str($name)?;
+                    self.serialize_none()?;
+                }
+                Ok(())
+            })?)*
 
             #[inline]
             fn end(self) -> Result<(), Error> {
