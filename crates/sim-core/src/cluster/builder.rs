@@ -59,6 +59,9 @@ impl<M: Checkable> ClusterBuilder<M> {
     /// Commands, replies and invariants remain those of `M`. An upgraded node must have the state
     /// that `M` would have reached from the beginning, because it cannot know from which snapshots
     /// the other nodes were upgraded.
+    ///
+    /// Each command that an old node applies must pass between the two versions without loss, in
+    /// both directions. So must that node's state, unless [`StateMachine::VERSION`] was raised.
     pub fn upgrading_from<Old: StateMachine + 'static>(mut self) -> Self
     where
         M: 'static,

@@ -73,25 +73,59 @@ impl<M: StateMachine, Old: StateMachine> Version<M> for Earlier<M, Old> {
     }
 
     fn apply(&mut self, command: M::Command, context: Context) -> Option<M::Reply> {
-        let command = convert(command).unwrap_or_else(|error| {
-            panic!(
-                "the earlier version cannot decode the command ({error}); upgrade every node first"
-            )
-        });
+        let command = earlier_command(command).unwrap_or_else(|error| panic!("{error}"));
         self.0.apply_with(command, context);
+        if Old::VERSION == M::VERSION
+            && let Err(error) = round_trip::<Old, M>(&self.0)
+        {
+            panic!(
+                "the versions cannot exchange snapshots ({error}); keep stored names with \
+                 `#[serde(rename)]`, or raise `VERSION` and implement `migrate`"
+            );
+        }
         None
     }
 }
 
-/// Reads a command as the earlier version would read it from the log.
-fn convert<T: Serialize + DeserializeOwned>(
-    value: impl Serialize + DeserializeOwned,
-) -> Result<T, Box<dyn Error>> {
-    let mut converted = None;
-    for piece in Some(value).save() {
+/// Reads a command as the earlier version would read it from the log. The new version must in turn
+/// read what the earlier one would have logged, as the same command.
+fn earlier_command<New, Old>(command: New) -> Result<Old, String>
+where
+    New: Serialize + DeserializeOwned,
+    Old: Serialize + DeserializeOwned,
+{
+    let earlier = round_trip::<_, Option<Old>>(&Some(command)).map_err(|error| {
+        format!(
+            "the versions cannot exchange the command ({error}); keep stored names with \
+             `#[serde(rename)]`, and add only named fields. To use a new command or field, upgrade \
+             every node first"
+        )
+    })?;
+    Ok(earlier.expect("a command was saved"))
+}
+
+/// Reads `value` as a `B`, and checks that this is read back as `value`.
+fn round_trip<A, B>(value: &A) -> Result<B, Box<dyn Error>>
+where
+    A: Snapshot + Default,
+    B: Snapshot + Default,
+{
+    let converted: B = convert(value)?;
+    let copy: A = convert(&converted)?;
+    match value.state_digest().zip(copy.state_digest()) {
+        Some((original, copy)) if !copy.has_contents_of(&original) => {
+            Err("the value of a field is lost".into())
+        }
+        Some(_) | None => Ok(converted),
+    }
+}
+
+fn convert<T: Snapshot + Default>(value: &impl Snapshot) -> Result<T, Box<dyn Error>> {
+    let mut converted = T::default();
+    for piece in value.save() {
         converted.restore(&piece)?;
     }
-    Ok(converted.expect("a value was saved"))
+    Ok(converted)
 }
 
 impl<M: StateMachine, V: Version<M>> Default for Observed<M, V> {

@@ -3,6 +3,7 @@ mod membership;
 mod properties;
 mod protections;
 mod turns;
+mod upgrade_table;
 mod upgrades;
 
 use super::*;

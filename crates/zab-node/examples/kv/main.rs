@@ -153,9 +153,21 @@ fn serve_client(mut stream: &TcpStream, events: &Events) -> Result<(), Box<dyn E
     for line in BufReader::new(stream).lines() {
         let (key, command) = match line?.splitn(3, ' ').collect::<Vec<_>>()[..] {
             ["get", key] => (key.into(), None),
-            ["put", k, value] => (k.into(), Some(Command::Put(k.into(), value.into()))),
-            ["create", k, value] => (k.into(), Some(Command::Create(k.into(), value.into()))),
-            ["delete", key] => (key.into(), Some(Command::Delete(key.into()))),
+            ["put", k, value] => (
+                k.into(),
+                Some(Command::Put {
+                    key: k.into(),
+                    value: value.into(),
+                }),
+            ),
+            ["create", k, value] => (
+                k.into(),
+                Some(Command::Create {
+                    key: k.into(),
+                    value: value.into(),
+                }),
+            ),
+            ["delete", key] => (key.into(), Some(Command::Delete { key: key.into() })),
             _ => return Ok(stream.write_all(b"unknown request\n")?),
         };
         let (client, answers) = channel();

@@ -7,10 +7,18 @@ pub(crate) struct Map(pub(crate) BTreeMap<String, String>);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Command {
-    Put(String, String),
+    Put {
+        key: String,
+        value: String,
+    },
     /// Sets a key unless it has a value.
-    Create(String, String),
-    Delete(String),
+    Create {
+        key: String,
+        value: String,
+    },
+    Delete {
+        key: String,
+    },
 }
 
 impl StateMachine for Map {
@@ -20,10 +28,10 @@ impl StateMachine for Map {
 
     fn apply(&mut self, command: Command) -> Option<String> {
         match command {
-            Command::Put(key, value) => self.0.insert(key, value),
-            Command::Create(key, _) if self.0.contains_key(&key) => self.0.get(&key).cloned(),
-            Command::Create(key, value) => self.0.insert(key, value),
-            Command::Delete(key) => self.0.remove(&key),
+            Command::Put { key, value } => self.0.insert(key, value),
+            Command::Create { key, .. } if self.0.contains_key(&key) => self.0.get(&key).cloned(),
+            Command::Create { key, value } => self.0.insert(key, value),
+            Command::Delete { key } => self.0.remove(&key),
         }
     }
 }

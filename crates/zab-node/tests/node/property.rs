@@ -12,7 +12,8 @@ proptest! {
         let mut requests = Vec::new();
         for (step, fault) in faults.into_iter().enumerate() {
             let owner = format!("client {step}");
-            let id = cluster.submit(step % 3, Command::Create("lock".into(), owner.clone()));
+            let (key, value) = ("lock".into(), owner.clone());
+            let id = cluster.submit(step % 3, Command::Create { key, value });
             requests.push((id, owner));
             cluster.inflict(fault);
             cluster.run_for(ms(500));

@@ -58,7 +58,10 @@ pub(crate) fn submit<M: StateMachine>(node: &mut Node<M>, command: M::Command) {
 }
 
 fn put(key: usize) -> Command {
-    Command::Put(key.to_string(), "value".into())
+    Command::Put {
+        key: key.to_string(),
+        value: "value".into(),
+    }
 }
 
 pub(crate) fn errors<R>(outputs: &[Output<R>]) -> Vec<RequestError> {
