@@ -624,7 +624,8 @@ fn client_ports_follow_the_line_or_ask_for_a_restart() {
     };
     check(&[plain, tls], &[";1;2", ";;2"], &[2], &[]);
     check(&[plain, tls], &[";1", ";2"], &[2], &[]);
-    check(&[plain], &[";1", ";;2"], &[], &[SecureClient]);
+    let quorum = (PortRole::Quorum, 8);
+    check(&[plain, quorum], &[";1", ";;2"], &[8], &[SecureClient]);
     check(&[plain, tls], &[";1;2", ";;2", ";3;2"], &[2, 3], &[]);
     check(&[plain], &[";1", ";3"], &[3], &[]);
     // The plaintext port comes from `clientPort`.
