@@ -8,12 +8,14 @@ mod locked_directory;
 mod log;
 mod retry;
 mod runner;
+mod shared_log;
 mod threads;
 
 pub use data_directory::{DataDirectories, DirectoryError, WhenMissing, sync_parents};
 pub use file_disk::{DiskError, FileDisk};
 pub use log::Log;
 pub use runner::{Attempt, DiskReport, SPACE_RETRY_INTERVAL, TaskRunner};
+pub use shared_log::SharedLog;
 pub use threads::DiskThreads;
 
 // Types from other crates that appear in this crate's API.

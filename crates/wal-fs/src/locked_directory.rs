@@ -6,7 +6,10 @@ use rustix::fs::{AtFlags, Dir, Mode, OFlags, Stat, fstat, openat, stat, statat};
 use rustix::io::{Errno, retry_on_intr};
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
+use std::ops::Deref;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The name of the lock file.
@@ -23,11 +26,40 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// 3. The server writes its empty log over the volume's.
 #[derive(Debug)]
 pub(crate) struct LockedDirectory {
-    pub(crate) handle: File,
+    pub(crate) handle: Arc<LockHandle>,
     path: PathBuf,
     lock_path: PathBuf,
     /// `None` for a read-only copy that has no lock file.
-    lock: Option<(File, Stat)>,
+    lock: Option<(LockHandle, Stat)>,
+}
+
+/// A file that is unlocked when it is dropped. Closing it is not enough:
+///
+/// 1. Another thread starts a program, which shares all open files until its `exec`.
+/// 2. This thread closes the file, but the child still holds the lock.
+/// 3. This thread opens the directory again, and finds it in use.
+#[derive(Debug)]
+pub(crate) struct LockHandle(File);
+
+impl Drop for LockHandle {
+    fn drop(&mut self) {
+        // If this fails, closing the file still releases the lock.
+        let _ = self.0.unlock();
+    }
+}
+
+impl Deref for LockHandle {
+    type Target = File;
+
+    fn deref(&self) -> &File {
+        &self.0
+    }
+}
+
+impl AsFd for LockHandle {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
+    }
 }
 
 /// Where a locked directory is now.
@@ -72,7 +104,7 @@ impl LockedDirectory {
     }
 
     fn lock(path: &Path, flags: OFlags, try_lock: TryLock) -> io::Result<LockedDirectory> {
-        let handle = File::open(path)?;
+        let handle = Arc::new(LockHandle(File::open(path)?));
         // This lock still holds if the lock file is deleted. Some file systems cannot lock a
         // directory, and releases up to 0.1.4 lock only the file, so both are needed.
         if let Err(TryLockError::WouldBlock) = try_lock(&handle) {
@@ -134,8 +166,7 @@ impl LockedDirectory {
     pub(crate) fn with_new_lock(&self) -> io::Result<LockedDirectory> {
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL;
         Ok(LockedDirectory {
-            // A duplicate shares the directory's lock.
-            handle: self.handle.try_clone()?,
+            handle: Arc::clone(&self.handle),
             path: self.path.clone(),
             lock_path: self.lock_path.clone(),
             lock: Some(lock_file(&self.handle, flags, File::try_lock)?),
@@ -196,8 +227,8 @@ impl LockedDirectory {
 
 type TryLock = fn(&File) -> Result<(), TryLockError>;
 
-fn lock_file(directory: &File, flags: OFlags, try_lock: TryLock) -> io::Result<(File, Stat)> {
-    let file = open_in(directory, LOCK, flags)?;
+fn lock_file(directory: &File, flags: OFlags, try_lock: TryLock) -> io::Result<(LockHandle, Stat)> {
+    let file = LockHandle(open_in(directory, LOCK, flags)?);
     match try_lock(&file) {
         Ok(()) => Ok(fstat(&file).map(|held| (file, held))?),
         Err(TryLockError::WouldBlock) => Err(ErrorKind::ResourceBusy.into()),

@@ -6,7 +6,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use wal::{BlockingLog, LogError, Replay};
 
-/// A durable log of byte strings with snapshots. Every call blocks until it is done.
+/// A durable log of byte strings with snapshots. Every call blocks until it is done. For
+/// many writing threads, see [`crate::SharedLog`].
 ///
 /// Dropping the log syncs it and ignores errors; call [`Log::sync`] to see them. After a disk
 /// error, every call fails until the log is dropped and opened again. Entries that were not synced
@@ -40,6 +41,21 @@ impl Log {
         Log::open_in(directory.as_ref(), WhenMissing::Refuse)
     }
 
+    /// Returns the contents of a corrupt log up to the first damage, and changes no file.
+    /// [`Replay::findings`] names the damage. Synced entries after it are missing, and if the
+    /// snapshot is corrupt, all are. To continue, write the contents to a new log.
+    ///
+    /// # Errors
+    /// Those of [`Log::open_existing`], but [`ErrorKind::InvalidData`] only if the files cannot be
+    /// identified as those of one log.
+    pub fn read_until_damage(directory: impl AsRef<Path>) -> io::Result<Replay> {
+        let directory = directory.as_ref();
+        let locked = DataDirectories::open_read_only(directory, directory)
+            .map_err(|error| directory_error(directory, error))?;
+        BlockingLog::read_until_damage(&mut FileDisk::new(locked))
+            .map_err(|error| log_error(directory, error))
+    }
+
     fn open_in(directory: &Path, when_missing: WhenMissing) -> io::Result<(Log, Replay)> {
         let locked = DataDirectories::open(directory, directory, when_missing)
             .map_err(|error| directory_error(directory, error))?;
@@ -57,7 +73,9 @@ impl Log {
     /// Appends an entry of up to 1 GiB. It is durable after [`Log::sync`] at the latest.
     ///
     /// # Errors
-    /// [`ErrorKind::InvalidInput`] if the entry is too large, and those of [`Log::sync`].
+    /// [`ErrorKind::InvalidInput`] if the entry is too large, and [`ErrorKind::StorageFull`] if it
+    /// would take the space that is kept for a snapshot. The log remains usable after these
+    /// refusals. Also the errors of [`Log::sync`].
     pub fn append(&mut self, entry: &[u8]) -> io::Result<()> {
         self.needs_seal = true;
         self.call(|log| log.append(entry))
@@ -72,7 +90,7 @@ impl Log {
     }
 
     /// Replaces the previous snapshot and all appended entries with `state`, atomically and
-    /// durably, and frees their disk space.
+    /// durably, and frees their disk space. Up to six files of 8 MiB stay for later entries.
     ///
     /// # Errors
     /// Those of [`Log::sync`].
@@ -133,6 +151,7 @@ fn log_error(directory: &Path, error: LogError<DiskError>) -> io::Error {
         LogError::Corrupt(_) | LogError::Foreign | LogError::UnknownVersion(_) => {
             ErrorKind::InvalidData
         }
+        LogError::Full => ErrorKind::StorageFull,
         LogError::Poisoned | _ => ErrorKind::Other,
     };
     cannot_use(directory, kind, &error.to_string())

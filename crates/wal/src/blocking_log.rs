@@ -6,9 +6,11 @@ mod replay;
 pub use error::LogError;
 pub use replay::Replay;
 
+use crate::format::as_u64;
 use crate::format::frame::frame_bytes;
 use crate::format::names;
-use crate::{Disk, Repair, Settled, Ticket, Wal, WalConfig};
+use crate::recovery::read_valid_prefix;
+use crate::{Disk, DiskOp, Lane, Repair, Settled, Ticket, VectoredTask, Wal, WalConfig};
 use replay::SnapshotBytes;
 use zk_types::{Epoch, Promise, Record, RecordBody, ServerId, SnapshotMeta, Standing, Zxid};
 
@@ -23,6 +25,9 @@ const BUFFER_BYTES: usize = 1 << 20;
 
 /// The longest entry. A frame is read with one operation, whose length is a `u32`.
 const ENTRY_BYTES_MAX: usize = 1 << 30;
+
+/// Free space that is kept for headers, and for rounding files up to whole blocks.
+const SLACK_BYTES: u64 = 32 << 10;
 
 const CONTRACT: &str = "the log keeps the contract of Wal";
 
@@ -42,6 +47,8 @@ pub struct BlockingLog<D> {
     durable: Zxid,
     /// Whether a disk operation failed or panicked.
     is_poisoned: bool,
+    /// The allocation of the next segment, until a write needs it.
+    allocation: Option<VectoredTask>,
 }
 
 impl<D: Disk> BlockingLog<D> {
@@ -59,11 +66,7 @@ impl<D: Disk> BlockingLog<D> {
         random: u64,
         segment_bytes: u64,
     ) -> Result<(Self, Replay), LogError<D::Error>> {
-        // Recovery would hand over a standalone server's data if its identity files are lost.
-        let files = disk.list().map_err(LogError::Disk)?;
-        if files.iter().any(|(file, _)| *file == names::history()) {
-            return Err(LogError::Foreign);
-        }
+        refuse_a_server(&mut disk)?;
         let config = WalConfig {
             segment_bytes,
             snapshots_kept: 1,
@@ -84,24 +87,37 @@ impl<D: Disk> BlockingLog<D> {
             end,
             buffered_bytes: 0,
             is_poisoned: false,
+            allocation: None,
         };
         Ok((log, Replay::new(snapshot, found.records, found.findings)))
+    }
+
+    /// Returns the contents up to the first damage, and changes nothing. [`Replay::findings`] names
+    /// the damage. If the snapshot is corrupt, there are no entries either.
+    ///
+    /// # Errors
+    /// When the disk fails, or the files cannot be identified as those of one such log.
+    pub fn read_until_damage(disk: &mut D) -> Result<Replay, LogError<D::Error>> {
+        refuse_a_server(disk)?;
+        let config = WalConfig::with_repair(OWNER, Repair::Nobody);
+        let mut snapshot = SnapshotBytes::default();
+        let (records, findings) =
+            read_valid_prefix(&config, disk, &mut snapshot).map_err(LogError::of_recovery)?;
+        Ok(Replay::new(snapshot, records, findings))
     }
 
     /// Appends an entry of up to 1 GiB. It is durable after [`BlockingLog::sync`] at the latest.
     ///
     /// # Errors
-    /// When the entry is too large, which changes nothing, or the disk fails.
+    /// When the disk fails. After [`LogError::TooLarge`] and [`LogError::Full`], the entry was not
+    /// appended, and the log remains usable.
     pub fn append(&mut self, entry: &[u8]) -> Result<(), LogError<D::Error>> {
         self.check_usable()?;
         if entry.len() > ENTRY_BYTES_MAX {
             return Err(LogError::TooLarge(entry.len()));
         }
-        if self.end.zxid == Zxid::ZERO || self.end.zxid.successor().is_none() {
-            self.begin_epoch();
-        }
-        let zxid = self.end.zxid.successor().expect("the epoch has room");
-        self.push(zxid, RecordBody::Txn(entry.into()));
+        self.keep_room_for_snapshot(frame_bytes(entry.len()))?;
+        self.push_next(RecordBody::Txn(entry.into()));
         if self.buffered_bytes >= BUFFER_BYTES {
             self.sync()?;
         }
@@ -124,7 +140,7 @@ impl<D: Disk> BlockingLog<D> {
     }
 
     /// Replaces the previous snapshot and all appended entries with `state`, atomically and
-    /// durably, and frees their disk space.
+    /// durably, and frees their disk space. Up to six files of 8 MiB stay for later entries.
     ///
     /// # Errors
     /// When the disk fails or is full.
@@ -134,18 +150,30 @@ impl<D: Disk> BlockingLog<D> {
             self.begin_epoch();
         }
         self.sync()?;
+        // The current segment is never removed, so the log must leave one that a large entry has
+        // filled. A replay skips this record.
+        if let Some(rest) = self.wal.rest_of_full_segment()
+            && self
+                .wal
+                .free_bytes()
+                .is_none_or(|free| free >= SLACK_BYTES / 2)
+        {
+            self.push_next(RecordBody::Config(alloc::vec![0; rest].into()));
+            self.sync()?;
+        }
         let meta = self.end.clone();
         self.wal.try_begin_snapshot(meta).expect(CONTRACT);
         for part in state.chunks(BUFFER_BYTES) {
             self.wal.try_snapshot_chunk(part).expect(CONTRACT);
-            self.run_tasks()?;
+            self.run_tasks_except_allocation()?;
         }
         self.wal.try_finish_snapshot().expect(CONTRACT);
-        self.run_tasks()?;
+        self.run_tasks_except_allocation()?;
         let newest = self.wal.newest_snapshot().map(|(id, _)| id.zxid);
         assert_eq!(newest, Some(self.end.zxid), "an idle log has settled");
+        self.wal.remove_recycled_snapshot();
         self.wal.remove_excess_spares();
-        self.run_tasks()
+        self.run_tasks_except_allocation()
     }
 
     /// As [`BlockingLog::sync`], and records where the log ends. Until that or a later write,
@@ -178,6 +206,44 @@ impl<D: Disk> BlockingLog<D> {
         }
     }
 
+    /// Refuses an entry of `bytes` that would take the space of the next snapshot. Otherwise:
+    ///
+    /// 1. Entries take the last block of the volume.
+    /// 2. Only a snapshot can free them, but it needs a block first.
+    /// 3. The log can never be written again.
+    fn keep_room_for_snapshot(&mut self, bytes: usize) -> Result<(), LogError<D::Error>> {
+        // Segments are allocated ahead and may end half empty, so a batch needs a wide margin.
+        if self.has_room_for(4 * as_u64(self.buffered_bytes + bytes)) {
+            return Ok(());
+        }
+        self.sync()?;
+        self.wal.remove_excess_spares();
+        // Another program may have freed space since the last report.
+        self.wal.measure_again();
+        self.run_tasks_except_allocation()?;
+        match self.has_room_for(as_u64(bytes)) {
+            true => Ok(()),
+            false => Err(LogError::Full),
+        }
+    }
+
+    /// Whether `bytes` of log leave room for the last snapshot plus an eighth of the later entries.
+    fn has_room_for(&self, bytes: u64) -> bool {
+        let last = self.wal.newest_snapshot().map_or(0, |(id, _)| id.bytes);
+        let snapshot = last + (self.bytes_since_snapshot() + bytes) / 8;
+        // Two more segments may be allocated first, each with an eighth of the free space.
+        let needed = bytes + snapshot + snapshot / 3 + SLACK_BYTES;
+        self.wal.free_bytes().is_none_or(|free| free >= needed)
+    }
+
+    fn push_next(&mut self, body: RecordBody) {
+        if self.end.zxid == Zxid::ZERO || self.end.zxid.successor().is_none() {
+            self.begin_epoch();
+        }
+        let zxid = self.end.zxid.successor().expect("the epoch has room");
+        self.push(zxid, body);
+    }
+
     fn begin_epoch(&mut self) {
         let accepted = self.end.zxid.epoch().0.checked_add(1);
         let accepted = Epoch(accepted.expect("no log has 2^64 entries"));
@@ -196,13 +262,26 @@ impl<D: Disk> BlockingLog<D> {
         appended.expect(CONTRACT);
     }
 
-    /// Runs tasks until none is left. They run in the order of their issue, which suits every lane.
+    /// Runs tasks until none is left.
     fn run_tasks(&mut self) -> Result<(), LogError<D::Error>> {
-        self.is_poisoned = true;
+        loop {
+            self.run_tasks_except_allocation()?;
+            match self.allocation.take() {
+                Some(task) => self.run(&task)?,
+                None => return Ok(()),
+            }
+        }
+    }
+
+    /// Runs tasks in the order of their issue, which suits every lane. A new segment waits, because
+    /// it could take the space that a snapshot needs. Only removals overtake it in its lane.
+    fn run_tasks_except_allocation(&mut self) -> Result<(), LogError<D::Error>> {
         while let Some(task) = self.wal.poll_vectored() {
-            let answer = task.run(&mut self.disk).map_err(LogError::Disk)?;
-            if let Some(id) = task.id() {
-                self.wal.try_on_done(id, answer).expect(CONTRACT);
+            if matches!(task.task.op, DiskOp::Allocate { .. }) && task.lane() != Lane::Log {
+                let earlier = self.allocation.replace(task);
+                assert!(earlier.is_none(), "one segment is prepared at a time");
+            } else {
+                self.run(&task)?;
             }
         }
         while let Some(settled) = self.wal.poll_settled() {
@@ -210,8 +289,26 @@ impl<D: Disk> BlockingLog<D> {
                 self.durable = Zxid(zxid);
             }
         }
+        Ok(())
+    }
+
+    fn run(&mut self, task: &VectoredTask) -> Result<(), LogError<D::Error>> {
+        self.is_poisoned = true;
+        let answer = task.run(&mut self.disk).map_err(LogError::Disk)?;
+        if let Some(id) = task.id() {
+            self.wal.try_on_done(id, answer).expect(CONTRACT);
+        }
         self.is_poisoned = false;
         Ok(())
+    }
+}
+
+/// Recovery would hand over a standalone server's data if its identity files are lost.
+fn refuse_a_server<D: Disk>(disk: &mut D) -> Result<(), LogError<D::Error>> {
+    let files = disk.list().map_err(LogError::Disk)?;
+    match files.iter().any(|(file, _)| *file == names::history()) {
+        true => Err(LogError::Foreign),
+        false => Ok(()),
     }
 }
 

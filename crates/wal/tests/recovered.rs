@@ -402,8 +402,13 @@ fn recovery_removes_stray_files_and_keeps_spares() {
     harness.run_all();
     for file in leftovers {
         assert_eq!(harness.disk.contents(&file), None);
+        let is_repair = file.name != "snapshot.tmp";
         let removed = Finding::StrayRemoved { file };
-        assert!(recovered.findings.contains(&removed), "{removed:?}");
+        assert_eq!(
+            recovered.findings.contains(&removed),
+            is_repair,
+            "{removed:?}"
+        );
     }
     let files = harness.disk.files();
     let spares = files.iter().filter(|file| file.name.starts_with("spare"));

@@ -27,6 +27,9 @@ pub enum LogError<E> {
     /// An earlier disk operation failed, so the state of the files is unknown.
     #[error("an earlier write to the log failed; drop the log and open it again")]
     Poisoned,
+    /// An entry was not appended, because the remaining disk space is kept for a snapshot.
+    #[error("the rest of the disk is reserved for a snapshot; take one, or free up disk space")]
+    Full,
 }
 
 impl<E> LogError<E> {

@@ -12,7 +12,8 @@ pub struct Replay {
     pub snapshot: Option<Vec<u8>>,
     /// The entries after the snapshot, oldest first. Each dereferences to `[u8]`.
     pub entries: Vec<Bytes>,
-    /// What was repaired, such as a write that a crash interrupted.
+    /// What was repaired, such as a write that a crash interrupted. After a read up to the damage,
+    /// it is what was found instead.
     pub findings: Vec<Finding>,
 }
 

@@ -131,10 +131,68 @@ fn a_full_disk_is_an_error_and_can_still_be_read() {
                 Err(error) => break error,
             }
         };
-        assert_eq!(error, LogError::Disk("full"));
+        assert_eq!(error, LogError::Full);
         let (_, (_, entries)) = try_open(limited(log.into_disk().disk)).unwrap();
-        assert!((acknowledged..=acknowledged + 1).contains(&entries.len()));
+        assert_eq!(entries.len(), acknowledged);
     }
+}
+
+fn open_volume(disk: MemoryDisk, capacity: u64) -> BlockingLog<Failing> {
+    let disk = Failing {
+        disk,
+        operations_left: usize::MAX,
+        capacity: Some(capacity),
+    };
+    BlockingLog::open(disk, 7).unwrap().0
+}
+
+#[test]
+fn a_full_volume_can_be_compacted() {
+    for entry_bytes in [1000, 2100, 30_000, 100_000, 400_000] {
+        for (state_bytes, reopens) in [(5, false), (5, true), (150_000, false), (150_000, true)] {
+            let (entry, state) = (vec![1; entry_bytes], vec![2; state_bytes]);
+            let mut log = open_volume(MemoryDisk::default(), 1 << 20);
+            log.snapshot(&state).unwrap();
+            for _ in 0..2 {
+                let error = core::iter::repeat_with(|| log.append(&entry)).find_map(Result::err);
+                assert_eq!(error, Some(LogError::Full), "{entry_bytes} {state_bytes}");
+                // Half the volume leaves no room for a second snapshot and the next segments.
+                let may_fit = entry_bytes + state_bytes < 1 << 19;
+                assert!(
+                    !may_fit || log.bytes_since_snapshot() > 1 << 18,
+                    "{entry_bytes} {state_bytes}"
+                );
+                if reopens {
+                    log = open_volume(log.into_disk().disk, 1 << 20);
+                }
+                log.snapshot(&state).unwrap();
+            }
+            log.append(b"next").unwrap();
+            log.sync().unwrap();
+            let expected = (Some(state), vec![b"next".to_vec()]);
+            assert_eq!(open(log.into_disk().disk).1, expected);
+        }
+    }
+}
+
+#[test]
+fn a_full_log_continues_once_space_is_freed() {
+    let mut log = open_volume(MemoryDisk::default(), 200_000);
+    while log.append(&[1; 1000]).is_ok() {}
+    assert_eq!(log.append(&[1; 1000]), Err(LogError::Full));
+    log.disk.capacity = Some(400_000);
+    assert_eq!(log.append(&[1; 1000]), Ok(()));
+}
+
+#[test]
+fn a_snapshot_comes_before_the_next_segment() {
+    let mut log = open_volume(MemoryDisk::default(), 1 << 20);
+    while log.append(&[1; 1000]).is_ok() {}
+    let mut disk = open_volume(log.into_disk().disk, 1 << 20).into_disk().disk;
+    let one_block_left = used(&mut disk) + 4096;
+    let mut log = open_volume(disk, one_block_left);
+    log.snapshot(b"state").unwrap();
+    assert_eq!(log.append(b"next").and_then(|()| log.sync()), Ok(()));
 }
 
 #[test]

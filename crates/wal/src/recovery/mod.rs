@@ -52,6 +52,7 @@ use crate::format::{identity, promise};
 use crate::wal::{Opened, Wal};
 use crate::{DataIdentity, Disk, DiskOp, Repair, SnapshotSink, WalConfig};
 use access::Access;
+use alloc::vec::Vec;
 use base::Base;
 use verdict::Verdict;
 use walk::ScannedLog;
@@ -244,6 +245,31 @@ fn recover<D: Disk>(
     };
     check_outcome(&opened, &recovered);
     Ok((opened, recovered))
+}
+
+type ValidPrefix = (Vec<Record>, Vec<Finding>);
+
+/// Loads the snapshot into `state`, and returns the records up to the first damage. Writes nothing.
+pub(crate) fn read_valid_prefix<D: Disk>(
+    config: &WalConfig,
+    disk: &mut D,
+    state: &mut dyn SnapshotSink,
+) -> Result<ValidPrefix, RecoveryError<D::Error>> {
+    let mut access = Access::new(disk, config.read_bytes)?;
+    let Some(mut verdict) = verdict::examine(&mut access, config.me, state)? else {
+        return Ok(Default::default());
+    };
+    let findings = match refuse_losses(&mut access, &mut verdict, state) {
+        Ok(()) => access.findings,
+        Err(RecoveryError::Damaged { findings }) => findings,
+        Err(error) => return Err(error),
+    };
+    // The records make no sense without the state that they follow.
+    let is_invalid = |it: &Finding| matches!(it, Finding::SnapshotInvalid { .. });
+    if findings.iter().any(is_invalid) {
+        verdict.scanned.records.clear();
+    }
+    Ok((verdict.scanned.records, findings))
 }
 
 /// Fails if a server without peers lacks data. Nobody could resend it, and going on would cut the

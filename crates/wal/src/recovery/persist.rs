@@ -218,7 +218,9 @@ fn remove_strays<D: Disk>(
         access.files.remove(&file);
         access.findings.push(Finding::StrayRemoved { file });
     }
-    let findings = unfinished.iter().cloned();
+    // A clean stop leaves the file that was kept for the next snapshot, so that is no repair.
+    let recycled = names::snapshot_unfinished();
+    let findings = unfinished.iter().filter(|it| **it != recycled).cloned();
     access
         .findings
         .extend(findings.map(|file| Finding::StrayRemoved { file }));

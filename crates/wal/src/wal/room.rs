@@ -300,6 +300,20 @@ impl Wal {
         self.issue_next();
     }
 
+    /// Asks the disks for their free space.
+    pub(crate) fn measure_again(&mut self) {
+        for directory in [Directory::Log, Directory::Data] {
+            self.issue_removal(directory, alloc::vec![DiskOp::SyncDirectory { directory }]);
+        }
+    }
+
+    /// The unused bytes of the current segment, if it is large and has less than a block left.
+    pub(crate) fn rest_of_full_segment(&self) -> Option<usize> {
+        let is_large = self.segments.live.back()?.id.bytes > 64 << 10;
+        let rest = usize::try_from(self.segments.room(self.history.tail().end)).ok()?;
+        (is_large && rest < 4096).then_some(rest)
+    }
+
     /// An upper bound on the next snapshot's size. The state cannot have grown by more than the log
     /// has.
     pub(super) fn next_snapshot_bytes(&self) -> u64 {

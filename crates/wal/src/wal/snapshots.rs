@@ -505,6 +505,14 @@ impl Wal {
         self.issue_removal(Directory::Data, ops);
     }
 
+    /// Removes the file that was kept for the next snapshot. No snapshot may be open.
+    pub(crate) fn remove_recycled_snapshot(&mut self) {
+        if core::mem::take(&mut self.snapshots.recycled_bytes) > 0 {
+            let file = names::snapshot_unfinished();
+            self.issue_removal(Directory::Data, alloc::vec![DiskOp::Remove { file }]);
+        }
+    }
+
     pub(super) fn on_staged_durable(&mut self, done: Ticket) {
         for work in &mut self.queue {
             if let Work::Install { ticket, staged, .. } = work
