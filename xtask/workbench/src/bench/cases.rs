@@ -6,6 +6,7 @@ pub(super) mod drift;
 pub(super) mod failures;
 pub(super) mod instructions;
 pub(super) mod io_threads;
+pub(super) mod log;
 mod probe;
 pub(super) mod protocol;
 pub(super) mod quiet;

@@ -11,6 +11,8 @@ pub(super) enum Metric {
     Throughput,
     /// Commands that three nodes in one process replicate in a second of CPU time.
     PerCpuSecond,
+    /// Calls of `fsync` and `fdatasync` per log entry.
+    SyncsEach,
     /// CPU time per operation, summed over all servers.
     CpuTime,
     ServerThread,
@@ -66,6 +68,7 @@ impl Metric {
         match self {
             Metric::Throughput => ("operations/s", ""),
             Metric::PerCpuSecond => ("commands/CPU-second", ""),
+            Metric::SyncsEach => ("syncs per entry", ""),
             Metric::CpuTime => ("CPU time", " µs"),
             Metric::ServerThread => ("server thread's share", "%"),
             Metric::P50 => ("median latency", " µs"),

@@ -24,6 +24,7 @@ pub(super) enum Product {
     #[serde(rename = "raft-rs")]
     RaftRs,
     Openraft,
+    Okaywal,
     /// A stateless server that only does socket I/O and syncs a log.
     Floor,
 }
@@ -48,7 +49,8 @@ impl Product {
             | Product::Apache
             | Product::Etcd
             | Product::RaftRs
-            | Product::Openraft => self.to_string(),
+            | Product::Openraft
+            | Product::Okaywal => self.to_string(),
         }
     }
 }
@@ -62,6 +64,7 @@ impl fmt::Display for Product {
             Product::Etcd => "etcd",
             Product::RaftRs => "raft-rs",
             Product::Openraft => "openraft",
+            Product::Okaywal => "okaywal",
             Product::Floor => "Floor",
         })
     }
@@ -76,6 +79,7 @@ pub(super) struct Programs {
     pub(super) apache: Option<(String, OsString)>,
     pub(super) etcd: Option<Etcd>,
     has_raft_libraries: bool,
+    has_okaywal: bool,
 }
 
 impl Programs {
@@ -88,6 +92,7 @@ impl Programs {
         let mut programs = Programs {
             other: other.map(absolute).transpose()?,
             has_raft_libraries: is_needed(Product::RaftRs),
+            has_okaywal: is_needed(Product::Okaywal),
             ..Programs::default()
         };
         let report = |product: Product| move |why| eprintln!("bench: skipping {product}: {why:#}");
@@ -132,6 +137,7 @@ impl Programs {
             Product::Apache => self.apache.is_some(),
             Product::Etcd => self.etcd.is_some(),
             Product::RaftRs | Product::Openraft => self.has_raft_libraries,
+            Product::Okaywal => self.has_okaywal,
         }
     }
 
@@ -160,7 +166,11 @@ impl Programs {
             Product::Vivarium => self.vivarium.as_deref().map(serve),
             Product::Baseline => self.other.as_deref().map(serve),
             Product::Apache => Some(apache::bench_command(&self.apache.as_ref()?.1)),
-            Product::Etcd | Product::RaftRs | Product::Openraft | Product::Floor => None,
+            Product::Etcd
+            | Product::RaftRs
+            | Product::Openraft
+            | Product::Okaywal
+            | Product::Floor => None,
         }
     }
 }

@@ -18,7 +18,9 @@ use super::figures::Metric::{
 };
 use super::figures::grouped;
 use super::goals::Goal::{self, AtMost, Better, NearFloor, NeverAbove};
-use super::programs::Product::{self, Apache, Baseline, Etcd, Floor, Openraft, RaftRs, Vivarium};
+use super::programs::Product::{
+    self, Apache, Baseline, Etcd, Floor, Okaywal, Openraft, RaftRs, Vivarium,
+};
 use std::collections::BTreeMap;
 
 const BUILDS: &[Product] = &[Vivarium, Baseline];
@@ -35,6 +37,7 @@ pub(super) fn all(options: &Options) -> Vec<Case> {
     all.extend(bystanders());
     all.extend(failures());
     all.extend(libraries());
+    all.extend(logs());
     all.extend(instruction_counts(options));
     all.extend(opt_in(options));
     all
@@ -363,6 +366,32 @@ fn libraries() -> Vec<Case> {
         &[Better(RaftRs, PerCpuSecond, 0.7)],
     );
     core.into_iter().chain(node).collect()
+}
+
+/// `wal-fs` beside okaywal.
+fn logs() -> [Case; 3] {
+    [
+        ("one writer", 1, 1),
+        ("batches of 100", 1, 100),
+        ("eight threads", 8, 1),
+    ]
+    .map(|(name, threads, batch)| {
+        Case::custom(
+            format!("wal-fs, {name}"),
+            &[Vivarium, Okaywal],
+            move |bench, product| {
+                let system = if product == Okaywal {
+                    "okaywal"
+                } else {
+                    "wal-fs"
+                };
+                super::cases::log::append(bench, system, threads, batch)
+            },
+        )
+        .group(Group::Library)
+        .headline(&[Throughput])
+        .goals(&[Better(Okaywal, Throughput, 1.0)])
+    })
 }
 
 fn instruction_counts(options: &Options) -> [Case; 6] {
