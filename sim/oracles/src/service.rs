@@ -54,6 +54,8 @@ pub struct Status {
     pub applied: u64,
     /// Whether only a part of the record `applied` is applied.
     pub is_applying: bool,
+    /// Whether the server is loading a snapshot that it was sent.
+    pub is_loading: bool,
     /// The zxid of the newest snapshot.
     pub snapshot: Option<u64>,
     pub wall_ms: i64,
@@ -427,6 +429,8 @@ impl Service {
             // It has installed a snapshot. After a disk stall, that can happen in read-only mode.
             port.may_close_all |= status.snapshot == Some(status.applied);
         }
+        // It has dropped its tree to make room for that snapshot.
+        port.may_close_all |= status.is_loading && !port.status.is_loading;
         let before = std::mem::replace(&mut port.status, status);
         self.check_closes_of_step(server, now, before.last_complete())?;
         let port = &mut self.ports[server];

@@ -18,6 +18,7 @@ impl Process for Host {
         Some(Status {
             applied: replica.applied().0,
             is_applying: replica.is_applying(),
+            is_loading: replica.is_loading(),
             snapshot: replica.newest_snapshot().map(|id| id.zxid.0),
             wall_ms: self.clock.wall(now).0,
             is_member: members.is_empty() || members.get(replica.config().me).is_some(),
