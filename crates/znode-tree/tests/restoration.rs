@@ -363,14 +363,23 @@ fn a_marker_stays_until_its_subtree_is_restored_and_is_never_restored_itself() {
 
 /// Restores `backup` through a spool, one step at a time, and returns the obstacle or the tree's
 /// largest size.
-fn restore_within(server: &mut Server, mut backup: Tree, limit: u64) -> Result<u64, Obstacle> {
+fn restore_within(server: &mut Server, backup: Tree, limit: u64) -> Result<u64, Obstacle> {
+    restore_subtree_within(server, backup, "/", limit)
+}
+
+fn restore_subtree_within(
+    server: &mut Server,
+    mut backup: Tree,
+    root: &str,
+    limit: u64,
+) -> Result<u64, Obstacle> {
     let mut loader = Loader::for_backup(TreeConfig::new([5, 6]));
     backup.begin_snapshot();
     while let Some(chunk) = backup.snapshot_chunk(100) {
         loader.push(&chunk).unwrap();
     }
     let spool = Arc::new(loader.take_spooled());
-    let mut restoration = Restoration::of(loader.finish_backup(spool).unwrap(), "/").unwrap();
+    let mut restoration = Restoration::of(loader.finish_backup(spool).unwrap(), root).unwrap();
     restoration.limit_memory(limit);
     let mut peak = 0;
     while !restoration.is_over() {
@@ -426,13 +435,24 @@ fn a_backup_that_does_not_fit_is_refused_before_the_first_step() {
     assert_matches_backup(&server.tree, &nodes(&backup));
 }
 
+#[test]
+fn the_rest_of_the_tree_counts_when_a_subtree_is_restored() {
+    let backup = with_values(&[("/a", 5_000)]).tree;
+    let mut server = with_values(&[("/other", 7_000)]);
+    let allowed = server.tree.memory_bytes() + 4_000;
+    let refused = restore_subtree_within(&mut server, backup, "/a", allowed);
+    assert!(
+        matches!(refused, Err(Obstacle::Memory { .. })),
+        "{refused:?}"
+    );
+}
+
 #[cfg(mutants)]
 #[test]
 fn the_mutant_of_the_forecast_is_found() {
     let name = "forecast-ignores-the-live-tree";
     zk_types::activate_mutant(name);
-    let outcome =
-        std::panic::catch_unwind(a_backup_that_does_not_fit_is_refused_before_the_first_step);
+    let outcome = std::panic::catch_unwind(the_rest_of_the_tree_counts_when_a_subtree_is_restored);
     zk_types::activate_mutant("");
     assert!(outcome.is_err());
     println!("{name}: killed");
