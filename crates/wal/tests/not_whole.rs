@@ -166,7 +166,7 @@ pub(crate) fn files_that_return_before_the_first_write_are_not_set_aside() {
         }
         let mut disk = whole.clone();
         run(&mut wal, &mut disk, |_, task| {
-            assert!(task.is_verdict(), "{name}")
+            assert!(task.is_verdict(), "{name}");
         });
         assert_eq!(wal.poll_replacement(), Some(Replacement::Outdated));
         assert_eq!(wal.poll_settled(), None);

@@ -8,8 +8,8 @@ use sim::{Profile, Report, Verdict};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A search of all profiles that takes this much CPU time must check every rule.
-const LONG_SEARCH_MS: f64 = 300_000.0;
+/// Enough runs to check even the rarest rule several times. A time would depend on the build.
+const LONG_SEARCH_RUNS: u64 = 20_000;
 
 /// The share of void runs above which a search of all profiles fails. Single profiles have more.
 pub(super) const VOID_PERCENT_MAX: f64 = 2.0;
@@ -80,7 +80,7 @@ impl Statistics {
 
     /// Whether the search was long enough to check every rule, and did not.
     pub(super) fn misses_rules(&self) -> bool {
-        self.cpu_ms() >= LONG_SEARCH_MS
+        self.runs() >= LONG_SEARCH_RUNS
             && self.probes.aim.is_none()
             && self.profiles.len() == Profile::FLEET.len()
             && !never_checked(&self.totals.rules).is_empty()
@@ -153,17 +153,18 @@ mod tests {
 
     #[test]
     fn only_a_long_search_of_all_profiles_fails_for_unchecked_rules() {
-        let search = |profiles: &[Profile], cpu_ms| {
+        let search = |profiles: &[Profile], runs| {
             let mut statistics = Statistics::default();
             for profile in profiles {
                 let report = Report::of_harness(&untraced(0, *profile), "");
-                statistics.add(&report, cpu_ms, Duration::ZERO);
+                statistics.add(&report, 1.0, Duration::ZERO);
+                statistics.profiles.entry(*profile).or_default().runs = runs;
             }
             statistics
         };
-        assert!(!search(&Profile::FLEET, 1.0).misses_rules());
-        assert!(!search(&[Profile::Lite], LONG_SEARCH_MS).misses_rules());
-        let text = search(&Profile::FLEET, LONG_SEARCH_MS).never_checked_text();
+        assert!(!search(&Profile::FLEET, 1).misses_rules());
+        assert!(!search(&[Profile::Lite], LONG_SEARCH_RUNS).misses_rules());
+        let text = search(&Profile::FLEET, LONG_SEARCH_RUNS).never_checked_text();
         assert!(text.starts_with("FAILED") && text.contains("S21"), "{text}");
     }
 
