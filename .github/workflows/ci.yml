@@ -38,7 +38,7 @@ jobs:
         with:
           fetch-depth: 0
       - run: cargo install --locked cargo-semver-checks
-      - run: cargo semver-checks --baseline-rev a51200a --release-type minor
+      - run: cargo semver-checks --baseline-rev 7f4588a --release-type minor
 
   fleet:
     if: github.event_name == 'schedule'

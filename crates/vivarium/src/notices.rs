@@ -212,7 +212,7 @@ impl EventFormatter {
                     PortRole::Client => "client port",
                     PortRole::SecureClient => "TLS client port",
                     PortRole::Election => "election port",
-                    _ => "quorum port",
+                    PortRole::Quorum | PortRole::Observer | _ => "quorum port",
                 };
                 let names: Vec<&str> = ports.iter().map(name).collect();
                 let text = format!(
