@@ -10,7 +10,7 @@ use sim_script::settings::Settings;
 use std::ops::Range;
 use zk_types::{Acl, Perms};
 
-pub fn draw(seed: u64) -> Script {
+pub(crate) fn draw(seed: u64) -> Script {
     let knobs = Settings::draw(seed, Profile::Neighbours);
     let mut draw = Draw {
         rng: Rng::new(seed, Stream::Nemesis, 0),
