@@ -355,8 +355,8 @@ fn mutants() -> Result<BTreeMap<String, String>> {
 
 fn mutants_in(text: &str) -> impl Iterator<Item = String> {
     text.match_indices("mutant!(").filter_map(|(at, call)| {
-        // The macro's documentation quotes calls.
-        let rest = (!text[..at].ends_with('`')).then_some(&text[at + call.len()..])?;
+        // The macro's documentation quotes calls, and so does code that looks for them.
+        let rest = (!text[..at].ends_with(['`', '"'])).then_some(&text[at + call.len()..])?;
         let name = rest.trim_start().strip_prefix('"')?.split('"').next()?;
         Some(name.to_owned())
     })
