@@ -304,7 +304,7 @@ impl Follower {
         {
             // The leader readmits only a server that connects as an amnesiac.
             cx.set_standing(Standing::Amnesiac);
-            return Next::LOOK;
+            return Next::Follow { vote: self.vote };
         }
         let what = message.name();
         let result = match message {
