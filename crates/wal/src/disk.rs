@@ -1,13 +1,11 @@
 //! Disk operations as plain data. The log does no I/O itself: its caller runs them on real or
 //! simulated files.
 
-use crate::format::names;
-use crate::recovery::verdict;
 use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
-use zk_types::{ServerId, VectoredBytes};
+use zk_types::VectoredBytes;
 
 /// Which of the two directories a file lives in. They may be the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -168,37 +166,10 @@ pub struct DiskTask {
 }
 
 impl DiskTask {
-    /// Carries the task out. Prefer this to [`Disk::run`], which cannot repeat a verdict.
-    ///
-    /// # Errors
-    /// Those of the disk.
-    pub fn run<D: Disk>(&self, disk: &mut D) -> Result<Vec<u8>, D::Error> {
-        if self.is_verdict()
-            && let DiskOp::Read { offset: server, .. } = self.op
-        {
-            let summary = verdict::repeat(disk, ServerId(server));
-            return Ok(summary.unwrap_or_default().to_be_bytes().to_vec());
-        }
-        disk.run(&self.op)
-    }
-
     /// Whether this task of a log with a [`crate::Wal::defect`] reads all files again. Its
     /// operation is an empty read, with which the log assumes that nothing has changed.
     pub fn is_verdict(&self) -> bool {
         self.id == Some(VERDICT_TASK)
-    }
-
-    /// The task that repeats the verdict on the files of `server`.
-    pub(crate) fn verdict(server: ServerId) -> DiskTask {
-        DiskTask {
-            lane: Lane::Background(Directory::Log),
-            op: DiskOp::Read {
-                file: names::identity(),
-                offset: server.0,
-                bytes_max: 0,
-            },
-            id: Some(VERDICT_TASK),
-        }
     }
 
     /// Whether this is a read of [`crate::Wal::scrub`]. It should bypass caches. If it fails,

@@ -8,6 +8,7 @@ extern crate std;
 
 mod blocking_log;
 mod compat;
+mod defect;
 mod disk;
 mod disk_check;
 mod format;
@@ -22,15 +23,14 @@ mod vectored;
 mod wal;
 
 pub use blocking_log::{BlockingLog, LogError, Replay};
+pub use defect::Defect;
 pub use disk::{Directory, Disk, DiskOp, DiskTask, File, Lane, TaskId};
 pub use disk_check::{DiskCheckError, check_disk};
 pub use format::identity::DataIdentity;
 pub use free_space::FreeSpace;
 pub use memory_disk::{MemoryDisk, MemoryDiskError};
 pub use misuse::Misuse;
-pub use recovery::{
-    Archive, Defect, Finding, FoundError, Recovered, RecoveryError, RefoundError, Span,
-};
+pub use recovery::{Archive, Finding, FoundError, Recovered, RecoveryError, RefoundError, Span};
 pub use segment_reader::{NoSegment, SegmentReader};
 pub use settled::{Repair, Settled, Ticket, WalConfig};
 pub use snapshot::{

@@ -16,11 +16,11 @@ mod keeper;
 mod member;
 mod membership;
 mod mutants;
-#[cfg(mutants)]
-pub mod probes;
 mod op;
 mod path;
 mod printable;
+#[cfg(mutants)]
+pub mod probes;
 mod record;
 mod server_line;
 mod sizes;
@@ -41,11 +41,11 @@ pub use member::{
     without_needless_zone,
 };
 pub use membership::{Membership, MembershipError};
-#[cfg(mutants)]
-pub use probes::activate_mutant;
 pub use op::{CreateCall, CreateOp, Op, RawAcl, RawPath};
 pub use path::{PathError, ZnodePath};
 pub use printable::Printable;
+#[cfg(mutants)]
+pub use probes::activate_mutant;
 pub use record::{
     Chain, EpochSegments, Promise, Record, RecordBody, SnapshotId, SnapshotMeta, Standing,
 };

@@ -101,10 +101,10 @@ impl Limits {
         ];
         for (measure, limit, before, after) in measures {
             let Some(limit) = limit else { continue };
-            let was_within = zk_types::mutant!(
+            let was_within = before <= limit.value();
+            zk_types::mutant!(
                 "quota-passed-from-its-limit-unreported",
-                before <= limit.value(),
-                before < limit.value()
+                was_within = before < limit.value()
             );
             if was_within && after > limit.value() {
                 exceeded.push(QuotaPassed {

@@ -388,9 +388,9 @@ impl Pending {
                     let created = self.created.get_mut(&session).expect("it was noted");
                     zk_types::mutant!(
                         "rollback-forgets-the-oldest-ephemeral",
-                        created.pop_back(),
-                        created.pop_front()
+                        created.rotate_left(1)
                     );
+                    created.pop_back();
                     if created.is_empty() {
                         self.created.remove(&session);
                     }

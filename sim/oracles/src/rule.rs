@@ -1,6 +1,7 @@
 //! The invariants of a run. A check reports [`Rule::checked`], [`Rule::violated`], or
 //! [`Rule::excused`] if the rule does not apply.
 
+mod define;
 mod former;
 #[cfg(test)]
 mod page;

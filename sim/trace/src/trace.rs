@@ -3,6 +3,7 @@
 
 mod application;
 mod cone;
+mod description;
 mod finish;
 mod frames;
 mod recorder;

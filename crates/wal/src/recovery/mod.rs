@@ -43,7 +43,7 @@ mod refound;
 mod segments;
 mod set_aside;
 mod standalone;
-pub(crate) mod verdict;
+mod verdict;
 mod walk;
 
 use crate::format::manifest::Manifest;
@@ -60,7 +60,6 @@ use zk_types::{Promise, Record, ServerId, Standing, Zxid, mutant};
 
 pub use archive::{Archive, Span};
 pub use bootstrap::FoundError;
-pub use defect::Defect;
 pub use outcome::{Finding, Recovered, RecoveryError};
 pub use refound::RefoundError;
 

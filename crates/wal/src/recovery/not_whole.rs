@@ -13,7 +13,8 @@
 use super::access::{Access, peek};
 use super::verdict::Verdict;
 use super::walk::{Log, LogScanner};
-use super::{Defect, Finding, Recovered, RecoveryError, owner};
+use super::{Finding, Recovered, RecoveryError, owner};
+use crate::Defect;
 use crate::format::manifest::Manifest;
 use crate::format::names::{self, Cause, Name};
 use crate::format::{RecordId, history};

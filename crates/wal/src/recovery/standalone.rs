@@ -94,8 +94,11 @@ fn change_owner<D: Disk>(
     owner::check_pairing(access, found)?;
     let file = names::log_identity();
     access.run(&DiskOp::Remove { file })?;
-    if mutant!("owner-change-not-synced", true, false) {
-        access.sync_directory(Directory::Data)?;
-    }
-    access.run_all(&owner::replace_identity(DataIdentity { server, ..found }))
+    let replacement = owner::replace_identity(DataIdentity { server, ..found });
+    mutant!(
+        "owner-change-not-synced",
+        return access.run_all(&replacement)
+    );
+    access.sync_directory(Directory::Data)?;
+    access.run_all(&replacement)
 }

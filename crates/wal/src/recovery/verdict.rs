@@ -12,14 +12,14 @@
 
 use super::access::{Access, Value};
 use super::base::{self, Base};
-use super::defect::{Defect, Problem};
 use super::open::{self, LoadedManifest, Promised};
 use super::owner::{self, Owner, Pairing};
 use super::segments::{self, SegmentFile};
 use super::walk::{Log, LogScanner, ScannedLog};
 use super::{Finding, RecoveryError};
+use crate::defect::{Defect, Problem};
 use crate::format::{history, manifest, names};
-use crate::{DataIdentity, Disk, SnapshotSink, Unread, WalConfig};
+use crate::{DataIdentity, Disk, DiskOp, DiskTask, SnapshotSink, Unread, WalConfig};
 use alloc::vec::Vec;
 use xxhash_rust::xxh3::xxh3_64;
 use zk_types::{Epoch, ServerId, mutant};
@@ -203,9 +203,25 @@ impl<E> Verdict<E> {
     }
 }
 
+impl DiskTask {
+    /// Carries the task out. Prefer this to [`Disk::run`], which cannot repeat a verdict.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn run<D: Disk>(&self, disk: &mut D) -> Result<Vec<u8>, D::Error> {
+        if self.is_verdict()
+            && let DiskOp::Read { offset: server, .. } = self.op
+        {
+            let summary = repeat(disk, ServerId(server));
+            return Ok(summary.unwrap_or_default().to_be_bytes().to_vec());
+        }
+        disk.run(&self.op)
+    }
+}
+
 /// Repeats the verdict, and returns its [`Verdict::summary`]. Unused directories and errors have
 /// none, and so differ from every verdict.
-pub(crate) fn repeat<D: Disk>(disk: &mut D, me: ServerId) -> Option<u64> {
+fn repeat<D: Disk>(disk: &mut D, me: ServerId) -> Option<u64> {
     let config = WalConfig::with_repair(me, crate::Repair::Peers);
     let mut access = Access::new(disk, config.read_bytes).ok()?;
     let verdict = examine(&mut access, me, &mut Unread).ok()??;

@@ -9,6 +9,7 @@
 use super::Wal;
 use super::work::InFlight;
 use crate::disk::VERDICT_TASK;
+use crate::format::names;
 use crate::{Defect, Directory, DiskOp, DiskTask, Lane, Misuse, TaskId};
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -75,7 +76,16 @@ impl OldFiles {
 
     fn issue_verdict(&mut self, me: ServerId) {
         self.verdicts += 1;
-        self.tasks.push_back(DiskTask::verdict(me));
+        // `DiskTask::run` takes the server's id from the offset.
+        self.tasks.push_back(DiskTask {
+            lane: Lane::Background(Directory::Log),
+            op: DiskOp::Read {
+                file: names::identity(),
+                offset: me.0,
+                bytes_max: 0,
+            },
+            id: Some(VERDICT_TASK),
+        });
     }
 
     fn issue_plan(&mut self) {

@@ -111,11 +111,8 @@ fn forget_lost_write(cx: &mut Context) -> bool {
     let is_standalone = cx.settings.runs_standalone || cx.settings.ran_standalone;
     let last = cx.store.log.last();
     let is_lost = |zxid: &mut Zxid| {
-        mutant!(
-            "last-standalone-write-counts-as-lost",
-            *zxid > last,
-            *zxid >= last
-        )
+        mutant!("last-standalone-write-counts-as-lost", return *zxid >= last);
+        *zxid > last
     };
     let run = cx.history.standalone.as_mut().filter(|_| is_standalone);
     run.and_then(|run| run.first_write.take_if(is_lost))

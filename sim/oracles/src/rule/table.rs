@@ -4,32 +4,9 @@
 //! A row has the variant, the id, the verdict and the name; then the rule as a sentence; then when
 //! it is checked. An id is never reused.
 
+use super::define::rules;
 use super::{Family, Row};
 use sim_script::scenario::Verdict;
-
-macro_rules! rules {
-    ($($family:ident { $($rule:ident $id:ident $verdict:ident $name:literal $sentence:literal $when:literal;)* })*) => {
-        /// A property that every run must have.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Rule {
-            $($($rule,)*)*
-        }
-
-        impl Rule {
-            pub const ALL: &[Rule] = &[$($(Rule::$rule,)*)*];
-        }
-
-        pub(super) static ROWS: &[Row] = &[$($(Row {
-            id: stringify!($id),
-            name: $name,
-            title: concat!(stringify!($id), " ", $name),
-            sentence: $sentence,
-            when: $when,
-            family: Family::$family,
-            verdict: Verdict::$verdict,
-        },)*)*];
-    };
-}
 
 rules! {
     Safety {

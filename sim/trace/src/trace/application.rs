@@ -1,7 +1,7 @@
 //! Decodes the APP messages between servers, such as forwarded requests and their answers. Source:
 //! `docs/formats/peer-wire.md`.
 
-use super::frames::{Description, describe_request, error_name};
+use super::description::{Description, describe_request, error_name};
 use sim_model::bytes::{Bytes, Malformed};
 use sim_model::collections::SortedMap;
 use sim_model::wire::request;

@@ -3,7 +3,8 @@
 
 use super::EventId;
 use crate::trace::application::Application;
-use crate::trace::frames::{ClientFrames, Description, between_servers};
+use crate::trace::description::Description;
+use crate::trace::frames::{ClientFrames, between_servers};
 use sim_core::internal::{ConnNumber, Node, Port, Side};
 use sim_model::collections::SortedMap;
 use sim_model::peer_frames::skip_authentication;
