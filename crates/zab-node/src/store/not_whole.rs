@@ -7,6 +7,7 @@ use crate::links::{Links, Need};
 use alloc::boxed::Box;
 use alloc::string::ToString;
 use wal::Replacement;
+use zab_core::QuorumRule;
 use zk_types::{Instant, Membership};
 
 #[derive(Clone, Default)]
@@ -22,7 +23,11 @@ impl Store {
     /// and name newer ones. Such a server would otherwise follow any leader of an outdated list.
     pub fn former_members(&self, listed: &Membership) -> Option<&Membership> {
         let former = self.former_members.as_ref()?;
-        (former.version() > listed.version()).then_some(former)
+        // The same voters add nothing, and their record may never have been committed. No leader
+        // would then replace it, since it logs its members only for a server that has others.
+        let has_same_voters = listed.voters().next().is_some()
+            && QuorumRule::from(listed) == QuorumRule::from(former);
+        (former.version() > listed.version() && !has_same_voters).then_some(former)
     }
 
     /// The reason for a wait, if this server's files explain it better than `need`.
