@@ -91,6 +91,8 @@ pub struct Tap {
     in_flight: VecDeque<usize>,
     /// Replies to pings that have overtaken others. They enter `frames` in their turn.
     early_replies: VecDeque<FrameKind>,
+    /// How many of those were taken for the reply to a ping. Each may have been for a later one.
+    early_replies_taken: usize,
     up: Stream,
     down: Stream,
 }
@@ -193,11 +195,26 @@ impl Tap {
     pub fn down(&mut self, (order, time): (u64, Micros), bytes: &[u8]) -> Result<(), Malformed> {
         let mut stream = std::mem::take(&mut self.down);
         let read = stream.each_frame(bytes, |index, frame| {
-            let what = if index == 0 {
+            let mut what = if index == 0 {
                 connected(frame)?
             } else {
                 reply_frame(frame)?
             };
+            // Pings have no ids. If an early reply was for a later ping than the one that took it,
+            // the two replies change places.
+            if let FrameKind::Reply {
+                xid: PING_XID,
+                zxid,
+                ..
+            } = &mut what
+                && *zxid != 0
+                && self.early_replies_taken > 0
+                && self.has_unanswered_ping()
+                && !self.awaits_ping()
+            {
+                self.early_replies_taken -= 1;
+                *zxid = 0;
+            }
             let is_early = matches!(
                 what,
                 FrameKind::Reply {
@@ -214,6 +231,7 @@ impl Tap {
             while self.awaits_ping()
                 && let Some(what) = self.early_replies.pop_front()
             {
+                self.early_replies_taken += 1;
                 self.receive(order, time, what);
             }
             Ok(())
