@@ -305,7 +305,14 @@ fn refuse_losses<D: Disk>(
     }
     let is_invalid = |it: &Finding| matches!(it, Finding::SnapshotInvalid { .. });
     let lost_state = !state.can_rebuild_from_log() && access.findings.iter().any(is_invalid);
-    if voters_unknown || lost_state || verdict.lost_records(access).is_some() {
+    // A sole voter would draw a new history id, and its observers would reject it for good.
+    // Scenario: `a-sole-voter-misses-its-history`.
+    let lost_history = state.shares_history() && verdict.lost_history(access).is_some();
+    if lost_history {
+        let file = names::history();
+        access.findings.push(Finding::Missing { file });
+    }
+    if voters_unknown || lost_state || lost_history || verdict.lost_records(access).is_some() {
         let findings = core::mem::take(&mut access.findings);
         return Err(RecoveryError::Damaged { findings });
     }

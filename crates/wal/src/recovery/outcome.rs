@@ -63,7 +63,7 @@ pub enum Finding {
         /// Where the damage starts, in bytes.
         offset: u64,
     },
-    /// A required file is missing.
+    /// A required file is missing, or cannot be read.
     Missing {
         /// The file.
         file: File,
@@ -132,7 +132,7 @@ impl fmt::Display for Finding {
                 "{file} is damaged at byte {offset}: a snapshot has these transactions, and nothing is \
                  lost; check the disk"
             ),
-            Finding::Missing { file } => write!(f, "{file} is missing"),
+            Finding::Missing { file } => write!(f, "{file} is missing or unreadable"),
             Finding::SnapshotInvalid { file, why } => {
                 write!(f, "{file} cannot be used: {why}")
             }

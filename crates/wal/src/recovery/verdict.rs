@@ -168,7 +168,7 @@ impl<E> Verdict<E> {
 
     /// Two servers that took a lost id for none would choose a new one, and shut the third out.
     /// Earlier releases wrote no id, so a missing file counts only if the manifest lists it.
-    fn lost_history<D: Disk>(&self, access: &Access<'_, D>) -> Option<Defect> {
+    pub(super) fn lost_history<D: Disk>(&self, access: &Access<'_, D>) -> Option<Defect> {
         let file = names::history();
         let existed =
             access.length(&file).is_some() || manifest::lists_history(self.loaded.sequence);

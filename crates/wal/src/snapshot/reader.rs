@@ -40,6 +40,12 @@ pub trait SnapshotSink {
         false
     }
 
+    /// Whether another server may know the value of [`crate::Wal::write_history`]. If so, recovery
+    /// with [`crate::Repair::Nobody`] fails if that value is lost.
+    fn shares_history(&self) -> bool {
+        false
+    }
+
     /// Whether the log yields the same state as a snapshot of it. If not, recovery with
     /// [`crate::Repair::Nobody`] fails at a corrupt snapshot, and does not use older files.
     fn can_rebuild_from_log(&self) -> bool {

@@ -110,6 +110,10 @@ impl SnapshotSink for VoterCheckingSink<'_> {
         self.loader.discard();
     }
 
+    fn shares_history(&self) -> bool {
+        self.member.is_some()
+    }
+
     fn has_other_voters(&self, log: &[Record]) -> bool {
         let mut newest = self.loader.members().cloned().unwrap_or_default();
         for record in log {
