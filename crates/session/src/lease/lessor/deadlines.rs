@@ -12,7 +12,8 @@ impl<R> Lessor<R> {
         &self.expiry
     }
 
-    /// Starts the timeout of a session that is new, or was resumed at `server`.
+    /// Starts the timeout of a session that is new, or was resumed at `server`. Unless the server
+    /// is standalone, the timeout does not get shorter.
     pub fn start(
         &mut self,
         session: SessionId,
@@ -20,6 +21,14 @@ impl<R> Lessor<R> {
         server: Option<ServerId>,
         now: Instant,
     ) {
+        // Another server may hold a lease for the longer timeout:
+        // 1. A client gives up on A, which grants short timeouts, and stays connected to B.
+        // 2. A passes the old handshake on, and B is cut off before it learns of that.
+        // 3. The session expires by A's timeout, while B still answers.
+        let is_leased = !self.terms.grace().is_zero();
+        mutant!("resumed-session-is-shortened", is_leased = false);
+        let earlier = self.table.sessions.get(&session).filter(|_| is_leased);
+        let timeout_ms = earlier.map_or(timeout_ms, |it| it.timeout_ms.max(timeout_ms));
         let activity = Activity {
             at: leader_time(now),
             timeout_ms,
