@@ -6,7 +6,7 @@ use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, config, recover};
 use crate::support::model::txn;
 use crate::support::rng::Rng;
-use wal::{Directory, DiskTask, File, FreeSpace, Replacement, Settled, Ticket, Wal};
+use wal::{Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Replacement, Settled, Ticket, Wal};
 use zk_types::{Epoch, Promise, Standing, Zxid};
 
 const HISTORY: &[u8] = b"our history";
@@ -149,6 +149,36 @@ fn refound_refuses_what_is_not_whole_and_changes_nothing() {
         assert!(Wal::refound(&mut disk, config().me).is_err(), "{name}");
         assert!(contents(&disk) == before, "{name}");
     }
+}
+
+/// The first read of each segment returns zeros.
+struct Misreading(MemDisk, Vec<File>);
+
+impl Disk for Misreading {
+    type Error = <MemDisk as Disk>::Error;
+
+    fn list(&mut self) -> Result<Vec<(File, u64)>, Self::Error> {
+        self.0.list()
+    }
+
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Self::Error> {
+        let mut bytes = self.0.run(op)?;
+        if let DiskOp::Read { file, .. } = op
+            && file.name.starts_with("log.")
+            && !self.1.contains(file)
+        {
+            self.1.push(file.clone());
+            bytes.fill(0);
+        }
+        Ok(bytes)
+    }
+}
+
+#[test]
+fn a_read_error_that_passes_does_not_hide_another_defect_from_refound() {
+    let (whole, _) = member();
+    let mut disk = Misreading(without(&whole, |file| file.name == "history"), Vec::new());
+    assert!(Wal::refound(&mut disk, config().me).is_err());
 }
 
 #[test]

@@ -19,7 +19,7 @@
 //! | The commit point is in the log | `check_outcome` |
 //! | The log is cut at its last record | `check_outcome` |
 //! | The base is the newest snapshot that is kept | `check_outcome` |
-//! | A fallback snapshot is complete | `recover` |
+//! | A fallback snapshot is complete | `open_whole` |
 //! | New directories hold no data | `check_outcome` |
 //! | The log's epoch is promised | `check_outcome` |
 //!
@@ -153,7 +153,19 @@ fn recover<D: Disk>(
     if config.repair == Repair::Nobody {
         refuse_losses(&mut access, &mut verdict, state)?;
     }
+    let (opened, mut recovered) = open_whole(access, config, verdict, promised)?;
+    recovered.fresh = fresh;
+    check_outcome(&opened, &recovered);
+    Ok((opened, recovered))
+}
 
+/// Makes the files durable as the verdict has read them, and opens their log.
+fn open_whole<D: Disk>(
+    mut access: Access<'_, D>,
+    config: &WalConfig,
+    verdict: Verdict<D::Error>,
+    promised: open::Promised,
+) -> Result<(Opened, Recovered), RecoveryError<D::Error>> {
     let Verdict {
         identity,
         ref loaded,
@@ -200,7 +212,7 @@ fn recover<D: Disk>(
     // A log without peers need not write promises. The file stays as it is, so that a start with
     // peers still finds it older than the log.
     if promise.accepted < verdict.last_epoch() {
-        if defect.is_some() && promise != promise::FIRST {
+        if verdict.lost_promise(&access).is_some() && promise != promise::FIRST {
             access.findings.push(Finding::PromiseLost);
             promise.standing = Standing::Amnesiac;
         }
@@ -240,9 +252,8 @@ fn recover<D: Disk>(
         base: verdict.base.newest,
         records: verdict.scanned.records,
         findings: access.findings,
-        fresh,
+        fresh: false,
     };
-    check_outcome(&opened, &recovered);
     Ok((opened, recovered))
 }
 

@@ -77,11 +77,12 @@ pub(super) fn open<D: Disk>(
         storage_id: new_storage_id.wrapping_add(manifest.incarnation.into()),
     };
     let (mut ops, renamed) = set_aside(&access, &prefix);
-    ops.extend(owner::first_files(identity, promise, &manifest));
+    ops.extend(owner::first_log_files(identity, promise, &manifest));
     let recovered_history = verdict.history.clone().map(|(_, payload)| payload);
     if let Some(payload) = &recovered_history {
         ops.extend(history::write(identity.storage_id, 1, payload));
     }
+    ops.extend(owner::create_log_identity(identity));
 
     let mut copies = copies(&mut access)?;
     if let (Some(history), Some(id)) =
@@ -189,13 +190,15 @@ fn set_aside<D: Disk>(access: &Access<'_, D>, prefix: &str) -> (Vec<DiskOp>, Vec
     }
     steps[2].sort_by_key(|file| *file == names::identity());
     let mut renamed = Vec::new();
-    for files in steps {
+    for (step, files) in steps.into_iter().enumerate() {
         for from in files {
             let to = names::set_aside(prefix, &from);
             renamed.push(to.clone());
             ops.push(DiskOp::Rename { from, to });
         }
-        let directories = [Directory::Log, Directory::Data];
+        // The server waits for each sync in turn, and only the second step has snapshots.
+        let directories = [Directory::Log].into_iter();
+        let directories = directories.chain((step == 1).then_some(Directory::Data));
         ops.extend(directories.map(|directory| DiskOp::SyncDirectory { directory }));
     }
     (ops, renamed)

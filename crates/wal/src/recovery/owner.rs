@@ -38,7 +38,8 @@ pub(super) fn initialize<D: Disk>(
     first_promise: Promise,
     first_manifest: &Manifest,
 ) -> Result<(), RecoveryError<D::Error>> {
-    access.run_all(&first_files(identity, first_promise, first_manifest))?;
+    access.run_all(&first_log_files(identity, first_promise, first_manifest))?;
+    access.run_all(&create_log_identity(identity))?;
     access.files.remove(&names::identity_unfinished());
     let files = [
         names::promise(),
@@ -52,8 +53,8 @@ pub(super) fn initialize<D: Disk>(
     Ok(())
 }
 
-/// The operations of [`initialize`].
-pub(super) fn first_files(
+/// The operations of [`initialize`] in the log directory.
+pub(super) fn first_log_files(
     identity: DataIdentity,
     first_promise: Promise,
     first_manifest: &Manifest,
@@ -65,7 +66,6 @@ pub(super) fn first_files(
         manifest::kind(storage_id).create(&names::manifest(), &first_manifest.encode()),
         alloc::vec![DiskOp::SyncDirectory { directory }],
         replace_identity(identity),
-        create_log_identity(identity),
     ]
     .concat()
 }

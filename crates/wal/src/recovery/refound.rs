@@ -3,7 +3,7 @@
 
 use super::access::Access;
 use super::owner::{self, Owner};
-use super::{Recovered, RecoveryError, recover, verdict};
+use super::{Recovered, RecoveryError, open_whole, refuse_losses, verdict};
 use crate::format::{names, promise};
 use crate::snapshot::Unread;
 use crate::wal::Opened;
@@ -116,21 +116,20 @@ fn recover_intact<D: Disk>(
         ..WalConfig::with_repair(me, Repair::Nobody)
     };
     let mut access = Access::new(disk, config.read_bytes)?;
-    let Some(verdict) = verdict::examine(&mut access, me, &mut Unread)? else {
+    let Some(mut verdict) = verdict::examine(&mut access, me, &mut Unread)? else {
         return Err(RefoundError::Empty);
     };
-    // Recovery refuses lost records and mismatched directories below, and says which.
-    let may_vote = verdict
-        .promised
-        .is_some_and(|(_, it)| is_intact(it.standing));
-    let lacks_records = verdict.lost_records(&access).is_some();
-    if verdict.mismatch.is_none()
-        && (!may_vote || !lacks_records && verdict.defect(&access).is_some())
-    {
+    // The files are read once. A second reading could differ, and would escape these checks.
+    let promised = verdict.promised;
+    let may_vote = promised.is_some_and(|(_, it)| is_intact(it.standing));
+    if may_vote || verdict.mismatch.is_some() {
+        // This error says what is missing.
+        refuse_losses(&mut access, &mut verdict, &Unread)?;
+    }
+    if !may_vote || verdict.defect(&access).is_some() {
         return Err(RefoundError::NotWhole);
     }
-    drop(verdict);
-    let (opened, recovered) = recover(&config, disk, 0, &mut Unread)?;
+    let (opened, recovered) = open_whole(access, &config, verdict, promised)?;
     // Probably a server on a new disk. The ensemble's data is then on the other servers, whose
     // directories the operator is about to empty.
     if recovered.is_empty() {

@@ -16,7 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::{ServerId, mutant};
 
-/// The last two tasks of the renaming, which report the free space of each directory.
+/// The renaming's last sync of each directory, which reports its free space.
 const LOG_MEASURED: TaskId = TaskId(VERDICT_TASK.0 + 1);
 const REPLACED: TaskId = TaskId(VERDICT_TASK.0 + 2);
 
@@ -90,12 +90,18 @@ impl OldFiles {
 
     fn issue_plan(&mut self) {
         self.stage = Stage::Renaming;
-        let plan = self.plan.drain(..).map(|op| (op, None));
-        let ends = [(Directory::Log, LOG_MEASURED), (Directory::Data, REPLACED)];
-        let ends = ends.map(|(directory, id)| (DiskOp::SyncDirectory { directory }, Some(id)));
-        let lane = Lane::Log;
-        self.tasks
-            .extend(plan.chain(ends).map(|(op, id)| DiskTask { lane, op, id }));
+        let last_sync = |directory| {
+            let sync = DiskOp::SyncDirectory { directory };
+            self.plan.iter().rposition(|op| *op == sync)
+        };
+        let (log, data) = (last_sync(Directory::Log), last_sync(Directory::Data));
+        assert_eq!(data, Some(self.plan.len() - 1), "the plan ends with a sync");
+        for (index, op) in self.plan.drain(..).enumerate() {
+            let id = (Some(index) == log).then_some(LOG_MEASURED);
+            let id = id.or((Some(index) == data).then_some(REPLACED));
+            let lane = Lane::Log;
+            self.tasks.push_back(DiskTask { lane, op, id });
+        }
     }
 }
 
