@@ -343,7 +343,10 @@ impl Restoration {
 
     /// Adds a live node to the forecast, and returns whether it is to be deleted.
     fn visit(&mut self, live: &Tree, path: &str) -> bool {
-        let node = &live.nodes[live.find(path).expect("it was listed")];
+        // A client may have deleted the target since the walk began.
+        let Some(node) = live.find(path).map(|at| &live.nodes[at]) else {
+            return false;
+        };
         let source = self.source_of(path);
         if is_ephemeral(node) {
             if source.is_some_and(|at| self.wanted_children(at) > 0) {

@@ -471,3 +471,18 @@ fn values_shrink_before_others_grow_if_memory_is_short() {
         assert_matches_backup(&server.tree, &nodes(&backup));
     }
 }
+
+#[test]
+fn a_subtree_that_is_deleted_during_the_comparison_is_restored() {
+    let mut server = populated();
+    let backup = server.tree.clone();
+    let mut restoration = Restoration::new(backup.clone(), "/a").unwrap();
+    restoration.look(&server.tree, 1);
+    assert!(!restoration.is_checked());
+    for path in ["/a/b/c", "/a/b", "/a"] {
+        server.write(&delete(path, -1)).unwrap();
+    }
+    let steps = steps_of(&mut restoration, &server);
+    apply(&mut server, &steps).unwrap();
+    assert_eq!(nodes(&server.tree)["/a/b"], nodes(&backup)["/a/b"]);
+}
