@@ -396,7 +396,9 @@ impl Follower {
 
     /// Ignores the votes for a leader that has never answered.
     fn avoid_leader(&self, cx: &mut Context, now: Instant) {
-        if self.phase() == Phase::Discovery && cx.votes(self.vote.leader) {
+        // A leader that waits for this server's disk was never asked.
+        let was_asked = !matches!(self.stage, Stage::Connected);
+        if self.phase() == Phase::Discovery && was_asked && cx.votes(self.vote.leader) {
             let (leader, until) = (self.vote.leader, cx.end_of_avoidance(now));
             cx.setbacks.on(Event::LeaderSilent { leader, until });
         }
