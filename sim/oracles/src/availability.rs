@@ -274,7 +274,12 @@ impl Availability {
         }
         let sync_timeout = settings.longest_sync_timeout();
         let earlier: Vec<_> = self.servers.iter().map(|record| record.term).collect();
-        let up_at: Vec<_> = self.servers.iter().map(|record| record.up_at).collect();
+        let lost_at = |(record, role): (&ServerRecord, &Option<Role>)| {
+            let isolation = record.isolation.as_ref().map(|it| &it.time);
+            let cut_at = isolation.filter(|it| it.contains(&now)).map(|it| it.start);
+            role.map_or(Some(record.up_at), |_| cut_at)
+        };
+        let lost_at: Vec<_> = self.servers.iter().zip(roles).map(lost_at).collect();
         for (server, record) in self.servers.iter_mut().enumerate() {
             let (before, term) = (record.term, terms[server]);
             record.term = term;
@@ -305,8 +310,8 @@ impl Availability {
                 continue;
             }
             // The clock restarts when that leader is lost, not whenever a server tries to join it.
-            if let Some(leader) = joined_by(roles[server]).filter(|it| roles[*it].is_none()) {
-                record.waiting_since = record.waiting_since.max(up_at[leader]);
+            if let Some(lost_at) = joined_by(roles[server]).and_then(|leader| lost_at[leader]) {
+                record.waiting_since = record.waiting_since.max(lost_at);
             }
             Rule::QuorumServes.checked();
             let waited = now - record.waiting_since;

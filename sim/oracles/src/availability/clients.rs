@@ -152,7 +152,10 @@ impl Availability {
         state: &ClientState,
     ) -> Checked {
         let isolation = self.servers[state.server].isolation.as_ref();
-        let sees_a_close = !state.is_frozen && !self.clients[client].is_trickling;
+        let record = &self.clients[client];
+        // A server cannot close a connection that ended with its previous process.
+        let is_servers = self.servers[state.server].down_at < Some(record.disconnected_at);
+        let sees_a_close = is_servers && !state.is_frozen && !record.is_trickling;
         let Some(isolation) = isolation.filter(|it| sees_a_close && it.time.contains(&now)) else {
             return Ok(());
         };
