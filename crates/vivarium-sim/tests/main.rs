@@ -5,6 +5,7 @@ mod applications;
 mod boundary;
 mod consistency;
 mod failures;
+mod fence;
 mod machines;
 #[path = "../examples/worker.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]

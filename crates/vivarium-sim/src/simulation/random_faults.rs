@@ -39,10 +39,13 @@ impl Simulation {
             self.advance(calm, end);
             timeout = self.longest_session_timeout().unwrap_or(timeout);
             for _ in 0..self.fault_rng.pick(&[1, 1, 2, 3]) {
-                if self.environment.now() < end {
-                    self.inflict_random_fault(start, end);
-                }
-                let length = if self.fault_rng.percent(40) {
+                let fault =
+                    (self.environment.now() < end).then(|| self.inflict_random_fault(start, end));
+                // A paused application goes wrong mostly if its session expires meanwhile.
+                let pauses_application =
+                    matches!(fault, Some(Fault::Pause(machine)) if machine >= self.servers.len());
+                let long_percent = if pauses_application { 80 } else { 40 };
+                let length = if self.fault_rng.percent(long_percent) {
                     self.fault_rng.range(timeout, timeout * 2)
                 } else {
                     self.fault_rng.log_uniform(SECOND / 100, timeout)
@@ -72,7 +75,8 @@ impl Simulation {
             .max()
     }
 
-    fn inflict_random_fault(&mut self, start: Micros, end: Micros) {
+    /// Returns the last fault that it has inflicted.
+    fn inflict_random_fault(&mut self, start: Micros, end: Micros) -> Fault {
         let targets = self
             .applications
             .iter()
@@ -104,8 +108,8 @@ impl Simulation {
                 Fault::PowerLoss(machine),
             ]),
             _ if self.fault_rng.percent(5) => {
-                return (0..servers)
-                    .for_each(|server| self.inflict_drawn(start, Fault::PowerLoss(server)));
+                (1..servers).for_each(|server| self.inflict_drawn(start, Fault::PowerLoss(server)));
+                Fault::PowerLoss(0)
             }
             _ => {
                 let other = self.fault_rng.index(servers);
@@ -127,6 +131,7 @@ impl Simulation {
             }
         };
         self.inflict_drawn(start, fault);
+        fault
     }
 
     /// Runs until just after an application has done something, and returns its machine. A fault at
