@@ -479,7 +479,7 @@ fn a_subtree_that_is_deleted_during_the_comparison_is_restored() {
     let mut restoration = Restoration::new(backup.clone(), "/a").unwrap();
     restoration.look(&server.tree, 1);
     assert!(!restoration.is_checked());
-    for path in ["/a/b/c", "/a/b", "/a"] {
+    for path in ["/a/owned", "/a/b/c", "/a/b", "/a"] {
         server.write(&delete(path, -1)).unwrap();
     }
     let steps = steps_of(&mut restoration, &server);
