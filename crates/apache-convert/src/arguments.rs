@@ -1,17 +1,24 @@
 //! The command-line arguments.
 
 use clap::Args;
+use clap::builder::{OsStringValueParser, TypedValueParser};
 use std::path::PathBuf;
 use zk_types::ZnodePath;
 
 /// Arguments of `import`.
 #[derive(Debug, Args)]
 pub struct ImportArguments {
-    /// The Apache server's dataDir
-    #[arg(value_name = "DIR")]
+    /// The Apache server's zoo.cfg or, with --to, its dataDir
+    #[arg(value_name = "CONFIG|DIR")]
     pub from: PathBuf,
-    /// The new dataDir; must be empty or not exist
-    #[arg(long, value_name = "NEWDIR")]
+    /// The new dataDir; must be DIR itself, or empty, or not exist
+    #[arg(
+        long,
+        value_name = "NEWDIR",
+        default_value = "",
+        hide_default_value = true,
+        value_parser = OsStringValueParser::new().map(PathBuf::from)
+    )]
     pub to: PathBuf,
     /// The Apache server's dataLogDir, if it has one
     #[arg(long, value_name = "DIR")]

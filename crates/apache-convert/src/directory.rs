@@ -3,6 +3,7 @@
 use super::MoveError;
 use apache_files::{FileName, read_epoch};
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use zk_types::{Epoch, Zxid};
 
@@ -18,31 +19,54 @@ pub(crate) struct ApacheFiles {
     pub(crate) accepted: Epoch,
     /// Whether `--log-dir` named the snapshot directory itself, which confirms that there are no
     /// logs elsewhere.
-    has_all_logs: bool,
+    pub(crate) has_all_logs: bool,
 }
 
-const VERSION_2: &str = "version-2";
+pub(crate) const VERSION_2: &str = "version-2";
 
 impl ApacheFiles {
     /// Looks for the files. Either directory may be given as `version-2` itself.
     pub(crate) fn list(data_dir: &Path, log_dir: Option<&Path>) -> Result<Self, MoveError> {
         let directory = version_dir(data_dir);
-        let mut files = ApacheFiles {
-            directory: directory.clone(),
-            snapshots: Vec::new(),
-            logs: Vec::new(),
-            accepted: Epoch(0),
-            has_all_logs: false,
-        };
+        let mut files = ApacheFiles::empty(directory.clone());
         files.scan(&directory)?;
         match log_dir.map(version_dir) {
-            Some(log_dir) if log_dir == directory => files.has_all_logs = true,
+            Some(log_dir) if is_same_directory(&log_dir, &directory) => files.has_all_logs = true,
             Some(log_dir) => files.scan(&log_dir)?,
             None => {}
         }
         files.snapshots.sort();
         files.logs.sort();
         Ok(files)
+    }
+
+    /// The files in the `version-2` of a server's two directories, as far as they can be listed.
+    pub(crate) fn beside(data_dir: &Path, log_dir: &Path) -> Self {
+        let mut files = ApacheFiles::empty(data_dir.join(VERSION_2));
+        // A server does not need to read them, and they may be gone.
+        let _ = files.scan(&data_dir.join(VERSION_2));
+        if !is_same_directory(data_dir, log_dir) {
+            let _ = files.scan(&log_dir.join(VERSION_2));
+        }
+        files.snapshots.sort();
+        files.logs.sort();
+        files
+    }
+
+    fn empty(directory: PathBuf) -> Self {
+        ApacheFiles {
+            directory,
+            snapshots: Vec::new(),
+            logs: Vec::new(),
+            accepted: Epoch(0),
+            has_all_logs: false,
+        }
+    }
+
+    /// The snapshots, and then the logs.
+    pub(crate) fn paths(&self) -> impl DoubleEndedIterator<Item = &Path> {
+        let all = self.snapshots.iter().chain(&self.logs);
+        all.map(|(_, path)| path.as_path())
     }
 
     /// Whether the logs must be in another directory: there are several snapshots but no log,
@@ -97,4 +121,9 @@ fn version_dir(directory: &Path) -> PathBuf {
 pub(crate) fn data_dir_of(directory: &Path) -> &Path {
     let is_inner = directory.file_name().is_some_and(|name| name == VERSION_2);
     directory.parent().filter(|_| is_inner).unwrap_or(directory)
+}
+
+pub(crate) fn is_same_directory(a: &Path, b: &Path) -> bool {
+    let inode = |path| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
+    a == b || inode(a).is_some() && inode(a) == inode(b)
 }

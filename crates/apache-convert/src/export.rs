@@ -11,7 +11,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use vivarium_log::Log;
 use wal::{Disk, DiskOp};
-use wal_fs::{DataDirectories, DiskError, FileDisk, sync_parents};
+use wal_fs::{DataDirectories, DiskError, FileDisk};
 use zk_types::{Acl, WallTime, Zxid};
 use znode_tree::{AccessList, Tree, TreeConfig};
 
@@ -66,9 +66,7 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     write_snapshot(&state, last, &path).map_err(MoveError::file("write", &path))?;
     sync_directory(&unfinished)?;
     sync_directory(data.path())?;
-    fs::remove_file(&finished).map_err(MoveError::file("remove", &finished))?;
-    fs::rename(&unfinished, &finished).map_err(MoveError::file("rename", &unfinished))?;
-    sync_parents(data.path()).map_err(MoveError::file("sync the parents of", data.path()))?;
+    replace_placeholder(&unfinished, &finished).map_err(MoveError::file("rename", &unfinished))?;
     data.keep()?;
     log.info(format_args!(
         "{} nodes and {} sessions up to zxid {last} are in {}",
@@ -78,6 +76,19 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     ));
     warn_of_settings(&state.tree, log);
     Ok(())
+}
+
+/// Swaps the two where the file system can, so that Apache never finds the name free.
+fn replace_placeholder(directory: &Path, placeholder: &Path) -> io::Result<()> {
+    #[cfg(any(target_os = "linux", target_os = "macos"))]
+    {
+        use rustix::fs::{CWD, RenameFlags, renameat_with};
+        if renameat_with(CWD, directory, CWD, placeholder, RenameFlags::EXCHANGE).is_ok() {
+            return fs::remove_file(directory);
+        }
+    }
+    fs::remove_file(placeholder)?;
+    fs::rename(directory, placeholder)
 }
 
 /// A standalone server needs no `myid`.

@@ -9,7 +9,7 @@ use wal_fs::{DirectoryError, DiskError};
 use zk_types::Zxid;
 use znode_tree::Misfit;
 
-/// Why an import or an export failed. Everything written to the new directory has been removed.
+/// Why an import or an export failed. Everything that it wrote has been removed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MoveError {
@@ -61,6 +61,15 @@ pub enum MoveError {
     /// The target directory is not empty.
     #[error("{0} is not empty; choose a new directory")]
     NotEmpty(PathBuf),
+    /// An import beside Apache's data would replace a server's data.
+    #[error(
+        "{0} already holds Vivarium's data, and nothing was changed; to replace it with Apache's, move it out of \
+         each data directory to a safe place, and import again"
+    )]
+    HasData(PathBuf),
+    /// There is this sign that Apache still runs.
+    #[error("{0}, so Apache ZooKeeper may still be running; stop it, and import again")]
+    StillRunning(String),
     /// The `myid` file does not contain a number.
     #[error("{0} does not contain a server id; correct it, or pass --myid")]
     MyId(PathBuf),
@@ -134,11 +143,12 @@ impl MoveError {
     pub fn exit_code(&self) -> u8 {
         match self {
             MoveError::NotEmpty(_)
+            | MoveError::HasData(_)
             | MoveError::MyId(_)
             | MoveError::NoLog(_)
             | MoveError::NoTransaction(_)
             | MoveError::NothingToExport(_) => 2,
-            MoveError::NoSnapshot(_) | MoveError::Directory(_) => 3,
+            MoveError::NoSnapshot(_) | MoveError::Directory(_) | MoveError::StillRunning(_) => 3,
             MoveError::File { .. }
             | MoveError::Unusable { .. }
             | MoveError::Found(_)

@@ -41,9 +41,10 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
         return read_logs_only(files, log);
     };
     let (snapshot, mut loader) = newest_valid(files, log)?;
-    if files.logs.is_empty() {
-        log.info(
-            "there is no log, only a snapshot: if the old server has a dataLogDir, name it with --log-dir",
+    if files.logs.is_empty() && !files.has_all_logs {
+        log.warn(
+            "there is only a snapshot and no transaction log, so any writes after that snapshot are missing; if the \
+             old server has a dataLogDir, import again with --log-dir",
         );
     }
     let mut order = Order::behind(snapshot);

@@ -1,23 +1,26 @@
 //! `vivarium import`: converts Apache ZooKeeper data to a Vivarium `dataDir`.
 
-use super::directory::{ApacheFiles, data_dir_of};
-use super::new_directory::{NewDirectory, create_directory, create_file, sync_directory};
-use super::{MoveError, history};
+use super::directory::{ApacheFiles, data_dir_of, is_same_directory};
+use super::new_directory::{
+    NewDirectory, create_directory, create_file, sync_directory, sync_with_parents,
+};
+use super::{MoveError, beside, history, owner};
 use crate::arguments::ImportArguments;
-use std::ffi::OsString;
+use replica::StoredState;
 use std::fs;
 use std::io::{ErrorKind, Write};
 use std::path::Path;
 use vivarium_log::Log;
 use wal::{DataIdentity, Wal};
 use wal_fs::{DataDirectories, FileDisk, WhenMissing};
-use zk_types::{ServerId, Zxid};
+use zk_types::{Epoch, ServerId, Zxid};
 
 /// The name of the server's subdirectory until it has the import's marker.
 const STAGED: &str = "vivarium-1.part";
 
 /// Reads the old files to the end before it writes the first new file. If it is interrupted,
-/// no server starts on the new directory, and the command can be repeated.
+/// no server starts on the new directory, and the command can be repeated. If the new directory is
+/// the old one, it converts beside Apache's data.
 ///
 /// # Errors
 /// When the old data is incomplete, or the new directory cannot be written.
@@ -26,10 +29,16 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     if files.lacks_logs() {
         return Err(MoveError::NoLog(files.directory));
     }
-    let server = match arguments.myid {
-        Some(number) => ServerId(number),
-        None => read_myid(data_dir_of(&arguments.from))?,
+    let old = data_dir_of(&arguments.from);
+    let identity = DataIdentity {
+        server: match arguments.myid {
+            Some(number) => ServerId(number),
+            None => read_myid(old)?,
+        },
+        storage_id: rand::random(),
     };
+    let is_beside = is_same_directory(old, &arguments.to);
+    let source = is_beside.then(|| beside::Source::of(&files)).transpose()?;
     let state = history::read(&files, log)?;
     let last = state.tree.last_zxid();
     if last == Zxid::ZERO {
@@ -37,6 +46,33 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     }
     let (nodes, sessions) = (state.tree.node_count(), state.sessions.len());
 
+    let (data_dir, log_dir) = (arguments.to.as_path(), arguments.to_log_dir.as_deref());
+    let log_dir = log_dir.unwrap_or(data_dir);
+    match source {
+        Some(source) => {
+            let again = ApacheFiles::list(&arguments.from, arguments.log_dir.as_deref())?;
+            source.check_unchanged(&again)?;
+            beside::write([data_dir, log_dir], &source, log, |disk| {
+                Ok(state.found(disk, identity, files.accepted)?)
+            })?;
+        }
+        None => write_new(arguments, state, identity, files.accepted, log)?,
+    }
+    log.info(format_args!(
+        "{nodes} nodes and {sessions} sessions up to zxid {last} are in {}, for server {}",
+        data_dir.display(),
+        identity.server
+    ));
+    Ok(())
+}
+
+fn write_new(
+    arguments: &ImportArguments,
+    state: StoredState,
+    identity: DataIdentity,
+    accepted: Epoch,
+    log: Log,
+) -> Result<(), MoveError> {
     let data = claim(&arguments.to)?;
     let log_path = arguments.to_log_dir.as_deref();
     let logs = log_path.map(claim).transpose()?.flatten();
@@ -46,33 +82,21 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     let directories = DataDirectories::open(&arguments.to, log_path, WhenMissing::Create)?;
     let mut disk = FileDisk::new(directories);
     Wal::begin_import(&mut disk)?;
-    write_myid(&arguments.to, server)?;
+    write_myid(&arguments.to, identity.server)?;
     sync_with_parents(&arguments.to)?;
     sync_with_parents(log_path)?;
-    let identity = DataIdentity {
-        server,
-        storage_id: rand::random(),
-    };
     // `found` bootstraps the new data directory from the imported state.
-    state.found(&mut disk, identity, files.accepted)?;
+    state.found(&mut disk, identity, accepted)?;
+    owner::hand_over([&arguments.to, log_path], Some("myid"), log)?;
     data.map(NewDirectory::keep).transpose()?;
     logs.map(NewDirectory::keep).transpose()?;
-    log.info(format_args!(
-        "{nodes} nodes and {sessions} sessions up to zxid {last} are in {}, for server {server}",
-        arguments.to.display()
-    ));
     Ok(())
 }
 
 /// Creates a target directory. `None` if an interrupted import has already created it.
 fn claim(path: &Path) -> Result<Option<NewDirectory>, MoveError> {
-    let entries = fs::read_dir(path.join(DataDirectories::SUBDIRECTORY));
-    let was_interrupted = entries.is_ok_and(|entries| {
-        let names = entries.flatten().map(|entry| entry.file_name());
-        let names: Vec<_> = names.filter(|name| name != "lock").collect();
-        let is_marker = |name: &OsString| name.to_string_lossy().starts_with(Wal::IMPORT_MARKER);
-        names.is_empty() || names.iter().any(is_marker)
-    });
+    let was_interrupted =
+        path.join(DataDirectories::SUBDIRECTORY).is_dir() && !beside::holds_our_data(path);
     if was_interrupted || path.join(STAGED).exists() {
         return Ok(None);
     }
@@ -107,12 +131,6 @@ fn write_myid(directory: &Path, server: ServerId) -> Result<(), MoveError> {
         file.sync_all()
     });
     written.map_err(MoveError::file("write", &path))
-}
-
-/// Makes a directory and the way to it durable. An interrupted import may have created any part.
-fn sync_with_parents(directory: &Path) -> Result<(), MoveError> {
-    wal_fs::sync_parents(directory).map_err(MoveError::file("sync the parents of", directory))?;
-    sync_directory(directory)
 }
 
 /// The ID in `myid`, or 1: a standalone Apache server needs no `myid`.

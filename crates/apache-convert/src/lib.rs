@@ -3,6 +3,7 @@
 
 mod arguments;
 mod backup;
+mod beside;
 mod compat;
 mod compressed;
 mod directory;
@@ -12,7 +13,9 @@ mod history;
 mod import;
 mod inspect;
 mod new_directory;
+mod owner;
 mod past;
+mod start_check;
 
 pub use arguments::{ExportArguments, ImportArguments, InspectArguments, InspectOptions};
 pub use backup::{NO_BACKUP, may_be_backup, read_backup, spool_backup};
@@ -25,6 +28,7 @@ pub use inspect::{InspectError, run_inspect};
 #[expect(deprecated, reason = "released names stay")]
 pub use past::read_past;
 pub use past::replay_log;
+pub use start_check::{StartRefusal, check_start};
 
 use std::path::Path;
 
@@ -48,7 +52,7 @@ pub fn how_to_import(data_dir: &Path, log_dir: &Path) -> String {
     format!("to go on with that data, run `{command}`, set {settings}, and start this server again")
 }
 
-fn shell_quote(path: &Path) -> String {
+pub(crate) fn shell_quote(path: &Path) -> String {
     let path = path.display().to_string();
     let is_plain = |character: char| character.is_alphanumeric() || "/._-+:".contains(character);
     if path.chars().all(is_plain) {

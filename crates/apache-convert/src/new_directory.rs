@@ -57,16 +57,7 @@ impl NewDirectory {
 
     /// Makes the names of the files durable, and keeps the files.
     pub(crate) fn keep(mut self) -> Result<(), MoveError> {
-        sync_directory(&self.path)?;
-        if let Some(parent) = self
-            .path
-            .canonicalize()
-            .ok()
-            .as_deref()
-            .and_then(Path::parent)
-        {
-            sync_directory(parent)?;
-        }
+        sync_with_parents(&self.path)?;
         self.is_kept = true;
         Ok(())
     }
@@ -89,6 +80,12 @@ pub(crate) fn sync_directory(path: &Path) -> Result<(), MoveError> {
     File::open(path)
         .and_then(|directory| directory.sync_all())
         .map_err(MoveError::file("sync", path))
+}
+
+/// Makes a directory and the way to it durable. An interrupted command may have created any part.
+pub(crate) fn sync_with_parents(directory: &Path) -> Result<(), MoveError> {
+    wal_fs::sync_parents(directory).map_err(MoveError::file("sync the parents of", directory))?;
+    sync_directory(directory)
 }
 
 impl Drop for NewDirectory {

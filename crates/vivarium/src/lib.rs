@@ -8,6 +8,7 @@ pub mod cli;
 mod compat;
 pub mod dev;
 pub mod facts;
+pub mod import;
 pub mod kerberos;
 mod member_files;
 pub mod members;

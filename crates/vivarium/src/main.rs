@@ -30,6 +30,12 @@ fn main() -> ExitCode {
     let log = Log::new(level).with_format(cli.log_format);
     match cli.command {
         AnyCommand::First(command) => run(command, &session, log),
+        AnyCommand::Import(arguments) if arguments.to.as_os_str().is_empty() => {
+            match vivarium::import::configured(&arguments) {
+                Ok(configured) => finish_with(log, configured.run(log), MoveError::exit_code),
+                Err(error) => finish(log, Err(error)),
+            }
+        }
         AnyCommand::Import(arguments) => {
             finish_with(log, import(&arguments, log), MoveError::exit_code)
         }

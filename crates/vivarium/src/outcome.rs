@@ -1,5 +1,6 @@
 //! Why a server stops, and its exit code.
 
+use apache_convert::StartRefusal;
 use replica::PeerPort;
 use shell_std::tls::TlsError;
 use shell_std::{BindError, DirectoryError, DiskError, Listener, ServerFailure, SpawnError};
@@ -108,6 +109,11 @@ impl ServeError {
             | ServeError::Config { .. }
             | ServeError::Arguments(_) => 2,
             ServeError::Directory(_) => 3,
+            ServeError::System(error)
+                if error.get_ref().is_some_and(|it| it.is::<StartRefusal>()) =>
+            {
+                3
+            }
             ServeError::Refound(_)
             | ServeError::Spawn(SpawnError::Recovery(_) | SpawnError::Damaged { .. })
             | ServeError::Failure(ServerFailure::Disk(_)) => 10,

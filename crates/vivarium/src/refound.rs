@@ -34,9 +34,9 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
     let refounded = Wal::refound(&mut disk, me);
     refounded.map_err(|error| error.with_paths(&|file| disk.display(file)))?;
     log.info(format_args!(
-        "the data of server {me} can begin a new ensemble: empty the data directories (except for myid) \
-         of the servers {}, except where you ran `vivarium refound` too, and start all servers; the \
-         ensemble serves clients as soon as every server runs",
+        "the data of server {me} can begin a new ensemble: run `vivarium refound` on the servers {} too; where \
+         it reports that data is missing or lost, move everything except myid out of the data directories to a \
+         safe place; then start all servers; the ensemble serves clients as soon as every server runs",
         others.join(", ")
     ));
     Ok(())

@@ -1,6 +1,5 @@
 //! Turns a loaded configuration into `ServerSettings`, and handles signals and descriptor limits.
 
-use crate::apache;
 use crate::audit::audit_log;
 use crate::config::{PeerKerberosSettings, PeerListenOn, ServerConfig};
 use crate::facts;
@@ -12,7 +11,7 @@ use crate::outcome::ServeError;
 use crate::version;
 use ::kerberos::KerberosError;
 use replica::Facts;
-use shell_std::{BoundPort, DataDirectories, DirectoryError, PeerListen, ServerSettings};
+use shell_std::{BoundPort, DataDirectories, PeerListen, ServerSettings};
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::num::NonZeroUsize;
@@ -64,6 +63,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     if let Some(warning) = encryption.trusts_any_peer(&loaded, &server) {
         log.warn(&warning.text);
     }
+    crate::import::check_start(&server, path.as_deref())?;
     let files = MemberFiles::new(path, &server.data_dir, server.replica.me);
     let more_peer_listen = more_peer_listen(&members, &server, log);
     wait_for_dns(&server, election_port_tries, log);
@@ -166,7 +166,10 @@ fn wait_for_dns(config: &ServerConfig, tries: Option<u32>, log: Log) {
     while left != Some(0)
         && let Err(why) = check_local(&line.host)
     {
-        log.warn(format_args!("{why}; trying again every second"));
+        log.warn(format_args!(
+            "{why}; check that `myid` should be {}; trying again every second",
+            line.id
+        ));
         thread::sleep(Duration::from_secs(1));
         left = left.map(|tries| tries - 1);
     }
@@ -244,12 +247,7 @@ pub(crate) fn basic_settings(config: ServerConfig, log: Log) -> Result<ServerSet
         LOCK_TIMEOUT
     };
     let directories =
-        DataDirectories::open_patiently(data_dir, log_dir, config.when_missing, timeout)
-            .inspect_err(|error| {
-                if let DirectoryError::HoldsApacheData(_) = error {
-                    log.info(apache::how_to_import(data_dir, log_dir));
-                }
-            })?;
+        DataDirectories::open_patiently(data_dir, log_dir, config.when_missing, timeout)?;
     let client_address = match &config.client_host {
         None => BoundPort::wildcard(config.client_port),
         Some(host) if is_wildcard_host(host) => BoundPort::wildcard(config.client_port),

@@ -4,7 +4,7 @@ use crate::support::{Process, TestDir, expect_exit, run, shell, shell_ok};
 use apache_files::{LogWriter, OPEN_ACCESS, SnapshotWriter};
 use shell_std::{DataDirectories, FileDisk, WhenMissing};
 use std::fs;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use wal::{Repair, Unread, Wal, WalConfig};
 use zk_types::{
@@ -144,7 +144,8 @@ fn apache_data_survives_import_and_export() {
         );
     }
     let again = home.path().join("again");
-    let error = expect_exit(0, &["import", text(&back), "--to", text(&again)]);
+    let (back, again) = (text(&back), text(&again));
+    let error = expect_exit(0, &["import", back, "--log-dir", back, "--to", again]);
     assert!(!error.contains("WARN"), "{error}");
 }
 
@@ -297,4 +298,61 @@ fn data_is_never_written_over() {
     let error = expect_exit(2, &["import", text(&old), "--to", text(&home.data())]);
     assert!(error.contains("is not empty"), "{error}");
     assert_eq!(fs::read(home.data().join("myid")).unwrap(), b"1");
+}
+
+#[test]
+fn the_command_in_the_refusal_imports_beside_apache_s_data() {
+    let home = TestDir::new();
+    let (old, logs) = (apache_data(&home), home.path().join("logs"));
+    fs::create_dir_all(logs.join("version-2")).unwrap();
+    fs::rename(old.join("version-2/log.65"), logs.join("version-2/log.65")).unwrap();
+    let apache = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let config = |port: u16| {
+        let (old, logs) = (text(&old), text(&logs));
+        home.config(&format!(
+            "dataDir={old}\ndataLogDir={logs}\nclientPort={port}\nclientPortAddress=127.0.0.1\npreAllocSize=64\n"
+        ))
+    };
+    let refusal = expect_exit(3, &["serve", &config(apache.local_addr().unwrap().port())]);
+    let command: Vec<&str> = refusal.split('`').nth(1).unwrap().split(' ').collect();
+    assert!(expect_exit(3, &command[1..]).contains("may still be running"));
+    let file = config(0);
+    // Only root can give a directory away.
+    let is_root = std::os::unix::fs::chown(&logs, Some(12_345), Some(12_345)).is_ok();
+    let said = expect_exit(0, &command[1..]);
+    assert_eq!(said.contains("user 12345"), is_root, "{said}");
+    let owner = |path: &Path| fs::metadata(path).unwrap().uid();
+    assert_eq!(owner(&logs.join("vivarium-1/promise")), owner(&logs));
+    let mut server = Process::serve(&file);
+    assert_eq!(shell_ok(&server.address(), &["get", "/app"]), "newest\n");
+    server.stop();
+
+    fs::write(logs.join("version-2/log.68"), "").unwrap();
+    assert!(expect_exit(3, &["serve", &file]).contains("has changed since the import"));
+}
+
+#[test]
+fn a_snapshot_without_its_log_is_imported_with_a_warning() {
+    let home = TestDir::new();
+    let old = apache_data(&home);
+    fs::remove_file(old.join("version-2/log.65")).unwrap();
+    let said = expect_exit(0, &["-q", "import", text(&old), "--to", text(&home.data())]);
+    assert!(
+        said.contains("are missing") && said.contains("--log-dir"),
+        "{said}"
+    );
+}
+
+#[test]
+fn import_and_export_work_below_a_directory_that_cannot_be_listed() {
+    let home = TestDir::new();
+    let (old, parent) = (apache_data(&home), home.path().join("parent"));
+    let [new, back] = ["new", "back"].map(|name| parent.join(name));
+    let set_mode = |mode| fs::set_permissions(&parent, fs::Permissions::from_mode(mode)).unwrap();
+    fs::create_dir(&parent).unwrap();
+    set_mode(0o311);
+    expect_exit(0, &["import", text(&old), "--to", text(&new)]);
+    expect_exit(0, &["export", text(&new), "--to", text(&back)]);
+    set_mode(0o700);
+    assert!(back.join("version-2").is_dir());
 }

@@ -77,10 +77,7 @@ fn a_data_directory_that_another_server_uses_or_apache_filled_is_refused() {
     fs::write(version_2.join("log.1"), b"ZKLG").unwrap();
     let error = expect_exit(3, &["serve", &other.standalone("")]);
     assert!(error.contains("contains Apache ZooKeeper data"), "{error}");
-    let command = format!(
-        "vivarium import {0} --to {0}-vivarium",
-        other.data().display()
-    );
+    let command = format!("`vivarium import {}`", other.standalone(""));
     assert!(error.contains(&command), "{error}");
 }
 
@@ -247,7 +244,7 @@ fn refound_turns_a_standalone_server_into_an_ensemble() {
     assert!(error.contains("make it a voter"), "{error}");
     fs::write(&files[0], voter).unwrap();
     let stderr = expect_exit(0, &["refound", &files[0]]);
-    assert!(stderr.contains("of the servers 2, 3"), "{stderr}");
+    assert!(stderr.contains("on the servers 2, 3"), "{stderr}");
     let mut servers = files.each_ref().map(|file| Process::serve(file));
     for server in &servers {
         assert_eq!(shell_ok(&server.address(), &["get", "/a"]), "1\n");

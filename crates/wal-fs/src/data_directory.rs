@@ -54,7 +54,8 @@ pub enum DirectoryError {
     InUse(PathBuf),
     /// It holds Apache ZooKeeper's data, and none of Vivarium's.
     #[error(
-        "{0} contains Apache ZooKeeper data; convert it with `vivarium import`, and set dataDir to the new directory"
+        "{0} contains Apache ZooKeeper data, and none of Vivarium's; check the mounts and paths, or convert it with \
+         vivarium import"
     )]
     HoldsApacheData(PathBuf),
 }

@@ -88,7 +88,7 @@ Use this command when a majority of the voters have lost their disks. Writes tha
 
   1. Stop all servers.
   2. Run refound on each server that still has its data.
-  3. On each of the other servers, move everything except myid out of the data
+  3. Where the data is lost, move everything except myid out of the data
      directories, even if that server has already run on a replacement disk.
   4. Start all servers.
 
@@ -97,11 +97,13 @@ See docs/backup.md for details.
 If you run this command by mistake while the other servers still have a quorum, this server rejoins them.";
 
 pub(super) const IMPORT_HELP: &str = "\
-Example:
+Examples:
+  vivarium import /etc/zookeeper/conf/zoo.cfg
   vivarium import /var/lib/zookeeper --to /var/lib/vivarium
 
-Stop all Apache servers first, then import the data of the one with the highest zxid. Start the other new servers \
-with only myid in their data directories.
+Stop all Apache servers first, then import the data of the one with the highest zxid. With a config file, the new \
+data goes into vivarium-1, beside Apache's version-2, which is not changed. On the other servers, rename version-2, \
+so that they start empty.
 
 Znodes, versions, timestamps, ACLs, quotas, zxids and sessions are preserved, so clients resume their sessions. If a \
 file is corrupt, nothing is written.";

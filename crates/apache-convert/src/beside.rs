@@ -1,0 +1,180 @@
+//! Imports beside Apache's data. It creates and removes only `vivarium-1`, and records there which
+//! of Apache's files it has read.
+
+use crate::directory::ApacheFiles;
+use crate::new_directory::{create_directory, create_file, sync_directory, sync_with_parents};
+use crate::{MoveError, owner};
+use std::fs;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use vivarium_log::Log;
+use wal::Wal;
+use wal_fs::{DataDirectories, FileDisk, WhenMissing};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The name of the record in `dataDir/vivarium-1`; see `docs/formats/log.md`.
+const RECORD: &str = "imported-from";
+
+/// Apache's files as the import has found them, one line each.
+pub(crate) struct Source(String);
+
+impl Source {
+    /// Fails if a process has one of the files open.
+    pub(crate) fn of(files: &ApacheFiles) -> Result<Source, MoveError> {
+        if let Some((process, path)) = opened(files) {
+            let sign = format!("process {process} has {} open", path.display());
+            return Err(MoveError::StillRunning(sign));
+        }
+        let newest = files.paths().next_back();
+        let mut lines = String::new();
+        for path in files.paths() {
+            lines += &line(path, Some(path) == newest).map_err(MoveError::file("read", path))?;
+        }
+        Ok(Source(lines))
+    }
+
+    /// What an import into this `dataDir` has recorded.
+    pub(crate) fn recorded(data_dir: &Path) -> Option<Source> {
+        let record = ours(data_dir).join(RECORD);
+        fs::read_to_string(record).ok().map(Source)
+    }
+
+    /// A file that is new or different. Files that are gone or unreadable are no change: an
+    /// operator may remove Apache's data, and it may belong to another user.
+    pub(crate) fn changed<'f>(&self, files: &'f ApacheFiles) -> Option<&'f Path> {
+        files.paths().rev().find(|path| {
+            let start = format!("{} ", name_of(path));
+            let mut lines = self.0.split_inclusive('\n');
+            lines.find(|it| it.starts_with(&start)).is_none_or(|known| {
+                let has_hash = known.split(' ').count() > 2;
+                line(path, has_hash).is_ok_and(|found| found != known)
+            })
+        })
+    }
+
+    pub(crate) fn check_unchanged(&self, files: &ApacheFiles) -> Result<(), MoveError> {
+        self.changed(files).map_or(Ok(()), |path| {
+            let sign = format!("{} has changed during the import", path.display());
+            Err(MoveError::StillRunning(sign))
+        })
+    }
+}
+
+/// Apache appends only to its newest log. That is preallocated, so its length shows no write. Nor
+/// does a modification time, which a copy changes.
+fn line(path: &Path, with_hash: bool) -> io::Result<String> {
+    let (name, length) = (name_of(path), fs::metadata(path)?.len());
+    Ok(match with_hash {
+        true => format!("{name} {length} {:016x}\n", xxh3_64(&fs::read(path)?)),
+        false => format!("{name} {length}\n"),
+    })
+}
+
+fn name_of(path: &Path) -> String {
+    path.file_name().unwrap_or_default().display().to_string()
+}
+
+/// A process that has the newest log open, as far as `/proc` shows. Apache takes no lock.
+fn opened(files: &ApacheFiles) -> Option<(String, PathBuf)> {
+    let log = files.logs.last()?.1.canonicalize().ok()?;
+    let has_log = |process: &fs::DirEntry| {
+        let descriptors = fs::read_dir(process.path().join("fd"));
+        let mut descriptors = descriptors.into_iter().flatten().flatten();
+        descriptors.any(|it| fs::read_link(it.path()).is_ok_and(|target| target == log))
+    };
+    let process = fs::read_dir("/proc").ok()?.flatten().find(has_log)?;
+    Some((name_of(&process.path()), log))
+}
+
+fn ours(directory: &Path) -> PathBuf {
+    directory.join(DataDirectories::SUBDIRECTORY)
+}
+
+/// The names in `vivarium-1`, apart from the lock.
+pub(crate) fn our_files(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(ours(directory))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let names = entries.map(|entry| name_of(&entry.path()));
+    names.filter(|name| name != "lock").collect()
+}
+
+/// Whether `vivarium-1` has other files than those of an interrupted import.
+pub(crate) fn holds_our_data(directory: &Path) -> bool {
+    let names = our_files(directory);
+    !names.is_empty() && !names.iter().any(|name| is_marker(name))
+}
+
+fn is_marker(name: &str) -> bool {
+    name.starts_with(Wal::IMPORT_MARKER)
+}
+
+/// Lets `found` fill `vivarium-1` in the data and the log directory, and removes both if that
+/// fails. No server starts on what an interruption leaves: an empty `vivarium-1` beside Apache's
+/// data, or one with the import's marker.
+pub(crate) fn write(
+    directories: [&Path; 2],
+    source: &Source,
+    log: Log,
+    found: impl FnOnce(&mut FileDisk) -> Result<(), MoveError>,
+) -> Result<(), MoveError> {
+    let [data_dir, log_dir] = directories;
+    let refuse_data = || match directories.into_iter().find(|it| holds_our_data(it)) {
+        Some(directory) => Err(MoveError::HasData(ours(directory))),
+        None => Ok(()),
+    };
+    refuse_data()?;
+    let open = || {
+        for directory in directories {
+            create_directory(&ours(directory))?;
+        }
+        Ok(DataDirectories::open(
+            data_dir,
+            log_dir,
+            WhenMissing::Create,
+        )?)
+    };
+    let locked = open().inspect_err(|_: &MoveError| {
+        // This removes only empty directories, and so none that a server has locked.
+        directories
+            .iter()
+            .for_each(|it| _ = fs::remove_dir(ours(it)));
+    })?;
+    // Only now can no server start, and write what the clean-up would remove.
+    refuse_data()?;
+    let mut disk = FileDisk::new(locked);
+    Wal::begin_import(&mut disk)
+        .map_err(MoveError::from)
+        .and_then(|()| write_record(data_dir, source))
+        .and_then(|()| directories.into_iter().try_for_each(sync_with_parents))
+        .and_then(|()| found(&mut disk))
+        .and_then(|()| owner::hand_over(directories, None, log))
+        .inspect_err(|_| directories.into_iter().rev().for_each(remove_ours))
+}
+
+fn write_record(data_dir: &Path, source: &Source) -> Result<(), MoveError> {
+    let path = ours(data_dir).join(RECORD);
+    // An interrupted import may have left it.
+    let _ = fs::remove_file(&path);
+    let written = create_file(&path).and_then(|mut file| {
+        file.write_all(source.0.as_bytes())?;
+        file.sync_all()
+    });
+    written.map_err(MoveError::file("write", &path))?;
+    sync_directory(&ours(data_dir))
+}
+
+/// The marker goes last, in case this is interrupted too. Errors are ignored, so that the original
+/// failure is reported.
+fn remove_ours(directory: &Path) {
+    let mut names = our_files(directory);
+    names.sort_by_key(|name| is_marker(name));
+    for name in names.iter().map(String::as_str).chain(["lock"]) {
+        let _ = fs::remove_file(ours(directory).join(name));
+    }
+    let _ = fs::remove_dir(ours(directory));
+}
+
+#[cfg(test)]
+mod tests;
