@@ -97,6 +97,11 @@ impl Authenticator {
         self.unproven(conversation)
     }
 
+    /// Whether a client can authenticate with DIGEST-MD5.
+    pub fn has_sasl_users(&self) -> bool {
+        self.rules.sasl.is_some()
+    }
+
     /// The reply after a failed DIGEST-MD5 or Kerberos authentication.
     pub fn unproven(&self, conversation: &mut Conversation) -> SaslAnswer {
         let after_failure = self.rules.sasl.as_ref().map(|rules| rules.after_failure);

@@ -57,8 +57,9 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
         }
         Need::Refounding { intact } => format!(
             "a quorum of servers must have the data, but it is left only on {}; first check the others' mounts and \
-             paths. If their data is lost for good, stop all servers and run `vivarium refound zoo.cfg` on each, move everything except `myid` out of the data directories where \
-             that fails, and start all servers",
+             paths. If their data is lost for good, stop all servers and run `vivarium refound zoo.cfg` on each. \
+             Where it reports that data is missing or lost, move everything except `myid` out of the data directories \
+             to a safe place; correct any other error, and repeat the command. Then start all servers",
             servers(intact)
         ),
         Need::StandaloneRun { servers: voters } => format!(
@@ -90,9 +91,22 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
             .into(),
         Need::Membership => "it follows the ensemble, but is not a member; add it with `vivarium members add`, or stop it".into(),
         Need::Listing { servers: refusing } => format!(
-            "it is refused by {}, whose members do not include it with this address and role. Give all servers the \
-             same `server.N` lines and restart them, or with reconfigEnabled use `vivarium members`",
+            "it is refused by {}, where the log says why. Either another process has this server's `myid`, or the \
+             members there do not include it with this address and role. In that case, give all servers the same \
+             `server.N` lines and restart them, or with reconfigEnabled use `vivarium members`",
             servers(refusing)
+        ),
+        Need::Identity {
+            expected, found, ..
+        } => format!(
+            "server {found} answers at the address of server {expected}; check `myid` on that machine first, and then \
+             this server's `server.{expected}` line"
+        ),
+        Need::Handshake { servers: other, .. } => format!(
+            "its connections to {} are accepted, but end before the handshake; check that both sides agree on \
+             `sslQuorum`, the certificates and `quorum.auth.*`, and read both logs. If a proxy is in between, check \
+             that the server behind it runs",
+            servers(other)
         ),
         Need::History { servers: other } => format!(
             "its data and that of {} belong to different histories; check the addresses and the volumes of both sides. \

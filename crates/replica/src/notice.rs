@@ -220,6 +220,12 @@ pub enum Notice {
     /// The files are not whole, so the server has started empty and without a vote. It has changed
     /// nothing.
     NotWhole(wal::Defect),
+    /// A client began a SASL exchange, and this server has no SASL users.
+    #[non_exhaustive]
+    SaslUnavailable {
+        /// The client's address.
+        ip: IpAddr,
+    },
 }
 
 impl Notice {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, TcpStream, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr, SocketAddrV6, TcpStream, ToSocketAddrs};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::Duration;
@@ -50,8 +50,7 @@ impl Addresses {
     }
 }
 
-/// Tries the host's addresses in turn, and then the fallback. They share the timeout, so that an
-/// unreachable address leaves time for the next.
+/// Connects to one of the host's addresses, or to the fallback.
 pub(crate) fn connect(
     cache: &Addresses,
     host: &str,
@@ -63,14 +62,53 @@ pub(crate) fn connect(
     {
         return TcpStream::connect_timeout(&(ip, port).into(), DIAL_TIMEOUT);
     }
-    let (mut addresses, mut last_error) = match resolve(cache, host) {
-        Ok(addresses) => (addresses, io::ErrorKind::NotFound.into()),
-        Err(error) => (Vec::new(), error),
+    let mut addresses = match (resolve(cache, host), fallback) {
+        (Err(error), None) => return Err(error),
+        (found, _) => found.unwrap_or_default(),
     };
     addresses.extend(fallback.filter(|fallback| !addresses.contains(fallback)));
-    let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX);
-    for ip in addresses {
-        match TcpStream::connect_timeout(&(ip, port).into(), DIAL_TIMEOUT / count) {
+    let scope = scope_of(host);
+    let addresses = addresses.into_iter().map(|ip| match ip {
+        IpAddr::V6(ip) if ip.is_unicast_link_local() => {
+            SocketAddrV6::new(ip, port, 0, scope).into()
+        }
+        IpAddr::V4(_) | IpAddr::V6(_) => SocketAddr::new(ip, port),
+    });
+    first_to_connect(addresses, |address| {
+        TcpStream::connect_timeout(&address, DIAL_TIMEOUT)
+    })
+}
+
+/// The interface in an address such as `fe80::1%eth0`, or 0.
+fn scope_of(host: &str) -> u32 {
+    let found = host.contains('%').then(|| (host, 0).to_socket_addrs());
+    match found.and_then(|found| found.ok()?.next()) {
+        Some(SocketAddr::V6(address)) => address.scope_id(),
+        Some(SocketAddr::V4(_)) | None => 0,
+    }
+}
+
+/// Runs the attempts side by side, as in RFC 8305, so that an address at which nothing answers
+/// costs only its head start. Without one, a nearer machine at the last address would always win.
+fn first_to_connect<T: Send + 'static>(
+    addresses: impl Iterator<Item = SocketAddr>,
+    connect: fn(SocketAddr) -> io::Result<T>,
+) -> io::Result<T> {
+    let (sender, outcomes) = mpsc::channel();
+    let mut last_error = io::ErrorKind::NotFound.into();
+    for address in addresses {
+        let sender = sender.clone();
+        // If another attempt has won, this one's connection is dropped.
+        thread::Builder::new().spawn(move || drop(sender.send(connect(address))))?;
+        match outcomes.recv_timeout(HEAD_START) {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(error)) => last_error = error,
+            Err(_) => {}
+        }
+    }
+    drop(sender);
+    for outcome in outcomes {
+        match outcome {
             Ok(stream) => return Ok(stream),
             Err(error) => last_error = error,
         }
@@ -98,6 +136,7 @@ fn resolve(cache: &Addresses, host: &str) -> io::Result<Vec<IpAddr>> {
 }
 
 const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
+const HEAD_START: Duration = Duration::from_millis(100);
 /// Short, because a follower waits only a tick for its leader.
 const CACHED_LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
 
@@ -123,6 +162,25 @@ mod tests {
             addresses.after_lookup("zoo1", Ok(vec![])).unwrap(),
             [four, six]
         );
+    }
+
+    #[test]
+    fn an_address_that_never_answers_does_not_hold_up_the_next() {
+        let addresses = [1, 2, 3].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        let connected = first_to_connect(addresses.into_iter(), |address| match address.port() {
+            1 => loop {
+                thread::park();
+            },
+            2 => Err(io::ErrorKind::ConnectionRefused.into()),
+            port => Ok(port),
+        });
+        assert_eq!(connected.unwrap(), 3);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_link_local_address_keeps_its_interface() {
+        assert_eq!(["fe80::1%lo", "fe80::1%7", "::1"].map(scope_of), [1, 7, 0]);
     }
 
     #[test]

@@ -262,7 +262,12 @@ fn in_use(error: &io::Error) -> bool {
 
 fn explain(error: &io::Error, which: Listener, address: SocketAddr) -> String {
     let (ip, port) = (address.ip(), address.port());
-    if in_use(error) {
+    if in_use(error) && matches!(which, Listener::Peer(_)) {
+        format!(
+            "port {port} is in use by another process; check that `myid` has this server's number, and then stop \
+             that process, or configure another port"
+        )
+    } else if in_use(error) {
         format!(
             "port {port} is in use by another process; stop that one, or configure another port"
         )
@@ -272,8 +277,8 @@ fn explain(error: &io::Error, which: Listener, address: SocketAddr) -> String {
         let remedy = match which {
             Listener::Client => "configure one that is, or none for all",
             Listener::Peer(_) => {
-                "if the other servers reach this one there all the same, set quorumListenOnAllIPs=true; otherwise \
-                 correct the line `server.N` of this server, or what its name resolves to"
+                "check that `myid` has this server's number; if it has, correct its `server.N` line or what that \
+                 name resolves to, or set quorumListenOnAllIPs=true if the other servers reach it there all the same"
             }
         };
         format!("{ip} is not an address of this machine; {remedy}")
@@ -311,7 +316,9 @@ mod tests {
         };
         assert!(message(Listener::Client).contains("none for all"));
         let election = message(Listener::Peer(PeerPort::Election));
-        assert!(election.contains("quorumListenOnAllIPs"), "{election}");
+        let (first, rest) = election.split_once("`server.N`").unwrap();
+        assert!(first.contains("`myid`"), "{election}");
+        assert!(rest.contains("quorumListenOnAllIPs"), "{election}");
     }
 
     #[test]

@@ -215,7 +215,8 @@ impl<I: Io> ServerLoop<I> {
         }
     }
 
-    /// Handles the result of [`Io::dial`]. The replica may have abandoned the dial meanwhile.
+    /// Handles the result of [`Io::dial`]. The replica may have abandoned the dial meanwhile. An
+    /// error of the kind `InvalidData` means that the peer has answered, but TLS has failed.
     pub fn dialled(&mut self, link: LinkId, outcome: io::Result<I::Stream>) {
         let Some((peer, port)) = self.dialling.remove(&link) else {
             return;
@@ -223,6 +224,10 @@ impl<I: Io> ServerLoop<I> {
         match outcome.and_then(|stream| self.open(SocketId::Peer(link), stream)) {
             Ok(()) => self.step(Input::PeerConnected { link }),
             Err(error) => {
+                // Otherwise the replica would call that peer unreachable.
+                if error.kind() == io::ErrorKind::InvalidData {
+                    self.step(Input::PeerConnected { link });
+                }
                 self.report(ServerEvent::DialFailed { peer, port, error });
                 self.step(Input::PeerClosed { link });
             }

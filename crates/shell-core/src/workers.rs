@@ -32,8 +32,8 @@ impl Workers {
         }
     }
 
-    /// Connects to the addresses of `host` in turn, and last to `fallback`. `done` gets a blocking
-    /// socket on the dialling thread, where it may continue with a handshake.
+    /// Connects to an address of `host`, or to `fallback`, whichever answers first. `done` gets a
+    /// blocking socket on the dialling thread, where it may continue with a handshake.
     pub fn dial(
         &self,
         (host, port): (&str, u16),

@@ -105,10 +105,19 @@ fn handshake(
     if let Some(session) = &mut session {
         socket.set_read_timeout(Some(IO_TIMEOUT))?;
         socket.set_write_timeout(Some(IO_TIMEOUT))?;
-        session.shake_hands(&mut socket)?;
+        session.shake_hands(&mut socket).map_err(refused)?;
     }
     socket.set_nonblocking(true)?;
     Ok(Stream::new(socket, session))
+}
+
+/// See [`shell_core::ServerLoop::dialled`]. A timeout is no answer.
+fn refused(error: io::Error) -> io::Error {
+    if [io::ErrorKind::TimedOut, io::ErrorKind::WouldBlock].contains(&error.kind()) {
+        return error;
+    }
+    let why = format!("the TLS handshake failed: {error}");
+    io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
 const IO_TIMEOUT: Duration = Duration::from_secs(5);

@@ -332,6 +332,13 @@ impl EventFormatter {
                 let text = format!("closed the connection from client {ip}: {what}");
                 (self.auth_failures.level(&text), text)
             }
+            Notice::SaslUnavailable { ip, .. } => {
+                let text = format!(
+                    "client {ip} tried SASL, but this server has no SASL users; add them with sasl.usersFile or a \
+                     JAAS file, or turn SASL off in the client (-Dzookeeper.sasl.client=false)"
+                );
+                (self.auth_failures.level(&text), text)
+            }
             Notice::PeerRejected { link, why } => (
                 self.peers_rejected.level(why),
                 format!(
@@ -424,7 +431,9 @@ impl EventFormatter {
                 };
                 (
                     level,
-                    format!("cannot reach server {peer} on its {port} port: {error}; retrying"),
+                    format!(
+                        "cannot connect to server {peer} on its {port} port: {error}; retrying"
+                    ),
                 )
             }
             ServerEvent::Finding(finding) => (finding_level(finding), finding.to_string()),

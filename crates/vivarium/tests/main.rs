@@ -16,8 +16,11 @@ mod members;
 mod members_command;
 mod members_ports;
 mod metrics;
+// The scripts start Linux packages and images.
+#[cfg(target_os = "linux")]
 mod packaging;
 mod recording;
+mod refusals;
 mod released_paths;
 mod servers;
 mod session_secrets;

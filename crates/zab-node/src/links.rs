@@ -436,6 +436,7 @@ impl Links {
 
     /// A link is gone, or could not be dialled.
     pub fn on_closed(&mut self, now: Instant, id: LinkId) {
+        let was_authenticating = self.auth.is_open(id);
         let Some(link) = self.forget(id) else {
             return;
         };
@@ -445,7 +446,14 @@ impl Links {
             self.note_reached(to, false);
         }
         match link.purpose {
-            Purpose::ElectionOut { to } => self.on_mesh_link_closed(now, to),
+            Purpose::ElectionOut { to } => {
+                let is_refused = match link.state {
+                    LinkState::Dialling => was_authenticating,
+                    LinkState::Up { since } => now.since(since) < mesh::REFUSAL_MAX,
+                };
+                self.note_refusal(to, is_refused.then_some(mesh::Refusal::NoHandshake));
+                self.on_mesh_link_closed(now, to);
+            }
             Purpose::QuorumOut { protocol, .. }
             | Purpose::QuorumIn {
                 from: Some(_),
@@ -488,6 +496,7 @@ impl Links {
         match link.purpose {
             Purpose::ElectionOut { to } => {
                 self.mesh.get_mut(&to).expect("a member").link = None;
+                self.note_refusal(to, Some(mesh::Refusal::NoHandshake));
             }
             Purpose::QuorumOut { protocol, .. }
             | Purpose::QuorumIn {

@@ -125,6 +125,11 @@ impl Clients {
                 }
             }
             SaslAnswer::NoToken => {
+                if !self.authenticator.has_sasl_users() {
+                    let notice = Notice::SaslUnavailable { ip: connection.ip };
+                    self.effects
+                        .push_back(Effect::Output(Output::Notice(notice)));
+                }
                 reply::sasl(&mut reply, xid, Zxid::ZERO, None);
                 AfterAnswer::KeepOpen
             }

@@ -368,3 +368,15 @@ fn an_x509_auth_packet_needs_a_certificate() {
     server.assert_code(&mut anonymous, &x509_auth, AUTH_FAILED);
     assert_eq!(server.closed, [anonymous.conn]);
 }
+
+#[test]
+fn sasl_on_a_server_without_users_is_reported() {
+    for (rules, is_reported) in [(AuthRules::default(), true), (with_users(), false)] {
+        let mut server = server(rules);
+        let mut client = server.connect();
+        let token = Some(Vec::new().into());
+        server.ask(&mut client, &Request::Sasl { token });
+        let is_notice = |it: &Notice| matches!(it, Notice::SaslUnavailable { .. });
+        assert_eq!(server.notices.iter().any(is_notice), is_reported);
+    }
+}

@@ -79,7 +79,9 @@ impl Row {
             MemberRole::Unknown => Err(format!(
                 "server {reporter} follows a server of an earlier release; name this one with -s"
             )),
-            MemberRole::Unreachable => Err(format!("the leader cannot reach server {id}")),
+            MemberRole::Unreachable => Err(format!(
+                "server {id} is not connected to the leader; if it runs, name it with -s for its reason"
+            )),
             MemberRole::Syncing => Err(format!(
                 "server {id} is catching up with the leader, or has no vote yet"
             )),

@@ -196,6 +196,10 @@ impl Authentication {
         (*until <= now).then_some((*link, why))
     }
 
+    pub(super) fn is_open(&self, link: LinkId) -> bool {
+        self.open.contains_key(&link)
+    }
+
     pub(super) fn forget(&mut self, link: LinkId) {
         if self.open.remove(&link).is_some() {
             self.deadlines.retain(|(_, late)| *late != link);

@@ -1,6 +1,7 @@
 //! Sends the handshake on dialled links, and validates it on accepted ones.
 
 use super::member_lists::members_sum;
+use super::mesh::Refusal;
 use super::processes::has_moved;
 use super::waiting::Heard;
 use super::{Effect, LEARNER_FRAME_BYTES_MAX, LinkState, Links, PeerPort, Purpose, Rejection};
@@ -231,12 +232,13 @@ impl Links {
             Purpose::QuorumOut { to, .. } => (to, PeerPort::Quorum),
             Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => return,
         };
-        // If another server answers, the address is wrong, and `to` is unreachable.
-        if reply.hello.sender == to {
+        let sender = reply.hello.sender;
+        if sender == to {
             self.note_heard(now, to, heard);
         }
         self.effects.push_back(Effect::Refused { to, port });
         self.disconnect(now, id);
+        self.note_refusal(to, (sender != to).then_some(Refusal::OtherId(sender)));
     }
 
     /// Checks the handshake of a server that dialled. The error says why it is rejected.
@@ -245,7 +247,8 @@ impl Links {
         self.check_history(handshake)?;
         if hello.recipient != self.me {
             return Err(Rejection::Other(format!(
-                "server {} expects server {} at this address, and this is server {}",
+                "server {} expects server {} at this address, and this is server {}; check this server's id (`myid`) first, \
+                 and then that server's addresses",
                 hello.sender, hello.recipient, self.me
             )));
         }

@@ -11,6 +11,9 @@ use zk_types::{Instant, ServerId, Standing};
 /// First and longest pause before an election link is dialled again.
 const REDIAL: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(1_000));
 
+/// A link that ends later than this was lost, and not refused.
+pub(super) const REFUSAL_MAX: Duration = Duration::from_secs(2);
+
 /// The id range of probing links. The protocol numbers its own links from 1, and accepted links
 /// have the top bit.
 const PROBE_IDS: u64 = 1 << 62;
@@ -26,6 +29,17 @@ pub(super) struct MeshPeer {
     /// Whether the last dial succeeded and the link has not failed since. Replacing a link does not
     /// change this. Observers have no election links, and use their quorum links instead.
     pub(super) is_reached: bool,
+    /// How the last link has ended, if the other side accepted it and did not keep it.
+    pub(super) refusal: Option<Refusal>,
+}
+
+/// What has answered at a member's address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Refusal {
+    /// A server with this other id.
+    OtherId(ServerId),
+    /// Something that ended the link without a handshake.
+    NoHandshake,
 }
 
 impl MeshPeer {
@@ -36,6 +50,7 @@ impl MeshPeer {
             redial_at: None,
             pause: REDIAL.0,
             is_reached: false,
+            refusal: None,
         }
     }
 }
@@ -47,6 +62,12 @@ impl Links {
             && let Some(peer) = self.mesh.get_mut(&voter)
         {
             peer.is_reached = is_reached;
+        }
+    }
+
+    pub(super) fn note_refusal(&mut self, voter: ServerId, refusal: Option<Refusal>) {
+        if let Some(peer) = self.mesh.get_mut(&voter) {
+            peer.refusal = refusal;
         }
     }
 
@@ -143,6 +164,7 @@ impl Links {
         match self.links[&link].state {
             LinkState::Dialling => {}
             LinkState::Up { since } if has_new_id || now.since(since) > self.link_age_max => {
+                self.note_refusal(to, None);
                 self.close(link);
                 self.dial_election(to);
             }

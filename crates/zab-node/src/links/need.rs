@@ -91,6 +91,21 @@ pub enum Need {
     },
     /// The leader's data does not fit beside files that this server has set aside.
     Space,
+    /// Another server answers at a member's address, so an id or that address must be corrected.
+    #[non_exhaustive]
+    Identity {
+        /// The member.
+        expected: ServerId,
+        /// The id of the server that answers.
+        found: ServerId,
+    },
+    /// Other servers accept this one's connections, and end them before the handshake. Both sides
+    /// must agree on TLS and authentication.
+    #[non_exhaustive]
+    Handshake {
+        /// Those servers.
+        servers: Vec<ServerId>,
+    },
 }
 
 impl Need {
@@ -114,6 +129,8 @@ impl Need {
             Need::Migration => "migration",
             Need::NotWhole { .. } => "not-whole",
             Need::Space => "space",
+            Need::Identity { .. } => "identity",
+            Need::Handshake { .. } => "handshake",
         }
     }
 
@@ -140,6 +157,13 @@ impl Need {
             Need::Vote,
             Need::Membership,
             Need::Listing {
+                servers: servers.clone(),
+            },
+            Need::Identity {
+                expected: ServerId(3),
+                found: leader,
+            },
+            Need::Handshake {
                 servers: servers.clone(),
             },
             Need::History { servers },

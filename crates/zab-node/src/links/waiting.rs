@@ -1,6 +1,7 @@
 //! Diagnoses why a server does not serve or has no vote, and schedules reports for the operator.
 
-use super::{Links, Need, Waiting};
+use super::mesh::{REFUSAL_MAX, Refusal};
+use super::{LinkState, Links, Need, Waiting};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -65,6 +66,9 @@ struct Peers {
     present: Vec<(ServerId, Notification)>,
     other_history: Vec<ServerId>,
     not_listing: Vec<ServerId>,
+    /// Each with the id that answers at its address.
+    other_id: Vec<(ServerId, ServerId)>,
+    without_handshake: Vec<ServerId>,
     unreachable: Vec<ServerId>,
 }
 
@@ -79,7 +83,12 @@ impl Peers {
     }
 
     fn refusing(&self) -> impl Iterator<Item = ServerId> {
-        self.other_history.iter().chain(&self.not_listing).copied()
+        let refusing = self.other_history.iter().chain(&self.not_listing);
+        let misplaced = self.other_id.iter().map(|(expected, _)| expected);
+        refusing
+            .chain(misplaced)
+            .chain(&self.without_handshake)
+            .copied()
     }
 
     fn refusal(&self) -> Option<Need> {
@@ -87,8 +96,16 @@ impl Peers {
             let servers = self.other_history.clone();
             return Some(Need::History { servers });
         }
-        let servers = self.not_listing.clone();
-        (!servers.is_empty()).then_some(Need::Listing { servers })
+        // A wrong id also explains why others refuse a server.
+        if let Some(&(expected, found)) = self.other_id.first() {
+            return Some(Need::Identity { expected, found });
+        }
+        if !self.not_listing.is_empty() {
+            let servers = self.not_listing.clone();
+            return Some(Need::Listing { servers });
+        }
+        let servers = self.without_handshake.clone();
+        (!servers.is_empty()).then_some(Need::Handshake { servers })
     }
 }
 
@@ -196,14 +213,21 @@ impl Links {
         for (id, peer) in &self.mesh {
             let heard = self.wait.last_heard.get(id);
             let heard = heard.filter(|(at, _)| now.since(*at) <= self.wait.silence_max);
-            match heard.map(|(_, heard)| *heard) {
-                Some(Heard::OtherHistory) => peers.other_history.push(*id),
-                Some(Heard::NotListed) => peers.not_listing.push(*id),
+            let has_lasted = |link| match self.links[&link].state {
+                LinkState::Up { since } => now.since(since) >= REFUSAL_MAX,
+                LinkState::Dialling => false,
+            };
+            let refusal = peer.refusal.filter(|_| !peer.link.is_some_and(has_lasted));
+            match (heard.map(|(_, heard)| *heard), refusal) {
+                (Some(Heard::OtherHistory), _) => peers.other_history.push(*id),
+                (Some(Heard::NotListed), _) => peers.not_listing.push(*id),
                 _ if self.observes() && peer.is_reached => {}
-                Some(Heard::Notification(said)) if peer.is_reached => {
+                (Some(Heard::Notification(said)), _) if peer.is_reached => {
                     peers.present.push((*id, said));
                 }
-                Some(Heard::Notification(_)) | None => peers.unreachable.push(*id),
+                (_, Some(Refusal::OtherId(found))) => peers.other_id.push((*id, found)),
+                (_, Some(Refusal::NoHandshake)) => peers.without_handshake.push(*id),
+                (_, None) => peers.unreachable.push(*id),
             }
         }
         peers

@@ -189,6 +189,12 @@ fn advice(need: &Need) -> &'static str {
         Need::Listing { .. } => {
             "other nodes do not list this one at its address; correct their lists"
         }
+        Need::Identity { .. } => {
+            "another node answers at a member's address; check the ids first, and then the addresses"
+        }
+        Need::Handshake { .. } => {
+            "other nodes end this one's connections before the handshake; check that all agree on TLS"
+        }
         Need::History { .. } => {
             "other nodes have another history; check the addresses and directories"
         }

@@ -153,6 +153,14 @@ impl Ensemble {
                 let is_quorum = is_quorum_of(intact.into_iter(), members);
                 (is_quorum, "a quorum has its data")
             }
+            Need::Identity { expected, .. } => {
+                let is_false = is_healed && has_redialled && agrees(expected);
+                (is_false, "that server is at its address")
+            }
+            Need::Handshake { servers, .. } => {
+                let is_false = is_healed && has_redialled && servers.iter().any(agrees);
+                (is_false, "it can connect to one of them")
+            }
             Need::Listing { servers } => (servers.iter().any(agrees), "one of them lists it"),
             Need::History { servers } => {
                 let is_empty = |it: &Replica| it.summary().last.0 == 0 && it.history_id().is_none();
@@ -206,6 +214,8 @@ fn counter(need: &Need) -> &'static str {
         Need::Vote => "reason: vote",
         Need::Membership => "reason: membership",
         Need::Listing { .. } => "reason: listing",
+        Need::Identity { .. } => "reason: identity",
+        Need::Handshake { .. } => "reason: handshake",
         Need::History { .. } => "reason: history",
         Need::Memory { .. } => "reason: memory",
         Need::NotWhole { .. } => "reason: not-whole",

@@ -28,6 +28,7 @@ pub(super) fn doubts_address(replica: &Replica, peer: ServerId) -> bool {
     };
     clauses.next().is_some_and(names_peer)
         && clauses.next().is_some_and(|it| it.contains("`server.N`"))
+        || message.contains(&format!("`server.{peer}` line"))
 }
 
 impl Ensemble {

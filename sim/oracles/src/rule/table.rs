@@ -632,7 +632,7 @@ rules! {
     Availability {
         QuorumServes Q1 Liveness "quorum serves"
             "every server that runs and is connected leads or follows within 10 `syncLimit`, and a voter that serves has a vote within 4 more"
-            "eight times per tick, counted from its start, or from the loss of the leader that it follows or is joining";
+            "eight times per tick, counted from its start, or from the crash or isolation of the leader that it follows or is joining";
         LeaderKept Q2 Liveness "leader kept"
             "a sound leader keeps its epoch and its sound learners"
             "as Q1";
