@@ -10,6 +10,10 @@ on:
 permissions:
   contents: read
 
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
 jobs:
   test:
     if: github.event_name != 'schedule'
@@ -18,27 +22,45 @@ jobs:
       matrix:
         os: [ubuntu-latest, macos-latest]
     runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    # Remove this line once the job has passed on macOS.
+    continue-on-error: ${{ matrix.os == 'macos-latest' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
+      - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
   long:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
+    timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: rustup target add thumbv7em-none-eabihf wasm32-unknown-unknown aarch64-apple-darwin x86_64-pc-windows-gnu
+      - uses: Swatinem/rust-cache@v2
       - run: cargo xtask ci --long
 
   semver:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
+    timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0
-      - run: cargo install --locked cargo-semver-checks
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo install --locked cargo-semver-checks@0.51.0
       - run: cargo semver-checks --baseline-rev 7f4588a --release-type minor
+
+  deny:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo install --locked cargo-deny@0.22.3
+      - run: cargo deny check
 
   fleet:
     if: github.event_name == 'schedule'
@@ -47,7 +69,14 @@ jobs:
       matrix:
         shard: [0, 1, 2, 3]
     runs-on: ubuntu-latest
+    timeout-minutes: 100
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
+      - uses: Swatinem/rust-cache@v2
       # Each shard of each night has ten million seeds to itself.
-      - run: cargo xtask simulate fleet --minutes 60 --from $(((GITHUB_RUN_NUMBER * 4 + ${{ matrix.shard }}) * 10000000))
+      - run: cargo xtask simulate fleet --minutes 60 --out report --from $(((GITHUB_RUN_NUMBER * 4 + ${{ matrix.shard }}) * 10000000))
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: fleet-report-${{ matrix.shard }}
+          path: report

@@ -13,7 +13,6 @@ use std::error::Error;
 use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
-use std::process::Command;
 use support::handshake;
 use tempfile::TempDir;
 use tls::{Acceptor, Connector, HostLookup, Password, Store, Stores, TlsError, TlsOptions};
@@ -36,10 +35,13 @@ fn assert_refused<T>(outcome: Result<T, impl ToString>, expected: &str) {
 
 /// The suite `certificates` of `cargo xtask interop` runs all cases, and checks Apache's verdicts
 /// too.
+// The script needs OpenSSL 3 and Bash 4.4.
 #[test]
+#[cfg(target_os = "linux")]
 fn openssl_certificates_get_the_expected_verdict() {
     let folder = tempfile::tempdir().unwrap();
-    let mut script = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/matrix.sh"));
+    let mut script =
+        std::process::Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/matrix.sh"));
     let made = script.arg(folder.path()).arg("quick").output().unwrap();
     assert!(
         made.status.success(),

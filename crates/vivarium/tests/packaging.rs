@@ -150,19 +150,32 @@ fn the_manifest_uses_the_image_that_the_dockerfile_says_to_build() {
 }
 
 #[test]
-fn zk_server_stop_does_not_wait_for_a_zombie() {
-    let home = TestDir::new();
-    home.config("dataDir=DATA\n");
-    fs::create_dir_all(home.data()).unwrap();
+fn zk_server_stops_only_its_own_server_and_does_not_wait_for_a_zombie() {
+    let (home, other) = (TestDir::new(), TestDir::new());
+    let mut stranger = Process::serve(&other.standalone(""));
     // The child stays a zombie until the script has finished.
-    let mut server = Command::new("sleep").arg("600").spawn().unwrap();
+    let server = Process::serve(&home.standalone(""));
     let pid_file = home.data().join("zookeeper_server.pid");
-    fs::write(&pid_file, server.id().to_string()).unwrap();
     let directory = home.path().display().to_string();
-    let (code, out, _) = script("bin/zkServer.sh", &["--config", &directory, "stop"], &[]);
-    assert_eq!((code, &*out), (0, "Stopping zookeeper ... STOPPED\n"));
+    let stop = |pid: u32| {
+        fs::write(&pid_file, pid.to_string()).unwrap();
+        script("bin/zkServer.sh", &["--config", &directory, "stop"], &[]).1
+    };
+    assert!(stop(stranger.pid()).contains("no zookeeper to stop"));
+    assert_eq!(stop(server.pid()), "Stopping zookeeper ... STOPPED\n");
     assert!(!pid_file.exists());
-    assert!(!server.wait().unwrap().success());
+    crate::support::shell_ok(&stranger.address(), &["ls", "/"]);
+    stranger.stop();
+}
+
+#[test]
+fn zk_server_says_why_a_start_has_failed() {
+    let home = TestDir::new();
+    home.config("dataDir=DATA\nclientPort=0\ntickTime=soon\n");
+    let directory = home.path().display().to_string();
+    let (code, _, stderr) = script("bin/zkServer.sh", &["--config", &directory, "start"], &[]);
+    assert!(code == 1 && stderr.contains("zookeeper.out"), "{stderr}");
+    assert!(stderr.contains("tickTime"), "{stderr}");
 }
 
 #[test]

@@ -24,7 +24,9 @@ if [ ${#directories[@]} -gt 0 ]; then
     data=${directories[${#directories[@]} - 1]}
 else
     file=${ZOOCFG:-zoo.cfg}
-    case $file in */*) ;; *) file=${ZOOCFGDIR:-${ZOO_CONF_DIR:-/etc/vivarium}}/$file ;; esac
+    directory=$(dirname "$0")/../conf
+    [ -f "$directory/$file" ] || directory=/etc/vivarium
+    case $file in */*) ;; *) file=${ZOOCFGDIR:-${ZOO_CONF_DIR:-$directory}}/$file ;; esac
     # The last value of dataDir, without the escapes of a properties file.
     data=$(sed -n 's/[[:space:]]*$//; s/\\\(.\)/\1/g; s/^[[:space:]]*dataDir[[:space:]=:]\{1,\}//p' "$file" | tail -n 1)
     [ -n "$data" ] || fail "cannot find dataDir in $file; set ZOOCFGDIR, or pass the directory"

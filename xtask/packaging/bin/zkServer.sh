@@ -36,7 +36,9 @@ if [ "${1-}" = --config ]; then
     shift 2
 fi
 # The image names its directory by the second variable.
-directory=${ZOOCFGDIR:-${ZOO_CONF_DIR:-/etc/vivarium}}
+directory=$(dirname "$0")/../conf
+[ -f "$directory/${ZOOCFG:-zoo.cfg}" ] || directory=/etc/vivarium
+directory=${ZOOCFGDIR:-${ZOO_CONF_DIR:-$directory}}
 # Apache's script runs these first: they may have flags of the server, such as its JAAS file. They are written for bash,
 # and variables in them may be unset.
 set +u
@@ -55,14 +57,23 @@ if [ "$command" != version ]; then tell "Using config: $file"; fi
 data=$(sed -n 's/[[:space:]]*$//; s/\\\(.\)/\1/g; s/^[[:space:]]*dataDir[[:space:]=:]\{1,\}//p' "$file" 2>/dev/null | tail -n 1)
 pid_file=${ZOOPIDFILE:-$data/zookeeper_server.pid}
 pid=$(cat "$pid_file" 2>/dev/null)
-# A process that has ended still takes signals until its parent asks for it. The first process of many containers never
-# does that.
+# After a reboot, another process may have the id. One that has ended has no arguments, even if it still takes signals
+# because the first process of a container never asks for it.
 is_running() {
-    [ -n "$pid" ] && kill -0 "$pid" 2>/dev/null || return 1
-    case $(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null) in Z*) return 1 ;; esac
+    local arguments config
+    case $pid in '' | *[!0-9]*) return 1 ;; esac
+    if [ -d /proc/self ]; then
+        arguments=$({ tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null)
+    else
+        arguments=$(ps -ww -p "$pid" -o args= 2>/dev/null)
+    fi
+    case $arguments in *' serve '*) config=${arguments#* serve } config=${config% } ;; *) return 1 ;; esac
+    case $config in /*) ;; *) config=/proc/$pid/cwd/$config ;; esac
+    [ "$config" -ef "$file" ]
 }
 
 start() {
+    [ -r "$file" ] || { tell "cannot read $file; pass its directory with --config, or set ZOOCFGDIR" && exit 1; }
     say 'Starting zookeeper ... '
     if is_running; then
         echo "already running as process $pid."
@@ -71,14 +82,18 @@ start() {
     logs=${ZOO_LOG_DIR:-$data}
     umask 027
     mkdir -p "$data" "$logs"
-    nohup "$program" serve "$file" >>"$logs/${ZOO_LOG_FILE:-zookeeper.out}" 2>&1 </dev/null &
+    log=$logs/${ZOO_LOG_FILE:-zookeeper.out}
+    case $file in /*) ;; *) file=$PWD/$file ;; esac
+    nohup "$program" serve "$file" >>"$log" 2>&1 </dev/null &
     pid=$!
     echo "$pid" >"$pid_file"
     sleep 1
     if is_running; then
         echo STARTED
     else
+        rm -f "$pid_file"
         echo 'FAILED TO START'
+        tell "The last line of $log: $(tail -n 1 "$log")"
         exit 1
     fi
 }
@@ -86,10 +101,12 @@ start() {
 stop() {
     say 'Stopping zookeeper ... '
     if is_running; then
-        kill "$pid"
+        kill "$pid" || exit 1
         while is_running; do sleep 0.1; done
         rm -f "$pid_file"
         echo STOPPED
+    elif [ -n "$pid" ]; then
+        echo "no zookeeper to stop (process $pid, which $pid_file names, is no server of $file)"
     else
         echo "no zookeeper to stop (could not find file $pid_file)"
     fi

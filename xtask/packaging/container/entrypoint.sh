@@ -26,8 +26,9 @@ refuse() {
     echo "cannot start: $*" >&2
     exit 2
 }
-is_on() { [[ ${1,,} =~ ^(yes|true|1)$ ]]; }
-is_off() { [[ ${1,,} =~ ^(no|false|0|off)$ ]]; }
+upper() { printf %s "$1" | tr '[:lower:]' '[:upper:]'; }
+is_on() { [[ -n $1 && $(upper "$1") =~ ^(YES|TRUE|1)$ ]]; }
+is_off() { [[ -n $1 && $(upper "$1") =~ ^(NO|FALSE|0|OFF)$ ]]; }
 has_users() { is_on "${ZOO_ENABLE_AUTH-}" && [ -n "${ZOO_SERVER_USERS-}" ]; }
 is_mounted() { grep -Eq "^[^ ]* $1 " "${VIVARIUM_MOUNTS:-/proc/mounts}" 2>/dev/null; }
 # Bitnami's lists are separated by commas, semicolons or white space.
@@ -155,7 +156,12 @@ quorum_jaas() {
 write_credentials() {
     has_users || is_on "${ZOO_ENABLE_QUORUM_AUTH-}" || return 0
     # The config directory may be a read-only mount, and a mounted zoo.cfg may have its own files of these names.
-    if is_generated && [ -w "$conf" ]; then secrets=$conf; else secrets=$(mktemp -d); fi
+    if is_generated && [ -w "$conf" ]; then
+        secrets=$conf
+    else
+        secrets=$(mktemp -d 2>/dev/null) ||
+            refuse "the SASL passwords need a writable ${TMPDIR:-/tmp}; mount a tmpfs or an emptyDir there, or set TMPDIR"
+    fi
     if has_users; then
         (umask 077 && users ZOO_SERVER >"$secrets/users")
         SERVER_JVMFLAGS="-Dzookeeper.sasl.usersFile=$secrets/users ${SERVER_JVMFLAGS-}"
@@ -179,7 +185,7 @@ put_stores() {
     local store property name
     for store in keyStore trustStore; do
         for property in location:FILE password:PASSWORD type:TYPE; do
-            name=$2_${store^^}_${property#*:}
+            name=$2_$(upper "$store")_${property#*:}
             put "$1.$store.${property%:*}" "${!name-}"
         done
     done
@@ -244,7 +250,8 @@ configuration() {
     # The container's own name may resolve only some time after it starts.
     if uses_bitnami; then put electionPortBindRetry 0; fi
     # The console on the admin port shows znodes, so it must not be more exposed than the plaintext client port.
-    if [[ $listed$extra =~ (clientPortAddress=|\;)(127\.|localhost|\[?::1) ]]; then admin_address=127.0.0.1; fi
+    local loopback='(clientPortAddress=|;)(127\.|localhost|\[?::1)'
+    if [[ $listed$extra =~ $loopback ]]; then admin_address=127.0.0.1; fi
     if [[ $extra$'\n' = *clientPortAddress=$'\n'* || $listed = *';:'* ]]; then admin_address=127.0.0.1; fi
     put_switch admin.enableServer "${ZOO_ADMINSERVER_ENABLED:-${ZOO_ENABLE_ADMIN_SERVER:-yes}}"
     put admin.serverPort "${ZOO_ADMIN_SERVER_PORT_NUMBER-}"
@@ -338,7 +345,7 @@ may_source() {
 
 serve() {
     local verbosity=() level=${ZOO_LOG_LEVEL-} script
-    case ${level^^} in
+    case $(upper "$level") in
     TRACE | DEBUG | ALL) verbosity=(--verbose) ;;
     WARN | ERROR | FATAL | OFF) verbosity=(--quiet) ;;
     esac

@@ -2,8 +2,10 @@
 #
 # No image is published. Build one in the root of the repository, and load it into your cluster's nodes (`kind load
 # docker-image`, `minikube image load`), or push it to your registry and change `image` below:
-#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.1.4 .
+#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.1.5 .
 #   kubectl apply -f xtask/packaging/kubernetes/vivarium.yaml
+#
+# To scale, change `replicas` and ZOO_SERVERS, apply, and run `kubectl delete pods -l app=vivarium`. See docs/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -45,6 +47,8 @@ spec:
   serviceName: vivarium-servers
   replicas: 3
   podManagementPolicy: Parallel
+  # DNS may cache a pod's old address for so long.
+  minReadySeconds: 30
   selector:
     matchLabels: { app: vivarium }
   template:
@@ -55,7 +59,12 @@ spec:
         prometheus.io/port: "7000"
     spec:
       terminationGracePeriodSeconds: 10
-      securityContext: { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -66,8 +75,12 @@ spec:
                   matchLabels: { app: vivarium }
       containers:
         - name: vivarium
-          image: localhost/vivarium:0.1.4
+          image: localhost/vivarium:0.1.5
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           # The server ID is the pod's ordinal plus 1.
           command:
             - sh
@@ -111,8 +124,10 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: configuration, mountPath: /conf }
+            - { name: temporary, mountPath: /tmp }
       volumes:
         - { name: configuration, emptyDir: {} }
+        - { name: temporary, emptyDir: {} }
   volumeClaimTemplates:
     - metadata:
         name: data
