@@ -4,6 +4,7 @@
 
 mod case;
 mod cases;
+mod chart;
 mod cluster;
 mod etcd;
 mod figures;

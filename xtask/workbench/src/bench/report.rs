@@ -4,7 +4,7 @@ use super::case::{Case, Method};
 use super::figures::{Metric, Metrics};
 use super::goals::{Outcome, Results, Verdict};
 use super::programs::Product;
-use super::{markdown, page};
+use super::{chart, markdown, page};
 use crate::process::target;
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
@@ -121,16 +121,21 @@ impl Report {
         Ok(serde_json::to_string_pretty(&all)?)
     }
 
-    /// Writes the Markdown table, the HTML page and the JSON, and says where they are.
+    /// Writes the Markdown table, the HTML page, the JSON and the chart, and says where they are.
     pub(super) fn write(&self, is_full: bool) -> Result<String> {
         let folder = target().join("bench");
         fs::create_dir_all(&folder)?;
         let names = if is_full {
-            ["results.md", "report.html", "bench.json"]
+            ["results.md", "report.html", "bench.json", "chart.svg"]
         } else {
-            ["some.md", "some.html", "some.json"]
+            ["some.md", "some.html", "some.json", "some.svg"]
         };
-        let texts = [markdown::render(self), page::render(self), self.json()?];
+        let texts = [
+            markdown::render(self),
+            page::render(self),
+            self.json()?,
+            chart::render(self),
+        ];
         for (name, text) in names.iter().zip(texts) {
             let path = folder.join(name);
             fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
@@ -204,7 +209,9 @@ Memory: 24 GiB.
             (Product::Floor, rounds([1.0; 3])),
         ]));
         let rows = vec![Row::new(&case, results)];
-        let text = markdown::render(&Report { rows, ..report() });
+        let report = Report { rows, ..report() };
+        let (text, chart) = (markdown::render(&report), chart::render(&report));
+        assert!(chart.contains(">3x Apache<") && chart.contains(">0.5x etcd<"));
         let expected = "\
 | writes, 1 x 1 | CPU time | 4 µs (2 to 6) | Apache | 12 µs | 3x (2 to 6) |
 | | | | etcd | 2 µs (1 to 3) | 0.5x |

@@ -42,9 +42,9 @@ impl Table {
         row.split_once(prefix)?.1.split('`').next()
     }
 
-    /// Records the rule's id and name; its sentence is in `sim/oracles.md`.
+    /// Records the rule's id; its name and sentence are in `sim/oracles.md`.
     pub(super) fn set_rule(&mut self, name: &str, rule: &str) {
-        let title = rule.split_once(':').map_or(rule, |(title, _)| title);
+        let title = rule.split(' ').next().unwrap_or(rule);
         for row in self.0.iter_mut().filter(|line| name_in(line) == Some(name)) {
             if let Some((front, _)) = row.trim_end_matches('|').rsplit_once('|') {
                 *row = format!("{front}| {title} |");
@@ -75,6 +75,6 @@ mod tests {
         assert_eq!(table.tested_by("a"), None);
         assert_eq!(table.tested_by("ab"), Some("wal"));
         table.set_rule("a", "S2 new: a sentence");
-        assert_eq!(table.0, ["| `a` | x | | S2 new |", rows[1]]);
+        assert_eq!(table.0, ["| `a` | x | | S2 |", rows[1]]);
     }
 }
