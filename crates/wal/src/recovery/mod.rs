@@ -87,8 +87,8 @@ impl Wal {
 
     /// Prepares a stopped server's data to bootstrap a new ensemble, after its ensemble was lost or
     /// it ran standalone. If all other servers start empty, they adopt its history once every
-    /// server is connected. The promise is kept, so that the server may still rejoin the old
-    /// ensemble as a member.
+    /// server is connected. The promise rises by 10,000 epochs, so that no zxid is reused. The
+    /// server may still rejoin the old ensemble as a member.
     ///
     /// Another server's data becomes that of `me`. With it, the server can rejoin the old ensemble
     /// only like one that lost its disk.
