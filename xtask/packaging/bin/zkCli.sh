@@ -10,8 +10,9 @@ variable() {
 
 # As in Bitnami's image, log in as ZOO_CLIENT_USER unless the caller chooses other credentials.
 user=$(variable ZOO_CLIENT_USER) enabled=$(variable ZOO_ENABLE_AUTH)
+yes='^([Yy][Ee][Ss]|[Tt][Rr][Uu][Ee]|1)$'
 other_credentials=' --user| --jaas|auth\.login\.config|sasl\.client=false'
-if [[ -n $user && $enabled =~ ^([Yy][Ee][Ss]|[Tt][Rr][Uu][Ee]|1)$ ]] &&
+if [[ -n $user && $enabled =~ $yes ]] &&
     ! [[ " $* ${CLIENT_JVMFLAGS-}" =~ $other_credentials ]]; then
     exec "$program" shell --user "$user" --password-file <(variable ZOO_CLIENT_PASSWORD) "$@"
 fi

@@ -27,8 +27,9 @@ refuse() {
     exit 2
 }
 upper() { printf %s "$1" | tr '[:lower:]' '[:upper:]'; }
-is_on() { [[ -n $1 && $(upper "$1") =~ ^(YES|TRUE|1)$ ]]; }
-is_off() { [[ -n $1 && $(upper "$1") =~ ^(NO|FALSE|0|OFF)$ ]]; }
+is_on() { case $1 in [Yy][Ee][Ss] | [Tt][Rr][Uu][Ee] | 1) ;; *) return 1 ;; esac; }
+is_off() { case $1 in [Nn][Oo] | [Ff][Aa][Ll][Ss][Ee] | 0 | [Oo][Ff][Ff]) ;; *) return 1 ;; esac; }
+matches() { [[ $1 =~ $2 ]]; }
 has_users() { is_on "${ZOO_ENABLE_AUTH-}" && [ -n "${ZOO_SERVER_USERS-}" ]; }
 is_mounted() { grep -Eq "^[^ ]* $1 " "${VIVARIUM_MOUNTS:-/proc/mounts}" 2>/dev/null; }
 # Bitnami's lists are separated by commas, semicolons or white space.
@@ -50,7 +51,7 @@ check_unknown_variables() {
     local name
     for name in "${!ZOO_@}"; do
         [[ " ${BITNAMI_VARIABLES[*]} ${OTHER_VARIABLES[*]} " != *" $name "* && $name != ZOO_CFG_* ]] || continue
-        if [[ $name =~ AUTH|SASL|SSL|TLS ]] && is_on "${!name}"; then
+        if matches "$name" 'AUTH|SASL|SSL|TLS' && is_on "${!name}"; then
             refuse "$name looks like a security setting, but this image has no such variable"
         fi
         if [ -n "${!name}" ]; then echo "$name has no effect in this image" >&2; fi
@@ -177,7 +178,7 @@ GENERATED='# Generated from the environment variables of the container.'
 is_generated() { [ ! -e "$file" ] || grep -qxF "$GENERATED" "$file"; }
 
 # Prints a line of zoo.cfg unless the value is empty. An empty address is kept, because it means loopback.
-put() { if [[ -n $2 || $1 =~ (PortAddress|serverAddress|httpHost)$ ]]; then printf '%s=%s\n' "$1" "${2//\\/\\\\}"; fi; }
+put() { if [ -n "$2" ] || matches "$1" '(PortAddress|serverAddress|httpHost)$'; then printf '%s=%s\n' "$1" "${2//\\/\\\\}"; fi; }
 put_switch() { if is_on "$2"; then put "$1" true; else put "$1" "${2:+false}"; fi; }
 
 # put_stores KEY_PREFIX VARIABLE_PREFIX
@@ -250,8 +251,7 @@ configuration() {
     # The container's own name may resolve only some time after it starts.
     if uses_bitnami; then put electionPortBindRetry 0; fi
     # The console on the admin port shows znodes, so it must not be more exposed than the plaintext client port.
-    local loopback='(clientPortAddress=|;)(127\.|localhost|\[?::1)'
-    if [[ $listed$extra =~ $loopback ]]; then admin_address=127.0.0.1; fi
+    if matches "$listed$extra" '(clientPortAddress=|;)(127\.|localhost|\[?::1)'; then admin_address=127.0.0.1; fi
     if [[ $extra$'\n' = *clientPortAddress=$'\n'* || $listed = *';:'* ]]; then admin_address=127.0.0.1; fi
     put_switch admin.enableServer "${ZOO_ADMINSERVER_ENABLED:-${ZOO_ENABLE_ADMIN_SERVER:-yes}}"
     put admin.serverPort "${ZOO_ADMIN_SERVER_PORT_NUMBER-}"
