@@ -24,7 +24,7 @@ pub use notice::Notice;
 pub use settings::{Settings, StartError};
 
 use crate::links::{self, Links, Need, Routes, Waiting};
-use crate::store::{self, Copies, SnapshotPolicy, Store};
+use crate::store::{self, SnapshotPolicy, Store};
 use alloc::collections::VecDeque;
 use auth::PeerAuthRules;
 use backlog::Backlog;
@@ -136,8 +136,9 @@ impl<M: StateMachine> Node<M> {
         (policy.records, policy.jitter) = (settings.snapshot_commands, rng.next_u32());
         (policy.entries_per_record, policy.scrub_interval) = (1, settings.scrub_interval);
         let mut loader = StateLoader::<M>::default();
-        let log = (&settings.wal(), Copies::of(&listed, settings.me));
-        let (store, recovered) = Store::open(log, policy, disk, rng.next_u64(), &mut loader)?;
+        let log = (&settings.wal(), &listed);
+        let (store, recovered) =
+            Store::open_listed(log, policy, disk, rng.next_u64(), &mut loader)?;
         let state = loader.loaded.take().unwrap_or_default();
 
         let former = store.former_members(&listed);

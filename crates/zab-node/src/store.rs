@@ -158,6 +158,33 @@ impl Store {
         new_storage_id: u64,
         loader: &mut dyn Loader,
     ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
+        Store::recover(config, (copies, 0), policy, disk, new_storage_id, loader)
+    }
+
+    /// As [`Store::open`], for a server whose configuration lists these members, or none if it is
+    /// standalone. Other voters in damaged files count only if they are newer than this list.
+    ///
+    /// # Errors
+    /// As [`Store::open`].
+    pub fn open_listed<D: Disk>(
+        (config, listed): (&WalConfig, &Membership),
+        policy: SnapshotPolicy,
+        disk: &mut D,
+        new_storage_id: u64,
+        loader: &mut dyn Loader,
+    ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
+        let copies = (Copies::of(listed, config.me), listed.version());
+        Store::recover(config, copies, policy, disk, new_storage_id, loader)
+    }
+
+    fn recover<D: Disk>(
+        config: &WalConfig,
+        copies: (Copies, u64),
+        policy: SnapshotPolicy,
+        disk: &mut D,
+        new_storage_id: u64,
+        loader: &mut dyn Loader,
+    ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
         let mut recovery = config.clone();
         if policy.undo_window.is_some() {
             recovery.snapshots_kept = WalConfig::SNAPSHOTS_KEPT_MAX;

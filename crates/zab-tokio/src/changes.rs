@@ -4,7 +4,7 @@ use crate::StopReason;
 use crate::builder::STACK_BYTES;
 use crate::lifecycle::Lifecycle;
 use std::collections::VecDeque;
-use std::panic::resume_unwind;
+use std::panic::{RefUnwindSafe, resume_unwind};
 use std::sync::Arc;
 use std::thread;
 use tokio::sync::watch;
@@ -20,7 +20,7 @@ pub struct Changes<M> {
 }
 
 /// Decodes commands. As a trait object, it spares [`Changes`] the bound that they are `Send`.
-pub(crate) trait Decoder<M>: Send + Sync {
+pub(crate) trait Decoder<M>: Send + Sync + RefUnwindSafe {
     fn decode(&self, change: &zab_node::Change) -> Option<M::Command>
     where
         M: StateMachine;

@@ -13,7 +13,6 @@ use crate::rules::ReconfigRules;
 use alloc::sync::Arc;
 use wal::{Disk, Recovered, RecoveryError, Wal};
 use zab_core::History;
-use zab_node::store::Copies;
 use zk_types::{Membership, Record, RecordBody, Standing, Txn, Zxid, mutant};
 use znode_tree::Tree;
 
@@ -52,12 +51,9 @@ impl State {
         random: &Randomness,
     ) -> Result<Recovery, RecoveryError<D::Error>> {
         let ran_standalone = Wal::claim(disk, config.me)?;
-        let copies = if ran_standalone {
-            Copies::Nowhere
-        } else {
-            Copies::of(listed, config.me)
-        };
-        let open = |disk: &mut D| State::open(Arc::clone(config), parts, copies, disk, random);
+        let nobody = Membership::default();
+        let peers = if ran_standalone { &nobody } else { listed };
+        let open = |disk: &mut D| State::open(Arc::clone(config), parts, peers, disk, random);
         let (mut state, mut recovered) = open(disk)?;
         let is_unlogged = !names_members(&state, &recovered);
         let may_grow = !listed.is_empty() && config.reconfig != ReconfigRules::Disabled;

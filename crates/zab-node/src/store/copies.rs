@@ -15,8 +15,6 @@ pub enum Copies {
     Nowhere,
     /// On the voters that the log names: the configuration file names no other voter.
     WhereTheLogSays,
-    /// Likewise, but only if the log names them in a later version than the file's.
-    WhereTheLogSaysAfter(u64),
     /// On other voters.
     Elsewhere,
 }
@@ -28,8 +26,6 @@ impl Copies {
             Copies::Nowhere
         } else if has_another_voter(listed, me) {
             Copies::Elsewhere
-        } else if listed.version() > 0 {
-            Copies::WhereTheLogSaysAfter(listed.version())
         } else {
             Copies::WhereTheLogSays
         }
@@ -44,17 +40,16 @@ pub(super) struct Found {
     pub(super) former_members: Option<Membership>,
 }
 
-/// Recovers the log. Ignores `config.repair`.
+/// Recovers the log. Ignores `config.repair`. `listed_version` is that of the configured members.
 pub(super) fn recover<D: Disk>(
     config: &WalConfig,
-    copies: Copies,
+    (copies, listed_version): (Copies, u64),
     disk: &mut D,
     new_storage_id: u64,
     loader: &mut dyn Loader,
 ) -> Result<Found, RecoveryError<D::Error>> {
     let (repair, listed_version) = match copies {
-        Copies::Nowhere | Copies::WhereTheLogSays => (Repair::Nobody, 0),
-        Copies::WhereTheLogSaysAfter(version) => (Repair::Nobody, version),
+        Copies::Nowhere | Copies::WhereTheLogSays => (Repair::Nobody, listed_version),
         Copies::Elsewhere => (Repair::Peers, 0),
     };
     let config = WalConfig {
