@@ -15,10 +15,9 @@ use crate::addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress, PortR
 use crate::io::Output;
 use crate::notice::Notice;
 use crate::settings::Settings;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::net::IpAddr;
 use dial::Dials;
 use files::Files;
 use listen::Listeners;
@@ -79,8 +78,6 @@ pub(crate) struct Endpoints {
     /// The contents of the address history file.
     saved: Vec<u8>,
     dials: Dials,
-    /// See [`Endpoints::on_counted`].
-    counted: BTreeMap<ServerId, (IpAddr, Instant)>,
     listeners: Listeners,
     files: Files,
     outputs: VecDeque<Output>,
@@ -110,7 +107,6 @@ impl Endpoints {
             has_served: false,
             routes: Routes::new(me, file, &settings.address_history, &logged),
             saved: settings.address_history.clone(),
-            counted: BTreeMap::new(),
             dials: Dials::new(settings.observer_port),
             listeners: Listeners::new(settings.listen.clone(), file.get(me)),
             files: Files::new(settings.config.tick),
@@ -374,34 +370,22 @@ impl Endpoints {
             .dials
             .routes(&self.addresses(to, links), port, is_observer);
         let mut address = self.dials.choose(now, link, (to, port), routes);
-        // Only votes go to a mere sender's IP address. Any host that can connect could claim to be
-        // the leader, so a quorum link falls back only to a voter that the last leader has counted.
-        let counted = self.counted.get(&to).filter(|(_, until)| now < *until);
-        let counted = counted.map(|(ip, _)| *ip);
-        address.fallback = counted.filter(|ip| address.host.parse() != Ok(*ip));
+        // Only votes go to the sender's IP address. Any host that can connect could claim to be the
+        // leader, so a quorum link never uses the fallback.
         if mutant!(
             "votes-only-to-the-listed-address",
             port == PeerPort::Election,
             false
         ) {
-            address.fallback = self.origin_of(to, links).or(address.fallback);
+            address.fallback = links
+                .election_link_from(to)
+                .and_then(|link| self.dials.origin(link));
         }
         Output::PeerDial {
             link,
             to,
             port,
             address,
-        }
-    }
-
-    fn origin_of(&self, server: ServerId, links: &Links) -> Option<IpAddr> {
-        self.dials.origin(links.election_link_from(server)?)
-    }
-
-    /// The leader counts this voter, so the address that it connects from is good until `until`.
-    pub(crate) fn on_counted(&mut self, voter: ServerId, until: Instant, links: &Links) {
-        if let Some(ip) = self.origin_of(voter, links) {
-            self.counted.insert(voter, (ip, until));
         }
     }
 

@@ -23,9 +23,6 @@ use zk_types::{Instant, ServerId, Standing};
 /// the second ends it.
 const INTERVAL: Duration = Duration::from_millis(950);
 
-/// How long a voter's last seen address is dialled after the leader is lost: a few elections.
-const COUNTED_TICKS: u32 = 5;
-
 /// How long servers keep sampling after the last read of `top`.
 const TOP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -227,10 +224,6 @@ impl Replica {
         if self.roster.is_urgent() || self.monitor.interval_ends <= self.now {
             self.measure();
             self.share_status();
-            let until = self.now + (self.config.tick * COUNTED_TICKS).max(INTERVAL * 3);
-            for voter in self.roster.voting() {
-                self.endpoints.on_counted(voter, until, &self.links);
-            }
             self.publish_top();
             self.report.set_availability(self.availability());
         }
