@@ -84,6 +84,8 @@ impl Checker {
                 config.sessions.local = LocalSessions::UntilEphemeral;
             }
         });
+        // The first leader's container scan runs as soon as the clock moves.
+        ensemble.advance(Duration::from_millis(1));
         let mut sessions = BTreeMap::new();
         let mut clients = Vec::new();
         for id in 0..CLIENTS {

@@ -127,5 +127,7 @@ fn the_model_follows_a_new_leader_that_deletes_a_container() {
         snapshot_txns: 3,
         window_bytes_max: 600,
     };
+    let closing = [calls.clone(), vec![Call::Write(Op::CloseSession)]].concat();
     Checker::new(3, storage, 0, false).run(vec![Step::Burst(vec![(0, calls)]), Step::Expire(0)]);
+    Checker::new(3, storage, 0, false).run(vec![Step::Burst(vec![(0, closing)]), Step::Wait(1)]);
 }
