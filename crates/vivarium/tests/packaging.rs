@@ -152,7 +152,7 @@ fn the_manifest_uses_the_image_that_the_dockerfile_says_to_build() {
 #[test]
 fn zk_server_stops_only_its_own_server_and_does_not_wait_for_a_zombie() {
     let (home, other) = (TestDir::new(), TestDir::new());
-    let mut stranger = Process::serve(&other.standalone(""));
+    let mut unrelated = Process::serve(&other.standalone(""));
     // The child stays a zombie until the script has finished.
     let server = Process::serve(&home.standalone(""));
     let pid_file = home.data().join("zookeeper_server.pid");
@@ -161,11 +161,11 @@ fn zk_server_stops_only_its_own_server_and_does_not_wait_for_a_zombie() {
         fs::write(&pid_file, pid.to_string()).unwrap();
         script("bin/zkServer.sh", &["--config", &directory, "stop"], &[]).1
     };
-    assert!(stop(stranger.pid()).contains("no zookeeper to stop"));
+    assert!(stop(unrelated.pid()).contains("no zookeeper to stop"));
     assert_eq!(stop(server.pid()), "Stopping zookeeper ... STOPPED\n");
     assert!(!pid_file.exists());
-    crate::support::shell_ok(&stranger.address(), &["ls", "/"]);
-    stranger.stop();
+    crate::support::shell_ok(&unrelated.address(), &["ls", "/"]);
+    unrelated.stop();
 }
 
 #[test]
