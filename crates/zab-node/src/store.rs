@@ -145,27 +145,13 @@ pub enum Effect {
 }
 
 impl Store {
-    /// Recovers from `disk`, and leaves the state at the newest snapshot in `loader`. `copies`
-    /// takes the place of `config.repair`. `new_storage_id` should be random; it is used if the
-    /// disk is empty.
+    /// Recovers from `disk`, and leaves the state at the newest snapshot in `loader`. `listed` has
+    /// the members in the server's configuration, or none if it is standalone. They take the place
+    /// of `config.repair`, and other voters in damaged files count only if they are newer.
+    /// `new_storage_id` should be random; it is used if the disk is empty.
     ///
     /// # Errors
     /// When the disk fails, or holds data that this server must not start from.
-    pub fn open<D: Disk>(
-        (config, copies): (&WalConfig, Copies),
-        policy: SnapshotPolicy,
-        disk: &mut D,
-        new_storage_id: u64,
-        loader: &mut dyn Loader,
-    ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
-        Store::recover(config, (copies, 0), policy, disk, new_storage_id, loader)
-    }
-
-    /// As [`Store::open`], for a server whose configuration lists these members, or none if it is
-    /// standalone. Other voters in damaged files count only if they are newer than this list.
-    ///
-    /// # Errors
-    /// As [`Store::open`].
     pub fn open_listed<D: Disk>(
         (config, listed): (&WalConfig, &Membership),
         policy: SnapshotPolicy,
@@ -177,7 +163,7 @@ impl Store {
         Store::recover(config, copies, policy, disk, new_storage_id, loader)
     }
 
-    fn recover<D: Disk>(
+    pub(crate) fn recover<D: Disk>(
         config: &WalConfig,
         copies: (Copies, u64),
         policy: SnapshotPolicy,

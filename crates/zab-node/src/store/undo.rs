@@ -20,7 +20,7 @@ impl Store {
     /// Lets the time before this start count towards the undo window. Otherwise, whatever a start
     /// finds counts as new, and a server that restarts often never releases it.
     ///
-    /// Call this right after [`Store::open`], with the `records` that it has recovered. `age_of`
+    /// Call this right after [`Store::open_listed`], with the `records` that it found. `age_of`
     /// says how long ago a record was written, if the record has a time.
     pub fn date_snapshots<D: Disk>(
         &mut self,
