@@ -225,7 +225,7 @@ impl Replica {
                 self.links.on_bytes(now, link, bytes);
             }
             Input::PeerClosed { link } => {
-                self.endpoints.dials().on_lost(link);
+                self.endpoints.on_lost(link, &self.links);
                 self.roster.mark_urgent();
                 self.links.on_closed(now, link);
             }

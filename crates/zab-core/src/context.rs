@@ -43,6 +43,8 @@ pub(crate) struct Context {
     links_dialled: u64,
     /// Voters that a peer reported from a newer configuration than this server's.
     pub(crate) hinted: BTreeSet<ServerId>,
+    /// See [`crate::io::Input::NeverDialled`].
+    pub(crate) was_never_dialled: bool,
     pub(crate) marks: Marks,
     /// The voters that have said since this election began that they are no members.
     pub(crate) lost: ServerSet,
@@ -137,6 +139,7 @@ impl Context {
             to_notify: ServerSet::EMPTY,
             links_dialled: 0,
             hinted: BTreeSet::new(),
+            was_never_dialled: false,
             marks: Marks::default(),
             lost: ServerSet::EMPTY,
             origin,
@@ -567,7 +570,7 @@ impl core::hash::Hash for Context {
         hash! {
             me, store, timers, history, first_members, role, round, epoch_floor, to_notify,
             links_dialled, hinted, marks, lost, origin, disk_watch, disk_is_stalled, setbacks,
-            has_withdrawn
+            has_withdrawn, was_never_dialled
         }
     }
 }

@@ -43,8 +43,8 @@ pub(crate) enum Event {
     /// The term of a leader that this server joined has ended before it was established.
     TermFailed(ServerId),
     OwnTermFailed(ServerId),
-    /// This server was elected, but no quorum connected. Peers may receive its votes and still be
-    /// unable to dial it.
+    /// This server was elected but no quorum connected, or no peer has ever dialled it. Peers may
+    /// receive its votes and still be unable to dial it.
     NobodyCame {
         until: Instant,
     },

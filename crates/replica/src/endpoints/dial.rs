@@ -35,6 +35,8 @@ pub(crate) struct Dials {
     unanswered: BTreeMap<LinkId, Attempt>,
     /// Where accepted links come from.
     origins: BTreeMap<LinkId, IpAddr>,
+    /// Where each server's last election link came from, once that server has closed it.
+    last_seen: BTreeMap<ServerId, IpAddr>,
 }
 
 #[derive(Clone, Copy)]
@@ -124,6 +126,15 @@ impl Dials {
         self.origins.get(&link).copied()
     }
 
+    pub(super) fn last_seen(&self, server: ServerId) -> Option<IpAddr> {
+        self.last_seen.get(&server).copied()
+    }
+
+    pub(super) fn remember_origin(&mut self, link: LinkId, server: ServerId) {
+        self.last_seen
+            .extend(self.origin(link).map(|ip| (server, ip)));
+    }
+
     pub(crate) fn on_accepted(&mut self, link: LinkId, ip: Option<IpAddr>) {
         self.origins.extend(ip.map(|ip| (link, ip)));
     }
@@ -152,9 +163,14 @@ impl Dials {
         });
     }
 
-    /// The current route leads to a server that refuses this one.
-    pub(crate) fn on_refused(&mut self, to: ServerId, port: PeerPort) {
+    /// The current route leads to a server that refuses this one. So may the address at which `to`
+    /// was seen, on the link `from` or earlier: a proxy there answers sooner than a distant peer.
+    pub(crate) fn on_refused(&mut self, to: ServerId, port: PeerPort, from: Option<LinkId>) {
         *self.next.entry((to, port)).or_default() += 1;
+        self.last_seen.remove(&to);
+        if let Some(link) = from {
+            self.origins.remove(&link);
+        }
     }
 
     /// This server closed the link.

@@ -377,9 +377,13 @@ impl Endpoints {
             port == PeerPort::Election,
             false
         ) {
-            address.fallback = links
-                .election_link_from(to)
-                .and_then(|link| self.dials.origin(link));
+            let open = links.election_link_from(to);
+            // A callback is for a new process, and tells it whether its name works.
+            let last_seen = self
+                .dials
+                .last_seen(to)
+                .filter(|_| !links.is_callback(link));
+            address.fallback = open.and_then(|link| self.dials.origin(link)).or(last_seen);
         }
         Output::PeerDial {
             link,
@@ -387,6 +391,17 @@ impl Endpoints {
             port,
             address,
         }
+    }
+
+    /// A dial failed, or a peer closed a link that `links` still knows. Voters replace their
+    /// election links when an election begins, which is just when their addresses are needed.
+    pub(crate) fn on_lost(&mut self, link: LinkId, links: &Links) {
+        let is_sender = |(id, _): &(ServerId, _)| links.election_link_from(*id) == Some(link);
+        let sender = self.lists().flat_map(Membership::iter).find(is_sender);
+        if let Some((sender, _)) = sender {
+            self.dials.remember_origin(link, sender);
+        }
+        self.dials.on_lost(link);
     }
 
     /// Whether a dial can only reach an address that the config file has for `server`. Addresses

@@ -117,6 +117,12 @@ impl Server {
         let (now, accepted) = (Instant::ZERO, accepted_link(id));
         self.links.on_accepted(now, accepted, PeerPort::Quorum);
         peer.links.dial_quorum(LinkId(1), ME);
+        self.receive_from(peer, accepted);
+    }
+
+    /// Receives on the link `accepted` what `peer` sends on the one that it has dialled.
+    fn receive_from(&mut self, mut peer: Server, accepted: LinkId) {
+        let now = Instant::ZERO;
         while let Some(effect) = peer.links.poll_effect() {
             if let Effect::Dial { link, .. } = effect {
                 peer.links.on_connected(now, link);
@@ -277,6 +283,49 @@ fn a_failed_dial_moves_on_to_the_next_address_and_a_closed_link_does_not() {
     assert_eq!(server.dial(4, 2, PeerPort::Election), "c:4");
     server.endpoints.dials().on_abandoned(later, LinkId(4));
     assert_eq!(server.dial(5, 2, PeerPort::Election), "b:2");
+}
+
+#[test]
+fn a_vote_goes_to_where_the_peer_connects_from_until_another_server_answers_there() {
+    let file = list(&["a", "b"], 0);
+    let (mut server, mut peer) = (
+        Server::start(&file, &file),
+        Server::with(Settings::new(ServerId(2)), &file, &file),
+    );
+    let (now, accepted, origin) = (Instant::ZERO, accepted_link(2), [192, 0, 2, 7].into());
+    let fallback = |server: &mut Server, port| {
+        let Server {
+            endpoints, links, ..
+        } = server;
+        match endpoints.dial(now, LinkId(9), ServerId(2), port, links) {
+            Output::PeerDial { address, .. } => address.fallback,
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!(fallback(&mut server, PeerPort::Election), None);
+
+    server.endpoints.dials().on_accepted(accepted, Some(origin));
+    server.links.on_accepted(now, accepted, PeerPort::Election);
+    peer.links.ask_voters(now);
+    server.receive_from(peer, accepted);
+    assert_eq!(fallback(&mut server, PeerPort::Election), Some(origin));
+    assert_eq!(fallback(&mut server, PeerPort::Quorum), None);
+
+    server.endpoints.on_lost(accepted, &server.links);
+    server.links.on_closed(now, accepted);
+    assert_eq!(fallback(&mut server, PeerPort::Election), Some(origin));
+
+    let dials = server.endpoints.dials();
+    dials.on_refused(ServerId(2), PeerPort::Election, None);
+    assert_eq!(fallback(&mut server, PeerPort::Election), None);
+}
+
+#[test]
+fn a_server_on_the_disk_of_a_copy_hints_at_its_own_addresses() {
+    let (file, copy) = (list(&["a", "b", "c"], 0), list(&["x", "y", "z"], 7));
+    let server = Server::start(&file, &copy);
+    let book = server.endpoints.address_book(&server.links);
+    assert_eq!(book.newest, Some(list(&["a", "b", "c"], 7)));
 }
 
 #[test]
@@ -503,7 +552,11 @@ fn a_refused_clone_stays_refused_when_its_original_stops_answering() {
 #[cfg(mutants)]
 #[test]
 fn mutants_that_simulated_runs_seldom_reach_are_killed() {
-    let tests: [(&str, fn()); 4] = [
+    let tests: [(&str, fn()); 5] = [
+        (
+            "foreign-addresses-hinted",
+            a_server_on_the_disk_of_a_copy_hints_at_its_own_addresses,
+        ),
         (
             "clone-of-the-leader-admitted",
             a_clone_of_the_leader_is_refused_for_as_long_as_the_leader_sends,

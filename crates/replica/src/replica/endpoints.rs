@@ -53,7 +53,10 @@ impl Replica {
                 self.endpoints.dials().on_abandoned(self.now, link);
                 self.outputs.push_back(Output::PeerClose { link });
             }
-            Effect::Refused { to, port } => self.endpoints.dials().on_refused(to, port),
+            Effect::Refused { to, port } => {
+                let from = self.links.election_link_from(to);
+                self.endpoints.dials().on_refused(to, port, from);
+            }
             Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
             Effect::Hint(voters) => {
                 self.endpoints.on_hint(voters.as_ref());

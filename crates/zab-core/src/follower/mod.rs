@@ -212,6 +212,9 @@ impl Follower {
             {
                 cx.setbacks.on(Event::LeaderWasBehind);
             }
+        } else if core::mem::take(&mut cx.was_never_dialled) {
+            let until = cx.end_of_avoidance(now);
+            cx.setbacks.on(Event::NobodyCame { until });
         }
         if self.link != NO_LINK {
             cx.close(self.link, CloseReason::RoleEnded);

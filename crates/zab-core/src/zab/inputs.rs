@@ -21,6 +21,10 @@ impl Zab {
                 Next::LOOK
             }
             Input::Return => Next::Stay,
+            Input::NeverDialled => {
+                cx.was_never_dialled = true;
+                Next::Stay
+            }
             Input::LearnerSkips { link, zxid } => self.on_learner_skips(link, zxid),
             Input::Notification { .. } | Input::VotersHinted { .. } if cx.has_withdrawn => {
                 Next::Stay

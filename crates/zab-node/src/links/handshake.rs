@@ -76,6 +76,13 @@ impl Links {
             Purpose::ElectionOut { to } => self.on_mesh_link_up(to, id),
             Purpose::QuorumOut { to, protocol } => {
                 self.note_reached(to, true);
+                if mutant!(
+                    "undialled-server-elected",
+                    !self.processes.was_dialled,
+                    false
+                ) {
+                    self.effects.push_back(Effect::Zab(ZabInput::NeverDialled));
+                }
                 self.effects.push_back(Effect::Zab(ZabInput::Connected {
                     link: protocol,
                     peer: to,
@@ -118,11 +125,9 @@ impl Links {
         id: LinkId,
         handshake: &Handshake,
     ) -> Result<(), Rejection> {
-        if handshake
-            .process
-            .as_ref()
-            .is_some_and(|process| process.is_callback)
-        {
+        let is_callback = handshake.process.as_ref().is_some_and(|it| it.is_callback);
+        self.processes.was_dialled |= is_callback || handshake.hello.port == PortKind::Quorum;
+        if is_callback {
             self.reply(id, handshake);
             // Closing could lose the reply, so the peer or the handshake's deadline ends the link.
             let link = self.links.get_mut(&id).expect("the link is open");

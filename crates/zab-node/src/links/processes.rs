@@ -38,6 +38,9 @@ const ADMITTED_MAX: usize = 256;
 #[derive(Clone)]
 pub(super) struct Processes {
     pub(super) incarnation: u64,
+    /// Whether a peer has called this process back, or dialled its quorum port. Only those links
+    /// prove that its listed address works: votes may also go to where its own come from.
+    pub(super) was_dialled: bool,
     callback_timeout: Duration,
     admitted: BTreeMap<ServerId, Admitted>,
     /// The incarnation that last ran beside the one at its server's address. It must answer there
@@ -104,6 +107,7 @@ impl Processes {
     pub(super) fn new(incarnation: u64, tick: Duration) -> Processes {
         Processes {
             incarnation,
+            was_dialled: false,
             callback_timeout: tick.clamp(CALLBACK_MIN, CALLBACK_MAX),
             admitted: BTreeMap::new(),
             clones: BTreeMap::new(),
@@ -118,6 +122,11 @@ impl Processes {
 }
 
 impl Links {
+    /// Whether the link asks which process listens at a server's address.
+    pub fn is_callback(&self, link: LinkId) -> bool {
+        self.processes.callbacks.values().any(|it| it.link == link)
+    }
+
     /// The process that was last admitted as `server`.
     pub(super) fn process(&self, server: ServerId) -> Option<&Process> {
         let admitted = self.processes.admitted.get(&server)?;
