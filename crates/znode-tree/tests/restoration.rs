@@ -449,13 +449,24 @@ fn the_rest_of_the_tree_counts_when_a_subtree_is_restored() {
 
 #[cfg(mutants)]
 #[test]
-fn the_mutant_of_the_forecast_is_found() {
-    let name = "forecast-ignores-the-live-tree";
-    zk_types::activate_mutant(name);
-    let outcome = std::panic::catch_unwind(the_rest_of_the_tree_counts_when_a_subtree_is_restored);
-    zk_types::activate_mutant("");
-    assert!(outcome.is_err());
-    println!("{name}: killed");
+fn mutants_that_simulated_runs_seldom_reach_are_killed() {
+    let tests: [(&str, fn()); 2] = [
+        (
+            "forecast-ignores-the-live-tree",
+            the_rest_of_the_tree_counts_when_a_subtree_is_restored,
+        ),
+        (
+            "restore-drops-an-overflowed-counter",
+            an_existing_node_gets_an_overflowed_counter_of_the_backup,
+        ),
+    ];
+    for (name, test) in tests {
+        zk_types::activate_mutant(name);
+        let outcome = std::panic::catch_unwind(test);
+        zk_types::activate_mutant("");
+        assert!(outcome.is_err(), "{name} survives");
+        println!("{name}: killed");
+    }
 }
 
 #[test]
