@@ -36,13 +36,11 @@ impl Position {
     }
 }
 
-/// Validates epoch segments received from a peer.
+/// Validates epoch segments received from a peer. The first may be of epoch 0, which no leader has:
+/// data that was imported from a standalone Apache server is.
 pub(crate) fn is_well_formed(segments: &EpochSegments) -> bool {
     let lasts = segments.lasts();
     lasts.len() <= EpochSegments::LENGTH_MAX
-        && lasts
-            .first()
-            .is_none_or(|first| *first >= Zxid::marker(zk_types::Epoch(1)))
         && lasts
             .windows(2)
             .all(|pair| pair[0].epoch() < pair[1].epoch())
@@ -238,11 +236,7 @@ mod tests {
         assert!(Position::checked(&segments, Zxid::ZERO, z(2, 2)).is_none());
         assert!(Position::checked(&segments, Zxid::ZERO, z(1, 4)).is_none());
         assert!(Position::checked(&segments, z(2, 1), z(2, 0)).is_none());
-        for lasts in [
-            vec![z(2, 1), z(1, 3)],
-            vec![z(2, 1), z(2, 3)],
-            vec![z(0, 1), z(2, 3)],
-        ] {
+        for lasts in [vec![z(2, 1), z(1, 3)], vec![z(2, 1), z(2, 3)]] {
             let words = postcard::to_allocvec(&lasts).unwrap();
             let segments: EpochSegments = postcard::from_bytes(&words).unwrap();
             assert!(Position::checked(&segments, Zxid::ZERO, Zxid::ZERO).is_none());

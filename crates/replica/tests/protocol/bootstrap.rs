@@ -1,11 +1,15 @@
-//! Disaster recovery with `refound`, which bootstraps a new ensemble from one server's data.
+//! A new ensemble begins from one server's data, after `refound` or an import.
 //! Source: `zab.md` §17.
 
 use crate::support::*;
-use replica::Command;
 use replica::io::Input;
-use wal::{RefoundError, Wal};
-use zk_types::ServerId;
+use replica::{Command, StoredState};
+use session::Sessions;
+use wal::{DataIdentity, RefoundError, Wal};
+use zk_types::{
+    Acl, CreateTxn, Epoch, NodeKind, ServerId, SessionId, Txn, TxnHeader, WallTime, Zxid,
+};
+use znode_tree::{Tree, TreeConfig};
 
 const STORAGE: Storage = Storage {
     snapshot_txns: 5,
@@ -92,6 +96,55 @@ fn a_server_that_ran_alone_becomes_one_of_three() {
     start_all(&mut ensemble);
     assert_all_have(&mut ensemble, "/before");
     assert_survives_each(&mut ensemble);
+}
+
+/// A standalone Apache server numbers all its transactions in epoch 0.
+fn imported_from_standalone_apache(server: ServerId) -> MemoryDisk {
+    let mut tree = Tree::new(TreeConfig::new([0; 2]));
+    for number in 0..20_u8 {
+        let header = TxnHeader::new(SessionId(1), Zxid(u64::from(number) + 2), WallTime(1));
+        let txn = Txn::Create(CreateTxn {
+            path: format!("/imported-{number}").into(),
+            data: None,
+            acl: Acl::open().to_vec(),
+            kind: NodeKind::Persistent,
+            parent_cversion: i32::from(number) + 1,
+            with_stat: false,
+        });
+        tree.apply(&header, &txn, &mut |_| {});
+    }
+    let mut disk = MemoryDisk::default();
+    let identity = DataIdentity {
+        server,
+        storage_id: 7,
+    };
+    let state = StoredState::new(tree, Sessions::default());
+    state
+        .found(&mut disk, identity, Epoch(0))
+        .expect("the disk is empty");
+    disk
+}
+
+#[test]
+fn the_data_of_a_standalone_apache_server_bootstraps_an_ensemble() {
+    for has_run_alone in [false, true] {
+        let mut disk = imported_from_standalone_apache(ServerId(1));
+        if has_run_alone {
+            let mut standalone = stopped(1);
+            *standalone.disk(0) = disk;
+            start_all(&mut standalone);
+            standalone.stop_server(0);
+            disk = std::mem::take(standalone.disk(0));
+        }
+        let mut ensemble = stopped(3);
+        for index in 1..3 {
+            *ensemble.disk(index) = MemoryDisk::default();
+        }
+        *ensemble.disk(0) = disk;
+        start_all(&mut ensemble);
+        assert_all_have(&mut ensemble, "/imported");
+        assert_survives_each(&mut ensemble);
+    }
 }
 
 #[test]
