@@ -44,7 +44,8 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
     if files.logs.is_empty() && !files.has_all_logs {
         log.warn(
             "there is only a snapshot and no transaction log, so any writes after that snapshot are missing; if the \
-             old server has a dataLogDir, import again with --log-dir",
+             old server has a dataLogDir, move the result away and import again, with dataLogDir in the config \
+             file or with --log-dir",
         );
     }
     let mut order = Order::behind(snapshot);

@@ -198,7 +198,14 @@ pub fn table(rows: &[ListedMember]) -> String {
             (None, _) => String::new(),
         };
         let (id, role) = (row.id.to_string(), row.role.to_string());
-        text += &line([&id, &role, &row.mode, &behind, &row.address]);
+        // The server may well answer, and be refused. The JSON keeps its released name.
+        let is_disconnected = row.mode == MemberRole::Unreachable.name();
+        let mode = if is_disconnected {
+            "disconnected"
+        } else {
+            &row.mode
+        };
+        text += &line([&id, &role, mode, &behind, &row.address]);
     }
     text
 }

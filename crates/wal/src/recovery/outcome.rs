@@ -326,7 +326,7 @@ fn without_identity(found: &File) -> String {
     )
 }
 
-fn messages(findings: &[Finding]) -> String {
+pub(super) fn messages(findings: &[Finding]) -> String {
     let messages: Vec<String> = findings.iter().map(ToString::to_string).collect();
     messages.join("; ")
 }

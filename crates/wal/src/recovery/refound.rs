@@ -2,6 +2,7 @@
 //! *promise*: its accepted epoch and its voter state (`Standing`).
 
 use super::access::Access;
+use super::outcome::messages;
 use super::owner::{self, Owner};
 use super::{Recovered, RecoveryError, open_whole, refuse_losses, verdict};
 use crate::format::{names, promise};
@@ -9,23 +10,43 @@ use crate::snapshot::Unread;
 use crate::wal::Opened;
 use crate::{Disk, File, Repair, Wal, WalConfig};
 use alloc::string::String;
+use core::fmt;
 use zk_types::{Epoch, Promise, ServerId, Standing};
 
 /// Why a server's data cannot bootstrap an ensemble.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RefoundError<E> {
     /// The directories hold no transaction.
-    #[error("this server has no data: a new ensemble of empty servers begins without this command")]
     Empty,
     /// Acknowledged records or the promise are lost.
-    #[error(
-        "this server may have lost acknowledged transactions: run this command on another server, or \
-         on a backup of this one"
-    )]
     NotWhole,
     /// The data cannot be read.
-    #[error("{0}")]
     Unusable(#[from] RecoveryError<E>),
+}
+
+// The manual and the servers' advice tell the operator to look for "missing" or "lost".
+impl<E> fmt::Display for RefoundError<E>
+where
+    RecoveryError<E>: fmt::Display,
+{
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            RefoundError::Empty => write!(f, "this server's data is missing"),
+            RefoundError::NotWhole => {
+                write!(f, "this server may have lost acknowledged transactions")
+            }
+            RefoundError::Unusable(RecoveryError::Damaged { findings }) => write!(
+                f,
+                "part of this server's data is lost or unreadable ({})",
+                messages(findings)
+            ),
+            RefoundError::Unusable(error) => return error.fmt(f),
+        }?;
+        f.write_str(
+            "; check its mounts and paths; if they are right, run `refound` only on the other \
+             servers, or on a copy of this one's directories",
+        )
+    }
 }
 
 impl<E> RefoundError<E> {

@@ -40,11 +40,12 @@ export function serverCard(member, isThisServer) {
   const { id, role, address, quorum_address, zxid } = member;
   const status = currentStatus(member);
   const tone = TONES[role] ?? (isServing(member) ? 'good' : 'warn');
+  const label = role === 'unreachable' ? 'disconnected' : role;
   const subtitle = [address ?? quorum_address, isThisServer && 'this server'].filter(Boolean).join(' · ');
   return h(
     'section',
     { class: `card server ${tone}`, 'data-key': `server ${id}`, 'aria-label': `Server ${id}` },
-    h('header', {}, h('div', {}, h('h2', {}, `Server ${id}`), h('small', {}, subtitle)), badge(role, tone)),
+    h('header', {}, h('div', {}, h('h2', {}, `Server ${id}`), h('small', {}, subtitle)), badge(label, tone)),
     ...(status ? [...SERIES.map((series) => figure(series, member)), ...meters(status)] : []),
     !status && placeholder('alert', SILENCE[role] ?? 'No figures yet. Servers of older releases send none.'),
     facts('details', [
