@@ -104,6 +104,17 @@ fn a_partition_with_nobody_on_one_side_is_read_as_it_is_printed() {
 }
 
 #[test]
+fn a_shrunk_partition_may_name_removed_machines() {
+    for text in [
+        "at 5ms: part s1 c9 for 1s if possible",
+        "seed 7 swarm\nat 5ms: part s1 c9 for 1s",
+        "# Found by swarm 0, shrunk from 9 to 5 events.\nat 5ms: part s1 c9 for 1s",
+    ] {
+        Scenario::read(text).expect(text);
+    }
+}
+
+#[test]
 fn an_error_names_the_invalid_line() {
     for (text, line) in [
         ("ensemble 3 servers 1 clients\nfly", 2),
@@ -114,6 +125,8 @@ fn an_error_names_the_invalid_line() {
         ("at 5ms crash s1", 1),
         ("when s1 flies: crash s1", 1),
         ("knob wings = 2", 1),
+        ("knob tick = 100", 1),
+        ("knob servers = 0", 1),
         ("knob tick = \"long\"", 1),
         ("noise latency \"loud\"", 1),
         ("ensemble 0 servers 1 clients", 1),
@@ -123,6 +136,7 @@ fn an_error_names_the_invalid_line() {
         ("\nat 5ms: isolate s9 for 1s", 2),
         ("\nat 5ms: mute s1 s9 for 1s", 2),
         ("\nat 5ms: part c9 for 1s", 2),
+        ("\nat 5ms: part s1 c9 for 1s", 2),
         ("\nat 5ms: pause c9 for 1s if possible", 2),
         ("\nwhen s9 leads: c1 sync /", 2),
         ("\nwhen c9 connected: c1 sync /", 2),

@@ -26,7 +26,7 @@ mod read;
 mod requests;
 
 pub use self::fact::Fact;
-pub use self::machines::unknown_machine;
+pub use self::machines::{drop_unknown_machines, unknown_machine};
 pub use self::read::ReadError;
 pub use self::requests::{print as print_request, print_data};
 use crate::fault::Fault;

@@ -5,8 +5,8 @@ use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
 use client_core::ClientRequest;
 use sim_model::collections::SortedSet;
-use sim_script::fault::{Fault, Injection};
-use sim_script::scenario::unknown_machine;
+use sim_script::fault::Fault;
+use sim_script::scenario::{drop_unknown_machines, unknown_machine};
 use sim_script::script::{Ask, Script};
 
 /// Gaps and durations below this many microseconds are not worth shortening.
@@ -161,6 +161,8 @@ fn shorter(fault: &Fault) -> Vec<Fault> {
 }
 
 fn drop_faults_of_removed_machines(script: &mut Script) {
-    let is_playable = |it: &Injection| unknown_machine(&it.fault, &script.knobs).is_none();
-    script.faults.retain(is_playable);
+    script.faults.retain_mut(|it| {
+        drop_unknown_machines(&mut it.fault, &script.knobs);
+        unknown_machine(&it.fault, &script.knobs).is_none()
+    });
 }

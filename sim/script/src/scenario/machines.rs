@@ -8,9 +8,16 @@ use crate::words::numbered;
 
 pub(super) fn check(scenario: &Scenario) -> Result<(), ReadError> {
     let knobs = &scenario.script.knobs;
+    // Earlier releases left removed machines in the partitions of the files that they shrank.
+    let is_from_shrinker = |title: &String| title.starts_with("Found by ");
+    let is_shrunk = scenario.script.seed != 0 || scenario.title.iter().any(is_from_shrinker);
     let in_actions = scenario.actions().into_iter().map(|(line, what)| {
         let unknown = match what {
             What::Ask { client, .. } => unknown(Machine::Client(client), knobs),
+            What::Do(mut fault) if is_shrunk || line.is_optional => {
+                drop_unknown_machines(&mut fault, knobs);
+                unknown_machine(&fault, knobs)
+            }
             What::Do(fault) => unknown_machine(&fault, knobs),
         };
         (line.number, unknown)
@@ -28,17 +35,21 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ReadError> {
     Err(ReadError { line, what })
 }
 
-/// The first server or client that the fault names, and that a run with these settings lacks.
-pub fn unknown_machine(fault: &Fault, knobs: &Settings) -> Option<Machine> {
-    // The shrinker leaves removed machines in such a list, and the others are still separated.
+/// Removes unknown machines from the list of a partition, if that leaves any to separate.
+pub fn drop_unknown_machines(fault: &mut Fault, knobs: &Settings) {
+    let is_known = |machine: &Machine| unknown(*machine, knobs).is_none();
     if let Fault::Partition {
         partition: Partition::Between(machines),
         ..
     } = fault
-        && machines.iter().any(|it| unknown(*it, knobs).is_none())
+        && machines.iter().any(is_known)
     {
-        return None;
+        machines.retain(is_known);
     }
+}
+
+/// The first server or client that the fault names, and that a run with these settings lacks.
+pub fn unknown_machine(fault: &Fault, knobs: &Settings) -> Option<Machine> {
     // Every kind of argument prints its machines by name. Only file names are quoted.
     let text = fault.to_string();
     let before_file = text.split('"').next().unwrap_or_default();

@@ -133,6 +133,7 @@ impl Scenario {
         };
         let mut value: Value = from_json(value.trim())?;
         compat::upgrade_knob(name, &mut value);
+        check_range(name, &value)?;
         let knobs = serde_json::to_value(&self.script.knobs).expect("knobs are plain data");
         let Value::Object(mut knobs) = knobs else {
             unreachable!("knobs have names");
@@ -224,6 +225,21 @@ impl Scenario {
         };
         Ok(())
     }
+}
+
+/// Rejects the values with which a run would hang or panic.
+fn check_range(knob: &str, value: &Value) -> Parsed<()> {
+    let (least, unit) = match knob {
+        "tick" | "failover_timeout" => (1_000, " microseconds"),
+        "scrub_interval" | "think_time" => (1, " microsecond"),
+        "servers" | "init_limit" | "sync_limit" | "backlog_bytes_max" | "chunk_bytes"
+        | "counter_max" | "first_counter" => (1, ""),
+        _ => return Ok(()),
+    };
+    if value.as_u64().is_some_and(|value| value < least) {
+        return invalid(format_args!("`{knob}` must be at least {least}{unit}"));
+    }
+    Ok(())
 }
 
 fn read_action(line: &str) -> Parsed<What> {
