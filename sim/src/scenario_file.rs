@@ -1,6 +1,7 @@
 //! Reads scenario files for the programs that play them.
 
-use sim_script::scenario::{ReadError, Scenario};
+use sim_oracles::rule::Rule;
+use sim_script::scenario::{Expect, ReadError, Scenario};
 use std::fs;
 use std::path::Path;
 
@@ -18,6 +19,22 @@ pub fn read_scenario(file: &Path) -> Result<Scenario, String> {
             what: "the text is not UTF-8; save the file in that encoding".to_owned(),
         }
     });
-    text.and_then(Scenario::read)
+    text.and_then(read)
         .map_err(|error| format!("{name}: {error}"))
+}
+
+/// Also checks the expected rule, because the scenario language does not know the rules.
+fn read(text: &str) -> Result<Scenario, ReadError> {
+    let scenario = Scenario::read(text)?;
+    if let Expect::Violation { rule, .. } = &scenario.expect
+        && !Rule::ALL.iter().any(|known| known.is_named_by(rule))
+    {
+        let lines = (1..).zip(text.lines());
+        let expects = lines.filter(|(_, line)| line.trim_start().starts_with("expect"));
+        return Err(ReadError {
+            line: expects.last().map_or(1, |(number, _)| number),
+            what: format!("there is no rule `{rule}`; sim/oracles.md lists the rules"),
+        });
+    }
+    Ok(scenario)
 }

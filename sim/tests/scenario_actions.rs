@@ -18,6 +18,7 @@ fn assert_shown(outcome: &Outcome, part: &str) {
 
 #[test]
 fn a_skipped_action_fails_the_scenario_unless_its_line_allows_that() {
+    let down = "at 1.5s: crash s1 process";
     for (before, line, why) in [
         ("", "at 5s: crash s3 process", "`faults end`"),
         ("", "at 5s: c1 get /", "`faults end`"),
@@ -43,6 +44,29 @@ fn a_skipped_action_fails_the_scenario_unless_its_line_allows_that() {
             "at 2s: reconfig voter voter absent",
             "the leader refused it",
         ),
+        (
+            "",
+            "at 2s: reset s1->s3:quorum#0 after dialler bytes 9999999",
+            "never arrived",
+        ),
+        (
+            "",
+            "at 2s: blackhole s1->s3:quorum#0 after dialler bytes 9999999",
+            "never arrived",
+        ),
+        (down, "at 2s: storm s1 watches 10", "accepted none"),
+        (
+            down,
+            "at 2s: reset links s1 after 1s",
+            "no quorum connection",
+        ),
+        (down, "at 2s: slow cpu s1 times 5 for 1s", "was down"),
+        (down, "at 2s: slow syncs s1 to 1s for 1s", "was down"),
+        (
+            down,
+            "at 2s: fail disk s1 with write-error for 1s",
+            "was down",
+        ),
         ("knob neighbours = true", "at 1ms: c1 close", "not serving"),
         ("knob neighbours = true", "at 5s: crash s1", "`faults end`"),
     ] {
@@ -56,6 +80,35 @@ fn a_skipped_action_fails_the_scenario_unless_its_line_allows_that() {
         assert_eq!(allowed.surprise, None);
         assert_shown(&allowed, &format!("skipped line {number}"));
     }
+}
+
+#[test]
+fn a_fault_that_takes_effect_later_is_not_skipped() {
+    let outcome = play(
+        "at 1.5s: crash s1 process back 1s
+         at 2s: slow syncs s1 to 5ms for 1s
+         at 2s: reset links s1 after 1s
+         at 2s: storm s2 watches 2
+         at 2s: reset s2->s3:quorum#0 after dialler bytes 100
+         at 3s: reset links s3 after 9s",
+    );
+    assert_eq!(outcome.surprise, None);
+}
+
+#[cfg(mutants)]
+#[test]
+fn an_expected_violation_must_be_of_its_kind() {
+    sim::activate("commit-without-a-quorum");
+    let surprise = |kind| {
+        play(&format!(
+            "at 2s: c1 create /a null if possible\nexpect {kind} \"S21\""
+        ))
+        .surprise
+    };
+    let (right, wrong) = (surprise("safety"), surprise("liveness"));
+    sim::activate("");
+    assert_eq!(right, None);
+    assert!(wrong.is_some_and(|it| it.contains("safety")));
 }
 
 #[test]
@@ -99,6 +152,11 @@ fn a_file_that_cannot_be_read_exits_with_2() {
     for (name, content, why) in [
         ("missing", None, "cannot read"),
         ("empty", Some(&b""[..]), "without a statement"),
+        (
+            "rule",
+            Some(b"\nexpect safety \"S0\""),
+            "line 2: there is no rule",
+        ),
         ("malformed", Some(b"\nfly"), "line 2: unknown statement"),
         (
             "latin",

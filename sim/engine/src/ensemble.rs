@@ -219,6 +219,9 @@ impl Ensemble {
         if self.is_running(server) {
             return Ok(());
         }
+        if let Some(playback) = &mut env.playback {
+            playback.on_start(server, env.queue.now());
+        }
         env.net.power_on(server);
         self.follow_mistakes(env)?;
         self.recall_mistake(server);

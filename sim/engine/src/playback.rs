@@ -1,12 +1,13 @@
 //! Follows what becomes of each line of a scenario, so that none is dropped unnoticed.
 
+mod awaited;
 mod replies;
 
+pub(crate) use self::awaited::Awaited;
 use crate::report::Report;
 use crate::scenario::{Outcome, surprise};
 use client_core::{ClientError, Response, Ticket};
 use sim_core::internal::Micros;
-use sim_script::fault::{Crash, Fault};
 use sim_script::names::client_name;
 use sim_script::options::Tracing;
 use sim_script::scenario::{Scenario, print_request};
@@ -32,8 +33,8 @@ pub struct Playback {
     /// Why the fault that is being applied has no effect.
     pub(crate) miss: Option<String>,
     unanswered: Vec<(Ticket, Op)>,
-    /// Crashes that wait for a step of their server.
-    planned_crashes: Vec<(usize, Crash, Line)>,
+    /// Faults that have had no effect yet.
+    pub(crate) awaited: Vec<(Awaited, Line)>,
     skipped: Vec<Skipped>,
     /// Kept apart from the run's notes, so that a scenario has the report and the trace of its seed.
     notes: Vec<Note>,
@@ -79,26 +80,6 @@ impl Playback {
                 Some(result) => self.settle(now, &op, &replies::describe(&result)),
                 None => self.unanswered.push((ticket, op)),
             }
-        }
-    }
-
-    pub(crate) fn on_injected(&mut self, fault: &Fault, line: &Line) {
-        if let Fault::CrashAtOutput { server, crash, .. }
-        | Fault::CrashAfterStart { server, crash, .. }
-        | Fault::CrashAtFile { server, crash, .. }
-        | Fault::CrashInRecovery { server, crash, .. }
-        | Fault::DiskError { server, crash, .. } = *fault
-        {
-            self.planned_crashes.push((server, crash, line.clone()));
-        }
-    }
-
-    /// A server has crashed within one of its own steps.
-    pub(crate) fn on_crash(&mut self, server: usize, crash: Crash) {
-        // A later plan replaces an earlier one.
-        let mut plans = self.planned_crashes.iter();
-        if let Some(index) = plans.rposition(|plan| (plan.0, plan.1) == (server, crash)) {
-            self.planned_crashes.remove(index);
         }
     }
 
@@ -155,12 +136,8 @@ impl Playback {
                 self.skip(end, &anchored.line, &why);
             }
         }
-        for (_, _, line) in std::mem::take(&mut self.planned_crashes) {
-            self.skip(
-                end,
-                &line,
-                "the server never reached the point of the crash",
-            );
+        for (awaited, line) in std::mem::take(&mut self.awaited) {
+            self.skip(end, &line, awaited.why_missed());
         }
     }
 }

@@ -79,10 +79,16 @@ pub(crate) fn surprise(expect: &Expect, report: &Report) -> Option<String> {
     match expect {
         Expect::Pass => report.failed().then_some(seen),
         Expect::Void => (report.verdict != Verdict::Void).then_some(seen),
-        Expect::Violation { rule, .. } => {
+        Expect::Violation { verdict, rule } => {
             let violated = report.rule.as_deref().and_then(Rule::parse);
-            let is_expected = violated.is_some_and(|violated| violated.is_named_by(rule));
-            (!is_expected).then_some(seen)
+            if !violated.is_some_and(|violated| violated.is_named_by(rule)) {
+                return Some(seen);
+            }
+            // Under a former name, the rule may have been of another kind.
+            (Rule::parse(rule) == violated && report.verdict != *verdict).then(|| {
+                let kind = format!("{:?}", report.verdict).to_lowercase();
+                format!("{seen}; this is a {kind} rule, so correct the `expect` line")
+            })
         }
     }
 }

@@ -303,6 +303,11 @@ impl World {
             SocketIo::Closed => (14, &conn),
         };
         self.env.trace_hash.push(now, kind, node, bytes);
+        if let Some(playback) = &mut self.env.playback
+            && self.env.phase == Phase::Faults
+        {
+            playback.on_socket_event(&event);
+        }
         if let SocketIo::Bytes(bytes) = &event.io {
             self.env
                 .notes

@@ -113,7 +113,7 @@ impl Injector {
         }
         match fault.family() {
             Family::Processes => processes::heal(&fault, cx),
-            Family::Network => network::heal(&fault, conn, &mut cx.env.net),
+            Family::Network => network::heal(&fault, conn, cx.env),
             Family::Disks => disks::heal(&fault, cx),
             Family::Mistakes => mistakes::heal(&fault, cx),
             Family::Members | Family::Clients | Family::Neighbours => {

@@ -3,6 +3,7 @@
 
 use super::draw::Draw;
 use super::injector::{HealAfter, Possible};
+use crate::environment::Environment;
 use crate::host::CUT;
 use crate::net::Net;
 use sim_core::internal::{ConnNumber, Dials, Node, Port, Resolution, Side};
@@ -281,7 +282,8 @@ pub(super) fn apply(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) -> H
     None
 }
 
-pub(super) fn heal(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) {
+pub(super) fn heal(fault: &Fault, conn: Option<ConnNumber>, env: &mut Environment) {
+    let net = &mut env.net;
     match *fault {
         Fault::ResetLinks { server, .. } => {
             for conn in net.open() {
@@ -289,6 +291,9 @@ pub(super) fn heal(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) {
                     && [from, to].contains(&server)
                 {
                     net.reset(conn);
+                    if let Some(playback) = &mut env.playback {
+                        playback.on_links_reset(server, env.queue.now());
+                    }
                 }
             }
         }

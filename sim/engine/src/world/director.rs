@@ -3,6 +3,7 @@
 
 use super::{Event, Handle, World, lend};
 use crate::host::context;
+use crate::playback::Awaited;
 use sim_core::internal::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
@@ -178,16 +179,20 @@ impl World {
         kind: Option<FaultKind>,
         line: &Line,
     ) -> Result<(), Violation> {
-        if let Some(playback) = &mut self.env.playback {
-            playback.miss = None;
-        }
+        let Some(playback) = &mut self.env.playback else {
+            return self.inject(fault, kind).map(drop);
+        };
+        playback.miss = None;
+        let (running, open) = (self.ensemble.running(), self.env.net.open());
         let injected = self.try_inject(fault, kind)?;
-        if let Some(playback) = &mut self.env.playback {
-            let miss = playback.miss.take();
-            match injected.err().or(miss.as_deref()) {
-                Some(why) => playback.skip(self.env.queue.now(), line, why),
-                None => playback.on_injected(fault, line),
-            }
+        let awaited = Awaited::by(fault, &running, &open, &self.env);
+        let playback = self.env.playback.as_mut().expect("it was seen above");
+        let miss = playback.miss.take();
+        match injected.err().or(miss.as_deref()) {
+            Some(why) => playback.skip(self.env.queue.now(), line, why),
+            None => playback
+                .awaited
+                .extend(awaited.map(|it| (it, line.clone()))),
         }
         Ok(())
     }
