@@ -39,8 +39,12 @@ mod violations {
     use std::{env, fs};
 
     fn committed_too_early(scenario: &str) -> Box<Trace> {
+        with_mutant("commit-without-a-quorum", scenario)
+    }
+
+    fn with_mutant(mutant: &str, scenario: &str) -> Box<Trace> {
         let scenario = Scenario::read(scenario).expect("a valid scenario");
-        sim::activate("commit-without-a-quorum");
+        sim::activate(mutant);
         let report = sim::trace_scenario(&scenario, Tracing::Full).report;
         sim::activate("");
         report.trace.expect("tracing is on")
@@ -67,6 +71,31 @@ mod violations {
             picture, svg,
             "run `BLESS=1 cargo xtask test --only diagrams::`"
         );
+    }
+
+    #[test]
+    fn a_diagram_of_a_clients_violation_shows_the_requests_at_fault() {
+        let lost_event = "at 2s: c1 exists /a watching\nat 2.1s: c1 create /a null";
+        let overtaken = "at 2s: c1 create /a null\nat 2s: c1 get /a";
+        for (mutant, actions, rows) in [
+            (
+                "watch-after-reply",
+                lost_event,
+                ["exists /a watching", "watch: created /a"],
+            ),
+            (
+                "read-overtakes-writes",
+                overtaken,
+                ["create /a", "reply to getData /a"],
+            ),
+        ] {
+            let text = format!("{actions}\nfaults end at 3s");
+            let svg = drawing(&with_mutant(mutant, &text), 64);
+            assert!(svg.matches("class=\"words").count() <= 30, "{svg}");
+            for words in rows {
+                assert!(svg.contains(words), "no `{words}` in {svg}");
+            }
+        }
     }
 
     #[test]

@@ -285,9 +285,13 @@ impl World {
                 || !client.is_idle()
                 || client.open_connection().is_some_and(is_half_open)
         }) {
+            let watch = client.awaited_watch();
             let seen = format!(
-                "{} still waits, after {} rounds of requests",
+                "{} still waits{}, after {} rounds of requests",
                 client_name(client.index),
+                watch
+                    .map(|path| format!(" for its watch on {path}"))
+                    .unwrap_or_default(),
                 client.healthy_rounds
             );
             return Err(Rule::RequestsAnswered.violated(seen).client(client.index));

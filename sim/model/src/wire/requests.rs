@@ -174,7 +174,11 @@ impl Request {
             Request::Keeper(write) => write.words(),
             Request::Login(login) => match &**login {
                 Login::Packet { scheme, .. } => format!("addauth {scheme}"),
-                Login::Sasl(token) => format!("SASL token \"{}\"", token.escape_ascii()),
+                Login::Sasl(token) => {
+                    let (start, rest) = token.split_at(token.len().min(16));
+                    let more = if rest.is_empty() { "" } else { "…" };
+                    format!("SASL token \"{}{more}\"", start.escape_ascii())
+                }
             },
             Request::Query(query) => query.words(),
             Request::Other(code) => format!("opcode {code}"),

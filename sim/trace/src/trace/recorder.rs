@@ -385,9 +385,9 @@ impl Recorder {
     }
 
     /// A client receives a watch event.
-    pub fn fired(&mut self, client: Node, path: &str, zxid: Option<u64>, kind: &str) {
-        let id = self.push(self.lane_of(client), Kind::Watch, format!("{kind} {path}"));
-        self.event(id).path = Some(path.to_owned());
+    pub fn fired(&mut self, client: Node, path: Option<String>, zxid: Option<u64>, words: String) {
+        let id = self.push(self.lane_of(client), Kind::Watch, words);
+        self.event(id).path = path;
         self.event(id).zxids = zxid.map(|zxid| (zxid, zxid));
     }
 

@@ -30,7 +30,12 @@ impl Trace {
         let is_late = self.header.verdict == "history";
         let last_cause = violation.causes.last().filter(|_| is_late);
         let end = last_cause.copied().unwrap_or(end);
-        let earlier = violation.zxids.map_or(EARLIER_CHANGES, |_| 0);
+        let earlier = match violation.zxids {
+            Some(_) => 0,
+            // The server's role is enough.
+            None if self.is_client(violation.lane) => 1,
+            None => EARLIER_CHANGES,
+        };
         for server in lanes.into_iter().filter(|lane| !self.is_client(*lane)) {
             let changes = self.numbered().rev();
             let changes = changes.filter(|(id, event)| *id < end && self.changes(event, server));
@@ -82,6 +87,10 @@ impl Trace {
         // is only a guess.
         let is_request = matches!(event.kind, Kind::Sent | Kind::Invoked);
         if (is_request && self.is_client(event.lane)) || event.kind == Kind::Lost {
+            return Vec::new();
+        }
+        // A watch event would bring in the whole broadcast of its write.
+        if event.kind == Kind::Sent && event.words.starts_with("watch:") {
             return Vec::new();
         }
         // An epoch's marker would bring in the whole election.

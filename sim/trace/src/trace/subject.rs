@@ -4,6 +4,7 @@
 use super::relevance::names;
 use super::{EventId, Kind, LaneId, LaneKind, Trace, TraceEvent};
 use sim_model::collections::SortedMap;
+use sim_oracles::rule::Family;
 use sim_oracles::violation::Violation;
 use sim_script::scenario::Verdict;
 use std::collections::BTreeSet;
@@ -48,6 +49,10 @@ pub(super) fn causes(
     }
     let recent = lanes.into_iter().flat_map(|lane| subject.recent(lane));
     let mut causes: BTreeSet<EventId> = recent.collect();
+    for client in subject.named.iter().filter(|lane| trace.is_client(**lane)) {
+        causes.extend(subject.watch(*client));
+        causes.extend(subject.unanswered(*client));
+    }
     for zxid in subject.writes(origins) {
         causes.extend(subject.proposal(zxid, origins.get(&zxid)));
     }
@@ -74,9 +79,66 @@ impl Subject<'_> {
             .map(|(id, _)| id)
             .collect();
         if found.is_empty() && self.named.contains(&lane) {
-            found.extend(events().next().map(|(id, _)| id));
+            let is_named_client = |peer| self.trace.is_client(peer) && self.named.contains(&peer);
+            let with_client = events().find(|(_, event)| event.peer.is_some_and(is_named_client));
+            found.extend(with_client.or(events().next()).map(|(id, _)| id));
         }
         found
+    }
+
+    /// If the violation is about a watch: the reply that set it, and the event that followed.
+    fn watch(&self, client: LaneId) -> Vec<EventId> {
+        if self.violation.rule.family() != Family::Watches && !self.words.contains("watch") {
+            return Vec::new();
+        }
+        let change = self.violation.zxids.iter().max();
+        let received = || {
+            self.latest_first(client).filter(|(_, event)| {
+                event.kind == Kind::Received && self.names_path(event.path.as_deref())
+            })
+        };
+        let Some((set, _)) = received().find(|(_, reply)| {
+            names(&reply.words).any(|word| matches!(word, "watching" | "addWatch"))
+                && change
+                    .zip(reply.zxids)
+                    .is_none_or(|(change, (_, at))| at < *change)
+        }) else {
+            return Vec::new();
+        };
+        let events = received().filter(|(id, it)| *id > set && it.words.starts_with("watch:"));
+        events
+            .last()
+            .map(|(id, _)| id)
+            .into_iter()
+            .chain([set])
+            .collect()
+    }
+
+    /// If the violation names no znode or transaction: the oldest request on the client's last
+    /// connection that has no reply, and its receipt. It hangs, or was overtaken.
+    fn unanswered(&self, client: LaneId) -> Vec<EventId> {
+        if self.names_any_path() || !self.violation.zxids.is_empty() {
+            return Vec::new();
+        }
+        let (mut answered, mut oldest) = (BTreeSet::new(), None);
+        let events = self.latest_first(client);
+        for (id, event) in events.take_while(|(_, it)| !it.words.starts_with("connected ")) {
+            let number = names(&event.words).find(|word| word.starts_with('#'));
+            if event.kind == Kind::Received {
+                answered.extend(number);
+            } else if event.kind == Kind::Sent && number.is_some_and(|it| !answered.contains(it)) {
+                oldest = Some(id);
+            }
+        }
+        let Some(sent) = oldest else {
+            return Vec::new();
+        };
+        let receipt = self.trace.numbered().find(|(_, it)| it.causes == [sent]);
+        receipt
+            .map(|(id, _)| id)
+            .into_iter()
+            .chain([sent])
+            .collect()
     }
 
     /// A lane's events, without heartbeats, disk operations and the traffic of other clients.
@@ -121,10 +183,14 @@ impl Subject<'_> {
         path.is_some_and(|path| self.words.contains(path))
     }
 
+    fn names_any_path(&self) -> bool {
+        self.words.iter().any(|word| word.starts_with('/'))
+    }
+
     /// The last write to the named znodes up to the named transactions, or else those transactions.
     fn writes(&self, origins: &SortedMap<u64, Origin>) -> Vec<u64> {
         let zxids = &self.violation.zxids;
-        if !self.words.iter().any(|word| word.starts_with('/')) {
+        if !self.names_any_path() {
             return zxids.clone();
         }
         let last = zxids.iter().max().copied().unwrap_or(u64::MAX);

@@ -31,6 +31,15 @@ impl SimClient {
         format!("/proof-{}", self.index)
     }
 
+    /// The znode whose change was answered, but not yet reported to the watch.
+    pub(crate) fn awaited_watch(&self) -> Option<String> {
+        let is_waiting = matches!(
+            self.health_check,
+            HealthCheck::Changed { answered: true, .. }
+        );
+        is_waiting.then(|| self.own_path())
+    }
+
     pub(super) fn step_health_check(
         &mut self,
         taps: &mut [Tap],

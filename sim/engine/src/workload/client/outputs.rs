@@ -131,16 +131,21 @@ impl SimClient {
                     cx.trace_hash
                         .push(now, 43, self.entity(), event.path.as_bytes());
                     let order = cx.trace_hash.events();
+                    let is_node_event = event.kind != client_core::EventKind::None;
                     cx.notes.record(|recorder| {
-                        let zxid = event.zxid.map(|zxid| zxid.0);
-                        recorder.fired(self.node, &event.path, zxid, &format!("{:?}", event.kind));
+                        let words = if is_node_event {
+                            format!("{:?} {}", event.kind, event.path)
+                        } else {
+                            format!("session state {:?}", event.state)
+                        };
+                        let path = is_node_event.then(|| event.path.clone());
+                        recorder.fired(self.node, path, event.zxid.map(|zxid| zxid.0), words);
                     });
                     if let Some(recipe) = &mut self.recipe {
                         for ticket in &watchers {
                             recipe.on_watch_event(*ticket, &event);
                         }
                     }
-                    let is_node_event = event.kind != client_core::EventKind::None;
                     if !is_node_event && event.zxid.is_some() {
                         self.watches.on_gap();
                     }
