@@ -131,12 +131,13 @@ fn search_and_report(options: &Options) -> Result<Verdict, String> {
         Some(seed) => Findings::starting_with(seed),
         None => Findings::load(&directory)?,
     };
+    let dropped = findings.rerun();
     let statistics = search(options, &directory, &mut findings)?;
     let page = directory.join("report.html");
     if options.json {
-        print_json(&findings, &statistics, &page);
+        print_json(&findings, &dropped, &statistics, &page);
     } else {
-        print_text(&findings, &statistics, &page);
+        print_text(&findings, &dropped, &statistics, &page);
     }
     Ok(match findings.failures.first() {
         Some(failure) => failure.verdict,
@@ -268,7 +269,7 @@ fn write_atomically(file: &Path, text: &str) -> Result<(), String> {
         .map_err(|error| format!("cannot write {}: {error}", file.display()))
 }
 
-fn print_json(findings: &Findings, statistics: &Statistics, page: &Path) {
+fn print_json(findings: &Findings, dropped: &[Failure], statistics: &Statistics, page: &Path) {
     let tally = &statistics.totals.rules;
     let voids = &statistics.totals.voids;
     let summary = json!({
@@ -288,13 +289,14 @@ fn print_json(findings: &Findings, statistics: &Statistics, page: &Path) {
             "reasons": voids.by_reason,
         },
         "failures": findings.failures,
+        "dropped": dropped,
         "page": page,
     });
     println!("{summary}");
 }
 
 /// The long tables come first, so that the verdict and the failures stay on the screen.
-fn print_text(findings: &Findings, statistics: &Statistics, page: &Path) {
+fn print_text(findings: &Findings, dropped: &[Failure], statistics: &Statistics, page: &Path) {
     let totals = &statistics.totals;
     println!(
         "{}\n{}\n{}",
@@ -308,6 +310,10 @@ fn print_text(findings: &Findings, statistics: &Statistics, page: &Path) {
     print!("{}", statistics.void_limit_text());
     print!("{}", statistics.never_checked_text());
     print!("{}", statistics.probes.aim_text());
+    for failure in dropped {
+        let (seeds, rule) = (failure.seeds(), &failure.rule);
+        println!("Dropped a saved failure, because its runs now pass ({seeds}): {rule}");
+    }
     println!("see {}", page.display());
     for failure in &findings.failures {
         println!("\n{failure}");

@@ -2,6 +2,9 @@
 //! next seed to run.
 
 use crate::failure;
+use crate::reports::attempt;
+use crate::run::Mode;
+use crate::seeds::untraced;
 use serde::{Deserialize, Serialize};
 use sim::{Profile, Report, Variant, Verdict};
 use std::fmt;
@@ -78,6 +81,29 @@ impl Findings {
     pub(crate) fn save(&self, directory: &Path) -> Result<(), String> {
         let text = serde_json::to_string_pretty(self).expect("plain data serialises");
         super::write_atomically(&Findings::file(directory), &text)
+    }
+
+    /// Repeats the listed runs of the saved failures, because the code may have changed. Returns the
+    /// failures that are gone.
+    pub(crate) fn rerun(&mut self) -> Vec<Failure> {
+        let mut saved = std::mem::take(&mut self.failures);
+        saved.retain(|failure| {
+            let mode = if failure.verdict == Verdict::Nondeterminism {
+                Mode::Twice
+            } else {
+                Mode::Once
+            };
+            let mut is_gone = true;
+            for &Run(profile, seed, variant) in &failure.runs {
+                let options = sim::Options {
+                    variant,
+                    ..untraced(seed, profile)
+                };
+                is_gone &= !self.add(&attempt(&options, mode));
+            }
+            is_gone
+        });
+        saved
     }
 
     /// Returns whether the run failed.
@@ -210,6 +236,14 @@ mod tests {
             "cargo xtask simulate --seed 3 --profile lite"
         );
         assert_eq!((second.times, second.events), (1, 30));
+    }
+
+    #[test]
+    fn a_saved_failure_whose_runs_pass_is_dropped() {
+        let mut findings = Findings::starting_with(0);
+        findings.add(&failing(1, 90, "a"));
+        assert_eq!(findings.rerun()[0].seeds(), "lite 1");
+        assert_eq!(findings.failures, []);
     }
 
     #[test]
