@@ -35,6 +35,46 @@ fn a_search_without_runs_is_a_usage_error() {
 }
 
 #[test]
+fn bad_input_is_a_usage_error() {
+    for arguments in [
+        "--svg missing/drawing.svg",
+        "replay --trace missing",
+        "replay --scenario missing",
+        "replay --profile lite --commands nonsense",
+        "shrink --profile lite --seed 1",
+    ] {
+        simulate(arguments, 2);
+    }
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_debugger_replays_a_scenario_with_a_mutant() {
+    let scenario = include_str!("../scenarios/protocol/one-write.zks");
+    std::fs::write(
+        concat!(env!("CARGO_TARGET_TMPDIR"), "/replay.zks"),
+        scenario,
+    )
+    .unwrap();
+    let arguments = "replay --scenario replay.zks --mutant commit-without-a-quorum --commands";
+    let (out, _) = simulate(&format!("{arguments} goto\tbroken"), 0);
+    assert!(out.contains("S21"), "{out}");
+}
+
+#[cfg(mutants)]
+#[test]
+fn a_surviving_mutant_that_no_run_reached_is_reported_as_such() {
+    let mutant = "--profile quiet --mutant restore-drops-an-overflowed-counter";
+    let (out, _) = simulate(&format!("--seed 0 {mutant} --svg unwritten.svg"), 0);
+    assert!(
+        out.contains("No run reached") && out.contains("no diagram"),
+        "{out}"
+    );
+    let (out, _) = simulate(&format!("fleet --runs 1 {mutant}"), 0);
+    assert!(out.contains("No run reached"), "{out}");
+}
+
+#[test]
 fn a_range_shows_its_progress_apart_from_its_results() {
     let (out, err) = simulate("--seeds 0..2 --profile lite --json", 0);
     assert_eq!(objects(&out).len(), 2);

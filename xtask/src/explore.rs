@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 use lexopt::{Parser, ValueExt};
 use std::ffi::OsString;
 use std::process::{ExitCode, Stdio};
-use xtask::{cargo, program, shared_build};
+use xtask::{cargo, probes, program, root, shared_build};
 
 const HELP: &str = "\
 Model-check the protocol within small scopes (see docs/testing.md).
@@ -15,7 +15,7 @@ Usage: cargo xtask simulate explore [--scope NAME] [--mutant NAME]
 
   --scope NAME   One scope, such as `broadcast` or `deposed/wipe+sync`; a prepared state with
                  all pairs of faults, such as `deposed`; `quick`; or `all` (the default)
-  --mutant NAME  Turn on a deliberate bug, or with `all` each that is in scope
+  --mutant NAME  Turn on a deliberate bug of zab-core, or with `all` each that is in scope
 
 A violation is printed as a script, and the exit code is 10.";
 
@@ -56,7 +56,7 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
     let mut name = "explore::no_order_of_events";
     match mutant.as_deref() {
         Some("all") => name = "explore::mutants",
-        Some(mutant) => names::check_mutant(mutant)?,
+        Some(mutant) => check_mutant(mutant)?,
         None => {}
     }
     let mut search = program(with_progress(|| "explore: building".to_owned(), build)?);
@@ -70,6 +70,18 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
         Some(_) => Ok(ExitCode::from(VIOLATION)),
         None => bail!("the search ended with {status}; it may have run out of memory"),
     }
+}
+
+/// A mutant of another crate would never be reached, and seem to survive.
+fn check_mutant(mutant: &str) -> Result<(), lexopt::Error> {
+    names::check_mutant(mutant)?;
+    if probes::in_directory(&root().join("crates/zab-core"))?.contains_key(mutant) {
+        return Ok(());
+    }
+    Err(format!(
+        "`explore` runs only zab-core, and `{mutant}` is in another crate: use `fleet --mutant`"
+    )
+    .into())
 }
 
 /// Builds the tests of `zab-core`, and returns the path of their binary.
@@ -86,4 +98,15 @@ fn build() -> Result<String> {
     let last = messages.rsplit_once("\"executable\":\"");
     let path = last.and_then(|(_, rest)| rest.split('"').next());
     Ok(path.context("cargo names no binary")?.replace(r"\\", r"\"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_mutant_of_zab_core_is_accepted() {
+        assert!(check_mutant("amnesiac-pong-counted").is_ok());
+        assert!(check_mutant("watch-after-reply").is_err());
+    }
 }

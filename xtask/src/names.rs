@@ -41,6 +41,14 @@ pub(crate) fn seed_count(range: &str) -> Option<u64> {
 }
 
 pub(crate) fn check_range(range: &str) -> Usage {
+    // A seed may be a commit hash.
+    let is_seed = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_hexdigit());
+    if !range
+        .split_once("..")
+        .is_some_and(|(start, end)| is_seed(start) && is_seed(end))
+    {
+        return Err(format!("{range} is not a range of seeds: write it as A..B").into());
+    }
     match seed_count(range) {
         Some(0) => Err(format!("{range} is empty: the range A..B does not include B").into()),
         Some(_) | None => Ok(()),
@@ -89,9 +97,15 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_range_and_a_missing_scenario_are_rejected() {
+    fn an_invalid_range_and_a_missing_scenario_are_rejected() {
         assert_eq!(error("--seeds 3..4"), None);
-        for args in ["--seeds 3..3", "twice --seeds=4..3", "--scenario none.zks"] {
+        for args in [
+            "--seeds 3..3",
+            "--seeds 100",
+            "--seeds 0..",
+            "twice --seeds=4..3",
+            "--scenario none.zks",
+        ] {
             assert!(error(args).is_some(), "{args}");
         }
     }

@@ -16,9 +16,18 @@ pub enum Kind {
 
 /// The names in all Rust files of the workspace, committed or not.
 pub fn in_sources() -> Result<BTreeMap<String, Kind>, String> {
+    in_directory(root())
+}
+
+/// The names in the Rust files below a directory.
+pub fn in_directory(directory: &Path) -> Result<BTreeMap<String, Kind>, String> {
     let mut names = BTreeMap::new();
-    scan(root(), &mut names)
-        .map_err(|error| format!("cannot read the sources in {}: {error}", root().display()))?;
+    scan(directory, &mut names).map_err(|error| {
+        format!(
+            "cannot read the sources in {}: {error}",
+            directory.display()
+        )
+    })?;
     Ok(names)
 }
 

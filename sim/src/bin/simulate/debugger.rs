@@ -1,12 +1,13 @@
 //! The debugger's command line, interactive or scripted.
 
 use crate::seeds::Selection;
-use crate::{diagrams, internal_error};
+use crate::{diagrams, internal_error, usage_error};
 use clap::Args;
 use rustyline::error::ReadlineError;
 use rustyline::history::MemHistory;
 use rustyline::{Config, Editor};
 use serde_json::json;
+use sim::Tracing;
 use sim::replay::{HELP, Replay};
 use sim::trace::Trace;
 use std::fs;
@@ -14,9 +15,16 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 #[derive(Args)]
+#[command(
+    mut_arg("seed", |it| it.help("The seed: a decimal number or a commit hash [default: 0]")),
+    mut_arg("seeds", |it| it.help("Run only seed A, like `--seed A`"))
+)]
 pub(crate) struct Options {
     #[command(flatten)]
     selection: Selection,
+    /// Run a scenario file instead of a seed; see docs/scenarios.md.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile", "settings", "noise", "trace"])]
+    scenario: Option<PathBuf>,
     /// Read a saved trace instead of running a seed.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile", "settings", "noise", "mutant"])]
     trace: Option<PathBuf>,
@@ -32,22 +40,37 @@ pub(crate) struct Options {
     json: bool,
 }
 
-/// Debugs the first seed, or a saved trace.
 pub(crate) fn run(options: &Options) -> ExitCode {
-    let mutant = options.mutant.as_deref().unwrap_or_default();
-    let trace = match &options.trace {
-        Some(file) => fs::read(file)
-            .map_err(|error| format!("cannot read {}: {error}", file.display()))
-            .and_then(|bytes| Trace::from_bytes(&bytes).map_err(|error| error.to_string())),
-        None => diagrams::record(&options.selection.first(), mutant)
-            .map(|trace| *trace)
-            .ok_or_else(|| "the run cannot be recorded".to_owned()),
-    };
-    match trace.and_then(|trace| debug(trace, options)) {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
-        Err(error) => internal_error(error),
+    match load(options) {
+        Ok(Some(trace)) => match debug(trace, options) {
+            Ok(true) => ExitCode::SUCCESS,
+            // The invalid commands have been reported.
+            Ok(false) => ExitCode::from(2),
+            Err(error) => internal_error(error),
+        },
+        Ok(None) => internal_error("the run cannot be recorded"),
+        Err(error) => usage_error(error),
     }
+}
+
+/// Reads the saved trace, or records the scenario or the seed. Fails if a file is unreadable.
+fn load(options: &Options) -> Result<Option<Trace>, String> {
+    if let Some(file) = &options.trace {
+        let failed = |error: String| format!("cannot read {}: {error}", file.display());
+        let bytes = fs::read(file).map_err(|error| failed(error.to_string()))?;
+        let trace = Trace::from_bytes(&bytes).map_err(|error| failed(error.to_string()))?;
+        return Ok(Some(trace));
+    }
+    let mutant = options.mutant.as_deref().unwrap_or_default();
+    let trace = match &options.scenario {
+        Some(file) => {
+            let scenario = sim::read_scenario(file)?;
+            sim::activate(mutant);
+            sim::trace_scenario(&scenario, Tracing::Full).report.trace
+        }
+        None => diagrams::record(&options.selection.first(), mutant),
+    };
+    Ok(trace.map(|trace| *trace))
 }
 
 /// Returns whether all commands were valid.

@@ -1,6 +1,7 @@
 //! Runs a seed again with full tracing, and writes the trace and its diagrams as text, SVG and
 //! HTML.
 
+use crate::seeds::output_file;
 use clap::Args;
 use sim::trace::{EventId, Kind, Trace};
 use sim::view::{Ladder, Paint, drawing, ladder, page};
@@ -22,13 +23,13 @@ const LADDER_WIDTH: usize = 120;
 pub(crate) struct Views {
     /// Write every event and its causes to FILE: as text if FILE ends in `.txt`, otherwise in the
     /// format that `replay` reads.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file)]
     trace: Option<PathBuf>,
     /// Write a self-contained HTML page of the run.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file)]
     html: Option<PathBuf>,
     /// Write an SVG diagram of the events that explain the violation, or of the end of the run.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file)]
     svg: Option<PathBuf>,
     /// Print such a diagram as text, with one column per server.
     #[arg(long)]

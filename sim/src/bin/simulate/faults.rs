@@ -13,10 +13,11 @@ use std::process::ExitCode;
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Seeds to run with both the swarm and lite profiles, from A up to but not including B.
+    /// Seeds to run with each of the profiles swarm, lite and neighbours, from A up to but not
+    /// including B.
     #[arg(long, value_name = "A..B", value_parser = range, default_value = "0..2000")]
     seeds: Seeds,
-    /// Run one seed with both profiles.
+    /// Run one seed with each of these profiles.
     #[arg(long, value_name = "N", value_parser = seed, conflicts_with = "seeds")]
     seed: Option<u64>,
     /// Print JSON instead of text.

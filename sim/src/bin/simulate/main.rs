@@ -65,7 +65,7 @@ See docs/testing.md.
 
 Exit codes:
   0   passed, or void: the run left the fault model
-  2   invalid options, or a scenario that cannot be read
+  2   invalid options or commands, an unreadable file, or nothing to shrink
   10  a server violated an invariant or panicked
   11  a client saw an inconsistent result
   12  the ensemble did not recover after the faults ended

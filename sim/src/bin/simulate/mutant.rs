@@ -42,14 +42,16 @@ pub(crate) fn run(mutant: &str, seeds: Seeds, options: &Options, mode: Mode) -> 
         let report = attempt(&run, mode);
         sim::activate("");
         let control = report.failed().then(|| attempt(&run, mode));
-        (report, control)
+        (report, control, sim::take_reached().contains(name.as_str()))
     };
     let mut progress = Progress::new(&seeds);
     let first = options.first.map(|seed| seed..=seed);
     let runs = (first.into_iter().chain([seeds]))
         .flat_map(|seeds| in_parallel(seeds, options.jobs(), try_seed.clone()));
     let mut failures = Vec::new();
-    for ((report, control), cpu_ms) in runs {
+    let mut is_reached = false;
+    for ((report, control, has_reached), cpu_ms) in runs {
+        is_reached |= has_reached;
         let is_kill = control.as_ref().is_some_and(Report::passed);
         let failure = control.filter(Report::failed);
         if options.json {
@@ -77,8 +79,18 @@ pub(crate) fn run(mutant: &str, seeds: Seeds, options: &Options, mode: Mode) -> 
     drop(progress);
     if failures.is_empty() && !options.json {
         println!("{mutant} survived");
+        if !is_reached {
+            println!("{}", unreached(mutant));
+        }
+        if !options.views.is_empty() {
+            println!("No run failed, so no diagram or trace was written.");
+        }
     }
     exit(failures.first().copied().unwrap_or(Verdict::Pass))
+}
+
+pub(crate) fn unreached(mutant: &str) -> String {
+    format!("No run reached the mutant; aim at it with `fleet --near {mutant} --mutant {mutant}`.")
 }
 
 fn print_kill(mutant: &str, kill: &Report, options: &Options) -> io::Result<()> {

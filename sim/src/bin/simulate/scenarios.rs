@@ -3,8 +3,8 @@
 use crate::diagrams::{self, Views};
 use crate::reports;
 use crate::run::Mode;
-use crate::seeds::{Variation, cpu_ms, now, profile, seed};
-use crate::{exit, failure, internal_error};
+use crate::seeds::{Variation, cpu_ms, now, output_file, profile, seed};
+use crate::{exit, failure, internal_error, usage_error};
 use clap::Args;
 use serde_json::json;
 use sim::{Outcome, Profile, Scenario, Tracing, Verdict};
@@ -30,7 +30,7 @@ pub(crate) struct ShrinkOptions {
     #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
     /// Write the reduced scenario to this file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file)]
     out: Option<PathBuf>,
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn play(play: &Play<'_>) -> ExitCode {
 }
 
 pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
-    shrink_and_print(shrinking).map_or_else(internal_error, exit)
+    shrink_and_print(shrinking).unwrap_or_else(internal_error)
 }
 
 /// Runs a scenario, and prints its result and transcript.
@@ -134,7 +134,7 @@ fn as_json(name: &str, outcome: &Outcome, cpu_ms: f64) -> String {
 }
 
 /// Shrinks a failing seed, and prints the remaining scenario.
-fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
+fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<ExitCode, String> {
     let started = now();
     let until = started + Duration::from_secs(shrinking.seconds);
     let options = shrinking.variation.runs(shrinking.profile)(shrinking.seed);
@@ -146,12 +146,12 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
     if shrunk.is_none() && sim::run(&options).failed() {
         return Err("the seed fails, but its requests and faults pass as a scenario; examine it with `simulate replay`".to_owned());
     }
-    let shrunk = shrunk.ok_or_else(|| {
-        format!(
-            "seed {} does not fail, so there is nothing to reduce",
-            options.seed
-        )
-    })?;
+    let Some(shrunk) = shrunk else {
+        let seed = options.seed;
+        return Ok(usage_error(format!(
+            "seed {seed} does not fail, so there is nothing to reduce"
+        )));
+    };
     println!("{}", failure::rule(&shrunk.report));
     println!("{}", failure::details(&shrunk.report.story));
     let text = shrunk.scenario(options.seed).print()?;
@@ -171,5 +171,5 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
         shrunk.tries,
         started.elapsed().as_millis()
     );
-    Ok(shrunk.report.verdict)
+    Ok(exit(shrunk.report.verdict))
 }

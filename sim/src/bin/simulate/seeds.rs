@@ -141,6 +141,17 @@ pub(crate) fn seed(text: &str) -> Result<u64, String> {
     })
 }
 
+/// Reads the name of a file to write. A missing directory should not waste a run.
+pub(crate) fn output_file(text: &str) -> Result<PathBuf, String> {
+    let file = PathBuf::from(text);
+    match file.parent() {
+        Some(parent) if !parent.as_os_str().is_empty() && !parent.is_dir() => {
+            Err(format!("there is no directory {}", parent.display()))
+        }
+        Some(_) | None => Ok(file),
+    }
+}
+
 /// The default directory for diagrams and reports.
 pub(crate) fn output_directory() -> PathBuf {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");

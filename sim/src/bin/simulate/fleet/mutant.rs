@@ -16,6 +16,7 @@ pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
     let mut plan = options.plan(options.from.unwrap_or(0));
     let mut aim = options.near.clone().map(Aim::new);
     let mut kills = Vec::new();
+    let mut is_reached = false;
     while (options.count || kills.is_empty())
         && cpu_ms() < end
         && let Some(run) = plan.next_run()
@@ -25,6 +26,7 @@ pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
         let report = sim::run(&run);
         sim::activate("");
         let reached = sim::take_reached();
+        is_reached |= reached.contains(mutant);
         plan.note(&report, &reached);
         if let Some(aim) = &mut aim {
             aim.add(&report, &reached);
@@ -64,6 +66,9 @@ pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
         };
         println!("{mutant} {outcome} {runs} runs ({seconds:.2} s of CPU time)");
         print!("{}", aim.as_ref().map(Aim::text).unwrap_or_default());
+        if !is_reached && options.near.as_deref() != Some(mutant) {
+            println!("{}", crate::mutant::unreached(mutant));
+        }
         for kill in &kills {
             println!("\n{}", failure::rule(kill));
             print!("{}", failure::details(&kill.story));
