@@ -314,6 +314,10 @@ impl Durability {
             .is_some_and(|standing| standing != VoterState::Fresh)
     }
 
+    pub(crate) fn is_empty_amnesiac(&self, server: usize) -> bool {
+        self.standing(server) == Some(VoterState::Amnesiac) && self.images[server].last() == 0
+    }
+
     /// Whether the disk states the loss of acknowledged records.
     fn is_damaged(&self, server: usize) -> bool {
         self.images[server]

@@ -11,6 +11,7 @@ pub enum Void {
     NameRestoredForEmptyServer,
     NameRestoredForLatestLog,
     CloneVoted,
+    AllDisksLost,
     UndetectableDamage,
 }
 
@@ -24,6 +25,7 @@ impl Void {
                 "the simulator restored the name of a server that every quorum needed as its leader"
             }
             Void::CloneVoted => "a clone voted in place of its absent original",
+            Void::AllDisksLost => "every voter lost its whole disk, so a new history may begin",
             Void::UndetectableDamage => "a disk undetectably lost data that a quorum relied on",
         }
     }
@@ -31,7 +33,7 @@ impl Void {
     /// No protocol is correct after undetectable data loss, but a server must still not panic or
     /// exceed a bound. A repair by the simulator explains no violation.
     fn explains(self, violation: &Violation) -> bool {
-        matches!(self, Void::CloneVoted | Void::UndetectableDamage)
+        self >= Void::CloneVoted
             && !matches!(violation.rule, Rule::NoServerPanic | Rule::NoClientPanic)
             && matches!(
                 violation.verdict,

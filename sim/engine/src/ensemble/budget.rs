@@ -53,6 +53,13 @@ impl Ensemble {
         Ok(!env.settings.beyond || self.oracles.is_remembered_without(server, &self.hosts)?)
     }
 
+    /// A server is about to be wiped. No rule can keep a history of which no disk has a record.
+    pub(crate) fn count_wipe(&mut self, server: usize, env: &mut Environment) {
+        if env.settings.beyond && self.oracles.may_start_over_without(server, &self.hosts) {
+            self.leave_fault_model(Void::AllDisksLost, env);
+        }
+    }
+
     /// A server is about to lose data. Beyond the budget, that may be the last copy of what a lying
     /// disk has dropped.
     pub(crate) fn count_data_loss(

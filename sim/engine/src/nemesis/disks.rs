@@ -377,6 +377,9 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
     if loses_data(fault) {
         cx.ensemble.count_data_loss(server, cx.env)?;
     }
+    if matches!(fault, Fault::Wipe { .. }) {
+        cx.ensemble.count_wipe(server, cx.env);
+    }
     // The oracles note what the intact log proves, before the crash changes it.
     let (host, oracles) = (&mut cx.ensemble.hosts[server], &mut cx.ensemble.oracles);
     match fault {

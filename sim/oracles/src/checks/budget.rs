@@ -74,6 +74,19 @@ impl Oracles {
         Ok(others.any(|other| self.durability.remembers(other)))
     }
 
+    /// Whether all other voters are wholly empty, or running amnesiacs without a record, which become
+    /// fresh again once the last member is wiped.
+    pub fn may_start_over_without(&self, server: usize, hosts: &[impl Server]) -> bool {
+        let disks = &self.durability;
+        let rules = disks.possible_rules();
+        let votes = |other: &usize| rules.iter().any(|rule| rule.votes(*other));
+        let mut others = (0..hosts.len()).filter(|other| *other != server && votes(other));
+        others.all(|other| {
+            !disks.remembers(other)
+                || disks.is_empty_amnesiac(other) && hosts[other].observe().is_some()
+        })
+    }
+
     pub fn on_corrupted(&mut self, server: usize, file: &File) {
         self.scrubs[server].had_disk_fault = true;
         self.durability.on_corrupted(server, file);
