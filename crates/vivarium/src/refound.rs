@@ -3,9 +3,9 @@
 use crate::cli::RefoundArguments;
 use crate::outcome::ServeError;
 use crate::serve::configure_all;
-use shell_std::{DataDirectories, FileDisk, WhenMissing};
+use shell_std::{DataDirectories, DirectoryError, FileDisk, WhenMissing};
 use vivarium_log::Log;
-use wal::Wal;
+use wal::{RefoundError, Wal};
 
 /// Prepares the data of a stopped server.
 ///
@@ -28,8 +28,14 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
     }
     ops_core::refound::check(&configured.members, me)
         .map_err(|error| ServeError::Arguments(error.to_string()))?;
-    let directories =
-        DataDirectories::open(&config.data_dir, &config.data_log_dir, WhenMissing::Refuse)?;
+    let opened = DataDirectories::open(&config.data_dir, &config.data_log_dir, WhenMissing::Refuse);
+    let directories = match opened {
+        Err(DirectoryError::Missing(path)) => {
+            log.info(format_args!("{} does not exist", path.display()));
+            return Err(RefoundError::Empty.into());
+        }
+        opened => opened?,
+    };
     let mut disk = FileDisk::new(directories);
     let refounded = Wal::refound(&mut disk, me);
     refounded.map_err(|error| error.with_paths(&|file| disk.display(file)))?;

@@ -245,6 +245,8 @@ fn refound_turns_a_standalone_server_into_an_ensemble() {
     fs::write(&files[0], voter).unwrap();
     let stderr = expect_exit(0, &["refound", &files[0]]);
     assert!(stderr.contains("on the servers 2, 3"), "{stderr}");
+    let error = expect_exit(10, &["refound", &files[1]]);
+    assert!(error.contains("data is missing"), "{error}");
     let mut servers = files.each_ref().map(|file| Process::serve(file));
     for server in &servers {
         assert_eq!(shell_ok(&server.address(), &["get", "/a"]), "1\n");

@@ -58,10 +58,10 @@ await check('shows a killed leader within two seconds', near.url, async (page) =
   await sees(page, `${cardOf(leader)} .badge`, 'leader');
   const began = Date.now();
   await ask(`kill ${leader.address}`);
-  await sees(page, `${cardOf(leader)} .badge`, 'unreachable');
+  await sees(page, `${cardOf(leader)} .badge`, 'disconnected');
   const tookMs = Date.now() - began;
   assert.ok(tookMs < 2000, `it took ${tookMs} ms`);
-  await sees(page, '.health', `Server ${leader.id} is unreachable`);
+  await sees(page, '.health', `Server ${leader.id} is disconnected`);
   await sees(page, '[aria-label="Recent elections"] tbody tr:first-child', new RegExp(`Server [${near.id}${far.id}]`));
   return `${tookMs} ms`;
 });

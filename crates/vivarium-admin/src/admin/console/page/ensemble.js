@@ -67,6 +67,12 @@ export async function refreshEnsemble() {
 /** @param {Member} member */
 export const isServing = ({ role }) => SERVING_ROLES.includes(role);
 
+/**
+ * A server without a link to the leader may well answer, and be refused.
+ * @param {string} role
+ */
+export const roleText = (role) => (role === 'unreachable' ? 'disconnected' : role);
+
 /** A server without a leader still reports the last figures that it had of the others. @param {Member} member */
 export const currentStatus = ({ role, status }) => (role === 'unknown' ? null : status);
 
@@ -103,7 +109,7 @@ export const diskSize = ({ disk_used, disk_free }) => (disk_free === null ? null
 function problemsOf(member) {
   const { id, role, status } = member;
   return [
-    !isServing(member) && role !== 'unknown' && `Server ${id} is ${role}.`,
+    !isServing(member) && role !== 'unknown' && `Server ${id} is ${roleText(role)}.`,
     status && usageTone(status.memory_used, status.memory_limit) !== 'good' && `Server ${id} is low on memory.`,
     status && usageTone(status.disk_used, diskSize(status)) !== 'good' && `Server ${id} is low on disk space.`,
   ].filter(Boolean);

@@ -2,7 +2,7 @@
 
 import { graph, roundUp } from './chart.js';
 import { h } from './dom.js';
-import { HISTORY_SECONDS, currentStatus, diskSize, isServing, state, usageTone } from './ensemble.js';
+import { HISTORY_SECONDS, currentStatus, diskSize, isServing, roleText, state, usageTone } from './ensemble.js';
 import { approximate, bytes, count, duration } from './format.js';
 import { badge, facts, placeholder } from './widgets.js';
 
@@ -40,12 +40,11 @@ export function serverCard(member, isThisServer) {
   const { id, role, address, quorum_address, zxid } = member;
   const status = currentStatus(member);
   const tone = TONES[role] ?? (isServing(member) ? 'good' : 'warn');
-  const label = role === 'unreachable' ? 'disconnected' : role;
   const subtitle = [address ?? quorum_address, isThisServer && 'this server'].filter(Boolean).join(' · ');
   return h(
     'section',
     { class: `card server ${tone}`, 'data-key': `server ${id}`, 'aria-label': `Server ${id}` },
-    h('header', {}, h('div', {}, h('h2', {}, `Server ${id}`), h('small', {}, subtitle)), badge(label, tone)),
+    h('header', {}, h('div', {}, h('h2', {}, `Server ${id}`), h('small', {}, subtitle)), badge(roleText(role), tone)),
     ...(status ? [...SERIES.map((series) => figure(series, member)), ...meters(status)] : []),
     !status && placeholder('alert', SILENCE[role] ?? 'No figures yet. Servers of older releases send none.'),
     facts('details', [
