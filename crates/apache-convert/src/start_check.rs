@@ -35,9 +35,9 @@ pub fn check_start(
         let steps = match has_peers {
             false => format!("stop Apache, run `{command}`, and start this server again"),
             true => format!(
-                "stop all Apache servers, and import only the data with the highest zxid, which this message shows on \
+                "stop all Apache servers, and import only the voter with the highest zxid, which this message shows on \
                  each server (here: {}). On that server, run `{command}`. On the others, run `{rename}`. Then start \
-                 all servers",
+                 all servers. If the ensemble already runs Vivarium, run only the second command",
                 last_zxid(&files)
             ),
         };

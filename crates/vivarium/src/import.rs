@@ -20,13 +20,16 @@ pub struct ConfiguredImport {
 /// Reads the config file that `given.from` names.
 ///
 /// # Errors
-/// If it is no valid config file, or an option contradicts it.
+/// If it is no valid config file, an option contradicts it, or the server cannot be elected.
 pub fn configured(given: &ImportArguments) -> Result<ConfiguredImport, ServeError> {
     if given.from.is_dir() || given.to_log_dir.is_some() || given.myid.is_some() {
         let why = "pass a zoo.cfg, which decides the new directories and the ID, or pass a dataDir with --to";
         return Err(ServeError::Arguments(why.to_owned()));
     }
-    let config = zoo_cfg::load(&[given.from.display().to_string()], &[])?.server;
+    let loaded = zoo_cfg::load(&[given.from.display().to_string()], &[])?;
+    let config = loaded.server;
+    ops_core::refound::check(&loaded.members, config.replica.me)
+        .map_err(|error| ServeError::Arguments(error.to_string()))?;
     let has_log_dir = config.data_log_dir != config.data_dir;
     let log_dir = has_log_dir.then(|| config.data_log_dir.clone());
     let client_host = config.client_host.clone();

@@ -332,6 +332,18 @@ fn the_command_in_the_refusal_imports_beside_apache_s_data() {
 }
 
 #[test]
+fn an_observer_s_data_is_not_imported() {
+    let home = TestDir::new();
+    home.write_myid(2);
+    let file = home.config(
+        "dataDir=DATA\nclientPort=0\ninitLimit=10\nsyncLimit=5\nstandaloneEnabled=false\n\
+         server.1=127.0.0.1:1:2\nserver.2=127.0.0.1:3:4:observer\n",
+    );
+    let error = expect_exit(2, &["import", &file]);
+    assert!(error.contains("make it a voter"), "{error}");
+}
+
+#[test]
 fn a_snapshot_without_its_log_is_imported_with_a_warning() {
     let home = TestDir::new();
     let old = apache_data(&home);

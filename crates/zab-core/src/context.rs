@@ -472,6 +472,8 @@ impl Context {
             standing::Log::Standalone
         } else if self.store.configs().disagrees_with_bootstrap() {
             standing::Log::OtherMembers
+        } else if self.has_only_an_import() {
+            standing::Log::Imported
         } else {
             standing::Log::Ensemble
         };
@@ -481,6 +483,14 @@ impl Context {
         let becomes = standing::after_contact(self.standing(), log, theirs, has_leader)?;
         self.set_standing(becomes);
         Some(becomes)
+    }
+
+    /// Whether the log ends where an import did: in a single epoch, which no leader of this
+    /// ensemble has begun.
+    fn has_only_an_import(&self) -> bool {
+        let is_foreign = |last: Zxid| self.history.nonce_of(last.epoch()).is_none();
+        let lasts = self.store.log.segments().lasts();
+        matches!(*lasts, [last] if last == self.store.position().base && is_foreign(last))
     }
 
     /// Whether this server is amnesiac only because it saw the last leader of an ensemble that has

@@ -169,8 +169,12 @@ pub(crate) fn after_contact(
             mutant!("earlier-voters-trusted", return Some(Standing::Member));
             Some(Standing::Damaged)
         }
+        // An import can be repeated after the ensemble has begun. If that made a member:
+        // 1. A and B commit a write. A loses its directory, and Apache's data is imported again.
+        // 2. A meets the member C, and votes.
+        // 3. A and C elect a leader without the write.
         // Only a member can readmit this server. Without one, its data may be all that is left.
-        (Standing::Fresh, Log::Standalone) if theirs == Standing::Member => {
+        (Standing::Fresh, Log::Standalone | Log::Imported) if theirs == Standing::Member => {
             Some(Standing::Amnesiac)
         }
         // Without a leader, this log may have the only copy of a write. It must stay able to
@@ -193,6 +197,8 @@ pub(crate) enum Log {
     Ensemble,
     /// The same, but they name other voters than the config file.
     OtherMembers,
+    /// An imported snapshot, and nothing after it.
+    Imported,
     /// Records written in standalone mode.
     Standalone,
     /// Records of an ensemble, and then of a standalone run without writes.

@@ -7,7 +7,7 @@ use replica::{Command, StoredState};
 use session::Sessions;
 use wal::{DataIdentity, RefoundError, Wal};
 use zk_types::{
-    Acl, CreateTxn, Epoch, NodeKind, ServerId, SessionId, Txn, TxnHeader, WallTime, Zxid,
+    Acl, CreateTxn, Epoch, NodeKind, ServerId, SessionId, Standing, Txn, TxnHeader, WallTime, Zxid,
 };
 use znode_tree::{Tree, TreeConfig};
 
@@ -145,6 +145,29 @@ fn the_data_of_a_standalone_apache_server_bootstraps_an_ensemble() {
         assert_all_have(&mut ensemble, "/imported");
         assert_survives_each(&mut ensemble);
     }
+}
+
+#[test]
+fn a_repeated_import_does_not_vote_against_a_later_write() {
+    let mut ensemble = stopped(3);
+    *ensemble.disk(0) = imported_from_standalone_apache(ServerId(1));
+    for index in 1..3 {
+        *ensemble.disk(index) = MemoryDisk::default();
+    }
+    start_all(&mut ensemble);
+    ensemble.stop_server(2);
+    ensemble.wait_until_all_serve();
+    write(&mut ensemble, 0, "/later");
+    ensemble.stop_server(0);
+    ensemble.stop_server(1);
+    *ensemble.disk(0) = imported_from_standalone_apache(ServerId(1));
+    ensemble.start_server(0);
+    ensemble.start_server(2);
+    ensemble.advance(TICK * 10);
+    assert_eq!(ensemble.replica(0).summary().standing, Standing::Amnesiac);
+    start_all(&mut ensemble);
+    assert_all_have(&mut ensemble, "/later");
+    assert_survives_each(&mut ensemble);
 }
 
 #[test]

@@ -101,7 +101,7 @@ Examples:
   vivarium import /etc/zookeeper/conf/zoo.cfg
   vivarium import /var/lib/zookeeper --to /var/lib/vivarium
 
-Stop all Apache servers first, then import the data of the one with the highest zxid. With a config file, the new \
+Stop all Apache servers first, then import the data of the voter with the highest zxid. With a config file, the new \
 data goes into vivarium-1, beside Apache's version-2, which is not changed. On the other servers, rename version-2, \
 so that they start empty.
 
