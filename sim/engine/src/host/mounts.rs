@@ -83,9 +83,9 @@ impl Host {
         is_mixed
     }
 
-    /// The server must refuse to start, unless the mounted volume alone has its whole history.
-    /// Either way it is stopped again, and the other oracles check what it has done to the mounted
-    /// volume.
+    /// The server must refuse to start, unless the mounted volume alone has its whole history, or
+    /// names another voter to wait for. It is stopped again in any case, and the other oracles check
+    /// what it has done to the mounted volume.
     ///
     /// A server with peers gets here only with `datadir.autocreate=false`, with which the shell
     /// refuses before recovery.
@@ -120,7 +120,14 @@ impl Host {
                 return Err(violation(Rule::NoServerPanic, &seen));
             }
             Ok(Err(error)) => format!("refuses to start: {error}"),
-            Ok(Ok(partial)) => {
+            Ok(Ok(mut partial)) => {
+                let me = partial.config().me;
+                let knows_a_peer = partial.members().voters().any(|(id, _)| id != me);
+                if knows_a_peer && !partial.hooks().is_whole() {
+                    let text = "would wait without its data for a voter that its log names";
+                    cx.notes.add(now, name, text.to_owned());
+                    return Ok(stopped);
+                }
                 let complete = Replica::start(settings, &mut whole, local, wall);
                 if complete.is_ok_and(|complete| complete.summary().last > partial.summary().last) {
                     let seen = "starts from an empty mount point, without part of its history";
