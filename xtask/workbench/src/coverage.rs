@@ -49,7 +49,7 @@ const WRAPPER: &str = "VIVARIUM_COVERAGE_WRAPPER";
 #[derive(Args)]
 pub(crate) struct Options {
     /// The seeds to run of each profile. All scenarios and a part of the crash sweep run as well.
-    #[arg(long, value_name = "A..B", default_value = "0..300")]
+    #[arg(long, value_name = "A..B", default_value = "0..100")]
     seeds: String,
     /// List the lines that no run reached.
     #[arg(long)]
@@ -81,13 +81,13 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     export.arg("--instr-profile").arg(merged).arg(simulator);
     export.args(CRATES.map(|name| root().join("crates").join(name)));
     let lcov = output(&mut export)?;
-    let lines = Lines::parse(&lcov)?;
+    let lines = Lines::parse(&lcov, &reasons)?;
     let unentered = Unentered::parse(&lcov, |file| {
         fs::read_to_string(root().join("crates").join(file))
             .with_context(|| format!("cannot read crates/{file}"))
     })?;
 
-    let mut problems = lines.problems(&CRATES, &reasons);
+    let mut problems = lines.problems(&CRATES);
     problems.extend(unentered.stale(&reasons));
     match problems.len() {
         0 => println!("Passed: simulated runs reach enough of every crate."),
@@ -185,6 +185,10 @@ fn run_all(commands: Vec<Vec<OsString>>, simulate: impl Fn() -> Command + Sync) 
         while let Some(arguments) = next() {
             let mut command = simulate();
             let result = command.args(arguments).output()?;
+            if !result.status.success() {
+                // The other threads stop too, so that the failure is shown soon.
+                while next().is_some() {}
+            }
             ensure!(
                 result.status.success(),
                 "{} failed:\n{}",

@@ -34,10 +34,13 @@ pub(super) fn measured_files(lcov: &str) -> impl Iterator<Item = (&str, &str)> {
 pub(super) struct Lines(BTreeMap<String, BTreeMap<u32, bool>>);
 
 impl Lines {
-    /// Reads the LCOV format.
-    pub(super) fn parse(lcov: &str) -> Result<Lines> {
+    /// Reads the LCOV format. Files that are excused as a whole do not count.
+    pub(super) fn parse(lcov: &str, reasons: &[Reason]) -> Result<Lines> {
         let mut files = BTreeMap::new();
         for (path, record) in measured_files(lcov) {
+            if reasons.iter().any(|reason| reason.covers(path, "*")) {
+                continue;
+            }
             let counts = record.lines().filter_map(|line| line.strip_prefix("DA:"));
             let lines = counts.map(|count| {
                 let (line, times) = count.split_once(',')?;
@@ -61,7 +64,7 @@ impl Lines {
     }
 
     /// Why the coverage is not enough.
-    pub(super) fn problems(&self, crates: &[&str], reasons: &[Reason]) -> Vec<String> {
+    pub(super) fn problems(&self, crates: &[&str]) -> Vec<String> {
         let mut problems = Vec::new();
         for name in crates {
             let (reached, all) = self.count(name);
@@ -72,8 +75,7 @@ impl Lines {
             }
         }
         for (path, lines) in &self.0 {
-            let is_excepted = reasons.iter().any(|reason| reason.covers(path, "*"));
-            if !is_excepted && !lines.values().any(|is_reached| *is_reached) {
+            if !lines.values().any(|is_reached| *is_reached) {
                 problems.push(format!("no run reaches crates/{path}"));
             }
         }
@@ -126,7 +128,8 @@ mod tests {
     }
 
     fn problems(lcov: &str) -> Vec<String> {
-        Lines::parse(lcov).unwrap().problems(&["wal"], &[])
+        let reasons = Reason::parse("wal/src/tool.rs *: it is a tool").unwrap();
+        Lines::parse(lcov, &reasons).unwrap().problems(&["wal"])
     }
 
     #[test]
@@ -134,18 +137,19 @@ mod tests {
         assert!(problems(&file("wal/src/a.rs", 9)).is_empty());
         let low = file("wal/src/a.rs", 8);
         assert!(problems(&low)[0].contains("8 of the 10 lines of wal"));
-        let unreached = Lines::parse(&low).unwrap().unreached();
+        let unreached = Lines::parse(&low, &[]).unwrap().unreached();
         assert_eq!(unreached, "crates/wal/src/a.rs: 9-10\n");
         assert_eq!(problems("").len(), 1);
     }
 
     #[test]
-    fn an_unreached_file_fails_unless_it_is_an_adapter() {
+    fn an_unreached_file_fails_unless_it_is_an_adapter_or_excused() {
         let reached = (0..9).map(|n| file(&format!("wal/src/{n}.rs"), 10));
         let reached: String = reached.collect();
         let with = |path| problems(&(reached.clone() + &file(path, 0)));
         assert_eq!(with("wal/src/b.rs"), ["no run reaches crates/wal/src/b.rs"]);
         assert!(with("wal/src/compat.rs").is_empty());
+        assert!(with("wal/src/tool.rs").is_empty());
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::fs;
 
 pub(super) const REASONS: &str = "sim/unreached.txt";
 
-/// The code that one line of that file excuses. Either part may be `*`.
+/// An excused function. Either part may be `*`.
 pub(super) struct Reason {
     pub(super) file: String,
     pub(super) function: String,
@@ -18,22 +18,23 @@ impl Reason {
     }
 
     pub(super) fn parse(text: &str) -> Result<Vec<Reason>> {
-        let read = |line: &str| {
-            let (code, _) = line.trim_end().split_once(": ")?;
-            let (file, function) = code.split_once(' ')?;
-            Some(Reason {
+        let mut reasons = Vec::new();
+        for line in text
+            .lines()
+            .filter(|it| !it.is_empty() && !it.starts_with('#'))
+        {
+            let code = line.trim_end().split_once(": ");
+            let (file, functions) = code
+                .and_then(|(code, _)| code.split_once(' '))
+                .with_context(|| {
+                    format!("cannot read `{line}` in {REASONS}: write `FILE FUNCTIONS: REASON`")
+                })?;
+            reasons.extend(functions.split(',').map(|function| Reason {
                 file: file.to_owned(),
                 function: function.to_owned(),
-            })
-        };
-        text.lines()
-            .filter(|line| !line.is_empty() && !line.starts_with('#'))
-            .map(|line| {
-                read(line).with_context(|| {
-                    format!("cannot read `{line}` in {REASONS}: write `FILE FUNCTION: REASON`")
-                })
-            })
-            .collect()
+            }));
+        }
+        Ok(reasons)
     }
 
     pub(super) fn covers(&self, file: &str, function: &str) -> bool {
