@@ -149,6 +149,48 @@ pub(crate) fn a_misdirected_write_loses_nothing_silently() {
     assert!(found > 0);
 }
 
+/// The log must not go on at the copy: that would overwrite records, in a place where the next
+/// recovery does not look.
+#[test]
+fn a_copy_of_the_base_record_before_its_place_is_damage() {
+    let mut checked = 0;
+    for before in 0..20 {
+        let mut harness = with_records_around_a_snapshot(1, before);
+        harness.append_durably(Epoch(1), txn(150, 0));
+        let without_base = harness.disk.clone();
+        harness.append_durably(Epoch(1), txn(30, 1));
+        harness.snapshot_durably();
+        for file in log_files(&harness.disk) {
+            let Some(old) = without_base.contents(&file) else {
+                continue;
+            };
+            let mut bytes = harness.disk.contents(&file).unwrap().to_vec();
+            let mut changed = (0..old.len()).filter(|at| old[*at] != bytes[*at]);
+            let (Some(first), Some(end)) = (changed.next(), changed.next_back()) else {
+                continue;
+            };
+            let frame = first / 8 * 8..(end + 1).next_multiple_of(8);
+            // Inside the previous record, so that only the search finds the copy.
+            let to = frame.start.saturating_sub(frame.len() + 8);
+            if to < 256 {
+                continue;
+            }
+            bytes.copy_within(frame, to);
+            let mut disk = harness.disk.clone();
+            disk.replace(&file, bytes);
+            let (_, recovered, _) = recover(&harness.config, &mut disk);
+            let findings = &recovered.findings;
+            assert!(
+                reports_damage(&recovered),
+                "{before} before, {file:?} at {to}: {findings:?}"
+            );
+            assert_eq!(recovered.promise.standing, Standing::Amnesiac);
+            checked += 1;
+        }
+    }
+    assert!(checked > 0);
+}
+
 #[test]
 pub(crate) fn a_misdirected_base_record_does_not_make_the_last_record_look_torn() {
     let mut checked = 0;

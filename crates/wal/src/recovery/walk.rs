@@ -82,7 +82,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
     ) -> Result<ScannedLog, RecoveryError<D::Error>> {
         let Some((mut cursor, oldest)) = self.find_base(end)? else {
             let floor = IndexEntry::new(end.zxid, end.chain, 0);
-            let damaged = self.classify_end(None, end)?;
+            let damaged = self.classify_end(None, end, false)?;
             let history = History::starting_at(floor);
             return Ok(ScannedLog {
                 records: Vec::new(),
@@ -93,6 +93,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 has_later_incarnation: self.has_later_incarnation(),
             });
         };
+        let may_be_a_copy = self.damage.is_some() && self.occurs_again(&mut cursor, end)?;
         let mut position = cursor.offset() - as_u64(HEADER_BYTES);
         let floor = IndexEntry::new(end.zxid, end.chain, position);
         let mut scanned = ScannedLog {
@@ -140,7 +141,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 break;
             }
         }
-        scanned.damaged = self.classify_end(Some(&mut cursor), last)?;
+        scanned.damaged = self.classify_end(Some(&mut cursor), last, may_be_a_copy)?;
         scanned.has_later_incarnation = self.has_later_incarnation();
         mutant!(
             "snapshot-without-log-suffix",
@@ -306,6 +307,37 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         }
     }
 
+    /// Whether the base's successor at the cursor, or else the base, occurs again in the segment.
+    /// A misdirected read may then have shown it before its real place. If recovery trusted that:
+    ///
+    /// 1. It ends the log at the copy, and the next record overwrites earlier ones.
+    /// 2. The next start follows the real base, and does not find that acknowledged record.
+    fn occurs_again(
+        &mut self,
+        cursor: &mut Cursor,
+        base: RecordId,
+    ) -> Result<bool, RecoveryError<D::Error>> {
+        cursor.fill_buffer(self.access)?;
+        let (found, bytes) = self.next_record(cursor, base).map_or((base, 0), |next| {
+            (
+                RecordId::new(next.record.zxid, next.record.chain),
+                next.bytes,
+            )
+        });
+        let mut rest = self.cursor(cursor.segment, cursor.offset() + bytes);
+        let mut budget = SEARCH_BYTES_MAX;
+        loop {
+            rest.fill_buffer(self.access)?;
+            let frame = rest.frame_within(&mut budget);
+            if frame.is_some_and(|it| RecordId::new(it.zxid, it.chain) == found) {
+                return Ok(true);
+            }
+            if !rest.skip() {
+                return Ok(false);
+            }
+        }
+    }
+
     /// The record at the cursor, if it continues the log.
     fn next_record(&self, cursor: &Cursor, last: RecordId) -> Option<Continuation> {
         let frame = cursor.frame()?;
@@ -388,6 +420,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         &mut self,
         cursor: Option<&mut Cursor>,
         last: RecordId,
+        may_be_a_copy: bool,
     ) -> Result<bool, RecoveryError<D::Error>> {
         let end_position = cursor.as_ref().map(|cursor| {
             let file = names::segment(self.log.files[cursor.segment].id.generation);
@@ -420,7 +453,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         let hidden = self.may_hide_a_record(end, trailing);
         mutant!("unreadable-tail-is-torn", hidden = false);
         let (file, offset) = end_position.unwrap_or_else(|| (self.first_segment(), 0));
-        if ends_early || missing || claimed || hidden {
+        if ends_early || missing || claimed || hidden || may_be_a_copy {
             self.access.findings.push(Finding::Damage { file, offset });
             return Ok(true);
         }
