@@ -43,7 +43,7 @@ pub(crate) struct Context {
     links_dialled: u64,
     /// Voters that a peer reported from a newer configuration than this server's.
     pub(crate) hinted: BTreeSet<ServerId>,
-    /// See [`crate::io::Input::NeverDialled`].
+    /// See [`crate::io::Input::Reachability`].
     pub(crate) was_never_dialled: bool,
     pub(crate) marks: Marks,
     /// The voters that have said since this election began that they are no members.
@@ -487,7 +487,7 @@ impl Context {
 
     /// Whether the log ends where an import did: in a single epoch, which no leader of this
     /// ensemble has begun.
-    fn has_only_an_import(&self) -> bool {
+    pub(crate) fn has_only_an_import(&self) -> bool {
         let is_foreign = |last: Zxid| self.history.nonce_of(last.epoch()).is_none();
         let lasts = self.store.log.segments().lasts();
         matches!(*lasts, [last] if last == self.store.position().base && is_foreign(last))

@@ -247,7 +247,9 @@ impl Links {
     pub fn set_members(&mut self, members: &Membership, pending: Option<&Membership>) {
         self.is_changing = pending.is_some();
         // Nobody calls a non-member back, so its address is given the benefit of the doubt.
-        self.processes.was_dialled |= members.get(self.me).is_none();
+        if members.get(self.me).is_none() {
+            self.confirm_reachability();
+        }
         self.are_first_members_stale = true;
         let proposed = pending.into_iter().flat_map(Membership::voters);
         let voters = members.voters().chain(proposed).map(|(id, _)| id);

@@ -49,9 +49,9 @@ impl Follower {
         Ok(())
     }
 
-    /// Whether this server is fresh and empty, and a ping before any record shows that the epoch is
-    /// established. A fresh server with records passes for one that took part in the bootstrap, so
-    /// it must not take any:
+    /// Whether this server is fresh, has at most an import, and a ping before any record shows that
+    /// the epoch is established. A fresh server with records passes for one that took part in the
+    /// bootstrap, so it must not take any:
     ///
     /// 1. D replaces A in {A, B, C} while B is down. A is wiped, and crashes while it copies the log.
     /// 2. A meets B, and becomes a member whose log ends before the reconfiguration.
@@ -61,7 +61,7 @@ impl Follower {
         matches!(self.stage, Stage::Promising { .. } | Stage::AwaitingSync)
             && committed.epoch() == self.epoch
             && cx.standing() == Standing::Fresh
-            && cx.store.log.last() == Zxid::ZERO
+            && (cx.store.log.last() == Zxid::ZERO || cx.has_only_an_import())
     }
 
     pub(super) fn acknowledge_epoch(&mut self, cx: &mut Context, counted: Counted) {

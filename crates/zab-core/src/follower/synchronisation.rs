@@ -150,8 +150,6 @@ impl Follower {
         self.stage = Stage::Broadcasting;
         self.vote.epoch = self.epoch;
         cx.setbacks.on(Event::Established);
-        // A server that joins as a non-member is not called back, whether its name works or not.
-        cx.was_never_dialled &= cx.votes(cx.me);
         // The log may be longer: the plan includes outstanding proposals. If this server applied
         // them and the leader failed, clients would have seen writes that the next leader drops.
         mutant!("uncommitted-diff-applied", committed = cx.store.log.last());

@@ -21,8 +21,8 @@ impl Zab {
                 Next::LOOK
             }
             Input::Return => Next::Stay,
-            Input::NeverDialled => {
-                cx.was_never_dialled = true;
+            Input::Reachability { is_confirmed } => {
+                cx.was_never_dialled = !is_confirmed;
                 Next::Stay
             }
             Input::LearnerSkips { link, zxid } => self.on_learner_skips(link, zxid),

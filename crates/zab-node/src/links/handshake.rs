@@ -76,13 +76,7 @@ impl Links {
             Purpose::ElectionOut { to } => self.on_mesh_link_up(to, id),
             Purpose::QuorumOut { to, protocol } => {
                 self.note_reached(to, true);
-                if mutant!(
-                    "undialled-server-elected",
-                    !self.processes.was_dialled,
-                    false
-                ) {
-                    self.effects.push_back(Effect::Zab(ZabInput::NeverDialled));
-                }
+                self.report_reachability();
                 self.effects.push_back(Effect::Zab(ZabInput::Connected {
                     link: protocol,
                     peer: to,
@@ -126,7 +120,9 @@ impl Links {
         handshake: &Handshake,
     ) -> Result<(), Rejection> {
         let is_callback = handshake.process.as_ref().is_some_and(|it| it.is_callback);
-        self.processes.was_dialled |= is_callback || handshake.hello.port == PortKind::Quorum;
+        if is_callback || handshake.hello.port == PortKind::Quorum {
+            self.confirm_reachability();
+        }
         if is_callback {
             self.reply(id, handshake);
             // Closing could lose the reply, so the peer or the handshake's deadline ends the link.

@@ -20,6 +20,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use quorum_proto::{Handshake, Process};
 use zab_core::LinkId;
+use zab_core::io::Input as ZabInput;
 use zk_types::{Instant, ServerId, mutant};
 
 /// A contested callback waits for a tick, in which a follower answers two pings. It ends
@@ -40,7 +41,7 @@ pub(super) struct Processes {
     pub(super) incarnation: u64,
     /// Whether a peer has called this process back, or dialled its quorum port. Only those links
     /// prove that its listed address works: votes may also go to where its own come from.
-    pub(super) was_dialled: bool,
+    was_dialled: bool,
     callback_timeout: Duration,
     admitted: BTreeMap<ServerId, Admitted>,
     /// The incarnation that last ran beside the one at its server's address. It must answer there
@@ -125,6 +126,19 @@ impl Links {
     /// Whether the link asks which process listens at a server's address.
     pub fn is_callback(&self, link: LinkId) -> bool {
         self.processes.callbacks.values().any(|it| it.link == link)
+    }
+
+    pub(super) fn confirm_reachability(&mut self) {
+        if !core::mem::replace(&mut self.processes.was_dialled, true) {
+            self.report_reachability();
+        }
+    }
+
+    pub(super) fn report_reachability(&mut self) {
+        let is_confirmed = self.processes.was_dialled;
+        mutant!("undialled-server-elected", is_confirmed = true);
+        let input = ZabInput::Reachability { is_confirmed };
+        self.effects.push_back(Effect::Zab(input));
     }
 
     /// The process that was last admitted as `server`.

@@ -428,3 +428,18 @@ fn a_new_plan_is_rejected_while_old_chunks_are_outstanding() {
     assert_eq!(ready.close_reason(link, Message::Diff), None);
     assert_eq!(ready.close_reason(link, snap), None);
 }
+
+#[test]
+fn a_server_ranks_last_only_until_a_peer_has_dialled_it() {
+    for (reports, rank) in [(&[false][..], Zxid::ZERO), (&[false, true], z(2, 0))] {
+        let (mut machine, link) = following();
+        for &is_confirmed in reports {
+            machine.step(Input::Reachability { is_confirmed });
+        }
+        machine.take_outputs();
+        machine.step(Input::Disconnected { link });
+        let votes = select!(machine.take_outputs(),
+            Output::Notify { notification, .. } => notification.vote.map(|vote| vote.zxid));
+        assert_eq!(votes.last(), Some(&Some(rank)), "{reports:?}");
+    }
+}

@@ -290,7 +290,7 @@ fn damaged_voters_do_not_count_as_support() {
     assert_eq!(machine.zab.summary().role, Role::Looking);
 }
 
-fn snapshot() -> (SnapshotId, SnapshotMeta) {
+pub(super) fn snapshot() -> (SnapshotId, SnapshotMeta) {
     let (_, chain) = records(&[z(1, 0), z(1, 1)]);
     let segments = segments_of(&[z(1, 0), z(1, 1)]);
     let zxid = z(1, 1);

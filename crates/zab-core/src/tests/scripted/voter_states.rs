@@ -2,7 +2,9 @@
 //! *amnesiac* one lost its disk and its promise (`acceptedEpoch`), and counts only after the leader
 //! *readmits* it. See `standing.rs`.
 
-use super::at_leader::{EPOCH, connect, elected, leading, link, send_ack_epoch, send_info};
+use super::at_leader::{
+    EPOCH, connect, elected, leading, link, send_ack_epoch, send_info, snapshot,
+};
 use super::*;
 use crate::config_record::ConfigRecord;
 use crate::interface::{Role, SyncTag};
@@ -383,6 +385,24 @@ fn a_bootstrapping_leader_logs_the_new_members_before_becoming_a_member() {
     assert!(matches!(role, Role::Leading { .. }), "{role:?}");
     assert_eq!(machine.zab.members().version(), z(2, 1).0);
     assert_eq!(machine.zab.members().len(), 2);
+}
+
+/// A removed server gets no notifications, so only the ping shows that the ensemble has begun.
+#[test]
+fn an_import_takes_no_records_of_an_established_epoch_while_it_is_fresh() {
+    let imported = Recovered {
+        base: Some(snapshot()),
+        committed: z(1, 1),
+        ..recovered(&[], promise(1, Standing::Fresh))
+    };
+    for (committed, standing) in [(Zxid::ZERO, Standing::Fresh), (z(2, 3), Standing::Amnesiac)] {
+        let mut machine = Machine::new(config(2, 3), imported.clone());
+        let link = machine.connect_to_leader();
+        machine.recv(link, Message::LeaderInfo { epoch: EPOCH });
+        let round = 1;
+        machine.recv(link, Message::Ping { round, committed });
+        assert_eq!(machine.zab.summary().standing, standing);
+    }
 }
 
 #[test]
