@@ -67,7 +67,6 @@ fn a_scenario_is_read_as_it_is_printed() {
 
 #[test]
 fn a_run_printed_as_a_scenario_replays_identically() {
-    let mut printable = 0;
     for seed in 0..6 {
         let (report, script) = sim::record(&options(seed, Profile::Lite));
         let mut scenario = Scenario {
@@ -80,10 +79,7 @@ fn a_run_printed_as_a_scenario_replays_identically() {
         for injection in &mut scenario.script.faults {
             injection.kind = None;
         }
-        let Ok(text) = scenario.print() else {
-            continue;
-        };
-        printable += 1;
+        let text = scenario.print().expect("it is printable");
         let read = Scenario::read(&text).unwrap_or_else(|error| panic!("{error}: {text}"));
         assert!(read == scenario, "{text}");
         assert_eq!(
@@ -91,7 +87,14 @@ fn a_run_printed_as_a_scenario_replays_identically() {
             report.trace_hash
         );
     }
-    assert!(printable > 0);
+}
+
+#[test]
+fn a_create_keeps_its_acl() {
+    let line = "c1 multi create /a null ephemeral acl rw stat ; delete /a";
+    let scenario = Scenario::read(&format!("ensemble 1 servers 1 clients\nat 1s: {line}\n"));
+    let printed = scenario.unwrap().print().unwrap();
+    assert!(printed.contains(line), "{printed}");
 }
 
 #[test]

@@ -109,7 +109,7 @@ fn print_kind(kind: WatcherType) -> Option<&'static str> {
 }
 
 /// Parses the permission letters of a `world:anyone` ACL.
-fn read_perms(words: &mut Words) -> Parsed<Perms> {
+pub(super) fn read_perms(words: &mut Words) -> Parsed<Perms> {
     let mut perms = Perms(0);
     for letter in words.word("a list of permissions")?.chars() {
         match PERMS.into_iter().find(|(known, _)| *known == letter) {
@@ -120,7 +120,7 @@ fn read_perms(words: &mut Words) -> Parsed<Perms> {
     Ok(perms)
 }
 
-fn print_perms(acl: &[Acl]) -> Option<String> {
+pub(super) fn print_perms(acl: &[Acl]) -> Option<String> {
     let letters = |all: Perms| -> String {
         let granted = PERMS
             .into_iter()

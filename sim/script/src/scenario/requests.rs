@@ -143,8 +143,13 @@ fn read_create(words: &mut Words) -> Parsed<Create> {
     let data = read_data(words)?;
     let mut mode = CreateMode::Persistent;
     let mut reply = CreateReply::Path;
+    let mut perms = Perms::ALL;
     loop {
         mode = match mode {
+            _ if words.accept("acl") => {
+                perms = rare::read_perms(words)?;
+                mode
+            }
             _ if words.accept("stat") => {
                 reply = CreateReply::PathAndStat;
                 mode
@@ -165,16 +170,19 @@ fn read_create(words: &mut Words) -> Parsed<Create> {
     Ok(Create {
         path,
         data,
-        acl: vec![Acl::world(Perms::ALL)],
+        acl: vec![Acl::world(perms)],
         mode,
         reply,
     })
 }
 
 fn print_create(create: &Create) -> Result<String, String> {
-    if create.acl != [Acl::world(Perms::ALL)] {
-        return Err("scenarios can only create znodes with the open ACL".to_owned());
-    }
+    let acl = if create.acl == [Acl::world(Perms::ALL)] {
+        String::new()
+    } else {
+        let perms = rare::print_perms(&create.acl).ok_or("scenarios only have ACLs for `world`")?;
+        format!(" acl {perms}")
+    };
     let mode = match create.mode {
         CreateMode::Persistent => String::new(),
         CreateMode::PersistentSequential => " sequential".to_owned(),
@@ -190,7 +198,7 @@ fn print_create(create: &Create) -> Result<String, String> {
     };
     let data = print_data(create.data.as_deref());
     Ok(format!(
-        "create {} {data}{mode}{reply}",
+        "create {} {data}{mode}{acl}{reply}",
         print_path(&create.path)
     ))
 }
