@@ -193,7 +193,8 @@ impl Restore {
         restore
     }
 
-    fn idle(restoration: Restoration, limits: Limits) -> Restore {
+    fn idle(mut restoration: Restoration, limits: Limits) -> Restore {
+        restoration.reserve_marking();
         Restore {
             restoration,
             limits,

@@ -1,5 +1,6 @@
 use super::*;
 use alloc::string::ToString;
+use zk_types::{Acl, CreateTxn, NodeKind, SessionId, Txn, TxnHeader, WallTime};
 use znode_tree::TreeConfig;
 
 /// A restore with two attempts for each batch, whose backup differs from [`empty`] in the root's
@@ -112,4 +113,31 @@ fn a_leader_that_cannot_skip_epochs_still_restores() {
         feed(&mut restore, rejected),
         Output::Finished(Ok(_))
     ));
+}
+
+#[test]
+fn a_restore_that_leaves_no_room_for_its_marker_is_refused() {
+    let mut backup = empty();
+    let header = TxnHeader::new(SessionId(1), Zxid(1), WallTime(1));
+    let create = Txn::Create(CreateTxn {
+        path: "/a".into(),
+        data: None,
+        acl: Acl::open().to_vec(),
+        kind: NodeKind::Persistent,
+        parent_cversion: 1,
+        with_stat: false,
+    });
+    backup.apply(&header, &create, &mut |_| {});
+    let needed = backup.memory_bytes();
+    for (room, fits) in [(400, false), (2_000, true)] {
+        let mut restoration = Restoration::new(backup.clone(), "/").unwrap();
+        restoration.limit_memory(needed + room);
+        let mut restore = Restore::dry_run(Instant::ZERO, restoration, Limits::default());
+        let output = feed(&mut restore, Input::Tree(&empty()));
+        assert_eq!(
+            matches!(output, Output::Finished(Ok(_))),
+            fits,
+            "{output:?}"
+        );
+    }
 }

@@ -6,6 +6,7 @@
 
 use super::{Restoration, RestoreStep};
 use crate::Tree;
+use crate::footprint::{acl_bytes, node_bytes};
 use crate::node::NO_NODE;
 use crate::path::is_within;
 use alloc::format;
@@ -31,8 +32,15 @@ impl Tree {
 impl Restoration {
     /// The steps that mark this restore as incomplete.
     pub fn marking(&self) -> [RestoreStep; 2] {
-        let acl = [Acl::world(Perms::READ)];
-        [MARKERS, &marker_of(&self.target)].map(|path| RestoreStep::empty(path, &acl))
+        [MARKERS, &marker_of(&self.target)].map(|path| RestoreStep::empty(path, &marker_acl()))
+    }
+
+    /// Takes the memory of [`Restoration::marking`] off [`Restoration::limit_memory`], which must
+    /// be set first.
+    pub fn reserve_marking(&mut self) {
+        let nodes = node_bytes(MARKERS) + node_bytes(&marker_of(&self.target));
+        let bytes = nodes + acl_bytes(&marker_acl());
+        self.tree_bytes_max = self.tree_bytes_max.saturating_sub(bytes as u64);
     }
 
     /// The steps that delete the markers of this restore's subtree, and of subtrees within it.
@@ -47,6 +55,10 @@ impl Restoration {
         }
         steps
     }
+}
+
+fn marker_acl() -> [Acl; 1] {
+    [Acl::world(Perms::READ)]
 }
 
 fn marker_of(path: &str) -> String {
