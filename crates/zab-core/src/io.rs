@@ -69,13 +69,6 @@ pub enum Input {
         /// Empty if there is no hint any more.
         voters: BTreeSet<ServerId>,
     },
-    /// Whether peers can reach this server at its listed address, which is assumed at first. If
-    /// not, it might wait for followers in vain, so it ranks last for a while when its leader is
-    /// next lost.
-    Reachability {
-        /// False if no peer has dialled that address yet.
-        is_confirmed: bool,
-    },
     /// A write is durable, and so are earlier writes of the same kind: promises are one kind,
     /// appends and truncations are another. So the newest ticket of a batch is enough.
     Persisted {
@@ -244,6 +237,13 @@ pub enum Input {
         link: LinkId,
         /// A committed record.
         zxid: Zxid,
+    },
+    /// Whether peers can reach this server at its listed address, which is assumed at first. If
+    /// not, it might wait for followers in vain, so it ranks last for a while when its leader is
+    /// next lost.
+    Reachability {
+        /// False if no peer has dialled that address yet.
+        is_confirmed: bool,
     },
 }
 

@@ -549,10 +549,35 @@ fn a_refused_clone_stays_refused_when_its_original_stops_answering() {
     assert!(is_admitted(3, clone, Some(clone)));
 }
 
+#[test]
+fn the_protocol_learns_whether_a_peer_has_dialled_this_server() {
+    let file = list(&["a", "b", "c"], 0);
+    let mut server = Server::start(&file, &file);
+    let reports = |links: &mut Links| {
+        let mut reports = Vec::new();
+        while let Some(effect) = links.poll_effect() {
+            if let Effect::Dial { link, .. } = effect {
+                links.on_connected(Instant::ZERO, link);
+            } else if let Effect::Zab(zab_core::io::Input::Reachability { is_confirmed }) = effect {
+                reports.push(is_confirmed);
+            }
+        }
+        reports
+    };
+    server.links.dial_quorum(LinkId(1), ServerId(2));
+    assert_eq!(reports(&mut server.links), [false]);
+    server.accept(3, &file, &file);
+    assert_eq!(reports(&mut server.links), [true]);
+}
+
 #[cfg(mutants)]
 #[test]
 fn mutants_that_simulated_runs_seldom_reach_are_killed() {
-    let tests: [(&str, fn()); 5] = [
+    let tests: [(&str, fn()); 6] = [
+        (
+            "undialled-server-elected",
+            the_protocol_learns_whether_a_peer_has_dialled_this_server,
+        ),
         (
             "foreign-addresses-hinted",
             a_server_on_the_disk_of_a_copy_hints_at_its_own_addresses,
