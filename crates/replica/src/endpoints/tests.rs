@@ -297,10 +297,11 @@ fn a_vote_goes_to_where_the_peer_connects_from_until_another_server_answers_ther
         let Server {
             endpoints, links, ..
         } = server;
-        match endpoints.dial(now, LinkId(9), ServerId(2), port, links) {
-            Output::PeerDial { address, .. } => address.fallback,
-            other => panic!("{other:?}"),
-        }
+        let dial = endpoints.dial(now, LinkId(9), ServerId(2), port, links);
+        let Output::PeerDial { address, .. } = dial else {
+            panic!("{dial:?}")
+        };
+        address.fallback
     };
     assert_eq!(fallback(&mut server, PeerPort::Election), None);
 
