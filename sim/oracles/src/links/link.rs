@@ -22,6 +22,8 @@ pub(super) enum Stage {
     AwaitsPlan,
     /// After SNAP.
     Transfer,
+    /// After the first record.
+    CatchingUp,
     /// After NEWLEADER.
     Announced,
     /// After the first ACK.
@@ -187,7 +189,7 @@ impl Link {
             PeerMessage::Snap { .. } => self.stage = Stage::Transfer,
             PeerMessage::SnapWant => self.progress_at = now,
             PeerMessage::Proposal { zxid, bytes, .. } => {
-                self.sent = zxid;
+                (self.stage, self.sent) = (self.stage.max(Stage::CatchingUp), zxid);
                 self.unacked_bytes += bytes;
                 self.unacked.push_back(Proposal {
                     zxid,
