@@ -96,7 +96,8 @@ pub(super) fn handshake(frame: &[u8]) -> Option<String> {
     Some(if response.is_refusal() {
         "the session has expired".to_owned()
     } else {
-        format!("connected, session {}", response.session)
+        let (session, timeout_ms) = (response.session, response.timeout_ms);
+        format!("connected, session {session}, timeout {timeout_ms} ms")
     })
 }
 
