@@ -5,5 +5,6 @@ mod deadlines;
 mod lease;
 #[path = "support/model.rs"]
 mod model;
+mod stalls;
 #[path = "support/steps.rs"]
 mod steps;

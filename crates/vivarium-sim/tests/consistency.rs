@@ -63,6 +63,28 @@ proptest! {
     }
 }
 
+/// Clients open sessions just when a stall ends, because it has cost them their old ones.
+#[test]
+fn a_stall_does_not_lengthen_the_timeout_of_a_new_session() {
+    for server in 0..SERVERS {
+        let mut simulation = Simulation::new(1, SERVERS);
+        let servers = simulation.connect_string();
+        let address = servers.split(',').nth(server).unwrap().to_owned();
+        for fault in [Fault::Isolate(server), Fault::Pause(server)] {
+            simulation.run_for(TICK * 3 / 2);
+            simulation.inflict(fault);
+        }
+        simulation.run_for(TICK);
+        simulation.settle();
+        let timeout = simulation.block_on(async move {
+            let client = start(&address);
+            client.repeating_reads().exists("/").await.unwrap();
+            client.session().timeout
+        });
+        assert_eq!(timeout, SESSION_TIMEOUT, "at server {server}");
+    }
+}
+
 /// An operation that succeeded, and the state of the znode that it wrote or read.
 #[derive(Debug)]
 struct Operation {

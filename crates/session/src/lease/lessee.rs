@@ -89,7 +89,7 @@ impl Lease {
         self.terms = Terms::new(stated.min(self.tick));
         self.confirmed_at = self.confirmed_at.max(report.sent_at);
         self.heard_at = now;
-        self.latency.record(now.since(report.sent_at));
+        self.latency.record(report.sent_at, now);
         Some((report, lost))
     }
 

@@ -225,7 +225,7 @@ impl<R> Lessor<R> {
         if leader_time(began) - self.term_start > leader_time(Instant::ZERO + grace) {
             self.table.terms = Some(self.terms);
         }
-        self.round_time.record(now.since(began));
+        self.round_time.record(began, now);
         self.note_quorum(began);
         reports
     }
