@@ -29,3 +29,7 @@ mod shrinking;
 mod sweep;
 mod volumes;
 mod workloads;
+
+/// As in `simulate`, for speed.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

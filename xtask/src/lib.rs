@@ -219,6 +219,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn optimised_crates_keep_their_assertions_and_overflow_checks() {
+        let binary = std::env::temp_dir().join(format!("xtask-checks-{}", std::process::id()));
+        let source = "fn main() {
+            assert!(std::panic::catch_unwind(|| debug_assert!(false)).is_err());
+            assert!(std::panic::catch_unwind(|| std::hint::black_box(u8::MAX) + 1).is_err());
+        }";
+        let script = r#"echo "$0" |
+            xtask/rustc-with-mutants rustc - -C opt-level=2 -C debug-assertions=on -o "$1""#;
+        output(program("sh").args(["-c", script, source]).arg(&binary)).unwrap();
+        let outcome = output(&mut program(&binary));
+        std::fs::remove_file(binary).unwrap();
+        outcome.unwrap();
+    }
+
+    #[test]
     fn a_failure_shows_both_output_streams() {
         let script = "echo cause; echo detail >&2; false";
         let error = output(program("sh").args(["-c", script])).unwrap_err();
