@@ -10,13 +10,13 @@ use proptest::test_runner::{Config, TestCaseError, TestRunner};
 
 #[test]
 fn the_model_kills_every_mutant() {
+    assert!(survives(""), "without a mutant the model agrees");
     for name in [
         "expiry-early-by-a-tick",
         "touch-ignored",
         "closing-session-accepted",
         "moved-session-accepted",
     ] {
-        assert!(survives(""), "without a mutant the model agrees");
         assert!(!survives(name), "{name} survives");
     }
 }
@@ -25,6 +25,7 @@ fn survives(mutant: &str) -> bool {
     zk_types::activate_mutant(mutant);
     let config = Config {
         failure_persistence: None,
+        max_shrink_iters: 0,
         ..Config::default()
     };
     TestRunner::new(config)

@@ -10,6 +10,7 @@ use proptest::test_runner::{Config, TestCaseError, TestRunner};
 
 #[test]
 fn the_model_kills_every_mutant() {
+    assert!(survives(""), "without a mutant the model agrees");
     for name in [
         "watch-left-armed",
         "child-watch-not-triggered-on-delete",
@@ -17,7 +18,6 @@ fn the_model_kills_every_mutant() {
         "recursive-misses-root",
         "event-per-mode",
     ] {
-        assert!(survives(""), "without a mutant the model agrees");
         assert!(!survives(name), "{name} survives");
     }
 }
@@ -26,6 +26,7 @@ fn survives(mutant: &str) -> bool {
     zk_types::activate_mutant(mutant);
     let config = Config {
         failure_persistence: None,
+        max_shrink_iters: 0,
         ..Config::default()
     };
     TestRunner::new(config)

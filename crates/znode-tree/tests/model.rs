@@ -305,8 +305,13 @@ proptest! {
 #[cfg(mutants)]
 #[test]
 fn every_mutant_is_found() {
-    use proptest::test_runner::TestRunner;
+    use proptest::test_runner::{Config, TestRng, TestRunner};
 
+    let config = Config {
+        failure_persistence: None,
+        max_shrink_iters: 0,
+        ..Config::default()
+    };
     for name in [
         "ephemeral-kept-after-expiry",
         "pending-ephemerals-survive-their-session",
@@ -317,7 +322,8 @@ fn every_mutant_is_found() {
     ] {
         zk_types::activate_mutant(name);
         let steps = prop::collection::vec(step(), 1..120);
-        let result = TestRunner::deterministic().run(&steps, |steps| {
+        let rng = TestRng::deterministic_rng(config.rng_algorithm);
+        let result = TestRunner::new_with_rng(config.clone(), rng).run(&steps, |steps| {
             Harness::new().run(steps);
             Ok(())
         });
