@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use lexopt::{Parser, ValueExt};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode, Stdio};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Instant;
 use xtask::{cargo, like_tests, program, shown, target};
@@ -138,10 +138,10 @@ fn cargo_test(only: Option<&str>, on_built: impl FnOnce()) -> Result<(Counts, bo
         .spawn()
         .with_context(|| format!("cannot start {}", shown(&command)))?;
     let stdout = child.stdout.take().expect("the output is piped");
-    let passed = AtomicU64::new(0);
-    let state = || match passed.load(Relaxed) {
-        0 => "test: building".to_owned(),
-        passed => format!("test: {passed} tests passed so far"),
+    let (is_built, passed) = (AtomicBool::new(false), AtomicU64::new(0));
+    let state = || match is_built.load(Relaxed) {
+        false => "test: building".to_owned(),
+        true => format!("test: {} tests passed so far", passed.load(Relaxed)),
     };
     with_progress(state, || {
         let mut counts = Counts::default();
@@ -151,6 +151,7 @@ fn cargo_test(only: Option<&str>, on_built: impl FnOnce()) -> Result<(Counts, bo
             if line.starts_with("running ")
                 && let Some(on_built) = on_built.take()
             {
+                is_built.store(true, Relaxed);
                 on_built();
             }
             if let Some(more) = parse_counts(&line) {
