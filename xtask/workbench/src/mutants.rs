@@ -17,6 +17,7 @@ use std::process::ExitCode;
 use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::Instant;
+use xtask::probes;
 
 /// Twenty mutants that are detected quickly, from many crates and by many rules.
 const QUICK: [&str; 20] = [
@@ -342,37 +343,24 @@ fn run_tests(package: &str) -> Result<String> {
 
 /// The mutants in the crates' sources, each with its crate.
 fn mutants() -> Result<BTreeMap<String, String>> {
-    let listed = output(program("git").args(["ls-files", "--", "crates/*.rs"]))?;
     let mut names = BTreeMap::new();
-    for file in listed.lines() {
-        let text = fs::read_to_string(root().join(file)).with_context(|| file.to_owned())?;
-        let package = file.split('/').nth(1).unwrap_or_default();
-        names.extend(mutants_in(&text).map(|name| (name, package.to_owned())));
+    for entry in fs::read_dir(root().join("crates"))? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            let package = entry.file_name().to_string_lossy().into_owned();
+            let mut found = probes::in_directory(&entry.path()).map_err(anyhow::Error::msg)?;
+            found.retain(|_, kind| *kind == probes::Kind::Mutant);
+            names.extend(found.into_keys().map(|name| (name, package.clone())));
+        }
     }
     ensure!(!names.is_empty(), "no source names a mutant");
     Ok(names)
-}
-
-fn mutants_in(text: &str) -> impl Iterator<Item = String> {
-    text.match_indices("mutant!(").filter_map(|(at, call)| {
-        // The macro's documentation quotes calls, and so does code that looks for them.
-        let rest = (!text[..at].ends_with(['`', '"'])).then_some(&text[at + call.len()..])?;
-        let name = rest.trim_start().strip_prefix('"')?.split('"').next()?;
-        Some(name.to_owned())
-    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::table::TABLE;
     use super::*;
-
-    #[test]
-    fn mutants_are_found_by_their_names_also_across_lines() {
-        let text = "let a = mutant!(\"ack-early\", 1, 2);\nzk_types::mutant!(\n    \"late\", 1, 2)\n\
-                    macro_rules! mutant { () => {} }";
-        assert_eq!(mutants_in(text).collect::<Vec<_>>(), ["ack-early", "late"]);
-    }
 
     #[test]
     fn the_scenarios_in_the_table_exist() {
