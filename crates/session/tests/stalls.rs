@@ -51,3 +51,15 @@ fn a_stall_that_delays_several_rounds_does_not_count_against_sessions() {
     assert_eq!(lessor.expire(at(8_000)), []);
     assert_eq!(lessor.expire(at(11_000)), [SessionId(1)]);
 }
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_of_the_stall_is_killed() {
+    let name = "stall-taken-for-a-slow-link";
+    zk_types::activate_mutant(name);
+    let outcome =
+        std::panic::catch_unwind(a_stall_that_delays_several_reports_lengthens_no_timeout);
+    zk_types::activate_mutant("");
+    assert!(outcome.is_err(), "{name} survives");
+    println!("{name}: killed");
+}

@@ -1,7 +1,7 @@
 //! Estimates how long something usually takes.
 
 use core::time::Duration;
-use zk_types::Instant;
+use zk_types::{Instant, mutant};
 
 /// The shorter of the last two measurements, so that one stall changes nothing.
 ///
@@ -18,6 +18,7 @@ pub(super) struct Latency {
 impl Latency {
     pub(super) fn record(&mut self, began: Instant, now: Instant) {
         let took = now.since(began);
+        mutant!("stall-taken-for-a-slow-link", began = now);
         match &mut self.latest {
             Some((shortest, ended)) if began < *ended => *shortest = took.min(*shortest),
             latest => self.previous = latest.replace((took, now)).map(|(took, _)| took),
