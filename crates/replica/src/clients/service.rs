@@ -81,6 +81,7 @@ impl Clients {
     pub(crate) fn stop_serving(&mut self) {
         self.service = Service::Closed;
         self.delay_handshakes_until = None;
+        zk_types::mutant!("removed-server-keeps-its-touches", return);
         // Only a later leader would be told, and would take this activity for new.
         self.touches.take();
     }
