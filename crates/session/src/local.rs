@@ -52,6 +52,11 @@ impl LocalTable {
         self.expiry.touch(id, now)
     }
 
+    /// The session's timeout in milliseconds, if the table [knows](Self::knows) it.
+    pub fn timeout_ms(&self, id: SessionId) -> Option<i32> {
+        self.timeouts_ms.get(&id).copied()
+    }
+
     /// Whether the session is local, without an upgrade in progress.
     pub fn contains(&self, id: SessionId) -> bool {
         self.timeouts_ms.contains_key(&id) && !self.upgrading.contains(&id)

@@ -1,7 +1,7 @@
 //! Both sides of the lease must tell one stall from a slow link.
 
 use session::lease::{Lease, Lessor, Terms};
-use session::{Instant, SessionId, Sessions};
+use session::{Instant, ServerId, SessionId, Sessions};
 use std::time::Duration;
 use zk_types::Epoch;
 
@@ -50,6 +50,24 @@ fn a_stall_that_delays_several_rounds_does_not_count_against_sessions() {
     lessor.end_round(at(5_100));
     assert_eq!(lessor.expire(at(8_000)), []);
     assert_eq!(lessor.expire(at(11_000)), [SessionId(1)]);
+}
+
+#[test]
+fn rounds_go_on_during_an_outage_and_it_is_discounted_once() {
+    let mut sessions = Sessions::new();
+    sessions.open(SessionId(1), 4_000);
+    let mut lessor = Lessor::new(Epoch(1), TICK, &sessions, at(0));
+    for second in 1..5 {
+        let now = at(second * 1_000);
+        lessor.on_report(ServerId(1), second, false, now);
+        assert!(lessor.needs_round(now));
+        lessor.begin_round(now);
+    }
+    for second in 1..5 {
+        assert_eq!(lessor.end_round(at(5_000)), [second]);
+    }
+    assert_eq!(lessor.expire(at(10_000)), []);
+    assert_eq!(lessor.expire(at(10_500)), [SessionId(1)]);
 }
 
 #[cfg(mutants)]

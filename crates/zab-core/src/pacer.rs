@@ -35,7 +35,7 @@ pub struct Pacer {
     round_trip: RoundTrip,
     /// The same between bursts, when the way back has no queue either.
     quiet_round_trip: RoundTrip,
-    /// Whether the last answer took longer than a full window should.
+    /// Whether answers take longer than a full window should.
     is_late: bool,
 }
 
@@ -105,14 +105,22 @@ impl Pacer {
         self.room() == 0
     }
 
+    /// Whether answers have been late, and a probe is now measuring the empty link.
+    #[inline]
+    pub fn is_measuring(&self) -> bool {
+        self.is_late
+            && self
+                .probes
+                .iter()
+                .any(|it| it.in_transit <= self.window_min)
+    }
+
     /// Whether a probe must be sent before further data.
     #[inline]
     pub fn needs_probe(&self) -> bool {
         // Late answers have emptied the link. Only a probe ahead of the data can tell whether the
         // link has become slower or longer, and a longer one needs a larger window.
-        if self.is_late
-            && self.sent_since(self.arrived) <= self.window_min
-            && self.probes.iter().all(|it| it.in_transit > self.window_min)
+        if self.is_late && self.sent_since(self.arrived) <= self.window_min && !self.is_measuring()
         {
             return true;
         }
@@ -189,8 +197,9 @@ impl Pacer {
         let time = took.max(probe.span).as_micros().max(1);
         let arrived = probe.in_transit as u128 * target.as_micros().min(2 * time) / time;
         let proven = proven.max(usize::try_from(arrived).unwrap_or(usize::MAX));
-        self.is_late = took > target;
-        self.window = match self.is_late {
+        // Only its own answer ends a measurement.
+        self.is_late = took > target || probe.in_transit > self.window_min && self.is_measuring();
+        self.window = match took > target {
             // Halving empties the link if the answers stay late: see `needs_probe`.
             true => (proven / 2).max(self.window_min),
             // A short lull does not mean a slower link.

@@ -5,7 +5,7 @@ use super::connection::{Opening, Phase};
 use super::service::Service;
 use super::{Clients, Effect};
 use crate::api::ConnId;
-use crate::messages::{Scope, Verdict};
+use crate::messages::Verdict;
 use crate::notice::{Notice, Unserved};
 use crate::report::Mode;
 use crate::rules::LocalSessions;
@@ -73,7 +73,9 @@ impl Clients {
         } else if request.session != SessionId::NONE {
             // Clients ask for their own timeout again, not for the one that they were granted. A
             // later leader may know only the one that the session was created with.
-            let created_ms = state.sessions.timeout_ms(request.session).unwrap_or(0);
+            let global_ms = state.sessions.timeout_ms(request.session);
+            let local_ms = self.locals.timeout_ms(request.session);
+            let created_ms = global_ms.or(local_ms).unwrap_or(0);
             let timeout_ms = timeout_ms.max(confirmable_ms.min(created_ms));
             self.resume_session(now, conn, &request, timeout_ms);
         } else if state.accepts_writes {
@@ -140,6 +142,9 @@ impl Clients {
                 // Two clients may have resumed the session at once.
                 if let Some(before) = self.connections.of_session(session) {
                     self.close(before);
+                }
+                if self.locals.contains(session) {
+                    self.locals.open(session, opening.timeout_ms, now);
                 }
                 self.effects.push_back(Effect::AwaitWrites(conn, after));
                 self.accept_session(now, conn, opening);
@@ -228,9 +233,8 @@ impl Clients {
         let (session, timeout_ms) = (opening.session, opening.timeout_ms);
         self.connections.set_phase(conn, Phase::Opening(opening));
         let scope = self.rights_of(session).scope();
-        if scope == Scope::Local {
-            self.locals.open(session, timeout_ms, now);
-        }
+        // The client relies on its old timeout until the reply states a new one.
+        self.locals.touch(session, now);
         let resume = Effect::ResumeSession(conn, session, timeout_ms, scope);
         self.effects.push_back(resume);
     }

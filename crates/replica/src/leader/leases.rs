@@ -14,12 +14,17 @@ use zk_types::{Instant, ServerId};
 
 #[derive(Clone, Default)]
 pub(super) struct Rounds {
-    /// The links that were sent the whole table, and all changes since.
-    links: Vec<LinkId>,
+    /// The links that were sent the whole table, and all changes since, each with the ping that
+    /// followed the table.
+    links: Vec<(LinkId, u64)>,
     /// For each round in flight, the ping that a quorum must answer, or a later one.
     pings: VecDeque<u64>,
     /// The tables of earlier leaders that have arrived in this batch.
     pub(super) tables: Vec<(ServerId, ActivityTable)>,
+}
+
+fn first_ping(links: &[(LinkId, u64)], link: LinkId) -> Option<u64> {
+    links.iter().find(|it| it.0 == link).map(|it| it.1)
 }
 
 impl Leader {
@@ -48,31 +53,28 @@ impl Leader {
             });
         }
         let mut learners = zab.synced_learners(0);
-        learners.retain(|it| voters.contains(it.server) || rounds.links.contains(&it.link));
-        let has_new_link = learners.iter().any(|it| !rounds.links.contains(&it.link));
+        let has_table = |link| first_ping(&rounds.links, link).is_some();
+        learners.retain(|it| voters.contains(it.server) || has_table(it.link));
+        let has_new_link = learners.iter().any(|it| !has_table(it.link));
         if !lessor.needs_round(now) && !has_new_link {
             return;
         }
-        let changes = lessor.begin_round(now);
+        let (changes, ping) = (lessor.begin_round(now), zab.next_ping_round());
         let informed = core::mem::take(&mut rounds.links);
         for learner in learners {
             let message = if !voters.contains(learner.server) {
                 // If it were promoted again, its outdated table could pass for the newest one.
                 FromLeader::Activity(ActivityTable::default())
             } else {
-                rounds.links.push(learner.link);
-                match informed.contains(&learner.link) {
-                    true => FromLeader::ActivityChanges(changes.clone()),
-                    false => FromLeader::Activity(lessor.table().clone()),
+                let first = first_ping(&informed, learner.link);
+                rounds.links.push((learner.link, first.unwrap_or(ping)));
+                match first {
+                    Some(_) => FromLeader::ActivityChanges(changes.clone()),
+                    None => FromLeader::Activity(lessor.table().clone()),
                 }
             };
             let send = Effect::SendDirectly(learner.server, message);
             self.effects.push_back(send);
-        }
-        let ping = zab.next_ping_round();
-        if has_new_link {
-            // Its pong to an earlier ping would end a round whose changes it has not received.
-            rounds.pings.iter_mut().for_each(|earlier| *earlier = ping);
         }
         rounds.pings.push_back(ping);
         self.effects.push_back(Effect::PingVoters);
@@ -85,7 +87,14 @@ impl Leader {
         };
         while let Some(&ping) = term.rounds.pings.front() {
             let learners = zab.synced_learners(ping).into_iter();
-            let counted = learners.filter(|it| it.counted && term.rounds.links.contains(&it.link));
+            // A link that is newer than the round gets its changes only with the table. An earlier
+            // pong would confirm reports that the next leader's quorum may not know of.
+            let has_changes = |link| {
+                first_ping(&term.rounds.links, link).is_some_and(|first| {
+                    first <= ping || zab.synced_learners(first).iter().any(|it| it.link == link)
+                })
+            };
+            let counted = learners.filter(|it| it.counted && has_changes(it.link));
             let mut answered: ServerSet = counted.map(|learner| learner.server).collect();
             answered.insert(self.config.me);
             if !zab.quorum().is_quorum(answered) {

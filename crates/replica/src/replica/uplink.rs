@@ -5,7 +5,7 @@ use super::Replica;
 use crate::settings::Settings;
 use alloc::collections::VecDeque;
 use zab_core::Pacer;
-use zk_types::Bytes;
+use zk_types::{Bytes, mutant};
 
 #[derive(Clone)]
 pub(super) struct Uplink {
@@ -58,7 +58,12 @@ impl Replica {
                 if self.uplink.pacer.needs_probe() {
                     self.report_sessions(None);
                 }
-                if self.uplink.pacer.is_full() {
+                // A report's confirmation may need this server's pong, which would queue behind the
+                // requests that follow the report. The pacer would take that queue for a longer
+                // route, and allow a longer queue, until the lease runs out.
+                let is_measuring = self.uplink.pacer.is_measuring();
+                mutant!("own-queue-taken-for-a-long-route", is_measuring = false);
+                if is_measuring || self.uplink.pacer.is_full() {
                     return;
                 }
                 let bytes = self.uplink.waiting[0].len();

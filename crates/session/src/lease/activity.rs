@@ -70,7 +70,7 @@ impl ActivityTable {
         self.sessions.remove(&session);
     }
 
-    /// Takes the time from `as_of` to `end` out of every session's silence.
+    /// Takes the time from `as_of` to `end` out of every session's silence, and moves `as_of` there.
     pub(super) fn discount_outage(&mut self, end: LeaderTime) {
         let outage = end - self.as_of;
         let sessions = self.sessions.values_mut().map(|activity| &mut activity.at);
@@ -78,6 +78,7 @@ impl ActivityTable {
         for at in times.filter(|at| **at < end) {
             *at = end.min(*at + outage);
         }
+        self.as_of = end;
     }
 
     /// By how many milliseconds this table's grace exceeds that of `terms`.
@@ -90,7 +91,8 @@ impl ActivityTable {
     /// take precedence.
     ///
     /// No time moves back: a quorum answered the earlier leader after `as_of`, and one of its
-    /// members joined this term only later, so `as_of` was before `term_start`.
+    /// members joined this term only later, so `as_of` was before `term_start`. An outage may have
+    /// moved `as_of` further, but it has moved the sessions too, so no silence has grown.
     pub(super) fn inherit(
         &mut self,
         earlier: &ActivityTable,

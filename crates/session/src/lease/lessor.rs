@@ -178,14 +178,10 @@ impl<R> Lessor<R> {
         self.reschedule_all();
     }
 
-    /// Whether reports wait, and no round is overdue. Rounds overlap, so that a report on a long
-    /// link does not first wait for the round before. They stop during an outage, which
-    /// [`Lessor::end_round`] recognises by the gap.
-    pub fn needs_round(&self, now: Instant) -> bool {
-        let is_on_time = |(began, _): &(Instant, _)| {
-            now.since(*began) < self.round_time.usual().unwrap_or_default()
-        };
-        !self.waiting.is_empty() && self.rounds.front().is_none_or(is_on_time)
+    /// Whether reports wait. Rounds overlap, so that a report on a long or busy link does not first
+    /// wait for the round before.
+    pub fn needs_round(&self, _now: Instant) -> bool {
+        !self.waiting.is_empty()
     }
 
     /// Whether a report awaits its confirmation, or a round is in flight.
@@ -212,22 +208,27 @@ impl<R> Lessor<R> {
         let Some((began, reports)) = self.rounds.pop_front() else {
             return Vec::new();
         };
-        // Rounds begin twice per tick, or as soon as they can. After a longer gap this leader was
-        // paused or cut off, and could not have heard of any activity.
-        let gap_max = self.terms.grace() + self.round_time.usual().unwrap_or_default();
-        if leader_time(began) - self.table.as_of > leader_time(Instant::ZERO + gap_max) {
-            self.table.discount_outage(leader_time(began));
-            self.changed_reports.clone_from(&self.table.reports);
-            self.reschedule_all();
-        }
+        // Rounds begin twice per tick. If one begins or ends much too late, this leader was paused
+        // or cut off, and could not have heard of any activity.
+        self.discount_gap(began);
+        self.note_quorum(began);
+        self.discount_gap(now);
         // An earlier leader's grace is passed on until a successor's full timeouts would cover it.
         let grace = self.table.terms.unwrap_or_default().grace();
         if leader_time(began) - self.term_start > leader_time(Instant::ZERO + grace) {
             self.table.terms = Some(self.terms);
         }
         self.round_time.record(began, now);
-        self.note_quorum(began);
         reports
+    }
+
+    fn discount_gap(&mut self, until: Instant) {
+        let gap_max = self.terms.grace() + self.round_time.usual().unwrap_or_default();
+        if leader_time(until) - self.table.as_of > leader_time(Instant::ZERO + gap_max) {
+            self.table.discount_outage(leader_time(until));
+            self.changed_reports.clone_from(&self.table.reports);
+            self.reschedule_all();
+        }
     }
 
     /// This server had a quorum at that time. A standalone server calls this in place of rounds.
