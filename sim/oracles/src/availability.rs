@@ -17,7 +17,7 @@ pub use self::slowness::Slowness;
 use self::clients::ClientRecord;
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::{Micros, SECOND};
+use sim_core::internal::{Micros, SECOND, Side};
 use sim_script::fault::{Fault, Partition};
 use sim_script::names::{Machine, server_name};
 use sim_script::settings::Settings;
@@ -121,6 +121,17 @@ impl Availability {
         } = *fault
         {
             self.clients[client].is_trickling = true;
+        } else if let Fault::StallReader {
+            conn,
+            side: Side::Dialler,
+            duration,
+        } = *fault
+            && let Machine::Client(client) = conn.from
+        {
+            self.clients[client].stalled_until = Some(now + duration);
+        } else if let Fault::PauseClient { client, duration } = *fault {
+            let stalled_until = &mut self.clients[client].stalled_until;
+            stalled_until.take_if(|until| *until <= now + duration);
         } else if fault.crash().is_some() {
             for server in fault.servers() {
                 self.servers[server].is_recovering = true;

@@ -463,6 +463,11 @@ impl Service {
         self.ports[server].open.len()
     }
 
+    /// When a connection ended at its server.
+    pub fn closed_at(&self, conn: ConnNumber) -> Option<Micros> {
+        self.past.iter().rfind(|it| it.number == conn)?.closed
+    }
+
     fn connections(&self) -> impl Iterator<Item = &Connection> {
         self.past
             .iter()

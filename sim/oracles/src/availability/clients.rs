@@ -35,6 +35,8 @@ pub enum Incident {
 #[derive(Clone, Default)]
 pub(super) struct ClientRecord {
     pub(super) is_trickling: bool,
+    /// Until when it reads nothing from its socket, unless it is also frozen until then.
+    pub(super) stalled_until: Option<Micros>,
     /// When it was last seen without its present connection.
     disconnected_at: Micros,
     /// The global session that it has used ever since its servers have owed it service.
@@ -84,8 +86,17 @@ impl Availability {
         }
         // A server can lengthen a timeout only when it opens the session.
         let is_early = record.early_session == state.session;
-        if state.timeout < round_trip * if is_early { 10 } else { 3 } {
-            Rule::LiveClientKept.excused("because the timeout is too short for the round trip");
+        let is_stalled = record
+            .stalled_until
+            .is_some_and(|until| now <= until + state.timeout);
+        let excuse = if state.timeout < round_trip * if is_early { 10 } else { 3 } {
+            Some("because the timeout is too short for the round trip")
+        } else {
+            // Seeds also freeze such a client, but shrinking may remove that fault.
+            (is_stalled && !state.is_frozen).then_some("because the client reads no replies")
+        };
+        if let Some(excuse) = excuse {
+            Rule::LiveClientKept.excused(excuse);
             *record = ClientRecord {
                 kept_session: None,
                 awake_at: now,

@@ -170,7 +170,14 @@ impl SimClient {
                         check_loss(&taps[tap], loss, now)?;
                     }
                     let has_pinged = tap_before.is_none_or(|tap| taps[tap].has_unanswered_ping());
-                    self.record_loss(now, server, loss, has_pinged);
+                    // A slow reader learns of a close long after its cause.
+                    let conn = taps
+                        .iter()
+                        .rev()
+                        .find_map(|it| it.conn.filter(|_| it.client == self.index));
+                    let closed = conn.and_then(|conn| cx.oracles.service.closed_at(conn));
+                    let lost_at = closed.filter(|_| loss == Loss::Closed).unwrap_or(now);
+                    self.record_loss(lost_at, server, loss, has_pinged);
                     let text = format!("lost s{}: {}", server + 1, describe_loss(loss));
                     cx.notes.add_as(Kind::Session, now, self.name(), text);
                     if self.is_bystander(cx.settings) {
