@@ -640,7 +640,7 @@ rules! {
             "a request is answered within 2 `syncLimit`, and a write is not refused for memory that a sound quorum has"
             "as Q1: every client that reads its replies at once";
         LiveClientKept Q4 Liveness "live client kept"
-            "a client that pings keeps its connection and its session"
+            "a client that pings, and reads the replies, keeps its connection and its session"
             "as Q1";
         ClientAdmitted Q5 Liveness "client admitted"
             "a client resumes its session, or gets a new one, within T and 3 `syncLimit`"
