@@ -21,7 +21,7 @@ use crate::seeking::Seeking;
 use crate::server_set::ServerSet;
 use crate::summary::{LearnerSummary, Phase, Summary};
 use alloc::vec::Vec;
-use zk_types::{Instant, Membership, ServerId, Zxid};
+use zk_types::{Instant, Membership, ServerId, Standing, Zxid, mutant};
 
 /// The most capacity for outputs that is kept between inputs.
 const OUTBOX_CAPACITY_MAX: usize = 1_024;
@@ -254,6 +254,22 @@ impl Zab {
             .collect();
         learners.sort_by_key(|learner| learner.server);
         learners
+    }
+
+    /// Like [`Zab::synced_learners`], but an amnesiac's answer counts only once its readmission is
+    /// durable. A reconfiguration may rely only on these. Otherwise:
+    ///
+    /// 1. The sole voter A promotes the amnesiac observers B and C.
+    /// 2. Their readmission now needs voters that intersect every quorum of {A, B, C}.
+    /// 3. A alone does not, so nothing commits, and nobody can be elected.
+    #[doc(hidden)]
+    pub fn ready_learners(&self, round: u64) -> Vec<LearnerSummary> {
+        let mut ready = self.synced_learners(round);
+        mutant!("amnesiacs-promoted", return ready);
+        if let Some(learners) = self.role.learners().filter(|_| round > 0) {
+            ready.retain(|it| learners.by_link[&it.link].standing != Standing::Amnesiac);
+        }
+        ready
     }
 
     /// Returns a view of the current state.

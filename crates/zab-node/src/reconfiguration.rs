@@ -93,7 +93,7 @@ impl<R> ReadinessChecks<R> {
 
     /// Removes a check that has succeeded or failed. The caller validates its request again,
     /// counting only the learners that answered its round. `answered` is like
-    /// [`Zab::synced_learners`].
+    /// [`Zab::ready_learners`].
     #[inline]
     pub fn take_finished(
         &mut self,

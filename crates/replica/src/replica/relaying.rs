@@ -113,7 +113,7 @@ impl Routes {
     /// The leader's direct and relayed learners that have answered this ping round. Round 0 selects
     /// all synchronised ones.
     pub(super) fn learners(&self, zab: &Zab, round: u64) -> Vec<LearnerSummary> {
-        let mut learners = zab.synced_learners(round);
+        let mut learners = zab.ready_learners(round);
         let relayed = learners.iter().flat_map(|master| {
             let observers = self.relayed.get(&master.server).into_iter().flatten();
             observers.filter(move |observer| {
@@ -204,7 +204,7 @@ impl Replica {
             return;
         }
         for (observer, ping) in core::mem::take(&mut self.routes.pings) {
-            let answered = self.zab.synced_learners(ping.own_round);
+            let answered = self.zab.ready_learners(ping.own_round);
             if answered.iter().any(|learner| learner.server == observer) {
                 self.send_pong(observer, ping.leader_round);
             } else {

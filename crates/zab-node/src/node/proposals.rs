@@ -150,7 +150,7 @@ impl<M: StateMachine> Node<M> {
             return true;
         }
         let (zab, readiness) = (&self.zab, &mut self.term.readiness);
-        let answered = |round| zab.synced_learners(round);
+        let answered = |round| zab.ready_learners(round);
         let Some(check) = readiness.take_finished(self.now, self.settings.me, zab, answered) else {
             return false;
         };
@@ -320,7 +320,7 @@ fn reconfigure(
         None => addresses.remove(&server),
     };
     let members = members::from_addresses(&addresses).map_err(|_| RequestError::InvalidMembers)?;
-    if !has_synced_quorum((zab.members(), &members), me, &zab.synced_learners(round)) {
+    if !has_synced_quorum((zab.members(), &members), me, &zab.ready_learners(round)) {
         return Err(RequestError::NoQuorum);
     }
     let payload = Bytes::from(Vec::new());
