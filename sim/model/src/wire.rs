@@ -59,6 +59,11 @@ pub enum FrameKind {
 }
 
 impl FrameKind {
+    /// A server that answers a ping out of turn states no zxid.
+    fn is_early_pong(&self) -> bool {
+        matches!(self, FrameKind::Reply { xid, zxid: 0, .. } if *xid == PING_XID)
+    }
+
     /// The xid and the request, if the frame is a request.
     pub fn request(&self) -> Option<(i32, &Request)> {
         if let FrameKind::Request { xid, request } = self {
@@ -91,7 +96,8 @@ pub struct Tap {
     in_flight: VecDeque<usize>,
     /// Replies to pings that have overtaken others. They enter `frames` in their turn.
     early_replies: VecDeque<FrameKind>,
-    /// How many of those were taken for the reply to a ping. Each may have been for a later one.
+    /// How many early replies were paired with a ping. Each may have been for a later ping, even
+    /// if it seemed to arrive in turn.
     early_replies_taken: usize,
     up: Stream,
     down: Stream,
@@ -215,15 +221,7 @@ impl Tap {
                 self.early_replies_taken -= 1;
                 *zxid = 0;
             }
-            let is_early = matches!(
-                what,
-                FrameKind::Reply {
-                    xid: PING_XID,
-                    zxid: 0,
-                    ..
-                }
-            );
-            if is_early && !self.is_idle() && !self.awaits_ping() {
+            if what.is_early_pong() && !self.is_idle() && !self.awaits_ping() {
                 self.early_replies.push_back(what);
                 return Ok(());
             }
@@ -231,7 +229,6 @@ impl Tap {
             while self.awaits_ping()
                 && let Some(what) = self.early_replies.pop_front()
             {
-                self.early_replies_taken += 1;
                 self.receive(order, time, what);
             }
             Ok(())
@@ -254,6 +251,7 @@ impl Tap {
     }
 
     fn receive(&mut self, order: u64, time: Micros, what: FrameKind) {
+        self.early_replies_taken += usize::from(what.is_early_pong());
         match &what {
             FrameKind::Connected {
                 session, read_only, ..
@@ -416,4 +414,35 @@ pub fn stat(bytes: &mut Bytes<'_>) -> Result<WireStat, Malformed> {
         children: bytes.int()?,
         pzxid: bytes.long()?.cast_unsigned(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn frame(fields: &[i32]) -> Vec<u8> {
+        let length = [4 * i32::try_from(fields.len()).unwrap()];
+        let all = length.iter().chain(fields);
+        all.flat_map(|field| field.to_be_bytes()).collect()
+    }
+
+    #[test]
+    fn a_pong_is_not_taken_for_the_reply_to_a_request_between_two_pings() {
+        let mut tap = Tap::new(0, 0);
+        tap.up((0, 0), &frame(&[0, 0, 0, 4_000, 0, 0, 16, 0, 0, 0, 0]))
+            .unwrap();
+        tap.down((0, 0), &frame(&[0, 4_000, 0, 1, 16, 0, 0, 0, 0]))
+            .unwrap();
+        let ping = frame(&[PING_XID, opcode::PING]);
+        let sync = frame(&[1, opcode::SYNC, 4, i32::from_be_bytes(*b"/abc")]);
+        tap.up((0, 0), &[&ping[..], &sync, &ping].concat()).unwrap();
+        // The second ping is answered early, and then the first in its turn.
+        for zxid in [0, 7] {
+            tap.down((0, 0), &frame(&[PING_XID, 0, zxid, 0])).unwrap();
+        }
+        assert!(tap.unclaimed.is_empty());
+        tap.down((0, 0), &frame(&[1, 0, 8, -127])).unwrap();
+        assert_eq!(tap.unclaimed, [8]);
+        assert!(tap.is_idle());
+    }
 }
