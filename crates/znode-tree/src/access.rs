@@ -13,6 +13,10 @@ use zk_types::{Acl, ErrorCode, Identity, Perms, RawAcl};
 /// and many long identities could turn a small request into gigabytes.
 pub(crate) const EXPANSION_BYTES_MAX: usize = 4 << 20;
 
+/// What an entry counts for besides its text. It is fixed, so that 32-bit and 64-bit servers refuse
+/// the same requests.
+const ENTRY_BYTES: usize = 56;
+
 /// The most entries in one ACL, because a permission check may compare all of them.
 const ENTRIES_MAX: usize = 1_024;
 
@@ -101,7 +105,7 @@ fn expand(perms: Perms, identities: &[Identity], acl: &mut Vec<Acl>) -> Result<u
         if is_address || matches!(scheme, "super" | "world") {
             continue;
         }
-        bytes += size_of::<Acl>() + identity.scheme.len() + identity.id.len();
+        bytes += ENTRY_BYTES + identity.scheme.len() + identity.id.len();
         acl.push(Acl {
             perms,
             scheme: identity.scheme.clone(),

@@ -294,7 +294,7 @@ impl World {
     fn deliver_socket_event(&mut self, event: SocketEvent) -> Result<(), Violation> {
         let now = self.env.queue.now();
         let node = u64::try_from(event.node).expect("few machines");
-        let conn = event.conn.to_be_bytes();
+        let conn = (event.conn as u64).to_be_bytes();
         let (kind, bytes): (u8, &[u8]) = match &event.io {
             SocketIo::Bytes(bytes) => (10, bytes),
             SocketIo::Accepted(_) => (11, &conn),

@@ -109,7 +109,7 @@ impl SimDisk {
             | DiskOp::SyncDirectory { .. }
             | DiskOp::Read { .. } => 0,
         };
-        if grows <= position(free) {
+        if grows as u64 <= free {
             return Ok(());
         }
         self.counters.count("volume full");
