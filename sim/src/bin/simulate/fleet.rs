@@ -165,12 +165,16 @@ fn search(
             Ok((report, reached, cpu_ms)) => {
                 statistics.probes.add(&report, &reached);
                 statistics.add(&report, cpu_ms, started.elapsed());
+                let kinds = findings.failures.len();
                 if findings.add(&report) && options.json {
                     let mut line = json!(Failure::of(&report));
                     line["seed"] = json!(report.seed);
                     line["profile"] = json!(report.profile);
                     line["command"] = json!(Failure::of(&report).command());
                     println!("{line}");
+                } else if findings.failures.len() > kinds {
+                    let failure = Failure::of(&report);
+                    bar.suspend(|| println!("FAILED: {}\n{}\n", failure.rule, failure.command()));
                 }
                 finished.insert(number(&report.options()));
                 while finished.remove(&findings.next) {
