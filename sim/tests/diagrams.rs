@@ -69,7 +69,7 @@ mod violations {
         let picture = fs::read_to_string(path).expect("the picture is committed");
         assert_eq!(
             picture, svg,
-            "run `BLESS=1 cargo xtask test --only diagrams::`"
+            "run `BLESS=1 cargo xtask test -p sim --test all --only diagrams::`"
         );
     }
 

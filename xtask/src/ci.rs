@@ -1,7 +1,7 @@
 //! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation
 //! testing, and faults on real servers.
 
-use crate::{read_options, test, tidy, workbench};
+use crate::{platform, read_options, test, tidy, workbench};
 use anyhow::Result;
 use lexopt::Parser;
 use std::process::ExitCode;
@@ -32,6 +32,7 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     if !should_run {
         return Ok(ExitCode::SUCCESS);
     }
+    platform::require_unix("`ci`", platform::PORTABLE_TESTS)?;
     let mut failed = Vec::new();
     let depth = if is_long {
         tidy::Depth::All

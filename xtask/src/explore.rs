@@ -2,11 +2,12 @@
 
 use crate::progress::with_progress;
 use crate::{names, read_options};
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use lexopt::{Parser, ValueExt};
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::process::{ExitCode, Stdio};
-use xtask::{cargo, probes, program, root, shared_build};
+use xtask::{cargo, executable, probes, program, root, shared_build};
 
 const HELP: &str = "\
 Model-check the protocol within small scopes (see docs/testing.md).
@@ -85,19 +86,10 @@ fn check_mutant(mutant: &str) -> Result<(), lexopt::Error> {
 }
 
 /// Builds the tests of `zab-core`, and returns the path of their binary.
-fn build() -> Result<String> {
+fn build() -> Result<PathBuf> {
     let mut command = cargo();
-    shared_build(command.args(["test", "--no-run", "--lib"]));
-    // `workbench` has no library to test. Its manifest says why it is here.
-    command.args(["--package", "zab-core", "--package", "workbench"]);
-    command.args(["--message-format", "json-render-diagnostics"]);
-    let built = command.stderr(Stdio::inherit()).output();
-    let built = built.context("cannot start cargo")?;
-    ensure!(built.status.success(), "zab-core's tests do not compile");
-    let messages = String::from_utf8_lossy(&built.stdout);
-    let last = messages.rsplit_once("\"executable\":\"");
-    let path = last.and_then(|(_, rest)| rest.split('"').next());
-    Ok(path.context("cargo names no binary")?.replace(r"\\", r"\"))
+    command.args(["test", "--no-run", "--lib"]);
+    executable(shared_build(&mut command, &["zab-core"]))
 }
 
 #[cfg(test)]

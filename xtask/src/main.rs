@@ -12,6 +12,7 @@ mod ci;
 mod explore;
 mod names;
 mod package;
+mod platform;
 mod progress;
 mod simulate;
 mod test;
@@ -102,6 +103,7 @@ fn read_options(
     while let Some(arg) = args.next()? {
         let name = match arg {
             Arg::Short('h') => "help".to_owned(),
+            Arg::Short('p') => "package".to_owned(),
             Arg::Long(name) => name.to_owned(),
             Arg::Short(_) | Arg::Value(_) => return Err(arg.unexpected()),
         };
@@ -119,6 +121,7 @@ fn read_options(
 /// Builds the package `workbench`, runs it with these arguments, and returns its exit code.
 fn workbench(args: &[OsString]) -> Result<ExitCode> {
     names::check_options(&texts(args))?;
+    platform::require_unix("this command", "simulate fleet")?;
     // In the caller's directory: arguments may contain relative paths.
     let mut command = Command::new(cargo().get_program());
     command.args([

@@ -18,6 +18,7 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     if !read_options(args, HELP, |_, _| Ok(false))? {
         return Ok(ExitCode::SUCCESS);
     }
+    crate::platform::require_unix("`package`", "simulate")?;
     ensure!(exists("dpkg-deb"), "dpkg-deb not found: install dpkg");
     ensure!(
         exists("python3"),

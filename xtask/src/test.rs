@@ -1,23 +1,31 @@
 //! `cargo xtask test`: runs all tests and a range of simulation seeds, and prints the totals.
 
 use crate::progress::with_progress;
-use crate::{names, read_options};
-use anyhow::{Context, Result, ensure};
+use crate::{names, platform, read_options};
+use anyhow::{Context, Result, bail, ensure};
 use lexopt::{Parser, ValueExt};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Instant;
-use xtask::{cargo, like_tests, program, shown, target};
+use xtask::{Search, build_simulator, cargo, program, shared_build, shown};
 
 const HELP: &str = "\
 Run all tests, including doctests, then a range of simulation seeds.
 
-Usage: cargo xtask test [--seeds A..B] [--only NAME]
+Usage: cargo xtask test [--seeds A..B]
+       cargo xtask test [-p CRATE] [--lib] [--test NAME] [--doc] [--only NAME]
 
-  --seeds A..B   Seeds for short simulation runs; 0..0 skips them [default: 0..200]
-  --only NAME    Run only the tests with NAME in their path, and no doctests or seeds";
+  --seeds A..B          Seeds for short simulation runs; 0..0 skips them [default: 0..200]
+
+These options run a part of the tests, and no seeds. They reuse the same build.
+
+  -p, --package CRATE   Build and run only this crate's tests; may be repeated
+  --lib                 Only the unit tests of libraries
+  --test NAME           Only this integration test binary; may be repeated
+  --doc                 Only the doctests
+  --only NAME           Only the tests with NAME in their path; add -p to build less";
 
 /// The default simulation seeds.
 pub(crate) const SEEDS: &str = "0..200";
@@ -28,12 +36,40 @@ struct Counts {
     failed: u64,
 }
 
+/// Which tests to build and run. The default is all of them.
+#[derive(Default, PartialEq, Eq)]
+struct Selection {
+    packages: Vec<String>,
+    /// Cargo's options for them, such as `--lib`.
+    targets: Vec<String>,
+    name: Option<String>,
+}
+
+impl Selection {
+    fn command(&self) -> Command {
+        let mut command = cargo();
+        command.args(["test", "--no-fail-fast"]).args(&self.targets);
+        let packages: Vec<&str> = self.packages.iter().map(String::as_str).collect();
+        shared_build(&mut command, &packages);
+        if let Some(name) = &self.name {
+            command.args(self.targets.is_empty().then_some("--tests"));
+            // Without `--quiet`, cargo names every test binary.
+            command.args(["--quiet", "--", name, "--format", "pretty"]);
+        }
+        command
+    }
+}
+
 pub(crate) fn run(args: Parser) -> Result<ExitCode> {
-    let (mut seeds, mut only) = (SEEDS.to_owned(), None);
+    let (mut seeds, mut selection) = (SEEDS.to_owned(), Selection::default());
     let should_run = read_options(args, HELP, |name, args| {
+        let mut value = || args.value()?.string();
         match name {
-            "seeds" => seeds = args.value()?.string()?,
-            "only" => only = Some(args.value()?.string()?),
+            "seeds" => seeds = value()?,
+            "package" => selection.packages.push(value()?),
+            "lib" | "doc" => selection.targets.push(format!("--{name}")),
+            "test" => selection.targets.push(format!("--test={}", value()?)),
+            "only" => selection.name = Some(value()?),
             _ => return Ok(false),
         }
         Ok(true)
@@ -41,21 +77,28 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     if seeds != "0..0" {
         names::check_range(&seeds)?;
     }
-    match only {
-        _ if !should_run => Ok(ExitCode::SUCCESS),
-        Some(name) => run_only(&name),
-        None => run_all(&seeds, Vec::new(), || Ok(true)),
+    if !should_run {
+        return Ok(ExitCode::SUCCESS);
+    }
+    if selection.packages.is_empty() {
+        platform::require_unix("testing all crates", platform::PORTABLE_TESTS)?;
+    }
+    if selection == Selection::default() {
+        run_all(&seeds, Vec::new(), || Ok(true))
+    } else {
+        run_part(&selection)
     }
 }
 
-/// Selects tests by name, because selecting a package would change the features of its dependencies
-/// and rebuild them.
-fn run_only(name: &str) -> Result<ExitCode> {
-    let (counts, all_passed) = cargo_test(Some(name), || {})?;
-    ensure!(
-        !all_passed || counts.passed > 0,
-        "no test has `{name}` in its path"
-    );
+fn run_part(selection: &Selection) -> Result<ExitCode> {
+    let (counts, all_passed) = cargo_test(selection, || {})?;
+    if counts == Counts::default() {
+        ensure!(all_passed, "cargo failed before a test had a result");
+        match &selection.name {
+            Some(name) => bail!("no test has `{name}` in its path"),
+            None => bail!("these options select no test"),
+        }
+    }
     println!("{} passed, {} failed", counts.passed, counts.failed);
     Ok(ExitCode::from(u8::from(!all_passed)))
 }
@@ -98,7 +141,7 @@ pub(crate) fn run_all(
 /// The seeds together count as one test. Calls `on_built` before the first test runs.
 fn run_tests_and_seeds(seeds: &str, on_built: impl FnOnce()) -> Result<Counts> {
     println!("test: running all tests and doctests");
-    let (mut counts, all_ran) = cargo_test(None, on_built)?;
+    let (mut counts, all_ran) = cargo_test(&Selection::default(), on_built)?;
     if !all_ran && counts.failed == 0 {
         println!("test: cargo failed before it ran every test");
         counts.failed = 1;
@@ -114,9 +157,9 @@ fn run_tests_and_seeds(seeds: &str, on_built: impl FnOnce()) -> Result<Counts> {
     Ok(counts)
 }
 
-/// Runs the simulator that `cargo test` has just built, and returns whether all seeds passed.
+/// Returns whether all seeds passed.
 fn simulate(seeds: &str) -> Result<bool> {
-    let mut command = program(target().join("debug").join("simulate"));
+    let mut command = program(build_simulator(Search::Short)?);
     command.args(["--profile", "lite", "--seeds", seeds]);
     let status = with_progress(|| "test: still simulating".to_owned(), || command.status());
     let status = status.with_context(|| format!("cannot start {}", shown(&command)))?;
@@ -125,16 +168,14 @@ fn simulate(seeds: &str) -> Result<bool> {
 
 /// Runs `cargo test` and sums its results. Also returns whether cargo succeeded, because a build
 /// failure produces no counts. Calls `on_built` once cargo has released its build lock.
-fn cargo_test(only: Option<&str>, on_built: impl FnOnce()) -> Result<(Counts, bool)> {
-    let mut command: Command = cargo();
-    like_tests(command.args(["test", "--no-fail-fast"])).stdout(Stdio::piped());
-    if let Some(name) = only {
-        // Without `--quiet`, cargo names every test binary.
-        command.args(["--quiet", "--tests", "--", name, "--format", "pretty"]);
+fn cargo_test(selection: &Selection, on_built: impl FnOnce()) -> Result<(Counts, bool)> {
+    let mut command = selection.command();
+    if selection.packages.is_empty() && selection.targets.is_empty() {
+        // Cargo then builds all binaries before it runs the first test.
+        command.env("VIVARIUM_IS_BUILT", "1");
     }
-    // `cargo test` builds all binaries before it runs the first test.
-    command.env("VIVARIUM_BINARY", target().join("debug").join("vivarium"));
     let mut child = command
+        .stdout(Stdio::piped())
         .spawn()
         .with_context(|| format!("cannot start {}", shown(&command)))?;
     let stdout = child.stdout.take().expect("the output is piped");
@@ -161,7 +202,7 @@ fn cargo_test(only: Option<&str>, on_built: impl FnOnce()) -> Result<(Counts, bo
             // Passed tests are listed only if they were asked for by name.
             let has_passed = line.ends_with(" ... ok");
             passed.fetch_add(u64::from(has_passed), Relaxed);
-            if (only.is_some() || !has_passed)
+            if (selection.name.is_some() || !has_passed)
                 && !line.is_empty()
                 && line != "running 0 tests"
                 && parse_counts(&line) != Some(Counts::default())

@@ -12,7 +12,7 @@ mod sources;
 mod tools;
 
 use crate::progress::with_progress;
-use crate::read_options;
+use crate::{platform, read_options};
 use anyhow::Result;
 use lexopt::Parser;
 use std::process::ExitCode;
@@ -87,6 +87,9 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
         }
         Ok(name == "quick")
     })?;
+    if should_run {
+        platform::require_unix("`tidy`", platform::PORTABLE_TESTS)?;
+    }
     Ok(if !should_run || check(depth)? {
         ExitCode::SUCCESS
     } else {

@@ -10,7 +10,7 @@ use std::fmt::Write;
 use std::{env, fs};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/configuration.md");
-const COMMAND: &str = "WRITE_PAGE=1 cargo test -p zoo-cfg the_configuration_page";
+const COMMAND: &str = "WRITE_PAGE=1 cargo xtask test -p zoo-cfg --only the_configuration_page";
 
 const EXAMPLE: &str = "\
 dataDir=/var/lib/vivarium

@@ -213,6 +213,24 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
             ));
         }
     }
+    check_shared_features(findings)
+}
+
+/// Otherwise `cargo xtask test --package` would compile a dependency a second time.
+fn check_shared_features(findings: &mut Findings) -> Result<()> {
+    let features = |selection| {
+        let tree = ["tree", "--prefix=none", "--format={p} [{f}]", selection];
+        let printed = output(cargo().args(tree))?.replace(" (*)", "");
+        let lines = printed
+            .lines()
+            .filter(|line| line.ends_with(']') && !line.ends_with("[]"));
+        anyhow::Ok(lines.map(str::to_owned).collect::<BTreeSet<_>>())
+    };
+    for missing in features("--workspace")?.difference(&features("--package=shared-features")?) {
+        findings.error(format!(
+            "xtask/shared-features/Cargo.toml must lead to {missing}"
+        ));
+    }
     Ok(())
 }
 

@@ -5,10 +5,11 @@ use anyhow::Result;
 use xtask::{cargo, run};
 
 /// The packages with `publish = false`.
-const UNPUBLISHED: [&str; 19] = [
+const UNPUBLISHED: [&str; 20] = [
     "apache-convert",
     "fuzz-targets",
     "load",
+    "shared-features",
     "shell-smol",
     "sim",
     "sim-engine",

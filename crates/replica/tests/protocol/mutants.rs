@@ -1,5 +1,5 @@
 //! Checks that tests detect (*kill*) those deliberate bugs (*mutants*) that the simulator seldom
-//! reaches. Run it with `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`.
+//! reaches. Run it with `cargo xtask test -p replica --test protocol --only mutants`.
 
 use crate::{
     ensemble, growing, holding, leases, memory, own_line, reserves, restored_volumes,

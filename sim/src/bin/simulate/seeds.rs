@@ -4,11 +4,11 @@ use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::ErrorKind;
 use sim::{Options, Profile, Variant};
+use std::fs;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::LazyLock;
-use std::{env, fs};
 
 /// Not a `Range`, which cannot contain the largest seed.
 pub(crate) type Seeds = RangeInclusive<u64>;
@@ -154,14 +154,7 @@ pub(crate) fn output_file(text: &str) -> Result<PathBuf, String> {
 
 /// The default directory for diagrams and reports.
 pub(crate) fn output_directory() -> PathBuf {
-    let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
-    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    let kept = root.join(target).join("simulate");
-    // The path without `..`, if the directory exists.
-    match root.canonicalize() {
-        Ok(canonical) => canonical.join(kept.strip_prefix(&root).unwrap_or(&kept)),
-        Err(_) => kept,
-    }
+    xtask::target().join("simulate")
 }
 
 /// This thread's CPU time in milliseconds. Falls back to the wall clock on systems that do not

@@ -362,19 +362,22 @@ fn play_one(path: &Path, record: bool) -> Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::process::{cargo, run, target};
+    use crate::process::cargo;
     use compare::compare;
     use transcript::Line;
 
     /// The server that `cargo xtask test` has built with the tests, or a new one.
     fn server() -> PathBuf {
-        if let Some(binary) = std::env::var_os("VIVARIUM_BINARY") {
-            return binary.into();
+        if std::env::var_os("VIVARIUM_IS_BUILT").is_some() {
+            let this_test = std::env::current_exe().unwrap();
+            let server = this_test.parent().unwrap().with_file_name("vivarium");
+            if server.exists() {
+                return server;
+            }
         }
         let mut build = cargo();
-        build.args(["build", "--quiet", "--package", "vivarium"]);
-        run(&mut build).expect("the server is built");
-        target().join("debug/vivarium")
+        build.args(["build", "--quiet", "--bin", "vivarium"]);
+        xtask::executable(xtask::shared_build(&mut build, &[])).expect("the server is built")
     }
 
     #[test]
