@@ -97,7 +97,6 @@ fn drop_missing<D: Disk>(access: &mut Access<'_, D>, ids: &mut Vec<SnapshotId>) 
             Some(length) if length == id.bytes => return true,
             Some(_) => access.findings.push(Finding::Missing { file }),
             // The server removed it from a full volume before it could update the manifest.
-            // Scenario: `a-full-volume-costs-older-snapshots`.
             None => access.findings.push(Finding::StrayRemoved { file }),
         }
         false

@@ -409,7 +409,7 @@ impl Links {
             let candidate = callback.candidate.clone();
             let wins = match self.contest(server, &candidate) {
                 // If an answer were required, a voter that cannot be dialled could never complete a
-                // quorum. Scenario: `a-voter-that-nobody-can-dial-completes-a-quorum`.
+                // quorum.
                 Contest::None => true,
                 // A crashed process can leave its connections open, so they alone prove nothing.
                 Contest::Connected => callback.incumbent == Incumbent::Silent,

@@ -143,7 +143,6 @@ impl Routes {
         let newest = logged.first().copied();
         // The server may have stopped before it wrote the newest list to the file.
         // Compared with that list alone, a file that it wrote itself could look like a copy's.
-        // Scenario: `a-file-lags-behind-a-second-change-of-ports`.
         let is_source = |list: &&Membership| list.version() == configured.version();
         let source = logged.iter().copied().find(is_source);
         routes.load(saved, newest, source);
@@ -172,7 +171,6 @@ impl Routes {
             self.edits.extend(differing);
         }
         // The operator has added the line of a server that moved while it was being added.
-        // Scenario: `an-added-line-outlasts-a-restart`.
         if is_source {
             let peers = self.file.iter().map(|(server, _)| server);
             let added = peers.filter(|server| *server != self.me && list.get(*server).is_none());
@@ -205,7 +203,6 @@ impl Routes {
         // 3. The copy dials the original, and the two ensembles exchange votes and records.
         mutant!("copy-dials-the-original", return false);
         // Reconfigurations can also replace every address, but only after the server has served.
-        // Scenario: `a-rewritten-file-is-no-move`.
         let is_own = self.served_from.is_some_and(|from| from <= list.version());
         !is_own && self.is_disjoint(list)
     }
@@ -247,7 +244,6 @@ impl Routes {
                 // 1. A leader logs a list with the old addresses, which never commits.
                 // 2. The ensemble moves, and serves under a list with a lower version.
                 // 3. The former leader sends its list as a hint, and the old addresses are dialled.
-                // Scenario: `a-list-from-before-a-move-never-commits`.
                 let epoch_start = Zxid::marker(self.served_epoch).0;
                 self.served_from
                     .get_or_insert(list.version().max(epoch_start));
@@ -256,7 +252,6 @@ impl Routes {
                 // 1. A server is removed, and moves.
                 // 2. A reconfiguration adds it again at its old address.
                 // 3. That replaces the edit, so the server returns to an address that it has left.
-                // Scenario: `a-moved-server-is-added-at-its-old-address`.
                 let own = Entry::peer(self.me);
                 let ignores_move = self.edits.contains(&own) && own.of(list) == self.former;
                 let is_replaced = |entry: &Entry| {
@@ -331,7 +326,6 @@ impl Routes {
         let configured =
             dialable(&self.file, server).filter(|_| !self.replaced.contains(&Entry::peer(server)));
         // A proposed change of ports may never commit, and the peer then never opens the new ones.
-        // Scenario: `a-proposed-change-of-ports-never-commits`.
         let older = lists
             .flat_map(|list| logged(list))
             .filter(|older| has_host(logged(newest), older));
@@ -368,7 +362,6 @@ impl Routes {
         // 1. This server starts on a copy's disk, and sends the copy's newer list to its peers.
         // 2. They have served, so the list is not foreign to them, and they dial its addresses.
         // 3. They admit the copy's processes, which answer there.
-        // Scenario: `a-copys-disk-does-not-send-peers-to-the-copy`.
         let foreign = logged.filter(|list| self.is_foreign(list));
         mutant!("foreign-addresses-hinted", foreign = None);
         book.newest = foreign.map(|list| self.with_configured_addresses(list));
@@ -420,7 +413,6 @@ impl Routes {
         // 1. A server is wiped and moved, so it starts with nothing to compare its file with.
         // 2. It receives a list with its old host, and states that address.
         // 3. The leader concludes that it has stayed, and does not correct the list.
-        // Scenario: `a-wiped-server-states-its-new-address`.
         if self.served.is_none() && self.seems_moved(newest, self.me) {
             return Some(configured);
         }
@@ -473,7 +465,6 @@ impl Routes {
         // 1. Its leader corrects all addresses but one, for which its file has no line.
         // 2. The new list shares addresses with the files, so it is no longer foreign.
         // 3. The copy dials the remaining address, where the original runs.
-        // Scenario: `an-ensemble-is-copied-while-a-server-is-added`.
         let is_leaving = self.is_foreign(list) && !self.is_foreign(&corrected);
         for (server, member) in list.iter() {
             let is_kept = corrected
