@@ -152,7 +152,7 @@ pub(crate) fn a_misdirected_write_loses_nothing_silently() {
 /// The log must not go on at the copy: that would overwrite records, in a place where the next
 /// recovery does not look.
 #[test]
-fn a_copy_of_the_base_record_before_its_place_is_damage() {
+pub(crate) fn a_copy_of_the_base_record_before_its_place_is_damage() {
     let mut checked = 0;
     for before in 0..20 {
         let mut harness = with_records_around_a_snapshot(1, before);

@@ -1,7 +1,7 @@
 //! Checks that the tests detect those mutants (deliberate bugs) of the log that the simulator
 //! rarely reaches.
 
-use crate::{crash, not_whole, scrub, standalone, unreadable, volume};
+use crate::{corruption, crash, not_whole, retention, scrub, standalone, unreadable, volume};
 use std::panic::catch_unwind;
 
 /// Fails unless each of the mutants makes one of the checks panic.
@@ -30,6 +30,14 @@ fn mutants_of_claims_are_found() {
 #[test]
 fn mutants_of_recovery_are_found() {
     assert_killed(
+        &["log-continues-at-a-copy"],
+        &[corruption::a_copy_of_the_base_record_before_its_place_is_damage],
+    );
+    assert_killed(
+        &["batch-before-a-copy-is-torn"],
+        &[corruption::a_misdirected_base_record_does_not_make_the_last_record_look_torn],
+    );
+    assert_killed(
         &[
             "outdated-manifest-trusted",
             "returned-files-ignored",
@@ -50,6 +58,10 @@ fn mutants_of_recovery_are_found() {
 
 #[test]
 fn mutants_of_snapshots_and_space_are_found() {
+    assert_killed(
+        &["log-purged-ahead-of-the-manifest"],
+        &[retention::the_log_stays_until_the_manifest_lists_the_next_snapshot],
+    );
     assert_killed(
         &["corrupt-snapshot-sent"],
         &[scrub::a_corrupt_snapshot_is_not_read_until_it_is_written_again],

@@ -81,3 +81,27 @@ fn a_purge_overrides_the_undo_window() {
     settle(&mut harness);
     assert_eq!(harness.wal.oldest_state(), zxids[3]);
 }
+
+/// A snapshot completes, and displaces the only other one, while a purge writes its manifest.
+#[test]
+pub(crate) fn the_log_stays_until_the_manifest_lists_the_next_snapshot() {
+    for head_start in 0..12 {
+        let mut harness = Harness::without_crash_checks(head_start);
+        harness.config.snapshots_kept = 1;
+        harness.restart(Crash::PowerLost);
+        harness.begin_epoch();
+        harness.append_durably(Epoch(1), txn(1500, 1));
+        harness.snapshot_durably();
+        for _ in 0..6 {
+            harness.append_durably(Epoch(1), txn(1500, 2));
+        }
+        harness.take_snapshot(harness.model.last().tail().0);
+        for _ in 0..head_start {
+            harness.run_one();
+        }
+        harness.crash_every = 1;
+        harness.wal.purge(1);
+        settle(&mut harness);
+        assert_eq!(harness.wal.oldest_state(), harness.model.last().tail().0);
+    }
+}

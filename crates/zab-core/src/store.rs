@@ -176,6 +176,10 @@ impl Store {
     /// changed back since the last completed write, so every pending one counts.
     pub(crate) fn standing_is_settled(&self) -> bool {
         let pending = self.promise_writes.iter().map(|(_, promise)| promise);
+        mutant!(
+            "pending-voter-states-ignored",
+            return self.promise_durable.standing == self.promise.standing
+        );
         let mut possible = pending.chain([&self.promise_durable]);
         possible.all(|promise| promise.standing == self.promise.standing)
     }

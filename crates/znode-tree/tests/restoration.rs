@@ -450,7 +450,11 @@ fn the_rest_of_the_tree_counts_when_a_subtree_is_restored() {
 #[cfg(mutants)]
 #[test]
 fn mutants_that_simulated_runs_seldom_reach_are_killed() {
-    let tests: [(&str, fn()); 2] = [
+    let tests: [(&str, fn()); 3] = [
+        (
+            "restore-keeps-a-counter-far-behind",
+            an_older_backup_does_not_reset_an_overflowed_counter,
+        ),
         (
             "forecast-ignores-the-live-tree",
             the_rest_of_the_tree_counts_when_a_subtree_is_restored,

@@ -152,7 +152,15 @@ impl Clients {
             // The local session is being upgraded. This leader has not seen that, but the next may
             // have, so report no expiry.
             Verdict::Expired if self.locals.is_announced(session) => self.close(conn),
-            Verdict::Expired => self.effects.push_back(Effect::ConfirmExpiry(conn, after)),
+            Verdict::Expired => {
+                mutant!(
+                    "standalone-expiry-reported-early",
+                    if !self.has_peers {
+                        return self.reject_session(conn, opening.read_only);
+                    }
+                );
+                self.effects.push_back(Effect::ConfirmExpiry(conn, after));
+            }
         }
     }
 

@@ -230,7 +230,9 @@ impl Endpoints {
             .versions
             .is_none_or(|(.., is_bootstrapping)| is_bootstrapping);
         let logged = self.logged.iter().filter(|_| !is_bootstrapping);
-        let dialled: Vec<Member> = logged.chain(&self.hint).filter_map(own).collect();
+        let hint = self.hint.as_ref();
+        mutant!("hinted-ports-stay-closed", hint = None);
+        let dialled: Vec<Member> = logged.chain(hint).filter_map(own).collect();
         let settled = self.settled.as_ref().and_then(own);
         if let Some(listeners) = self.listeners.follow(settled.as_ref(), &dialled) {
             self.outputs.push_back(Output::Listen(listeners));
@@ -242,8 +244,15 @@ impl Endpoints {
     }
 
     fn members_to_write(&mut self) -> Option<FileUpdate> {
+        mutant!("member-file-never-written", return None);
         let settled = self.settled.as_ref()?;
         let is_member = settled.get(self.me).is_some();
+        mutant!(
+            "removed-server-keeps-its-file",
+            if !is_member {
+                return None;
+            }
+        );
         // Recovery may not know that a later list is committed, and the file may already have the
         // lines of its new members.
         let may_drop_lines = settled.version() < self.file.version()

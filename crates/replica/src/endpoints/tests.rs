@@ -377,6 +377,25 @@ fn ports_follow_the_members_and_no_number_is_taken_twice() {
     assert_eq!(ports("0.0.0.0", Some([5, 6]), None), [1, 2, 3, 4, 5, 6]);
 }
 
+/// With its old file, the server would bootstrap a second ensemble once it has lost its disk.
+#[test]
+fn the_file_of_a_former_sole_voter_names_the_new_voters() {
+    let (alone, grown) = (list(&["a"], 0), list(&["a", "b"], 7));
+    let handed_over = Membership::parse("server.2=b:2888:3888\nversion=7").unwrap();
+    for next in [&grown, &handed_over] {
+        let mut server = Server::start(&alone, &alone).serving(&alone);
+        server.commit(next);
+        let written = server.outputs.iter().find_map(|output| match output {
+            Output::UpdateFile {
+                update: FileUpdate::Members { members, .. },
+                ..
+            } => Some(members),
+            _ => None,
+        });
+        assert_eq!(written, Some(&grown), "{next}");
+    }
+}
+
 #[test]
 fn a_failed_write_is_retried_with_the_newest_list_and_reported_once() {
     let file = list(&["a", "b"], 0);
@@ -574,7 +593,15 @@ fn the_protocol_learns_whether_a_peer_has_dialled_this_server() {
 #[cfg(mutants)]
 #[test]
 fn mutants_that_simulated_runs_seldom_reach_are_killed() {
-    let tests: [(&str, fn()); 6] = [
+    let tests: [(&str, fn()); 8] = [
+        (
+            "member-file-never-written",
+            the_file_of_a_former_sole_voter_names_the_new_voters,
+        ),
+        (
+            "removed-server-keeps-its-file",
+            the_file_of_a_former_sole_voter_names_the_new_voters,
+        ),
         (
             "undialled-server-elected",
             the_protocol_learns_whether_a_peer_has_dialled_this_server,

@@ -168,6 +168,18 @@ impl Leader {
         let Some(mut term) = self.term.take() else {
             return;
         };
+        zk_types::mutant!(
+            "standalone-epoch-restarts-timeouts",
+            if !self.has_peers {
+                return;
+            }
+        );
+        zk_types::mutant!(
+            "pause-erases-earlier-silence",
+            if !self.has_peers && now < term.expire_from {
+                return;
+            }
+        );
         // Just after a pause, pings may still be unread, so only the silence before it counts.
         if !self.has_peers && term.expire_from <= now {
             term.lessor.note_quorum(now);

@@ -183,7 +183,13 @@ impl Order {
             // again after it.
             Deferred::Refusal(tag, refusal)
                 if refusal != Refusal::Error(ErrorCode::SessionMoved)
-                    && self.skipped_before(tag).is_some() => {}
+                    && self.skipped_before(tag).is_some() =>
+            {
+                mutant!(
+                    "refusal-overtakes-a-lost-one",
+                    self.answer_refused(tag, &refusal, view)
+                );
+            }
             Deferred::Refusal(tag, refusal) => self.answer_refused(tag, &refusal, view),
             Deferred::Expired(conn) => self.effects.push_back(Effect::Expired(conn)),
             Deferred::Rejoined(tag) => self.on_confirmed(tag, view),

@@ -118,6 +118,7 @@ impl Routes {
             let observers = self.relayed.get(&master.server).into_iter().flatten();
             observers.filter(move |observer| {
                 let pong = self.pongs.get(&(master.server, **observer));
+                zk_types::mutant!("relayed-pongs-not-awaited", return true);
                 pong.is_none_or(|pong| *pong >= round)
             })
         });

@@ -105,6 +105,28 @@ fn a_timeout_continues_although_one_leader_after_another_restarts() {
 }
 
 #[test]
+pub(crate) fn a_timeout_continues_when_a_standalone_server_runs_out_of_zxids() {
+    for pause in [Duration::ZERO, TICK + MARGIN] {
+        let mut ensemble =
+            Ensemble::start_with(1, NO_SNAPSHOTS, 1, |config| config.counter_max = 7);
+        let (silent, mut writer) = (connect(&mut ensemble, 0), connect(&mut ensemble, 0));
+        for _ in 0..12 {
+            ensemble.advance(TIMEOUT / 16);
+            ensemble.ask(0, &mut writer, &Request::Ping);
+        }
+        ensemble.delay_everything(pause);
+        let epoch = ensemble.applied().epoch();
+        for _ in 0..7 {
+            ensemble.ask(0, &mut writer, &set("/", b"", -1));
+        }
+        assert!(ensemble.applied().epoch() > epoch);
+        assert!(is_live(&mut ensemble, &silent), "{pause:?}");
+        ensemble.advance(TIMEOUT / 4 + TICK * 3);
+        assert!(!is_live(&mut ensemble, &silent), "{pause:?}");
+    }
+}
+
+#[test]
 fn time_without_a_leader_does_not_count() {
     let (mut ensemble, follower, client) = client_at_follower();
     ensemble.advance(TIMEOUT / 2);

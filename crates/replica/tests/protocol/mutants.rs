@@ -85,6 +85,14 @@ const KILLERS: &[(&str, fn())] = &[
         leases::a_server_that_is_cut_off_just_before_a_ping_leaves_time_to_move,
     ),
     (
+        "standalone-epoch-restarts-timeouts",
+        leases::a_timeout_continues_when_a_standalone_server_runs_out_of_zxids,
+    ),
+    (
+        "pause-erases-earlier-silence",
+        leases::a_timeout_continues_when_a_standalone_server_runs_out_of_zxids,
+    ),
+    (
         "observer-asks-only-voters",
         stale_members::an_observer_soon_finds_a_leader_that_it_knows_as_an_observer,
     ),

@@ -94,6 +94,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             });
         };
         let may_be_a_copy = self.damage.is_some() && self.occurs_again(&mut cursor, end)?;
+        mutant!("log-continues-at-a-copy", may_be_a_copy = false);
         let mut position = cursor.offset() - as_u64(HEADER_BYTES);
         let floor = IndexEntry::new(end.zxid, end.chain, position);
         let mut scanned = ScannedLog {
@@ -438,10 +439,10 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         // 1. Recovery follows the copy, and ends the log where the copy ends.
         // 2. The last batch lies before the copy, so the search after the end misses it.
         // 3. The server drops that acknowledged batch, and keeps its vote.
-        // Scenario: `recovery-follows-a-misdirected-copy`.
         if let Some((at, offset)) = self.damage {
             let mut cursor = self.cursor(at, offset);
             trailing = trailing.max(self.scan_trailing(Some(&mut cursor), last)?);
+            mutant!("batch-before-a-copy-is-torn", end = None);
             if let Some(end) = end
                 && self.has_later_frame_before(self.cursor(at, offset), end, last)?
             {

@@ -457,6 +457,10 @@ impl Wal {
     pub(super) fn remove_obsolete_files(&mut self, dropped: &[SnapshotId]) {
         if !self.drops_snapshots() && !self.undo.keeps_first_records {
             let oldest = self.oldest_listed_snapshot();
+            mutant!(
+                "log-purged-ahead-of-the-manifest",
+                oldest = self.snapshots.ids.first().map_or(oldest, |id| id.zxid)
+            );
             mutant!("suffix-purged", oldest = self.history.tail().zxid);
             let dead = self.segments.purge(oldest);
             self.retire(&dead);

@@ -216,6 +216,7 @@ impl Links {
         let peer = self.mesh.get_mut(&to).expect("only members are notified");
         // A vote may have waited for its link while this server lost the right to it.
         let may_vote = self.outline.as_ref().is_none_or(Outline::may_vote);
+        zk_types::mutant!("queued-vote-always-sent", may_vote = true);
         if let Some(notification) = peer
             .unsent
             .take()

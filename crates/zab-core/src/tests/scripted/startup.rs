@@ -43,6 +43,15 @@ fn a_snapshot_alone_does_not_make_a_sole_voter() {
     }
 }
 
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_trusts_the_snapshots_voters_is_killed() {
+    crate::tests::assert_killed(
+        "snapshot-makes-a-sole-voter",
+        a_snapshot_alone_does_not_make_a_sole_voter,
+    );
+}
+
 #[test]
 fn the_summary_reports_pending_writes() {
     let member = promise(1, Standing::Member);

@@ -237,6 +237,15 @@ fn a_server_that_is_fresh_again_votes_once_that_is_durable() {
     assert!(has_voted(&machine));
 }
 
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_ignores_pending_voter_states_is_killed() {
+    crate::tests::assert_killed(
+        "pending-voter-states-ignored",
+        a_server_that_is_fresh_again_votes_once_that_is_durable,
+    );
+}
+
 #[test]
 fn readmission_is_confirmed_once_it_is_durable() {
     let lost = recovered(&[], promise(0, Standing::Amnesiac));
