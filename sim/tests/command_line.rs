@@ -63,6 +63,19 @@ fn the_debugger_replays_a_scenario_with_a_mutant() {
 
 #[cfg(mutants)]
 #[test]
+fn a_shrunk_scenario_names_its_mutant() {
+    let (out, _) = simulate(
+        "shrink --seed 2 --mutant commit-without-a-quorum --seconds 1",
+        10,
+    );
+    assert!(
+        out.contains("\n# Mutant: commit-without-a-quorum\n"),
+        "{out}"
+    );
+}
+
+#[cfg(mutants)]
+#[test]
 fn a_surviving_mutant_that_no_run_reached_is_reported_as_such() {
     let mutant = "--profile quiet --mutant restore-drops-an-overflowed-counter";
     let (out, _) = simulate(&format!("--seed 0 {mutant} --svg unwritten.svg"), 0);

@@ -1,7 +1,8 @@
 //! Runs each file in `sim/scenarios`. A transcript beside it must match too; `BLESS=1` rewrites it.
+//! A file with a `# Mutant:` line must also fail with that deliberate bug.
 
 use crate::helpers::options;
-use sim::{Expect, Profile, Scenario};
+use sim::{Expect, Profile, Scenario, Verdict};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -23,6 +24,10 @@ fn scenarios() -> Vec<PathBuf> {
     found
 }
 
+fn read(file: &Path) -> Scenario {
+    sim::read_scenario(file).unwrap_or_else(|error| panic!("{error}"))
+}
+
 #[test]
 fn every_scenario_has_its_verdict_and_transcript() {
     let bless = std::env::var_os("BLESS").is_some();
@@ -30,9 +35,15 @@ fn every_scenario_has_its_verdict_and_transcript() {
     assert!(files.len() >= 5, "{files:?}");
     let mut surprises = Vec::new();
     for file in files {
-        let text = fs::read_to_string(&file).expect("a scenario");
-        let scenario = Scenario::read(&text).unwrap_or_else(|error| panic!("{file:?}: {error}"));
+        let scenario = read(&file);
         let outcome = sim::run_scenario(&scenario);
+        let verdict = outcome.report.verdict;
+        if scenario.mutants().next().is_some() && verdict != Verdict::Pass {
+            let name = file.display();
+            surprises.push(format!(
+                "{name}: must pass without its mutant, but the verdict is {verdict:?}"
+            ));
+        }
         surprises.extend(
             outcome
                 .surprise
@@ -55,11 +66,66 @@ fn every_scenario_has_its_verdict_and_transcript() {
     assert!(surprises.is_empty(), "{}", surprises.join("\n"));
 }
 
+/// `expect pass` also holds when a scenario no longer reaches its bug.
+#[cfg(mutants)]
+#[test]
+fn every_scenario_violates_a_rule_with_each_of_its_mutants() {
+    use Verdict::{History, Liveness, Resource, Safety};
+    let mut survivors = Vec::new();
+    for file in scenarios() {
+        let scenario = read(&file);
+        for mutant in scenario.mutants() {
+            sim::activate(mutant);
+            let verdict = sim::run_scenario(&scenario).report.verdict;
+            sim::activate("");
+            if !matches!(verdict, Safety | History | Liveness | Resource) {
+                survivors.push(format!(
+                    "cargo xtask simulate --scenario {} --mutant {mutant}",
+                    file.display()
+                ));
+            }
+        }
+    }
+    assert!(
+        survivors.is_empty(),
+        "these runs violate no rule; see \"Regression scenarios\" in docs/scenarios.md:\n{}",
+        survivors.join("\n")
+    );
+}
+
+#[test]
+fn every_regression_scenario_names_a_mutant() {
+    let mut files = scenarios();
+    files.retain(|file| file.starts_with(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/found")));
+    assert!(!files.is_empty());
+    files.retain(|file| read(file).mutants().next().is_none());
+    assert!(files.is_empty(), "add `# Mutant: NAME` to {files:#?}");
+}
+
+#[test]
+fn every_scenario_in_the_table_of_mutants_names_its_mutant() {
+    let files = scenarios();
+    let rows = include_str!("../mutants.md").lines().filter_map(|row| {
+        let (mutant, rest) = row.strip_prefix("| `")?.split_once('`')?;
+        let (name, _) = rest.split_once("| scenario `")?.1.split_once('`')?;
+        Some((mutant, format!("{name}.zks")))
+    });
+    let rows = Vec::from_iter(rows);
+    assert!(!rows.is_empty());
+    for (mutant, name) in rows {
+        let file = files.iter().find(|file| file.ends_with(&name));
+        let scenario = read(file.unwrap_or_else(|| panic!("there is no {name}")));
+        assert!(
+            scenario.mutants().any(|it| it == mutant),
+            "add `# Mutant: {mutant}` to {name}"
+        );
+    }
+}
+
 #[test]
 fn a_scenario_is_read_as_it_is_printed() {
     for file in scenarios() {
-        let text = fs::read_to_string(&file).expect("a scenario");
-        let scenario = Scenario::read(&text).expect("it is read");
+        let scenario = read(&file);
         let printed = scenario.print().expect("it is printable");
         assert_eq!(Scenario::read(&printed), Ok(scenario), "{printed}");
     }

@@ -33,6 +33,9 @@ use crate::fault::Fault;
 use crate::script::{Ask, Line, Script};
 use serde::{Deserialize, Serialize};
 
+/// Begins a comment that names a mutant.
+const MUTANT: &str = "Mutant:";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
     /// The comment lines.
@@ -46,6 +49,17 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// The names in the `# Mutant:` comments. Each of these mutants must make the run fail.
+    pub fn mutants(&self) -> impl Iterator<Item = &str> {
+        let names = self.title.iter().filter_map(|it| it.strip_prefix(MUTANT));
+        names.map(str::trim)
+    }
+
+    /// Adds a `# Mutant:` comment.
+    pub fn add_mutant(&mut self, name: &str) {
+        self.title.push(format!("{MUTANT} {name}"));
+    }
+
     /// All requests and faults, in the order of their lines.
     fn actions(&self) -> Vec<(&Line, What)> {
         let ops = self.script.ops.iter().map(|op| {

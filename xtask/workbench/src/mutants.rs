@@ -363,14 +363,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_scenarios_in_the_table_exist() {
-        let table = Table::load().unwrap();
-        for scenario in table.names().filter_map(|name| table.scenario(name)) {
-            scenario_file(scenario).unwrap();
-        }
-    }
-
-    #[test]
     fn the_table_lists_the_mutants_of_the_sources_and_so_the_quick_ones() {
         let defined = mutants().unwrap();
         for name in QUICK {

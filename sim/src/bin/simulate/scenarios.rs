@@ -154,7 +154,11 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<ExitCode, String> {
     };
     println!("{}", failure::rule(&shrunk.report));
     println!("{}", failure::details(&shrunk.report.story));
-    let text = shrunk.scenario(options.seed).print()?;
+    let mut scenario = shrunk.scenario(options.seed);
+    if let Some(mutant) = &shrinking.mutant {
+        scenario.add_mutant(mutant);
+    }
+    let text = scenario.print()?;
     println!("{text}");
     if let Some(file) = &shrinking.out {
         fs::write(file, &text).map_err(|error| format!("{}: {error}", file.display()))?;
