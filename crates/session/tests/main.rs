@@ -1,10 +1,19 @@
-//! Counts and expiry of sessions.
+//! The session tables, expiry and the lease.
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod counts;
 mod deadlines;
 mod lease;
+mod member;
+mod member_faults;
 #[path = "support/model.rs"]
 mod model;
 mod stalls;
 #[path = "support/steps.rs"]
 mod steps;
+#[path = "support/voters.rs"]
+mod voters;
+
+fn at(ms: u64) -> session::Instant {
+    session::Instant::from_millis(ms)
+}

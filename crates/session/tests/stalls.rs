@@ -1,15 +1,12 @@
 //! Both sides of the lease must tell one stall from a slow link.
 
+use crate::at;
 use session::lease::{Lease, Lessor, Terms};
-use session::{Instant, ServerId, SessionId, Sessions};
+use session::{ServerId, SessionId, Sessions};
 use std::time::Duration;
 use zk_types::Epoch;
 
 const TICK: Duration = Duration::from_secs(2);
-
-fn at(ms: u64) -> Instant {
-    Instant::from_micros(ms * 1_000)
-}
 
 /// The shortest timeout after each report, given when it was sent and confirmed. All in ms.
 fn timeouts<const N: usize>(reports: [(u64, u64); N]) -> [u128; N] {

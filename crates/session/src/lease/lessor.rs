@@ -47,6 +47,8 @@ struct Handover {
 
 impl<R> Lessor<R> {
     /// Begins a term, with a grace of one `tick`. Every session gets its full timeout.
+    ///
+    /// By `now`, a quorum must have stopped answering the rounds of earlier leaders.
     pub fn new(epoch: Epoch, tick: Duration, sessions: &Sessions, now: Instant) -> Self {
         // Finer rounding makes up for most of the grace.
         Lessor::with(
@@ -112,6 +114,12 @@ impl<R> Lessor<R> {
         lessor
     }
 
+    /// Counts the term and every timeout from `now`. No table may have been inherited yet.
+    pub(super) fn postpone_start(&mut self, now: Instant) {
+        self.term_start = leader_time(now);
+        self.discount_outage(now);
+    }
+
     /// What to send with each confirmation.
     pub fn terms(&self) -> Terms {
         self.terms
@@ -133,6 +141,14 @@ impl<R> Lessor<R> {
         self.table.reports.insert(server, at);
         self.changed_reports.insert(server, at);
         self.waiting.push(report);
+    }
+
+    /// Drops the other reports, so that no round confirms them.
+    pub(super) fn retain_reports(&mut self, is_kept: impl Fn(&R) -> bool) {
+        self.waiting.retain(&is_kept);
+        for (_, reports) in &mut self.rounds {
+            reports.retain(&is_kept);
+        }
     }
 
     /// Takes the table that a server, including this one, has from before this term. Once the
@@ -225,10 +241,14 @@ impl<R> Lessor<R> {
     fn discount_gap(&mut self, until: Instant) {
         let gap_max = self.terms.grace() + self.round_time.usual().unwrap_or_default();
         if leader_time(until) - self.table.as_of > leader_time(Instant::ZERO + gap_max) {
-            self.table.discount_outage(leader_time(until));
-            self.changed_reports.clone_from(&self.table.reports);
-            self.reschedule_all();
+            self.discount_outage(until);
         }
+    }
+
+    fn discount_outage(&mut self, until: Instant) {
+        self.table.discount_outage(leader_time(until));
+        self.changed_reports.clone_from(&self.table.reports);
+        self.reschedule_all();
     }
 
     /// This server had a quorum at that time. A standalone server calls this in place of rounds.

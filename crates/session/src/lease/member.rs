@@ -22,7 +22,7 @@ pub struct Member {
     active: Touches,
     send_until: BTreeMap<SessionId, Instant>,
     next_report: Instant,
-    reports: u64,
+    last_tag: u64,
     table: ActivityTable,
     /// Whether `table` came over the current link to the leader, so that changes apply to it.
     is_table_current: bool,
@@ -38,6 +38,7 @@ struct Leading {
     rounds_ended: u64,
     /// The last round that each voter has received, once it has reported in this term.
     received: BTreeMap<ServerId, u64>,
+    last_tags: BTreeMap<ServerId, u64>,
     need_table: BTreeSet<ServerId>,
 }
 
@@ -68,7 +69,7 @@ impl Member {
             active: Touches::new(),
             send_until: BTreeMap::new(),
             next_report: Instant::ZERO,
-            reports: 0,
+            last_tag: 0,
             table: ActivityTable::default(),
             is_table_current: false,
             leading: None,
@@ -78,7 +79,8 @@ impl Member {
 
     /// Follows `leader`, which may be this member, once everything from earlier epochs is applied.
     /// Call it again whenever the link to the leader is new: on one link, messages must arrive in
-    /// order and without gaps.
+    /// order and without gaps, and none may be left over from an earlier link. A member that has
+    /// restarted may lead only a new epoch.
     pub fn join(&mut self, epoch: Epoch, leader: ServerId, now: Instant) {
         if self.term.replace((epoch, leader)) != Some((epoch, leader)) {
             if let Some(table) = self.leading.take().and_then(|it| it.lessor.into_table()) {
@@ -89,6 +91,7 @@ impl Member {
                 rounds_begun: 0,
                 rounds_ended: 0,
                 received: BTreeMap::new(),
+                last_tags: BTreeMap::new(),
                 need_table: BTreeSet::new(),
             });
         }
@@ -136,11 +139,13 @@ impl Member {
         if let Some((_, leader)) = self.term
             && now >= self.next_report
         {
-            (self.next_report, self.reports) = (now + self.tick / 2, self.reports + 1);
+            self.next_report = now + self.tick / 2;
+            // A counter would repeat after a restart, so old confirmations would fit new reports.
+            self.last_tag = now.as_micros().max(self.last_tag + 1);
             let sessions = self.active.take();
-            self.lease.report(self.reports, now, sessions.clone());
+            self.lease.report(self.last_tag, now, sessions.clone());
             let table = (!self.is_table_current).then(|| self.table.clone());
-            self.send(leader, Body::Report(self.reports, sessions, table), now);
+            self.send(leader, Body::Report(self.last_tag, sessions, table), now);
         }
         self.begin_round_if_needed(now);
         // Without a quorum's tables, a predecessor may have promised more than this leader knows.
@@ -167,11 +172,12 @@ impl Member {
                 self.is_table_current = true;
                 self.send(from, Body::Received(round), now);
             }
-            Body::Changes(round, changes) if self.is_table_current => {
+            // The table answers this link's first report, so these are for an earlier link.
+            Body::Changes(..) | Body::Confirmed(..) if !self.is_table_current => {}
+            Body::Changes(round, changes) => {
                 self.table.update(changes);
                 self.send(from, Body::Received(round), now);
             }
-            Body::Changes(..) => {}
             Body::Received(round) => self.on_received(from, round, now),
             Body::Confirmed(tag, terms, live) => self.on_confirmed(tag, terms, &live, now),
         }
@@ -198,6 +204,14 @@ impl Member {
             return;
         };
         let lessor = &mut leading.lessor;
+        match leading.last_tags.insert(from, tag) {
+            // Voters answer the predecessor until they join, so it may have given leases until now.
+            // Timeouts that counted from the election would end before those leases do.
+            None if leading.received.len() <= self.voters.len() / 2 => lessor.postpone_start(now),
+            // The sender has restarted together with its clock, and may use its old tags again.
+            Some(last) if tag <= last => lessor.retain_reports(|(sender, ..)| *sender != from),
+            None | Some(_) => {}
+        }
         sessions.retain(|session| lessor.expiry().liveness(*session) == Liveness::Live);
         for session in &sessions {
             lessor.renew(*session, from, now);
