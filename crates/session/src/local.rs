@@ -44,7 +44,10 @@ impl LocalTable {
     /// Opens a session, or resumes it with a new timeout, in milliseconds.
     pub fn open(&mut self, id: SessionId, timeout_ms: i32, now: Instant) {
         self.timeouts_ms.insert(id, timeout_ms);
-        self.expiry.track(id, timeout_ms, now);
+        // During an upgrade, only the leader may expire the session.
+        if !self.upgrading.contains(&id) {
+            self.expiry.track(id, timeout_ms, now);
+        }
     }
 
     /// Restarts the session's timeout at `now`. Returns whether the table contains the session.

@@ -11,6 +11,7 @@ mod model;
 mod stalls;
 #[path = "support/steps.rs"]
 mod steps;
+mod tables;
 #[path = "support/voters.rs"]
 mod voters;
 
