@@ -4,6 +4,8 @@
 mod counts;
 mod deadlines;
 mod lease;
+mod lessee;
+mod lessor;
 mod member;
 mod member_faults;
 #[path = "support/model.rs"]

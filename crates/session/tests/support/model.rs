@@ -3,7 +3,7 @@
 use core::time::Duration;
 use session::{Expiry, Liveness, Owners, Refusal, Sessions};
 use std::collections::BTreeMap;
-use zk_types::{Instant, ServerId, SessionId};
+use zk_types::{ErrorCode, Instant, ServerId, SessionId};
 
 const TICK: Duration = Duration::from_millis(200);
 
@@ -12,7 +12,9 @@ const TICK: Duration = Duration::from_millis(200);
 pub(crate) enum Step {
     Advance(u64),
     Track(i64, i32),
+    Extend(i64, i32),
     Touch(i64),
+    CheckAndTouch(i64),
     Close(i64),
     Forget(i64),
     Expire,
@@ -85,7 +87,16 @@ impl Harness {
                 (session.timeout, session.timeout_ms, session.touched) = (timeout, timeout_ms, now);
                 Ok(())
             }
-            Step::Touch(id) => {
+            Step::Extend(id, timeout_ms) => {
+                expiry.extend(SessionId(id), timeout_ms, now);
+                if let Some(session) = model.get_mut(&SessionId(id)) {
+                    session.timeout_ms = session.timeout_ms.max(timeout_ms);
+                    let ms = u64::try_from(session.timeout_ms).unwrap_or(0);
+                    (session.timeout, session.touched) = (Duration::from_millis(ms), now);
+                }
+                Ok(())
+            }
+            Step::Touch(id) | Step::CheckAndTouch(id) => {
                 let id = SessionId(id);
                 let live = match model.get_mut(&id) {
                     Some(session) if !session.closing => {
@@ -94,7 +105,11 @@ impl Harness {
                     }
                     _ => false,
                 };
-                check_eq("touch", expiry.touch(id, now), live)
+                if let Step::Touch(_) = step {
+                    return check_eq("touch", expiry.touch(id, now), live);
+                }
+                let error = expiry.check_and_touch(id, now).err();
+                check_eq("error", error, (!live).then_some(ErrorCode::SessionExpired))
             }
             Step::Close(id) => {
                 let id = SessionId(id);
@@ -174,6 +189,14 @@ impl Harness {
     }
 
     fn check(&self) -> Result<(), String> {
+        let mut violated = Vec::new();
+        self.expiry.check_invariants(&mut violated);
+        check_eq("invariants", violated, Vec::new())?;
+        let owned = self.model.values().filter(|it| it.owner.is_some()).count();
+        check_eq("owners", self.owners.len(), owned)?;
+        check_eq("no owners", self.owners.is_empty(), owned == 0)?;
+        check_eq("len", self.expiry.len(), self.model.len())?;
+        check_eq("is_empty", self.expiry.is_empty(), self.model.is_empty())?;
         let mut waiting = BTreeMap::new();
         let mut last = Instant::ZERO;
         for bucket in self.expiry.buckets() {

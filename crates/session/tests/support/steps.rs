@@ -11,7 +11,9 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
         4 => (0..900u64).prop_map(Step::Advance),
         4 => (id.clone(), prop_oneof![Just(0), Just(-5), 1..3_000i32])
             .prop_map(|(id, timeout)| Step::Track(id, timeout)),
-        6 => id.clone().prop_map(Step::Touch),
+        2 => (id.clone(), -500..3_000i32).prop_map(|(id, timeout)| Step::Extend(id, timeout)),
+        4 => id.clone().prop_map(Step::Touch),
+        2 => id.clone().prop_map(Step::CheckAndTouch),
         1 => id.clone().prop_map(Step::Close),
         2 => id.clone().prop_map(Step::Forget),
         4 => Just(Step::Expire),
