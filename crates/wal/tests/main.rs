@@ -10,6 +10,7 @@ mod behaviour;
 mod bootstrap;
 mod corruption;
 mod crash;
+mod disk_contract;
 mod disks;
 mod file_reuse;
 mod hostile;
@@ -18,6 +19,8 @@ mod misuse;
 #[cfg(mutants)]
 mod mutants;
 mod not_whole;
+mod offline;
+mod plain_log;
 mod power_cuts;
 mod read_size;
 mod recovered;
