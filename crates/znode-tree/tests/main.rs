@@ -3,6 +3,7 @@
 
 mod adoption;
 mod check_order;
+mod embedding;
 #[path = "../examples/in_memory.rs"]
 mod in_memory;
 mod lifetimes;
@@ -12,6 +13,7 @@ mod model;
 mod multi;
 mod pages;
 mod quotas;
+mod reports;
 mod restoration;
 mod semantics;
 mod support;
