@@ -385,12 +385,15 @@ fn the_file_of_a_former_sole_voter_names_the_new_voters() {
     for next in [&grown, &handed_over] {
         let mut server = Server::start(&alone, &alone).serving(&alone);
         server.commit(next);
-        let written = server.outputs.iter().find_map(|output| match output {
-            Output::UpdateFile {
+        let written = server.outputs.iter().find_map(|output| {
+            let Output::UpdateFile {
                 update: FileUpdate::Members { members, .. },
                 ..
-            } => Some(members),
-            _ => None,
+            } = output
+            else {
+                return None;
+            };
+            Some(members)
         });
         assert_eq!(written, Some(&grown), "{next}");
     }
