@@ -306,6 +306,11 @@ fn a_table_is_read_with_and_without_the_grace_that_earlier_releases_omit() {
     let earlier = bytes.strip_suffix(&terms[..]).unwrap();
     assert_eq!(inherited_ms(&postcard::from_bytes(&bytes).unwrap()), 9_500);
     assert_eq!(inherited_ms(&postcard::from_bytes(earlier).unwrap()), 5_500);
+
+    let mut lessor = term(2, 0);
+    lessor.on_table(A, postcard::from_bytes(earlier).unwrap(), |_| false);
+    lessor.on_table(B, silent_for(1, TICK, 0), |_| false);
+    assert_eq!(expiry_ms(&lessor), 8_500, "no grace is added");
 }
 
 #[test]

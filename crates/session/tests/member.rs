@@ -69,6 +69,26 @@ fn a_lease_counts_from_the_report_and_not_from_its_confirmation() {
 }
 
 #[test]
+fn a_report_is_confirmed_although_later_ones_have_arrived() {
+    let mut voters = voters(2);
+    voters.hosts[1].receives = false;
+    ping_at(&mut voters, 1, 0);
+    voters.run_until(1_500);
+    voters.heal(1);
+    voters.step();
+    assert_answers_until(&voters, 1, 3_500);
+}
+
+#[test]
+fn a_voter_that_joins_after_the_quorum_changes_no_deadline() {
+    let mut voters = voters(3);
+    voters.cut(2);
+    voters.run_until(2_900);
+    voters.join(2);
+    assert_eq!(expiry_ms(voters), Some(8_500));
+}
+
+#[test]
 fn a_ping_that_can_be_answered_waits_for_the_next_report() {
     let mut voters = voters(3);
     ping_at(&mut voters, 1, 200);
@@ -285,6 +305,7 @@ fn a_successor_honours_the_leases_that_were_given_until_its_quorum_joined() {
 #[test]
 fn a_report_from_before_a_restart_gives_no_lease() {
     for origin_ms in [0, 1_500] {
+        // Either the restarted member or the third one ends the old round.
         for sends in [true, false] {
             let mut voters = voters(3);
             (voters.hosts[1].receives, voters.hosts[2].receives) = (false, false);
@@ -293,7 +314,7 @@ fn a_report_from_before_a_restart_gives_no_lease() {
             voters.hosts[1].origin_ms = origin_ms;
             voters.restart(1);
             voters.hosts[1].sends = sends;
-            voters.heal(2);
+            voters.hosts[2].receives = !sends;
             voters.run_until(2_050);
             assert!(!voters.may_answer(1, SESSION), "{origin_ms} {sends}");
             voters.heal(1);
@@ -308,6 +329,7 @@ fn a_restart_loses_no_report_of_another_member() {
     let mut voters = voters(2);
     voters.hosts[1].receives = false;
     ping_at(&mut voters, 0, 0);
+    assert!(!voters.may_answer(0, SESSION));
     voters.hosts[1].origin_ms = voters.now_ms;
     voters.restart(1);
     voters.step();

@@ -211,3 +211,9 @@ fn only_the_function_of_apache_says_that_it_is() {
     assert!(SessionSecret::APACHE.is_apache());
     assert!(!SessionSecret::new(&[0; 16]).unwrap().is_apache());
 }
+
+#[test]
+fn a_secret_that_is_listed_twice_is_accepted() {
+    let secrets = session::SessionSecrets::new(vec![SessionSecret::APACHE; 2]).unwrap();
+    assert!(secrets.accepts(SessionId(1), &secrets.issue(SessionId(1))));
+}
