@@ -324,7 +324,7 @@ impl Host {
         if !is_match {
             return None;
         }
-        *left -= 1;
+        *left = left.saturating_sub(1);
         (*left == 0).then_some(*crash)
     }
 

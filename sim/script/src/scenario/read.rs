@@ -229,6 +229,10 @@ impl Scenario {
 
 /// Rejects the values with which a run would hang or panic.
 fn check_range(knob: &str, value: &Value) -> Parsed<()> {
+    let mut clients = value["clients"].as_array().into_iter().flatten();
+    if knob == "degraded" && clients.any(|client| client["server"] == 0) {
+        return invalid(format_args!("servers are numbered from 1"));
+    }
     let (least, unit) = match knob {
         "tick" | "failover_timeout" => (1_000, " microseconds"),
         "scrub_interval" | "think_time" => (1, " microsecond"),
