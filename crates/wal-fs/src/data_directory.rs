@@ -6,7 +6,8 @@ use crate::retry::retry_interrupted;
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use wal::Directory;
@@ -17,11 +18,16 @@ const DIRECTORY_MODE: u32 = 0o750;
 ///
 /// The files are in the subdirectory [`DataDirectories::SUBDIRECTORY`] of each configured
 /// directory. Apache's files are in `version-2`.
+///
+/// Clones share the lock, which lasts until the last is dropped. They admit one server at a time.
 #[derive(Clone, Debug)]
 pub struct DataDirectories {
     log: PathBuf,
     data: PathBuf,
+    configured: Arc<[PathBuf; 2]>,
     pub(crate) is_writable: bool,
+    /// See [`crate::FileDisk::exclusive`].
+    pub(crate) is_claimed: Arc<AtomicBool>,
     /// Of `data`, and then of `log` if that is another directory.
     locks: Arc<Mutex<Vec<Arc<LockedDirectory>>>>,
 }
@@ -46,7 +52,7 @@ pub enum DirectoryError {
         /// The system's error.
         source: io::Error,
     },
-    /// Another process has locked it.
+    /// Another server uses it.
     #[error(
         "the data directory {0} is in use by another server; stop that server first, or give this \
          server its own dataDir"
@@ -109,7 +115,7 @@ impl DataDirectories {
         let data = prepare(data_dir, when_missing)?;
         let log = prepare(data_log_dir, when_missing)?;
         let lock = |path: &Path| LockedDirectory::exclusive(path, || timeout(path));
-        DataDirectories::lock(data, log, true, lock)
+        DataDirectories::lock([data_dir, data_log_dir], data, log, true, lock)
     }
 
     /// Opens the directories of a stopped server, or a copy of them, and changes nothing in them.
@@ -123,10 +129,17 @@ impl DataDirectories {
         data_log_dir: &Path,
     ) -> Result<DataDirectories, DirectoryError> {
         let (data, log) = (locate(data_dir)?, locate(data_log_dir)?);
-        DataDirectories::lock(data, log, false, LockedDirectory::shared)
+        DataDirectories::lock(
+            [data_dir, data_log_dir],
+            data,
+            log,
+            false,
+            LockedDirectory::shared,
+        )
     }
 
     fn lock(
+        configured: [&Path; 2],
         data: PathBuf,
         log: PathBuf,
         is_writable: bool,
@@ -143,10 +156,13 @@ impl DataDirectories {
                 Err(source) => return Err(DirectoryError::Unusable { path, source }),
             }
         }
+        let absolute = |path: &Path| path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
         Ok(DataDirectories {
             log,
             data,
+            configured: Arc::new(configured.map(absolute)),
             is_writable,
+            is_claimed: Arc::default(),
             locks: Arc::new(Mutex::new(locks)),
         })
     }
@@ -216,6 +232,11 @@ impl DataDirectories {
 
     pub(crate) fn get(&self, directory: Directory) -> Arc<LockedDirectory> {
         Arc::clone(&locked(&self.locks)[self.index(directory)])
+    }
+
+    /// The `dataDir` and `dataLogDir` that were given, as absolute paths.
+    pub fn configured(&self) -> [&Path; 2] {
+        self.configured.each_ref().map(PathBuf::as_path)
     }
 
     /// The directory of the log and its metadata.

@@ -8,7 +8,8 @@ pub use error::DiskError;
 pub(crate) use error::advice;
 
 use crate::allocation::{LARGE_SYNC_BYTES, SyncSizes};
-use crate::data_directory::DataDirectories;
+use crate::claim::Claim;
+use crate::data_directory::{DataDirectories, DirectoryError};
 use crate::locked_directory::Place;
 use crate::retry::pause;
 use error::lacks_descriptors;
@@ -52,6 +53,7 @@ struct Shared {
     operations: RwLock<()>,
     stopping: AtomicBool,
     log_syncs: SyncSizes,
+    claim: Mutex<Option<Claim>>,
 }
 
 impl FileDisk {
@@ -63,12 +65,35 @@ impl FileDisk {
             operations: RwLock::default(),
             stopping: AtomicBool::new(false),
             log_syncs: SyncSizes::default(),
+            claim: Mutex::default(),
         };
         FileDisk {
             shared: Arc::new(shared),
             buffer: Vec::new(),
             large_write_end: None,
         }
+    }
+
+    /// The disk of a server. Among the clones of `directories`, it is the only such disk until its
+    /// last clone is dropped, or the threads from [`crate::DiskThreads::start`] have finished.
+    ///
+    /// # Errors
+    /// If there is still another after a second, or the directories were opened read-only.
+    pub fn exclusive(directories: DataDirectories) -> Result<FileDisk, DirectoryError> {
+        let path = directories.data().to_path_buf();
+        if !directories.is_writable {
+            let source =
+                io::Error::other("a server needs `DataDirectories::open`, not `open_read_only`");
+            return Err(DirectoryError::Unusable { path, source });
+        }
+        let claim = Claim::take(&directories.is_claimed).ok_or(DirectoryError::InUse(path))?;
+        let disk = FileDisk::new(directories);
+        *locked(&disk.shared.claim) = Some(claim);
+        Ok(disk)
+    }
+
+    pub(crate) fn release_claim(&self) {
+        *locked(&self.shared.claim) = None;
     }
 
     /// Makes long operations on any clone fail soon, because nothing waits for them any more.
@@ -91,7 +116,7 @@ impl FileDisk {
         self.path(file).display().to_string()
     }
 
-    fn directory(&self, directory: Directory) -> &Path {
+    pub(crate) fn directory(&self, directory: Directory) -> &Path {
         match directory {
             Directory::Log => self.shared.directories.log(),
             Directory::Data => self.shared.directories.data(),

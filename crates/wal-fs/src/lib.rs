@@ -2,6 +2,7 @@
 #![doc = include_str!("../README.md")]
 
 mod allocation;
+mod claim;
 mod data_directory;
 mod file_disk;
 mod locked_directory;

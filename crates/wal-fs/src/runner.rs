@@ -23,14 +23,14 @@ pub enum DiskReport {
     Failed(DiskError),
 }
 
-/// Runs the tasks of one lane, for a program that schedules them itself. Others use
-/// [`crate::DiskThreads`].
+/// Runs the tasks of one lane by the rules on [`DiskTask`], for a program that schedules them
+/// itself. Others use [`crate::DiskThreads`].
 #[derive(Debug)]
 pub struct TaskRunner<D, R> {
     pub(crate) disk: D,
     /// The buffer of the last write, which is handed back for reuse.
     buffer: Vec<u8>,
-    report: R,
+    pub(crate) report: R,
 }
 
 /// How an attempt to run a task ended. It has been reported.

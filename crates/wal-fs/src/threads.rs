@@ -1,20 +1,22 @@
 //! Runs one thread per *lane*, which is an ordered queue of disk tasks: one for log writes, two for
 //! background work.
 
-use crate::file_disk::FileDisk;
+use crate::file_disk::{DiskError, FileDisk};
 use crate::runner::{Attempt, DiskReport, SPACE_RETRY_INTERVAL, TaskRunner};
 use std::collections::VecDeque;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use wal::{Directory, Disk, DiskTask, Lane};
 
-/// The threads that run a server's disk tasks. Their queues are unbounded, because the log bounds
-/// its tasks.
+/// The threads that run a server's disk tasks by the rules on [`DiskTask`]. Their queues are
+/// unbounded, because the log bounds its tasks.
 #[derive(Debug)]
 pub struct DiskThreads {
     disk: FileDisk,
     threads: Vec<(Lane, Sender<DiskTask>, JoinHandle<()>)>,
+    finishes_on_drop: bool,
 }
 
 impl DiskThreads {
@@ -44,6 +46,7 @@ impl DiskThreads {
         let mut threads = DiskThreads {
             disk: disk.clone(),
             threads: Vec::new(),
+            finishes_on_drop: false,
         };
         let [segments, snapshots] = [Directory::Log, Directory::Data].map(Lane::Background);
         threads.add(segments, "disk-segments", Box::new(report.clone()))?;
@@ -59,7 +62,7 @@ impl DiskThreads {
             waiting: VecDeque::new(),
         };
         let thread = thread::Builder::new().name(name.to_owned());
-        let thread = thread.spawn(move || worker.run())?;
+        let thread = thread.spawn(move || worker.run_or_report(lane))?;
         self.threads.push((lane, sender, thread));
         Ok(())
     }
@@ -76,11 +79,32 @@ impl DiskThreads {
 
     /// Runs the log's remaining tasks, abandons background work, and waits for the threads.
     pub fn finish(self) {
+        drop(self.finish_on_drop());
+    }
+
+    /// Makes a drop block like [`DiskThreads::finish`], so that a panic cannot skip that. Otherwise
+    /// the threads run their queues after a drop, and keep the directories locked meanwhile.
+    #[must_use]
+    pub fn finish_on_drop(mut self) -> DiskThreads {
+        self.finishes_on_drop = true;
+        self
+    }
+}
+
+impl Drop for DiskThreads {
+    fn drop(&mut self) {
+        if !self.finishes_on_drop {
+            return;
+        }
         self.disk.stop();
-        for (_, tasks, thread) in self.threads {
+        let has_all_lanes = self.threads.iter().any(|(lane, ..)| *lane == Lane::Log);
+        for (_, tasks, thread) in self.threads.drain(..) {
             drop(tasks);
             // A thread that panicked has nothing left to finish.
             let _ = thread.join();
+        }
+        if has_all_lanes {
+            self.disk.release_claim();
         }
     }
 }
@@ -95,7 +119,20 @@ struct Worker {
 }
 
 impl Worker {
-    fn run(mut self) {
+    /// After an unreported panic, the server would wait for this lane for ever.
+    fn run_or_report(mut self, lane: Lane) {
+        if catch_unwind(AssertUnwindSafe(|| self.run())).is_err() {
+            let directory = match lane {
+                Lane::Log => Directory::Log,
+                Lane::Background(directory) => directory,
+            };
+            let failed = DiskError::at("use", self.runner.disk.directory(directory));
+            let error = failed(io::Error::other("a disk thread panicked"));
+            (self.runner.report)(DiskReport::Failed(error));
+        }
+    }
+
+    fn run(&mut self) {
         while let Some(task) = self.waiting.pop_front().or_else(|| self.tasks.recv().ok()) {
             let is_stopping = self.runner.disk.is_stopping();
             if is_stopping && task.lane != Lane::Log {
@@ -153,6 +190,42 @@ mod tests {
     fn log_file(name: &str) -> File {
         let (directory, name) = (Directory::Log, name.to_owned());
         File { directory, name }
+    }
+
+    #[test]
+    fn clones_admit_the_next_server_once_the_threads_have_finished() {
+        let home = tempfile::tempdir().unwrap();
+        let kept = DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
+        let disk = FileDisk::exclusive(kept.clone()).unwrap();
+        DiskThreads::start(&disk, drop).unwrap().finish();
+        let next = FileDisk::exclusive(kept.clone()).unwrap();
+        drop(disk);
+        // Its owner may still be writing the log.
+        DiskThreads::start_background(&next, drop).unwrap().finish();
+        assert!(FileDisk::exclusive(kept.clone()).is_err());
+        drop(next);
+        FileDisk::exclusive(kept).unwrap();
+
+        let shared = DataDirectories::open_read_only(home.path(), home.path()).unwrap();
+        assert!(FileDisk::exclusive(shared).is_err());
+    }
+
+    #[test]
+    fn a_thread_that_panics_reports_a_failure() {
+        let home = tempfile::tempdir().unwrap();
+        let directories =
+            DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
+        let (reports, reported) = mpsc::channel();
+        let report = move |report| {
+            assert!(!matches!(report, DiskReport::Done { .. }), "on purpose");
+            reports.send(report).unwrap();
+        };
+        let threads = DiskThreads::start(&FileDisk::new(directories), report).unwrap();
+        let (lane, directory, id) = (Lane::Log, Directory::Log, Some(TaskId(1)));
+        let op = DiskOp::SyncDirectory { directory };
+        threads.push(DiskTask { lane, op, id });
+        threads.finish();
+        assert!(matches!(reported.recv(), Ok(DiskReport::Failed(_))));
     }
 
     #[test]
