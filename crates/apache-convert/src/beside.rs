@@ -4,16 +4,13 @@
 use crate::directory::ApacheFiles;
 use crate::new_directory::{create_directory, create_file, sync_directory, sync_with_parents};
 use crate::{MoveError, owner};
+use shell_core::apache_data::{RECORD, has_changed, line, our_files, ours};
 use std::fs;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use vivarium_log::Log;
 use wal::Wal;
 use wal_fs::{DataDirectories, FileDisk, WhenMissing};
-use xxhash_rust::xxh3::xxh3_64;
-
-/// The name of the record in `dataDir/vivarium-1`; see `docs/formats/log.md`.
-const RECORD: &str = "imported-from";
 
 /// Apache's files as the import has found them, one line each.
 pub(crate) struct Source(String);
@@ -33,45 +30,13 @@ impl Source {
         Ok(Source(lines))
     }
 
-    /// What an import into this `dataDir` has recorded.
-    pub(crate) fn recorded(data_dir: &Path) -> Option<Source> {
-        let record = ours(data_dir).join(RECORD);
-        fs::read_to_string(record).ok().map(Source)
-    }
-
-    /// A file that is new or different. Files that are gone or unreadable are no change: an
-    /// operator may remove Apache's data, and it may belong to another user.
-    pub(crate) fn changed<'f>(&self, files: &'f ApacheFiles) -> Option<&'f Path> {
-        files.paths().rev().find(|path| {
-            let start = format!("{} ", name_of(path));
-            let mut lines = self.0.split_inclusive('\n');
-            lines.find(|it| it.starts_with(&start)).is_none_or(|known| {
-                let has_hash = known.split(' ').count() > 2;
-                line(path, has_hash).is_ok_and(|found| found != known)
-            })
-        })
-    }
-
     pub(crate) fn check_unchanged(&self, files: &ApacheFiles) -> Result<(), MoveError> {
-        self.changed(files).map_or(Ok(()), |path| {
+        let changed = files.paths().rfind(|path| has_changed(&self.0, path));
+        changed.map_or(Ok(()), |path| {
             let sign = format!("{} has changed during the import", path.display());
             Err(MoveError::StillRunning(sign))
         })
     }
-}
-
-/// Apache appends only to its newest log. That is preallocated, so its length shows no write. Nor
-/// does a modification time, which a copy changes.
-fn line(path: &Path, with_hash: bool) -> io::Result<String> {
-    let (name, length) = (name_of(path), fs::metadata(path)?.len());
-    Ok(match with_hash {
-        true => format!("{name} {length} {:016x}\n", xxh3_64(&fs::read(path)?)),
-        false => format!("{name} {length}\n"),
-    })
-}
-
-fn name_of(path: &Path) -> String {
-    path.file_name().unwrap_or_default().display().to_string()
 }
 
 /// A process that has the newest log open, as far as `/proc` shows. Apache takes no lock.
@@ -83,21 +48,7 @@ fn opened(files: &ApacheFiles) -> Option<(String, PathBuf)> {
         descriptors.any(|it| fs::read_link(it.path()).is_ok_and(|target| target == log))
     };
     let process = fs::read_dir("/proc").ok()?.flatten().find(has_log)?;
-    Some((name_of(&process.path()), log))
-}
-
-fn ours(directory: &Path) -> PathBuf {
-    directory.join(DataDirectories::SUBDIRECTORY)
-}
-
-/// The names in `vivarium-1`, apart from the lock.
-pub(crate) fn our_files(directory: &Path) -> Vec<String> {
-    let entries = fs::read_dir(ours(directory))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let names = entries.map(|entry| name_of(&entry.path()));
-    names.filter(|name| name != "lock").collect()
+    Some((process.file_name().display().to_string(), log))
 }
 
 /// Whether `vivarium-1` has other files than those of an interrupted import.

@@ -1,9 +1,9 @@
-//! Keeps a server from starting beside Apache's data if its own lacks writes that are there.
+//! Tells the operator what to run when a server must not start beside Apache's data.
 
-use crate::beside::{Source, our_files};
 use crate::directory::{ApacheFiles, VERSION_2, is_same_directory};
 use crate::shell_quote;
 use apache_files::LogReader;
+use shell_core::apache_data::{self, Refusal};
 use std::fs;
 use std::path::{self, Path};
 use zk_types::Zxid;
@@ -22,8 +22,7 @@ pub fn check_start(
     config: Option<&Path>,
     has_peers: bool,
 ) -> Result<(), StartRefusal> {
-    let files = ApacheFiles::beside(data_dir, log_dir);
-    let Some(found) = files.paths().next().and_then(Path::parent) else {
+    let Err(refusal) = apache_data::check([data_dir, log_dir]) else {
         return Ok(());
     };
     let directories = match is_same_directory(data_dir, log_dir) {
@@ -31,30 +30,22 @@ pub fn check_start(
         false => vec![data_dir, log_dir],
     };
     let (command, rename) = (import_command(&directories, config), renaming(&directories));
-    if directories.iter().all(|it| our_files(it).is_empty()) {
-        let steps = match has_peers {
-            false => format!("stop Apache, run `{command}`, and start this server again"),
-            true => format!(
-                "stop all Apache servers, and import only the voter with the highest zxid, which this message shows on \
-                 each server (here: {}). On that server, run `{command}`. On the others, run `{rename}`. Then start \
-                 all servers. If the ensemble already runs Vivarium, run only the second command",
-                last_zxid(&files)
-            ),
-        };
-        let found = found.display();
-        let why = format!("{found} contains Apache ZooKeeper data that was not imported; {steps}");
-        return Err(StartRefusal(why));
-    }
-    let changed = Source::recorded(data_dir).and_then(|source| source.changed(&files));
-    changed.map_or(Ok(()), |path| {
-        Err(StartRefusal(format!(
-            "{} has changed since the import, so Apache ZooKeeper may have writes that this server lacks. To go on \
-             with Apache's data, move vivarium-1 out of the data directories{}, and run `{command}`. To go on with \
-             Vivarium's, run `{rename}`",
-            path.display(),
+    Err(StartRefusal(match refusal {
+        Refusal::NotImported(_) if has_peers => format!(
+            "{refusal}; stop all Apache servers, and import only the voter with the highest zxid, which this message \
+             shows on each server (here: {}). On that server, run `{command}`. On the others, run `{rename}`. Then \
+             start all servers. If the ensemble already runs Vivarium, run only the second command",
+            last_zxid(&ApacheFiles::beside(data_dir, log_dir))
+        ),
+        Refusal::NotImported(_) => {
+            format!("{refusal}; stop Apache, run `{command}`, and start this server again")
+        }
+        Refusal::Changed(_) => format!(
+            "{refusal}. To go on with Apache's data, move vivarium-1 out of the data directories{}, and run \
+             `{command}`. To go on with Vivarium's, run `{rename}`",
             if has_peers { " of all servers" } else { "" }
-        )))
-    })
+        ),
+    }))
 }
 
 fn quoted(path: &Path) -> String {

@@ -6,7 +6,8 @@ use crate::failure::SpawnError;
 use crate::inspector::Inspector;
 use crate::io::{Io, Listener, PeerKerberosHandler};
 use crate::ports::{BindError, BoundPort};
-use crate::server_loop::{Reporter, ServerLoop};
+use crate::reporter::Reporter;
+use crate::server_loop::ServerLoop;
 use crate::settings::{KerberosHandler, PeerListen, ServerSettings};
 use crate::starting::{self, Recovered};
 use recording::{RecordTo, Recorded};
@@ -166,6 +167,8 @@ pub enum Report {
     /// error.
     #[cfg(feature = "tls")]
     Certificates(Result<(), tls::TlsError>),
+    /// See [`ServerEvent::Stopping`].
+    Stopping,
 }
 
 /// Receives the reports of one server, on the server's thread. Must not block.
@@ -197,6 +200,7 @@ impl fmt::Display for Report {
             }
             #[cfg(feature = "tls")]
             Report::Certificates(outcome) => event::certificates(f, outcome),
+            Report::Stopping => ServerEvent::Stopping.fmt(f),
         }
     }
 }
@@ -220,6 +224,7 @@ impl From<Report> for ServerEvent {
             }
             #[cfg(feature = "tls")]
             Report::Certificates(outcome) => ServerEvent::Certificates(outcome),
+            Report::Stopping => ServerEvent::Stopping,
         }
     }
 }
@@ -245,6 +250,7 @@ impl From<ServerEvent> for Report {
             }
             #[cfg(feature = "tls")]
             ServerEvent::Certificates(outcome) => Report::Certificates(outcome),
+            ServerEvent::Stopping => Report::Stopping,
         }
     }
 }
@@ -268,7 +274,7 @@ impl ServerSettings {
     pub(crate) fn take_reporter(&mut self) -> Reporter {
         let mut events: EventSink = mem::replace(&mut self.events, Box::new(|_| {}));
         let mut reports = mem::replace(&mut self.reports, Box::new(|_| {}));
-        Box::new(move |event| {
+        Reporter::new(move |event| {
             events(&event);
             reports(event.into());
         })
@@ -310,8 +316,13 @@ pub fn bind(options: &mut ServerOptions) -> Result<Vec<(Listener, BoundPort)>, B
 /// If the server cannot start from its data.
 #[deprecated(note = "use `ServerSettings::recover`")]
 pub fn recover(options: &mut ServerOptions) -> Result<Recovered, SpawnError> {
-    let (config, record) = (options.config.clone(), options.record.as_ref());
-    starting::recover_replica(config.into(), &options.directories, record, &mut |event| {
+    let (mut config, record) = (options.config.clone(), options.record.as_ref());
+    starting::mix_in_randomness(&mut config);
+    let (directories, disk) = (
+        &options.directories,
+        starting::claim_disk(&options.directories)?,
+    );
+    starting::recover_replica(config.into(), disk, directories, record, &mut |event| {
         if let Report::Notice(notice) = event.into() {
             (options.notices)(notice);
         }
@@ -356,7 +367,7 @@ impl<I: Io> ServerLoop<I> {
         peers: BTreeMap<ServerId, PeerAddress>,
         mut reports: ReportSink,
     ) -> ServerLoop<I> {
-        let reporter = Box::new(move |event: ServerEvent| reports(event.into()));
+        let reporter = Reporter::new(move |event| reports(event.into()));
         let mut server = ServerLoop::idle(replica, io, reporter);
         server.overrides.peers = peers;
         server.begin()
@@ -384,8 +395,9 @@ impl<I: Io> ServerLoop<I> {
     /// Closes all connections, and returns the shell's I/O and the sink for notices.
     #[deprecated(note = "use `ServerLoop::into_io`")]
     pub fn into_parts(mut self) -> (I, NoticeSink) {
-        let mut reporter = mem::replace(&mut self.reporter, Box::new(|_| {}));
-        let notices = move |notice| reporter(Report::Notice(notice).into());
+        self.hang_up();
+        let mut reporter = mem::replace(&mut self.reporter, Reporter::new(drop));
+        let notices = move |notice| reporter.report(Report::Notice(notice).into());
         (self.into_io(), Box::new(notices))
     }
 }

@@ -1,5 +1,7 @@
 //! The number of open file descriptors, and its limit.
 
+use replica::Settings;
+use rustix::process::{Resource, getrlimit};
 use std::fs;
 use std::thread;
 
@@ -7,9 +9,7 @@ use std::thread;
 /// Linux 6.2 the number is the size of a directory. On older kernels another thread counts the
 /// entries, because there may be many.
 pub fn count_descriptors(report: impl FnOnce(u64, u64) + Send + 'static) {
-    let Some(limit) = limit() else {
-        return;
-    };
+    let limit = limit();
     match fs::metadata(DESCRIPTORS).map(|directory| directory.len()) {
         Ok(0) => {
             let counter = thread::Builder::new().name("descriptors".to_owned());
@@ -25,15 +25,22 @@ pub fn count_descriptors(report: impl FnOnce(u64, u64) + Send + 'static) {
     }
 }
 
-fn limit() -> Option<u64> {
-    let limits = fs::read_to_string("/proc/self/limits").ok()?;
-    let line = limits
-        .lines()
-        .find(|line| line.starts_with("Max open files"))?;
-    let soft = line.split_whitespace().nth(3)?;
-    Some(soft.parse().unwrap_or(u64::MAX))
+/// Caps the connections, so that clients cannot take the descriptors that the log needs.
+pub(crate) fn reserve(settings: &mut Settings, limit: u64) {
+    let room = u32::try_from(limit.saturating_sub(RESERVED).max(1)).unwrap_or(u32::MAX);
+    // A lower limit stays exact, like Apache's `maxCnxns`. 0 is none.
+    if !(1..room).contains(&settings.config.connections_max) {
+        settings.config.connections_max = room;
+        settings.has_spare_connections = true;
+    }
 }
 
+pub(crate) fn limit() -> u64 {
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+/// For files, connections to other servers, and the spare connections.
+const RESERVED: u64 = 200;
 const DESCRIPTORS: &str = "/proc/self/fd";
 
 #[cfg(test)]
@@ -41,6 +48,24 @@ const DESCRIPTORS: &str = "/proc/self/fd";
 mod tests {
     use super::*;
     use std::sync::mpsc;
+
+    #[test]
+    fn connections_leave_descriptors_for_the_files() {
+        for (asked, limit, expected) in [
+            (0, 1_024, (824, true)),
+            (900, 1_024, (824, true)),
+            (823, 1_024, (823, false)),
+            (0, 100, (1, true)),
+        ] {
+            let mut it = Settings::new(zk_types::ServerId(1));
+            it.config.connections_max = asked;
+            reserve(&mut it, limit);
+            assert_eq!(
+                (it.config.connections_max, it.has_spare_connections),
+                expected
+            );
+        }
+    }
 
     #[test]
     fn newly_opened_descriptors_are_counted() {

@@ -50,6 +50,8 @@ pub enum ServerEvent {
     /// error.
     #[cfg(feature = "tls")]
     Certificates(Result<(), tls::TlsError>),
+    /// The server has begun to stop, for any reason. Only a change to [`Role::Looking`] follows.
+    Stopping,
 }
 
 /// Receives the events of one server, in the server loop. It must not block.
@@ -76,6 +78,7 @@ impl fmt::Display for ServerEvent {
             }
             #[cfg(feature = "tls")]
             ServerEvent::Certificates(outcome) => certificates(f, outcome),
+            ServerEvent::Stopping => f.write_str("the server is stopping"),
         }
     }
 }

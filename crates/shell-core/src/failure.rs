@@ -10,8 +10,9 @@ pub enum SpawnError {
     /// A port cannot be bound.
     #[error(transparent)]
     Bind(#[from] BindError),
-    /// A thread or a socket cannot be created.
-    #[error("cannot create a thread or a socket ({0}); raise this user's limits")]
+    /// A thread or a socket cannot be created, or the start is refused for the reason that the
+    /// error wraps, such as [`wal_fs::DirectoryError::InUse`].
+    #[error("{}", explain_system(.0))]
     System(#[from] io::Error),
     /// The data on the disk cannot be recovered.
     #[error(transparent)]
@@ -31,11 +32,19 @@ pub enum SpawnError {
     },
 }
 
+fn explain_system(error: &io::Error) -> String {
+    match error.get_ref() {
+        Some(reason) => reason.to_string(),
+        None => format!("cannot create a thread or a socket ({error}); raise this user's limits"),
+    }
+}
+
 /// Why a running server stopped by itself.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerFailure {
-    /// A file operation failed; the next start recovers from what is on the disk.
-    #[error("{0}")]
+    /// A file operation failed; the next start recovers from what is on the disk. This variant also
+    /// carries [`ServerFailure::asks_for_restart`] and [`ServerFailure::lost_its_runtime`].
+    #[error("{}", Interruption::of(.0).map_or_else(|| .0.to_string(), |it| it.to_string()))]
     Disk(#[from] DiskError),
     /// The server panicked. The panic message has already been printed.
     #[error(
@@ -47,22 +56,25 @@ pub enum ServerFailure {
 
 impl ServerFailure {
     /// Whether the server should be started again at once: its files were not whole, and have
-    /// changed.
+    /// changed. Open the directories again for that, because a volume may have been mounted.
     pub fn asks_for_restart(&self) -> bool {
-        match self {
-            ServerFailure::Disk(error) => error
-                .source
-                .get_ref()
-                .is_some_and(|it| it.is::<FilesChanged>()),
-            ServerFailure::Panicked => false,
-        }
+        self.is(Interruption::FilesChanged)
     }
 
-    pub(crate) fn restart() -> ServerFailure {
+    /// Whether the server ended only because its async runtime shut down.
+    pub fn lost_its_runtime(&self) -> bool {
+        self.is(Interruption::RuntimeGone)
+    }
+
+    fn is(&self, why: Interruption) -> bool {
+        matches!(self, ServerFailure::Disk(error) if Interruption::of(error) == Some(why))
+    }
+
+    pub(crate) fn interrupted(why: Interruption) -> ServerFailure {
         ServerFailure::Disk(DiskError {
-            action: "go on without",
+            action: "keep using",
             path: DataDirectories::SUBDIRECTORY.into(),
-            source: io::Error::other(FilesChanged),
+            source: io::Error::other(why),
         })
     }
 
@@ -75,6 +87,39 @@ impl ServerFailure {
     }
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("its files were not whole at the start, and have changed since")]
-struct FilesChanged;
+/// A clone has the kind and the text of the system's error.
+impl Clone for ServerFailure {
+    fn clone(&self) -> ServerFailure {
+        let ServerFailure::Disk(error) = self else {
+            return ServerFailure::Panicked;
+        };
+        let source = match (Interruption::of(error), error.source.raw_os_error()) {
+            (Some(why), _) => io::Error::other(why),
+            (None, Some(code)) => io::Error::from_raw_os_error(code),
+            (None, None) => io::Error::new(error.source.kind(), error.source.to_string()),
+        };
+        let (action, path) = (error.action, error.path.clone());
+        ServerFailure::Disk(DiskError {
+            action,
+            path,
+            source,
+        })
+    }
+}
+
+/// The ends that have no variant, because programs match [`ServerFailure`] exhaustively.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Interruption {
+    #[error(
+        "the server's files were not whole at the start, and have changed since; start it again"
+    )]
+    FilesChanged,
+    #[error("the server stopped because its runtime shut down; acknowledged writes are safe")]
+    RuntimeGone,
+}
+
+impl Interruption {
+    fn of(error: &DiskError) -> Option<Interruption> {
+        error.source.get_ref()?.downcast_ref().copied()
+    }
+}

@@ -4,6 +4,7 @@
 use replica::{FileTicket, FileUpdate};
 use std::io;
 use std::sync::Arc;
+use std::sync::mpsc::Sender;
 
 /// Makes one change durable. It is called off the server's thread, and may run for different files
 /// at the same time.
@@ -14,6 +15,7 @@ pub struct FileJob {
     pub(crate) ticket: FileTicket,
     pub(crate) update: FileUpdate,
     pub(crate) writer: FileWriter,
+    pub(crate) inline_outcome: Sender<FileOutcome>,
 }
 
 /// The result of a [`FileJob`], for [`crate::ServerLoop::file_updated`].
@@ -30,5 +32,10 @@ impl FileJob {
             ticket: self.ticket,
             result: (self.writer)(&self.update),
         }
+    }
+
+    pub(crate) fn run_inline(self) {
+        let to_loop = self.inline_outcome.clone();
+        let _ = to_loop.send(self.run());
     }
 }

@@ -63,11 +63,13 @@ pub trait Io {
     /// Sets the hosts that another server's certificate may name.
     fn set_peer_hosts(&mut self, _hosts: Vec<String>) {}
 
-    /// Runs a job on another thread; see [`crate::Workers::update_file`]. A shell without this
-    /// method must not be given a [`crate::ServerSettings::file_writer`].
-    fn update_file(&mut self, _job: FileJob) {}
+    /// Runs a job on another thread; see [`crate::Workers::update_file`]. Without this method, the
+    /// loop waits for the disk whenever the members or their addresses change.
+    fn update_file(&mut self, job: FileJob) {
+        job.run_inline();
+    }
 
-    /// Appends a disk task to its queue.
+    /// Queues a task, to be run by the rules on [`DiskTask`].
     fn push(&mut self, task: DiskTask);
 
     /// As [`Io::push`]. Without this method, large records are copied.

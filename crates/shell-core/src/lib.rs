@@ -1,12 +1,17 @@
 #![forbid(unsafe_code)]
 #![doc = include_str!("../README.md")]
 
+mod address_history;
+#[doc(hidden)]
+pub mod apache_data;
 mod buffered;
 mod clock;
 mod closing;
 mod compat;
 mod descriptors;
 mod dial;
+#[doc(hidden)]
+pub mod durable;
 #[cfg(feature = "tls")]
 mod encryption;
 mod event;
@@ -17,6 +22,7 @@ mod io;
 mod listeners;
 mod mailbox;
 mod ports;
+mod reporter;
 mod server_loop;
 mod settings;
 mod socket_map;
@@ -44,7 +50,7 @@ pub use listeners::{AcceptFn, Incoming, Listeners};
 pub use mailbox::{Mailbox, Message};
 pub use ports::{Accepts, BindError, BoundPort, PORT_AGAIN, Port};
 pub use recording::RecordTo;
-pub use server_loop::ServerLoop;
+pub use server_loop::{Running, ServerLoop};
 pub use settings::{KerberosHandler, PeerListen, ServerSettings};
 pub use socket_map::SocketMap;
 pub use starting::{Ports, Recovered};

@@ -7,8 +7,9 @@ use crate::mailbox::Mailbox;
 use crate::ports::{Accepts, BindError, PORT_AGAIN, Port};
 use crate::starting::Ports;
 use replica::{ListenAddress, PortRole};
+use socket2::Socket;
 use std::io;
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 use zk_types::Instant;
 
@@ -44,9 +45,23 @@ pub struct Incoming {
 struct Listening {
     port: Port,
     /// `None` until the port is open.
-    accept: Option<AcceptFn>,
+    accept: Option<Acceptor>,
     /// When to try opening or accepting next; `None` while no connection waits.
     due: Option<Instant>,
+}
+
+/// An open listener, which is shut down when it is dropped. Closing it is not enough: a program
+/// that another thread is starting shares it until its `exec`, and would keep the port in use.
+struct Acceptor {
+    accept: AcceptFn,
+    socket: Socket,
+}
+
+impl Drop for Acceptor {
+    fn drop(&mut self) {
+        // Not every system can shut down a listener.
+        let _ = self.socket.shutdown(Shutdown::Both);
+    }
 }
 
 impl Listening {
@@ -170,7 +185,7 @@ impl Listeners {
 
     fn open_or_accept(&mut self, index: usize) -> Option<Incoming> {
         let Listening { port, accept, due } = &mut self.ports[index];
-        let (event, pause) = match accept.as_mut().map(|accept| accept()) {
+        let (event, pause) = match accept.as_mut().map(|it| (it.accept)()) {
             None => (ServerEvent::PortInUse(self.open(index).err()?), PORT_AGAIN),
             Some(Ok((socket, from))) => {
                 return Some(Incoming {
@@ -195,8 +210,11 @@ impl Listeners {
     fn open(&mut self, index: usize) -> Result<(), BindError> {
         let Listening { port, accept, .. } = &mut self.ports[index];
         let listener = port.listen(self.backlog)?;
-        let registered = listener.set_nonblocking(true);
-        let registered = registered.and_then(|()| (self.register)(listener, index));
+        let registered = listener.set_nonblocking(true).and_then(|()| {
+            let socket = listener.try_clone()?.into();
+            let accept = (self.register)(listener, index)?;
+            Ok(Acceptor { accept, socket })
+        });
         *accept = Some(registered.map_err(|source| BindError {
             which: port.which(),
             address: port.listen_address().address,
@@ -210,3 +228,31 @@ impl Listeners {
 /// close, and all replies wait for the end of the batch.
 const ACCEPTED_MAX: usize = 16;
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use super::*;
+    use crate::ports::BoundPort;
+    use std::sync::mpsc;
+
+    #[test]
+    fn a_closed_port_is_free_while_a_child_process_still_shares_its_socket() {
+        let port = BoundPort::bind(Listener::Client, ([127, 0, 0, 1], 0).into()).unwrap();
+        let client_address = port.address();
+        let _reserved = BoundPort::bind(Listener::Client, client_address).unwrap();
+        let (all, backlog) = (vec![port.into()], 1);
+        let ports = Ports {
+            client_address,
+            all,
+            backlog,
+        };
+        let (share, _child) = mpsc::channel();
+        let register = move |listener, _| -> io::Result<AcceptFn> {
+            share.send(listener).unwrap();
+            Ok(Box::new(|| Err(io::ErrorKind::WouldBlock.into())))
+        };
+        drop(Listeners::new(ports, Clock::start(), Mailbox::new(drop), register).unwrap());
+        assert!(TcpListener::bind(client_address).is_ok());
+    }
+}

@@ -2,24 +2,32 @@
 //! and clock of one runtime). The shell calls `begin_batch`, then a handler for each ready event,
 //! then `end_batch`, which writes to the sockets.
 
+mod ending;
 mod reading;
 
+pub use ending::Running;
+
+use crate::address_history;
 use crate::compat::PeerOverrides;
 use crate::event::ServerEvent;
-use crate::failure::ServerFailure;
+use crate::failure::{Interruption, ServerFailure};
 use crate::file_updates::{FileJob, FileOutcome, FileWriter};
 use crate::io::{Connection, Io, Listener, PeerKerberosHandler, SocketId};
 use crate::mailbox::{Content, EvictCallback, Message, RestoreCallback};
+use crate::reporter::Reporter;
 use crate::settings::{KerberosHandler, ServerSettings};
 use crate::socket_map::SocketMap;
 use recording::Recorded;
 use replica::io::{Input, Output};
-use replica::{ConnId, KerberosAnswer, PeerKerberosAnswer, PeerPort, Replica, accepted_link};
+use replica::{
+    ConnId, FileTicket, FileUpdate, KerberosAnswer, PeerKerberosAnswer, PeerPort, Replica,
+    accepted_link,
+};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::mem;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use wal::FreeSpace;
 use wal_fs::DiskReport;
 use zab_core::LinkId;
@@ -27,11 +35,12 @@ use zk_types::{Instant, ServerId, SessionId, WallTime};
 
 /// One server: a replica, its connections, and its I/O.
 pub struct ServerLoop<I: Io> {
+    /// Declared first, so that a drop reports the end before it waits for the disk.
+    pub(crate) reporter: Reporter,
     replica: Recorded,
     io: I,
     now: Instant,
     wall: WallTime,
-    pub(crate) reporter: Reporter,
     pub(crate) kerberos: Option<KerberosHandler>,
     pub(crate) peer_kerberos: Option<PeerKerberosHandler>,
     pub(crate) overrides: PeerOverrides,
@@ -39,6 +48,8 @@ pub struct ServerLoop<I: Io> {
     /// Inputs that answer an output. They wait for the end of the batch, because outputs must be
     /// drained first.
     deferred_inputs: Vec<Input<'static>>,
+    /// Likewise for file updates that no other thread has run.
+    file_outcomes: Vec<FileOutcome>,
     /// The callback for each [`Output::Restored`], in order.
     restores: VecDeque<RestoreCallback>,
     /// The callback for each [`Output::Evicted`], oldest first.
@@ -67,8 +78,6 @@ pub struct ServerLoop<I: Io> {
 
 type Query = Box<dyn FnOnce(&Replica) + Send>;
 
-pub(crate) type Reporter = Box<dyn FnMut(ServerEvent) + Send>;
-
 impl<I: Io> ServerLoop<I> {
     /// Starts the loop, and carries out the first outputs of a replica that
     /// [`ServerSettings::recover`] returned.
@@ -78,6 +87,10 @@ impl<I: Io> ServerLoop<I> {
         server.kerberos = settings.kerberos;
         server.peer_kerberos = settings.peer_kerberos;
         server.file_writer = settings.file_writer;
+        if let Some(known) = settings.stored_history {
+            let custom = server.file_writer.take();
+            server.file_writer = Some(address_history::writer(settings.directories, known, custom));
+        }
         server.begin()
     }
 
@@ -94,6 +107,7 @@ impl<I: Io> ServerLoop<I> {
             overrides: PeerOverrides::default(),
             file_writer: None,
             deferred_inputs: Vec::new(),
+            file_outcomes: Vec::new(),
             restores: VecDeque::new(),
             evictions: Vec::new(),
             queries: Vec::new(),
@@ -166,16 +180,6 @@ impl<I: Io> ServerLoop<I> {
     /// An open connection.
     pub fn connection(&mut self, id: SocketId) -> Option<&mut I::Connection> {
         self.sockets.get_mut(&id)
-    }
-
-    /// Closes all connections without notifying the replica.
-    pub fn hang_up(&mut self) {
-        self.sockets.clear();
-    }
-
-    /// Closes all connections, and returns the shell's I/O.
-    pub fn into_io(self) -> I {
-        self.io
     }
 
     /// Reads the time for all events until [`ServerLoop::end_batch`].
@@ -347,6 +351,10 @@ impl<I: Io> ServerLoop<I> {
             for answer in mem::take(&mut self.deferred_inputs) {
                 self.step(answer);
             }
+            for outcome in mem::take(&mut self.file_outcomes) {
+                self.file_updated(outcome);
+                has_input = true;
+            }
             for id in mem::take(&mut self.to_flush) {
                 has_input |= self.flush(id);
             }
@@ -361,7 +369,7 @@ impl<I: Io> ServerLoop<I> {
 
     /// Passes an event to [`ServerSettings::events`].
     pub fn report(&mut self, event: ServerEvent) {
-        (self.reporter)(event);
+        self.reporter.report(event);
     }
 
     fn open(&mut self, id: SocketId, stream: I::Stream) -> io::Result<()> {
@@ -463,23 +471,15 @@ impl<I: Io> ServerLoop<I> {
             }
             Output::PeerHosts(hosts) => self.io.set_peer_hosts(hosts),
             Output::Listen(ports) => self.io.listen(ports),
-            Output::UpdateFile { ticket, update } => match self.file_writer.clone() {
-                Some(writer) => self.io.update_file(FileJob {
-                    ticket,
-                    update,
-                    writer,
-                }),
-                None => self.deferred_inputs.push(Input::FileUpdated {
-                    ticket,
-                    outcome: Ok(()),
-                }),
-            },
+            Output::UpdateFile { ticket, update } => self.update_file(ticket, update),
             Output::Disk(task) => self.io.push(task),
             Output::DiskVectored(task) => self.io.push_vectored(task),
             Output::SnapshotUnreadable(file) => {
                 self.failure = Some(ServerFailure::unreadable(file.name));
             }
-            Output::Restart => self.failure = Some(ServerFailure::restart()),
+            Output::Restart => {
+                self.failure = Some(ServerFailure::interrupted(Interruption::FilesChanged));
+            }
             Output::OutOfSpace(_) => self.is_out_of_space = true,
             Output::ClientsWaiting(is_waiting) => self.has_waiting_clients = is_waiting,
             Output::ClientKerberos(token) => {
@@ -508,6 +508,21 @@ impl<I: Io> ServerLoop<I> {
             Output::Notice(notice) => self.report(ServerEvent::Replica(notice)),
             _ => unreachable!("this loop is built with its replica, and knows all its outputs"),
         }
+    }
+
+    fn update_file(&mut self, ticket: FileTicket, update: FileUpdate) {
+        let Some(writer) = self.file_writer.clone() else {
+            let result = Ok(());
+            return self.file_outcomes.push(FileOutcome { ticket, result });
+        };
+        let (inline_outcome, outcome) = mpsc::channel();
+        self.io.update_file(FileJob {
+            ticket,
+            update,
+            writer,
+            inline_outcome,
+        });
+        self.file_outcomes.extend(outcome.try_recv());
     }
 
     fn send_to_peer(&mut self, link: LinkId, push: impl FnOnce(&mut I::Connection) -> usize) {

@@ -21,6 +21,10 @@ use zk_types::ServerId;
 pub struct ServerSettings {
     /// The replica's settings. A [`replica::Facts::client_port`] of 0 becomes the real port.
     pub replica: Settings,
+    /// Uses [`replica::Config::seed`] and its hash salt as they are, for a reproducible test. By
+    /// default, each start mixes fresh randomness into them. Ensembles that begin with equal seeds
+    /// cannot tell their data apart.
+    pub keeps_seed: bool,
     /// The address of the client port; port 0 picks a free one.
     pub client_address: SocketAddr,
     /// The addresses of the quorum and election ports; `None` for a standalone server.
@@ -39,9 +43,11 @@ pub struct ServerSettings {
     #[deprecated(note = "the replica dials the addresses in its member list")]
     #[expect(deprecated, reason = "the type is deprecated with the field")]
     pub peers: BTreeMap<ServerId, crate::compat::PeerAddress>,
-    /// Keeps the config file and the other files beside the log up to date. `None` if the server
-    /// has no such files.
+    /// Receives each [`replica::FileUpdate`]. If you enable reconfiguration, store the new members
+    /// outside the data directories, and start with them. The server stores its address history.
     pub file_writer: Option<FileWriter>,
+    /// The address history that [`ServerSettings::recover`] has found.
+    pub(crate) stored_history: Option<Vec<u8>>,
     /// The data directories.
     pub directories: DataDirectories,
     /// Connections that may wait to be accepted (`clientPortListenBacklog`).
@@ -72,6 +78,7 @@ impl ServerSettings {
     pub fn new(replica: impl Into<Settings>, directories: DataDirectories) -> ServerSettings {
         ServerSettings {
             replica: replica.into(),
+            keeps_seed: false,
             client_address: BoundPort::wildcard(2181),
             peer_listen: None,
             observer_port: None,
@@ -80,6 +87,7 @@ impl ServerSettings {
             #[expect(deprecated, reason = "every field needs a value")]
             peers: BTreeMap::new(),
             file_writer: None,
+            stored_history: None,
             directories,
             backlog: 1_024,
             record: None,
@@ -103,7 +111,8 @@ impl ServerSettings {
         false
     }
 
-    /// Calls `observer` with each new role of the server, before the event for the change.
+    /// Calls `observer` with each new role of the server, before the event for the change. However
+    /// the server ends, its last role is [`Role::Looking`].
     pub fn on_role(&mut self, mut observer: impl FnMut(Role) + Send + 'static) {
         let mut events = mem::replace(&mut self.events, Box::new(|_| {}));
         self.events = Box::new(move |event| {

@@ -7,8 +7,10 @@ use crate::failure::SpawnError;
 use crate::io::Listener;
 use crate::ports::{Accepts, BindError, BoundPort, PORT_AGAIN, Port};
 use crate::settings::{PeerListen, ServerSettings};
+use crate::{address_history, apache_data, descriptors};
 use recording::{RecordTo, Recorded, Recorder};
 use replica::{Config, PeerPort, Replica, Settings, StartError};
+use std::io;
 use std::net::SocketAddr;
 use wal_fs::DataDirectories;
 use wal_fs::FileDisk;
@@ -95,15 +97,26 @@ impl ServerSettings {
         }
     }
 
-    /// Recovers the replica from the disk and starts it.
+    /// Recovers the replica from the disk and starts it, with the [protections](crate#protections)
+    /// that every server has.
     ///
     /// # Errors
-    /// If the data cannot be recovered.
+    /// If the data cannot be recovered, is behind Apache's, or is in use by another server.
     pub fn recover(&mut self) -> Result<Recovered, SpawnError> {
         self.replica.observer_port = self.observer_port.or(self.replica.observer_port);
-        let (replica, record) = (self.replica.clone(), self.record.clone());
+        let (mut replica, record) = (self.replica.clone(), self.record.clone());
+        if !self.keeps_seed {
+            mix_in_randomness(&mut replica.config);
+        }
         let directories = self.directories.clone();
-        recover_replica(replica, &directories, record.as_ref(), &mut |event| {
+        let disk = claim_disk(&directories)?;
+        let stored = self
+            .stored_history
+            .insert(address_history::read(&directories));
+        if replica.address_history.is_empty() {
+            replica.address_history.clone_from(stored);
+        }
+        recover_replica(replica, disk, &directories, record.as_ref(), &mut |event| {
             self.report(event);
         })
     }
@@ -149,15 +162,32 @@ pub(crate) fn peer_ports(
     both.into_iter().flatten()
 }
 
+/// Even a seed that the program has set may be a constant, or the server's id. Two ensembles would
+/// then draw the same history id, and one could replace its data by the other's.
+pub(crate) fn mix_in_randomness(config: &mut Config) {
+    config.seed = config.seed.map(|byte| byte ^ rand::random::<u8>());
+    config.hash_salt ^= rand::random::<u64>();
+}
+
+pub(crate) fn claim_disk(directories: &DataDirectories) -> io::Result<FileDisk> {
+    apache_data::check(directories.configured()).map_err(|refusal| {
+        io::Error::other(format!(
+            "{refusal}; convert that data with `vivarium import`, or rename version-2 to go on without it"
+        ))
+    })?;
+    FileDisk::exclusive(directories.clone()).map_err(io::Error::other)
+}
+
 pub(crate) fn recover_replica(
-    settings: Settings,
+    mut settings: Settings,
+    mut disk: FileDisk,
     directories: &DataDirectories,
     record: Option<&RecordTo>,
     report: &mut dyn FnMut(ServerEvent),
 ) -> Result<Recovered, SpawnError> {
     let clock = Clock::start();
-    let mut disk = FileDisk::new(directories.clone());
-    let is_standalone = settings.config.members.is_empty();
+    descriptors::reserve(&mut settings, descriptors::limit());
+    let is_standalone = settings.members.is_empty() && settings.config.members.is_empty();
     let recorder = recorder(record, report);
     let replica = Recorded::start(settings, &mut disk, clock.now(), clock.wall(), recorder);
     let replica = replica.map_err(|StartError::Recovery(error)| {

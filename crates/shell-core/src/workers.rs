@@ -87,9 +87,15 @@ impl Workers {
         self.descriptors_due
     }
 
-    /// Waits for the file updates that are in progress.
+    /// Waits for the file updates that are in progress. So does a drop.
     pub fn finish(self) {
-        for job in self.file_jobs {
+        drop(self);
+    }
+}
+
+impl Drop for Workers {
+    fn drop(&mut self) {
+        for job in self.file_jobs.drain(..) {
             // A job that panicked has nothing left to finish.
             let _ = job.join();
         }

@@ -6,22 +6,32 @@ use async_io::{Async, Timer};
 use futures_lite::{AsyncRead, AsyncWrite, FutureExt, future};
 use replica::{ListenAddress, PeerKerberosToken, Reading};
 use shell_core::{
-    AcceptFn, BufferedSocket, Clock, Closing, FileJob, Inspector, Io, Listeners, Mailbox, Message,
-    PeerKerberosHandler, Readiness, ServerFailure, ServerLoop, ServerSettings, Socket, SocketId,
-    SpawnError, Workers,
+    AcceptFn, BufferedSocket, Clock, Closing, FileJob, Io, Listeners, Mailbox, Message,
+    PeerKerberosHandler, Readiness, Running, ServerLoop, Socket, SocketId, Workers,
 };
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
+use std::thread;
 use wal_fs::DiskThreads;
 use zab_core::LinkId;
 use zk_types::{Instant, WallTime};
 
-/// A server that has recovered its data and opened its client port.
+pub use replica::{self, Config};
+pub use shell_core::{
+    Inspector, PeerListen, ServerEvent, ServerFailure, ServerSettings, SpawnError, serves,
+};
+pub use wal_fs::{DataDirectories, DirectoryError, WhenMissing};
+pub use zab_core::Role;
+pub use zk_types::{Membership, ServerId};
+
+/// A server that has recovered its data and opened its client port. Dropping it, or the future of
+/// [`Server::serve`], blocks until its last file operation is over.
 pub struct Server {
-    server: ServerLoop<SmolIo>,
-    events: Receiver<Event>,
+    server: Running<SmolIo>,
+    outcome: Receiver<Result<(), ServerFailure>>,
 }
 
 enum Event {
@@ -50,31 +60,37 @@ impl Server {
         let io = SmolIo {
             clock: recovered.clock,
             inbox,
+            events,
             listeners: Listeners::new(ports, recovered.clock, mailbox.clone(), register)?,
             closing: Closing::default(),
             workers: Workers::new(mailbox.clone()),
-            disk: DiskThreads::start(&recovered.disk, mailbox.disk_reporter())?,
+            disk: DiskThreads::start(&recovered.disk, mailbox.disk_reporter())?.finish_on_drop(),
         };
         let mut server = ServerLoop::new(recovered.replica, io, settings);
         let address = server.io().listeners.client_address();
-        Ok((Server { server, events }, address, Inspector::new(mailbox)))
+        let (set_outcome, outcome) = async_channel::bounded(1);
+        let server = Running::new(server, move |it| _ = set_outcome.try_send(it));
+        Ok((Server { server, outcome }, address, Inspector::new(mailbox)))
     }
 
-    /// Serves until `stop` completes or the disk fails, and then blocks until the disk is idle.
+    /// Serves until `stop` completes or the server fails. Its directories and ports are then free.
     pub async fn serve(mut self, stop: impl Future<Output = ()>) -> Result<(), ServerFailure> {
         let stopped = async {
             stop.await;
             Ok(())
         };
-        let outcome = stopped.or(self.run()).await;
-        let io = self.server.into_io();
-        io.disk.finish();
-        io.workers.finish();
-        outcome
+        let serving = AssertUnwindSafe(stopped.or(self.run())).catch_unwind();
+        let outcome = serving.await.unwrap_or(Err(ServerFailure::Panicked));
+        self.server.end(outcome);
+        // If no thread can be started, the server is dropped here.
+        let _ = thread::Builder::new().spawn(move || drop(self.server));
+        let outcome = self.outcome.recv().await;
+        outcome.unwrap_or(Err(ServerFailure::Panicked))
     }
 
     async fn run(&mut self) -> Result<(), ServerFailure> {
-        let Server { server, events } = self;
+        let server = &mut *self.server;
+        let events = server.io().events.clone();
         loop {
             future::yield_now().await;
             let server_due = server.next_deadline();
@@ -121,10 +137,19 @@ impl Server {
 struct SmolIo {
     clock: Clock,
     inbox: Sender<Event>,
+    events: Receiver<Event>,
     listeners: Listeners,
     closing: Closing<SmolSocket>,
     workers: Workers,
     disk: DiskThreads,
+}
+
+impl Drop for SmolIo {
+    fn drop(&mut self) {
+        // A closed channel keeps its queries, whose senders would wait for ever.
+        self.events.close();
+        while self.events.try_recv().is_ok() {}
+    }
 }
 
 impl Io for SmolIo {

@@ -16,6 +16,7 @@ mod tokens;
 #[expect(deprecated, reason = "released names stay")]
 pub use compat::{Around, KerberosDesk, LaneReport, Lanes, PeerKerberosDesk};
 pub use faults::Pause;
+pub use replica::{self, Config};
 pub use server::Server;
 pub use shell_core::{
     Accepts, Addresses, BindError, BoundPort, ClientEncryption, Clock, Connection, Encryption,
@@ -29,3 +30,5 @@ pub use shell_core::{
 };
 pub use tls;
 pub use wal_fs::{DataDirectories, DirectoryError, DiskError, FileDisk, WhenMissing};
+pub use zab_core::Role;
+pub use zk_types::{Membership, ServerId};

@@ -13,6 +13,7 @@ use shell_core::{Clock, Mailbox, ServerFailure};
 use std::collections::VecDeque;
 use std::mem;
 use std::ops::ControlFlow;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -21,11 +22,12 @@ use wal_fs::DiskError;
 use wal_fs::{Attempt, SPACE_RETRY_INTERVAL, TaskRunner};
 
 pub(crate) struct LoopThreads<D> {
+    /// Declared first, because dropping the reactor tells the owner that the directories are free.
+    disk: D,
     reactor: Mutex<Reactor>,
     inbox: Inbox,
     mailbox: Mailbox,
     clock: Clock,
-    disk: D,
     /// Whether the loop thread may write the log itself.
     may_sync_inline: bool,
     shared: Mutex<Shared>,
@@ -107,22 +109,18 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
         self.stand_by().then(|| self.work()).flatten()
     }
 
-    /// The server, once both threads are done.
-    pub(crate) fn into_reactor(self) -> Reactor {
-        self.reactor
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Runs the loop until the server ends, or until the other thread has taken it over.
     fn run_loop<'a>(
         &'a self,
         mut reactor: MutexGuard<'a, Reactor>,
     ) -> Option<Result<(), ServerFailure>> {
         loop {
-            if let ControlFlow::Break(outcome) = reactor.turn() {
+            let turn = catch_unwind(AssertUnwindSafe(|| reactor.turn()));
+            if !matches!(turn, Ok(ControlFlow::Continue(()))) {
                 // The other thread may still hang in a sync, and clients must not wait for that.
                 reactor.hang_up();
+            }
+            if let ControlFlow::Break(outcome) = turn.unwrap_or_else(|panic| resume_unwind(panic)) {
                 self.shared().tasks.append(&mut reactor.io().log_tasks);
                 self.stop();
                 return Some(outcome);

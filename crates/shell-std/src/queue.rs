@@ -15,6 +15,7 @@ pub(crate) struct Queue<T> {
 struct Shared<T> {
     events: Vec<T>,
     asleep: bool,
+    is_closed: bool,
 }
 
 impl<T> Clone for Queue<T> {
@@ -31,6 +32,7 @@ impl<T> Queue<T> {
         let shared = Shared {
             events: buffer(),
             asleep: false,
+            is_closed: false,
         };
         Queue {
             shared: Arc::new(Mutex::new(shared)),
@@ -41,6 +43,9 @@ impl<T> Queue<T> {
     pub(crate) fn send(&self, event: T) {
         let was_asleep = {
             let mut shared = self.lock();
+            if shared.is_closed {
+                return;
+            }
             shared.events.push(event);
             mem::take(&mut shared.asleep)
         };
@@ -77,6 +82,16 @@ impl<T> Queue<T> {
         let mut shared = self.lock();
         shared.asleep = false;
         mem::replace(&mut shared.events, spare)
+    }
+
+    pub(crate) fn holds(&self, is_wanted: impl Fn(&T) -> bool) -> bool {
+        self.lock().events.iter().any(is_wanted)
+    }
+
+    /// Drops the waiting events and all that are sent later, which wakes whoever awaits an answer.
+    pub(crate) fn close(&self) {
+        self.lock().is_closed = true;
+        drop(self.take(Vec::new()));
     }
 
     fn wake(&self) {

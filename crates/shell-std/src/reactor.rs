@@ -7,7 +7,7 @@ use crate::queue;
 use crate::sockets::Sockets;
 use crate::tokens::{FIRST_LISTENER, WAKER, decode};
 use mio::{Events, Poll};
-use shell_core::{Closing, ServerFailure, ServerLoop};
+use shell_core::{Running, ServerFailure};
 use std::io;
 use std::mem;
 use std::ops::ControlFlow;
@@ -19,11 +19,11 @@ pub(crate) struct Reactor {
     inbox: Inbox,
     /// An empty buffer, to exchange for the inbox's.
     spare: Vec<Event>,
-    server: ServerLoop<Sockets>,
+    server: Running<Sockets>,
 }
 
 impl Reactor {
-    pub(crate) fn new(poll: Poll, inbox: Inbox, server: ServerLoop<Sockets>) -> Reactor {
+    pub(crate) fn new(poll: Poll, inbox: Inbox, server: Running<Sockets>) -> Reactor {
         Reactor {
             poll,
             events: Events::with_capacity(EVENTS_MAX),
@@ -43,6 +43,21 @@ impl Reactor {
         self.server.begin_batch();
         self.handle_sockets();
         let mut events = self.inbox.take(mem::take(&mut self.spare));
+        let had_events = !events.is_empty();
+        self.handle_events(&mut events)?;
+        self.spare = events;
+        // A server that is stopped during a pause must not serve what has arrived meanwhile.
+        if had_events && self.inbox.holds(|event| matches!(event, Event::Stop)) {
+            let mut last = self.inbox.take(Vec::new());
+            last.retain(|event| matches!(event, Event::Message(_) | Event::Stop));
+            return self.handle_events(&mut last);
+        }
+        self.server.end_batch();
+        self.io().io_threads.wake();
+        ControlFlow::Continue(())
+    }
+
+    fn handle_events(&mut self, events: &mut Vec<Event>) -> ControlFlow<Result<(), ServerFailure>> {
         for event in events.drain(..) {
             match event {
                 Event::Message(message) => {
@@ -65,24 +80,13 @@ impl Reactor {
                 Event::Stop => return ControlFlow::Break(Ok(())),
             }
         }
-        self.spare = events;
-        self.server.end_batch();
-        self.io().io_threads.wake();
         ControlFlow::Continue(())
     }
 
     /// Closes all ports and connections.
     pub(crate) fn hang_up(&mut self) {
-        self.io().listeners.set(&[]);
-        self.io().handshaker.close();
-        self.io().closing = Closing::default();
         self.server.hang_up();
-        self.io().io_threads.stop();
-    }
-
-    /// Waits for the file operations that are in progress.
-    pub(crate) fn finish(self) {
-        self.server.into_io().finish();
+        self.io().hang_up();
     }
 
     fn wait(&mut self) {
@@ -109,7 +113,7 @@ impl Reactor {
     }
 
     fn handle_sockets(&mut self) {
-        let server = &mut self.server;
+        let server = &mut *self.server;
         for event in &self.events {
             let token = event.token();
             if token == WAKER || server.io().listeners.set_ready(FIRST_LISTENER - token.0) {

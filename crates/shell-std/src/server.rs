@@ -7,7 +7,8 @@ use crate::sockets::Sockets;
 use crate::tokens::WAKER;
 use mio::{Poll, Waker};
 use shell_core::{
-    Inspector, Ports, Recovered, ServerFailure, ServerLoop, ServerSettings, SpawnError, serves,
+    Inspector, Ports, Recovered, Running, ServerFailure, ServerLoop, ServerSettings, SpawnError,
+    serves,
 };
 use std::io;
 use std::net::SocketAddr;
@@ -63,9 +64,9 @@ impl Server {
         self.client_address
     }
 
-    /// The server's current role.
+    /// The server's current role, which is [`Role::Looking`] once it has ended.
     pub fn role(&self) -> Role {
-        *self.role.lock()
+        self.role.lock().unwrap_or(Role::Looking)
     }
 
     /// Access to the server's metrics and admin commands.
@@ -73,7 +74,8 @@ impl Server {
         Inspector::new(self.inbox.mailbox())
     }
 
-    /// Waits until the server serves clients, for at most `timeout`; returns whether it does.
+    /// Waits until the server serves clients, for at most `timeout`; returns whether it does. The
+    /// wait ends with the server.
     pub fn wait_until_serving(&self, timeout: Duration) -> bool {
         self.role.wait_until_serving(timeout)
     }
@@ -83,7 +85,7 @@ impl Server {
         self.inbox.send(Event::Stop);
     }
 
-    /// Stops the server and waits until its last file operation is over.
+    /// Stops the server and waits until its directories and ports are free.
     ///
     /// # Errors
     /// If it had already failed.
@@ -98,7 +100,7 @@ impl Server {
         move || inbox.send(Event::Stop)
     }
 
-    /// Waits until the server has stopped, and its last file operation is over.
+    /// Waits until the server has stopped, and its directories and ports are free.
     ///
     /// # Errors
     /// If it has failed.
@@ -110,7 +112,8 @@ impl Server {
 /// The role of a server, for threads that wait until the server serves clients.
 #[derive(Debug)]
 pub(crate) struct RoleWatch {
-    role: Mutex<Role>,
+    /// `None` once the server has ended.
+    role: Mutex<Option<Role>>,
     changed: Condvar,
 }
 
@@ -118,24 +121,21 @@ impl RoleWatch {
     /// Subscribes to the role changes of the server that will use these settings.
     pub(crate) fn subscribe(settings: &mut ServerSettings) -> Arc<RoleWatch> {
         let watch = Arc::new(RoleWatch::default());
-        let shared = Arc::clone(&watch);
-        settings.on_role(move |role| {
-            *shared.lock() = role;
-            shared.changed.notify_all();
-        });
+        let publisher = Publisher(Arc::clone(&watch));
+        settings.on_role(move |role| publisher.set(Some(role)));
         watch
     }
 
     pub(crate) fn wait_until_serving(&self, timeout: Duration) -> bool {
-        let looking = |role: &mut Role| !serves(*role);
+        let looking = |role: &mut Option<Role>| role.is_some_and(|role| !serves(role));
         let waited = self
             .changed
             .wait_timeout_while(self.lock(), timeout, looking);
         let (role, _) = waited.unwrap_or_else(PoisonError::into_inner);
-        serves(*role)
+        role.is_some_and(serves)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Role> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, Option<Role>> {
         self.role.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -143,9 +143,25 @@ impl RoleWatch {
 impl Default for RoleWatch {
     fn default() -> Self {
         RoleWatch {
-            role: Mutex::new(Role::Looking),
+            role: Mutex::new(Some(Role::Looking)),
             changed: Condvar::new(),
         }
+    }
+}
+
+/// The server's side of a [`RoleWatch`].
+struct Publisher(Arc<RoleWatch>);
+
+impl Publisher {
+    fn set(&self, role: Option<Role>) {
+        *self.0.lock() = role;
+        self.0.changed.notify_all();
+    }
+}
+
+impl Drop for Publisher {
+    fn drop(&mut self) {
+        self.set(None);
     }
 }
 
@@ -169,7 +185,8 @@ pub(crate) fn prepare<D: Disk<Error = DiskError> + Clone>(
     let io = Sockets::start(&mut settings, ports, clock, &disk, registry, &inbox)?;
     let mut server = ServerLoop::new(replica, io, settings);
     let started = (inbox.clone(), server.io().listeners.client_address());
-    let reactor = Reactor::new(poll, inbox.clone(), server);
+    // The outcome is the result of the server's thread.
+    let reactor = Reactor::new(poll, inbox.clone(), Running::new(server, drop));
     Ok((LoopThreads::new(reactor, inbox, log_disk(disk)), started))
 }
 
@@ -181,7 +198,7 @@ fn run(
     report_start: &Sender<Result<Started, SpawnError>>,
 ) -> Result<Result<(), ServerFailure>, SpawnError> {
     let (threads, started) = prepare(settings, ports, |disk| disk)?;
-    let outcome = thread::scope(|scope| {
+    thread::scope(|scope| {
         let standby = thread::Builder::new().name("standby".to_owned());
         let standby = standby.spawn_scoped(scope, || threads.work_as_standby())?;
         let _ = report_start.send(Ok(started));
@@ -192,7 +209,5 @@ fn run(
         Ok(own_outcome
             .or(standby_outcome)
             .expect("one thread ran the loop to its end"))
-    });
-    threads.into_reactor().finish();
-    outcome
+    })
 }

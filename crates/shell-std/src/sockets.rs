@@ -21,6 +21,7 @@ use zk_types::{Instant, VectoredBytes, WallTime};
 
 pub(crate) struct Sockets {
     pub(crate) clock: Clock,
+    inbox: Inbox,
     registry: Arc<Registry>,
     pub(crate) listeners: Listeners,
     pub(crate) handshaker: Handshaker,
@@ -50,22 +51,33 @@ impl Sockets {
         let encryption = mem::take(&mut settings.encryption);
         Ok(Sockets {
             clock,
+            inbox: inbox.clone(),
             registry,
             listeners: Listeners::new(ports, clock, mailbox.clone(), register)?,
             handshaker: Handshaker::start(encryption, &mailbox, established)?,
             io_threads: IoThreads::start(settings.io_threads, clock, inbox)?,
             closing: Closing::default(),
-            disk_threads: DiskThreads::start_background(disk, mailbox.disk_reporter())?,
+            disk_threads: DiskThreads::start_background(disk, mailbox.disk_reporter())?
+                .finish_on_drop(),
             workers: Workers::new(mailbox),
             log_tasks: Vec::new(),
             peer_filter: None,
         })
     }
 
-    /// Waits for the file operations that are in progress.
-    pub(crate) fn finish(self) {
-        self.disk_threads.finish();
-        self.workers.finish();
+    /// Closes the queue and all sockets that the loop does not own, without waiting for the disk.
+    pub(crate) fn hang_up(&mut self) {
+        self.inbox.close();
+        self.listeners.set(&[]);
+        self.closing = Closing::default();
+        self.handshaker.close();
+        self.io_threads.stop();
+    }
+}
+
+impl Drop for Sockets {
+    fn drop(&mut self) {
+        self.hang_up();
     }
 }
 

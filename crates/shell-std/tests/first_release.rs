@@ -73,6 +73,27 @@ fn a_server_runs_with_the_options_and_notice_sink_of_the_first_release() {
     assert!(notices.iter().any(|label| label == "leads"));
 }
 
+#[test]
+fn the_first_releases_recovery_draws_a_seed_and_claims_its_directories() {
+    let identities = [(); 2].map(|()| {
+        let home = tempfile::tempdir().unwrap();
+        let mut options = ServerOptions {
+            config: config(),
+            client_address: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
+            peer_listen: None,
+            peers: [].into(),
+            directories: crate::support::settings::standalone(home.path()).directories,
+            backlog: 128,
+            record: None,
+            notices: Box::new(drop),
+        };
+        let _first = shell_std::recover(&mut options).unwrap();
+        assert!(shell_std::recover(&mut options).is_err());
+        std::fs::read(options.directories.log().join("identity")).unwrap()
+    });
+    assert_ne!(identities[0], identities[1]);
+}
+
 fn label(notice: Notice) -> &'static str {
     match notice {
         Notice::Event(event) => match event {

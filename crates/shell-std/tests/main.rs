@@ -5,6 +5,7 @@ mod conformance;
 mod first_release;
 mod handshake_limits;
 mod observer_port;
+mod readme;
 mod scheduling;
 mod scripted;
 mod support;

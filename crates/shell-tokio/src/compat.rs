@@ -19,11 +19,12 @@ impl Server {
             let runtime = runtime::Builder::new_current_thread().enable_all().build();
             let prepared = runtime
                 .map_err(SpawnError::from)
-                .and_then(|runtime| Ok((runtime.block_on(Server::prepare(settings))?, runtime)));
+                .and_then(|runtime| Ok((runtime.block_on(Server::start(settings))?, runtime)));
             match prepared {
-                Ok(((server, task), runtime)) => {
+                Ok((server, runtime)) => {
+                    let mut role = server.serving();
                     if started.send(Ok(server)).is_ok() {
-                        runtime.block_on(task);
+                        runtime.block_on(async { while role.changed().await.is_ok() {} });
                     }
                 }
                 Err(error) => _ = started.send(Err(error)),

@@ -3,7 +3,9 @@
 use shell_core::{Mailbox, Message, Readiness, SocketId};
 use shell_tls::Established;
 use std::task::Waker;
-use tokio::sync::mpsc::UnboundedSender;
+use std::thread;
+use tokio::sync::mpsc::error::TryRecvError;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use waker_fn::waker_fn;
 
 #[derive(Debug)]
@@ -37,5 +39,18 @@ impl Inbox {
     pub(crate) fn waker(&self, event: impl Fn() -> Event + Send + Sync + 'static) -> Waker {
         let inbox = self.clone();
         waker_fn(move || inbox.send(event()))
+    }
+}
+
+/// Drops all events, including one that another thread is just sending. Dropping the receiver would
+/// leave that one in the channel, and its sender waiting for an answer.
+pub(crate) fn close(events: &mut UnboundedReceiver<Event>) {
+    events.close();
+    loop {
+        match events.try_recv() {
+            Ok(_) => {}
+            Err(TryRecvError::Empty) => thread::yield_now(),
+            Err(TryRecvError::Disconnected) => return,
+        }
     }
 }

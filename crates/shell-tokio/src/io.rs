@@ -1,16 +1,16 @@
 //! Implements the server loop's [`Io`] on tokio, and runs the event loop.
 
-use crate::inbox::{Event, Inbox};
+use crate::inbox::{self, Event, Inbox};
 use crate::socket::{TokioSocket, register_listener};
 use replica::{ListenAddress, PeerKerberosToken, Reading};
 use shell_core::{
-    BufferedSocket, Clock, Closing, FileJob, Io, Listeners, PeerKerberosHandler, Ports, Recovered,
-    ServerFailure, ServerLoop, ServerSettings, SocketId, SpawnError, Workers,
+    BufferedSocket, Clock, Closing, FileJob, Io, Listeners, PeerKerberosHandler, ServerFailure,
+    ServerLoop, ServerSettings, SocketId, SpawnError, Workers,
 };
 use shell_tls::{Handshaker, Stream};
 use std::net::{self, IpAddr};
 use std::{io, mem};
-use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::{task, time};
 use wal::DiskTask;
 use wal_fs::DiskThreads;
@@ -19,7 +19,8 @@ use zk_types::{Instant, WallTime};
 
 pub(crate) struct TokioIo {
     clock: Clock,
-    inbox: Inbox,
+    pub(crate) inbox: Inbox,
+    events: UnboundedReceiver<Event>,
     pub(crate) listeners: Listeners,
     handshaker: Handshaker,
     closing: Closing<Stream<TokioSocket>>,
@@ -27,23 +28,22 @@ pub(crate) struct TokioIo {
     disk: DiskThreads,
 }
 
-/// Opens the ports, and starts the threads of a recovered server.
-pub(crate) fn start(
-    mut settings: ServerSettings,
-    ports: Ports,
-    recovered: Recovered,
-    inbox: &Inbox,
-) -> Result<ServerLoop<TokioIo>, SpawnError> {
+/// Recovers, opens the ports, and starts the threads. It blocks, and needs a runtime's context.
+pub(crate) fn start(mut settings: ServerSettings) -> Result<ServerLoop<TokioIo>, SpawnError> {
+    let (ports, recovered) = (settings.bind()?, settings.recover()?);
+    let (sender, events) = mpsc::unbounded_channel();
+    let inbox = Inbox(sender);
     let (mailbox, for_listeners, to_loop) = (inbox.mailbox(), inbox.clone(), inbox.clone());
     let register = move |listener, index| register_listener(listener, index, &for_listeners);
     let established = move |it| to_loop.send(Event::Established(it));
     let io = TokioIo {
         clock: recovered.clock,
-        inbox: inbox.clone(),
+        inbox,
+        events,
         listeners: Listeners::new(ports, recovered.clock, mailbox.clone(), register)?,
         handshaker: Handshaker::start(mem::take(&mut settings.encryption), &mailbox, established)?,
         closing: Closing::default(),
-        disk: DiskThreads::start(&recovered.disk, mailbox.disk_reporter())?,
+        disk: DiskThreads::start(&recovered.disk, mailbox.disk_reporter())?.finish_on_drop(),
         workers: Workers::new(mailbox),
     };
     Ok(ServerLoop::new(recovered.replica, io, settings))
@@ -51,10 +51,7 @@ pub(crate) fn start(
 
 /// Handles batches of events until the server is stopped or fails, and yields to the runtime
 /// between batches.
-pub(crate) async fn run(
-    server: &mut ServerLoop<TokioIo>,
-    mut events: UnboundedReceiver<Event>,
-) -> Result<(), ServerFailure> {
+pub(crate) async fn run(server: &mut ServerLoop<TokioIo>) -> Result<(), ServerFailure> {
     let mut batch = Vec::new();
     loop {
         let server_due = server.next_deadline();
@@ -69,6 +66,7 @@ pub(crate) async fn run(
             .into_iter()
             .flatten()
             .fold(io.workers.run_due(now), Ord::min);
+        let events = &mut io.events;
         if due > now && events.is_empty() {
             let _ = time::timeout(due.since(now), events.recv_many(&mut batch, usize::MAX)).await;
         } else {
@@ -101,13 +99,10 @@ pub(crate) async fn run(
     }
 }
 
-impl TokioIo {
-    /// Closes all ports, and waits for the threads.
-    pub(crate) fn finish(mut self) {
-        drop((self.listeners, self.closing));
+impl Drop for TokioIo {
+    fn drop(&mut self) {
+        inbox::close(&mut self.events);
         self.handshaker.close();
-        self.disk.finish();
-        self.workers.finish();
     }
 }
 

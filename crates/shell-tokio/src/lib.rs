@@ -7,6 +7,7 @@ mod io;
 mod server;
 mod socket;
 
+pub use replica::{self, Config};
 pub use server::Server;
 pub use shell_core::{
     Accepts, BindError, ClientEncryption, Clock, Encryption, EventSink, Inspector, PeerEncryption,
@@ -16,3 +17,5 @@ pub use shell_core::{
 pub use shell_core::{Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerOptions};
 pub use tls;
 pub use wal_fs::{DataDirectories, DirectoryError, DiskError, FileDisk, WhenMissing};
+pub use zab_core::Role;
+pub use zk_types::{Membership, ServerId};

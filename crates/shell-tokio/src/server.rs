@@ -1,10 +1,12 @@
 //! A server as a task on the caller's runtime, and the handle to it.
 
 use crate::inbox::{Event, Inbox};
-use crate::io;
-use shell_core::{Inspector, ServerFailure, ServerSettings, SpawnError, serves};
+use crate::io::{self, TokioIo};
+use futures_lite::FutureExt;
+use shell_core::{Inspector, Running, ServerFailure, ServerSettings, SpawnError, serves};
 use std::net::SocketAddr;
-use tokio::sync::{mpsc, oneshot, watch};
+use std::panic::AssertUnwindSafe;
+use tokio::sync::{oneshot, watch};
 use tokio::task;
 use zab_core::Role;
 
@@ -16,48 +18,38 @@ pub struct Server {
     inbox: Inbox,
     role: watch::Receiver<Role>,
     outcome: oneshot::Receiver<Result<(), ServerFailure>>,
+    /// What [`Server::failure`] has returned.
+    failure: Option<ServerFailure>,
 }
 
 impl Server {
     /// Binds the ports, recovers the data, and spawns the server on the current runtime, which
-    /// needs its I/O and time drivers.
+    /// needs its I/O and time drivers. Dropping the future stops the server in the background.
     ///
     /// # Errors
     /// If a port cannot be bound, a thread cannot be started, or the data cannot be recovered.
-    pub async fn start(settings: ServerSettings) -> Result<Server, SpawnError> {
-        let (server, task) = Server::prepare(settings).await?;
-        tokio::spawn(task);
-        Ok(server)
-    }
-
-    /// The handle, and the future that runs the server.
-    pub(crate) async fn prepare(
-        mut settings: ServerSettings,
-    ) -> Result<(Server, impl Future<Output = ()> + Send), SpawnError> {
+    pub async fn start(mut settings: ServerSettings) -> Result<Server, SpawnError> {
         let (set_role, role) = watch::channel(Role::Looking);
         settings.on_role(move |role| _ = set_role.send_replace(role));
-        let recovery = task::spawn_blocking(move || {
-            let (ports, recovered) = (settings.bind()?, settings.recover()?);
-            Ok::<_, SpawnError>((settings, ports, recovered))
-        });
-        let (settings, ports, recovered) = recovery.await.map_err(std::io::Error::other)??;
-        let (sender, events) = mpsc::unbounded_channel();
-        let inbox = Inbox(sender);
-        let mut server = io::start(settings, ports, recovered, &inbox)?;
         let (set_outcome, outcome) = oneshot::channel();
-        let handle = Server {
-            client_address: server.io().listeners.client_address(),
-            inbox,
+        // The server is never part of this future, because dropping it would block the executor.
+        let starting = task::spawn_blocking(move || {
+            let mut server = io::start(settings)?;
+            let address = server.io().listeners.client_address();
+            let unclaimed = StopOnDrop(Some(server.io().inbox.clone()));
+            if !set_outcome.is_closed() {
+                tokio::spawn(serve(Running::new(server, |it| _ = set_outcome.send(it))));
+            }
+            Ok::<_, SpawnError>((address, unclaimed))
+        });
+        let (client_address, mut unclaimed) = starting.await.map_err(std::io::Error::other)??;
+        Ok(Server {
+            client_address,
+            inbox: unclaimed.0.take().expect("it is taken once"),
             role,
             outcome,
-        };
-        let task = async move {
-            // Tokio's budget would make sockets look full in the middle of a batch.
-            let outcome = task::coop::unconstrained(io::run(&mut server, events)).await;
-            let finished = task::spawn_blocking(move || server.into_io().finish()).await;
-            let _ = set_outcome.send(finished.map_or(Err(ServerFailure::Panicked), |()| outcome));
-        };
-        Ok((handle, task))
+            failure: None,
+        })
     }
 
     /// The address that the client port had at the start, with the real port.
@@ -70,7 +62,8 @@ impl Server {
         Inspector::new(self.inbox.mailbox())
     }
 
-    /// The server's role, as a channel that reports every change.
+    /// The server's role, as a channel that reports every change. It ends with [`Role::Looking`],
+    /// and closes when the directories and ports are free.
     pub fn serving(&self) -> watch::Receiver<Role> {
         self.role.clone()
     }
@@ -86,25 +79,47 @@ impl Server {
         Err(self.failure().await)
     }
 
-    /// Waits until the server fails, and returns why. Must not be called again after it has
-    /// returned.
+    /// Waits until the server has failed, and its directories and ports are free. Returns why.
     pub async fn failure(&mut self) -> ServerFailure {
-        match (&mut self.outcome).await {
-            Ok(Err(failure)) => failure,
-            Ok(Ok(())) => unreachable!("only `stop` ends a server without a failure"),
-            Err(_) => ServerFailure::Panicked,
+        if let Some(failure) = &self.failure {
+            return failure.clone();
         }
+        let outcome = (&mut self.outcome).await;
+        let outcome = outcome.unwrap_or(Err(ServerFailure::Panicked));
+        let failure = outcome.expect_err("only `stop` ends a server without a failure");
+        self.failure = Some(failure.clone());
+        failure
     }
 
-    /// Stops the server, and waits until its ports are closed and its last file operation is over.
+    /// Stops the server, and waits until its directories and ports are free.
     ///
     /// # Errors
     /// If it has failed, unless [`Server::failure`] has already returned the reason.
     pub async fn stop(self) -> Result<(), ServerFailure> {
         self.inbox.send(Event::Stop);
-        if self.outcome.is_terminated() {
+        if self.failure.is_some() {
             return Ok(());
         }
         self.outcome.await.unwrap_or(Err(ServerFailure::Panicked))
+    }
+}
+
+/// A runtime that shuts down drops this task, and so waits for the server's last file operation.
+async fn serve(mut server: Running<TokioIo>) {
+    // Tokio's budget would make sockets look full in the middle of a batch.
+    let serving = task::coop::unconstrained(io::run(&mut server));
+    let outcome = AssertUnwindSafe(serving).catch_unwind().await;
+    server.end(outcome.unwrap_or(Err(ServerFailure::Panicked)));
+    task::spawn_blocking(move || drop(server));
+}
+
+/// Stops a server whose handle nobody has received.
+struct StopOnDrop(Option<Inbox>);
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        if let Some(inbox) = &self.0 {
+            inbox.send(Event::Stop);
+        }
     }
 }

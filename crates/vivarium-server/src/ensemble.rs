@@ -1,20 +1,21 @@
 //! An in-process ensemble, with fault injection for tests.
 
 use crate::error::EnsembleError;
-use crate::hosted::Hosted;
+use crate::hosted::{Hosted, STOP_TIMEOUT};
 use crate::plan::{Builder, Plan};
-use futures::future::{join_all, select_all};
+use futures::future::select_all;
 use shell_std::{Pause, ServerFailure};
 use std::fmt;
 use std::net::SocketAddr;
 use std::thread;
 use std::time::Duration;
+use tokio::sync::mpsc;
 use tokio::time;
 use zab_core::Role;
 use zk_types::ServerId;
 
-/// An ensemble inside this process. Dropping it stops its servers and removes a temporary
-/// directory.
+/// An ensemble inside this process. Dropping it blocks until its servers have stopped, and removes
+/// a temporary directory.
 ///
 /// Servers are numbered from 1, as in `server.1`. Methods panic if given an unknown number.
 pub struct Ensemble {
@@ -128,9 +129,8 @@ impl Ensemble {
     pub fn kill(&mut self, server: u64) {
         let index = self.index(server);
         let member = &mut self.servers[index];
-        member.pause = None;
         member.is_cut_off = false;
-        Hosted::stop_all(member.hosted.take().into_iter().collect());
+        Hosted::stop_all(member.ask_to_stop().into_iter().collect());
     }
 
     /// Starts a server again on the same data and ports; kills a running server first.
@@ -192,16 +192,38 @@ impl Ensemble {
     }
 
     /// Stops all servers. Acknowledged writes are on disk, so the call waits for a second at most.
+    /// A slower file operation keeps its directory locked until it ends.
     ///
     /// # Errors
     /// If a server has already failed.
     pub async fn stop(mut self) -> Result<(), ServerFailure> {
-        let running = self.servers.iter_mut().filter_map(|member| {
-            member.pause = None;
-            member.hosted.take()
+        let mut running = self.ask_all_to_stop();
+        // A slow server must not hide that another has failed.
+        running.sort_by_key(|hosted| !hosted.has_ended());
+        let (report, mut failures) = mpsc::unbounded_channel();
+        // Unlike `spawn_blocking`, a thread does not make the runtime's shutdown wait for the disk.
+        // If none can be started, the servers end unobserved.
+        let _ = thread::Builder::new().spawn(move || {
+            for hosted in running {
+                if let Err(failure) = hosted.into_server().wait() {
+                    let _ = report.send(failure);
+                }
+            }
+            drop(self);
         });
-        let outcomes = join_all(running.map(Hosted::stop)).await;
-        outcomes.into_iter().collect()
+        let mut first = None;
+        let all_ended = async {
+            while let Some(failure) = failures.recv().await {
+                first.get_or_insert(failure);
+            }
+        };
+        let _ = time::timeout(STOP_TIMEOUT, all_ended).await;
+        first.map_or(Ok(()), Err)
+    }
+
+    fn ask_all_to_stop(&mut self) -> Vec<Hosted> {
+        let members = self.servers.iter_mut();
+        members.filter_map(Member::ask_to_stop).collect()
     }
 
     async fn wait_for_leader(&mut self) -> Result<(), EnsembleError> {
@@ -254,6 +276,14 @@ impl Ensemble {
 }
 
 impl Member {
+    /// A paused server resumes only afterwards, or it would apply the writes that wait for it.
+    fn ask_to_stop(&mut self) -> Option<Hosted> {
+        let hosted = self.hosted.take()?;
+        hosted.server().ask_to_stop();
+        self.pause = None;
+        Some(hosted)
+    }
+
     fn is_reachable(&self) -> bool {
         self.hosted.is_some() && self.pause.is_none() && !self.is_cut_off
     }
@@ -261,11 +291,7 @@ impl Member {
 
 impl Drop for Ensemble {
     fn drop(&mut self) {
-        let running = self.servers.iter_mut().filter_map(|member| {
-            member.pause = None;
-            member.hosted.take()
-        });
-        Hosted::stop_all(running.collect());
+        Hosted::stop_all(self.ask_all_to_stop());
     }
 }
 

@@ -11,7 +11,7 @@ use zab_core::Role;
 /// A running server.
 pub struct Hosted {
     server: Server,
-    /// The channel closes after the server's last file operation.
+    /// The channel closes when the server's directories and ports are free.
     role: watch::Receiver<Role>,
 }
 
@@ -96,6 +96,10 @@ impl Hosted {
         *self.role.borrow_and_update()
     }
 
+    pub(crate) fn has_ended(&self) -> bool {
+        self.role.has_changed().is_err()
+    }
+
     /// Waits for a role change. Returns false if the server has stopped.
     pub(crate) async fn changed(&mut self) -> bool {
         self.role.changed().await.is_ok()
@@ -111,12 +115,14 @@ impl Hosted {
         self.role.wait_for(|role| serves(*role)).await.is_ok()
     }
 
-    /// Waits until the server fails. [`Hosted::stop`] then returns the error.
+    /// Waits until the server has failed, and its directories and ports are free.
+    /// [`Hosted::stop`] then returns the error.
     pub async fn ended(&mut self) {
         while self.changed().await {}
     }
 
     /// Stops the server. Acknowledged writes are on disk, so the call waits for a second at most.
+    /// A slower file operation keeps the directories locked until it ends.
     ///
     /// # Errors
     /// If it has already failed.
@@ -129,4 +135,4 @@ impl Hosted {
     }
 }
 
-const STOP_TIMEOUT: Duration = Duration::from_millis(900);
+pub(crate) const STOP_TIMEOUT: Duration = Duration::from_millis(900);

@@ -75,7 +75,10 @@ impl Builder {
         // Launching blocks on disk I/O.
         let launched = tokio::task::spawn_blocking(|| self.launch()).await;
         let mut ensemble = launched.expect("launching does not panic")?;
-        ensemble.serving().await?;
+        if let Err(error) = ensemble.serving().await {
+            let _ = tokio::task::spawn_blocking(|| drop(ensemble)).await;
+            return Err(error);
+        }
         Ok(ensemble)
     }
 
@@ -173,7 +176,6 @@ impl Plan {
             connections_per_ip_max: 0,
             segment_bytes: 1 << 20,
             four_letter_words: FourLetterWords::All,
-            seed: rand::random(),
             ..Config::new(me)
         };
         config.facts.data_dir = data_dir.display().to_string();

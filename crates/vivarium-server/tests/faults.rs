@@ -1,5 +1,6 @@
 //! Killing, pausing and partitioning servers.
 
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, OpenError, Reason};
 use vivarium_server::Ensemble;
@@ -97,4 +98,59 @@ async fn a_leader_without_a_majority_neither_leads_nor_serves() {
         }
         ensemble.serving().await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn a_dead_server_neither_leads_nor_serves() {
+    let mut ensemble = Ensemble::start(1).await.unwrap();
+    ensemble
+        .inspector(1)
+        .unwrap()
+        .inspect(|_| panic!("on purpose"));
+    ensemble.ended().await;
+    assert_eq!(ensemble.leader(), None);
+    assert!(ensemble.serving().await.is_err());
+}
+
+#[tokio::test]
+async fn a_paused_server_that_is_killed_applies_no_waiting_write() {
+    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let client = connect(&ensemble).await;
+    // Holding the loop makes it read the write in the very batch that pauses.
+    let ((hold, held), (release, released)) = (mpsc::channel(), mpsc::channel::<()>());
+    let (inspector, pausing) = (ensemble.inspector(1).unwrap(), hold.clone());
+    inspector.inspect(move |_| _ = (hold.send(()), released.recv()));
+    held.recv().unwrap();
+    inspector.inspect(move |_| _ = pausing.send(()));
+    ensemble.pause(1);
+    let write = client.set_data("/", b"late", None);
+    let unanswered = tokio::time::timeout(Duration::from_millis(50), write).await;
+    assert!(unanswered.is_err());
+    drop(release);
+    held.recv().unwrap();
+
+    ensemble.restart(1).unwrap();
+    ensemble.serving().await.unwrap();
+    let root = connect(&ensemble).await.get_data("/").await.unwrap();
+    assert_eq!(root.data, b"");
+}
+
+#[tokio::test]
+async fn a_stop_reports_a_failure_and_does_not_wait_for_a_file_operation_that_hangs() {
+    let (_release, released) = mpsc::channel::<()>();
+    let released = Mutex::new(released);
+    let hangs: shell_std::FileWriter = Arc::new(move |_| {
+        let _ = released.lock().unwrap().recv();
+        Ok(())
+    });
+    let builder = Ensemble::builder(2).adjust(move |it| {
+        it.file_writer = (it.replica.config.me.0 == 1).then(|| Arc::clone(&hangs));
+    });
+    let mut ensemble = builder.start().await.unwrap();
+    ensemble
+        .inspector(2)
+        .unwrap()
+        .inspect(|_| panic!("on purpose"));
+    ensemble.ended().await;
+    assert!(ensemble.stop().await.is_err());
 }

@@ -3,7 +3,6 @@
 use crate::certs::{Authority, CertsError};
 use crate::cli::{DevArguments, default_data_dir};
 use crate::facts;
-use crate::notices;
 use crate::outcome::ServeError;
 use crate::running::{self, StopSignals};
 use crate::version;
@@ -182,19 +181,17 @@ fn configure(
     let super_digest = DigestAlgorithm::Sha1.id_of(&format!("super:{password}"));
     // Override the builder's defaults, which are meant for tests.
     let adjust = move |settings: &mut ServerSettings| {
-        settings.replica.has_spare_connections = true;
         let config = &mut settings.replica.config;
         config.auth.super_digest = Some(super_digest.clone());
         config.init_limit = 10;
         config.sync_limit = 5;
         config.session_timeout_min = tick * 2;
         config.session_timeout_max = tick * 20;
-        config.connections_max = running::connections_max(0);
         config.segment_bytes = 16 << 20;
         config.facts.version.clone_from(&version);
         config.facts.environment.clone_from(&environment);
         let name = format!("server {}", config.me);
-        settings.events = notices::log_events(log, name);
+        settings.events = running::log_while_running(log, name);
         if let Some(tls) = &tls {
             tls.encrypt(settings);
         }

@@ -74,7 +74,7 @@ impl ConfiguredImport {
     }
 }
 
-/// Refuses a start beside Apache's data, unless this server has imported all of it.
+/// Runs the shell's check for Apache's data early, to name the commands that fit this config file.
 pub(crate) fn check_start(config: &ServerConfig, path: Option<&Path>) -> Result<(), ServeError> {
     let has_peers = config.servers.iter().any(|it| it.id != config.replica.me);
     let directories = [config.data_dir.as_path(), &config.data_log_dir];

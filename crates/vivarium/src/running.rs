@@ -5,13 +5,13 @@ use crate::config::{PeerKerberosSettings, PeerListenOn, ServerConfig};
 use crate::facts;
 use crate::kerberos;
 use crate::log::Log;
-use crate::member_files::MemberFiles;
+use crate::member_files;
 use crate::notices;
 use crate::outcome::ServeError;
 use crate::version;
 use ::kerberos::KerberosError;
 use replica::Facts;
-use shell_std::{BoundPort, DataDirectories, PeerListen, ServerSettings};
+use shell_std::{BoundPort, DataDirectories, EventSink, PeerListen, ServerEvent, ServerSettings};
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::num::NonZeroUsize;
@@ -64,14 +64,13 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
         log.warn(&warning.text);
     }
     crate::import::check_start(&server, path.as_deref())?;
-    let files = MemberFiles::new(path, &server.data_dir, server.replica.me);
     let more_peer_listen = more_peer_listen(&members, &server, log);
     wait_for_dns(&server, election_port_tries, log);
     if let Some(warning) = loopback_warning(&server) {
         log.warn(warning);
     }
     let mut settings = basic_settings(server, log)?;
-    files.attach(&mut settings);
+    member_files::attach(&mut settings, path);
     settings.more_peer_listen = more_peer_listen;
     settings.replica.members = members;
     settings.replica.certificates = encryption.certificates;
@@ -100,9 +99,6 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     }
     settings.replica.memory_limit = memory_limit;
     settings.replica.legacy_error_codes = legacy_error_codes;
-    // `maxCnxns` is exact, as in Apache.
-    settings.replica.has_spare_connections =
-        settings.replica.config.connections_max == connections_max(0);
     settings.observer_port = observer_port;
     settings.election_port_tries = election_port_tries;
     let refused = |error: KerberosError| ServeError::Arguments(error.to_string());
@@ -264,17 +260,26 @@ pub(crate) fn basic_settings(config: ServerConfig, log: Log) -> Result<ServerSet
     let peer_listen = peer_listen.transpose()?;
     let name = name(&config);
     let replica = replica::Config {
-        connections_max: connections_max(config.replica.connections_max),
         facts: facts_of(&config),
-        seed: rand::random(),
         ..config.replica
     };
     let mut settings = ServerSettings::new(replica, directories);
     settings.client_address = client_address;
     settings.peer_listen = peer_listen;
     settings.backlog = config.backlog;
-    settings.events = notices::log_events(log, name);
+    settings.events = log_while_running(log, name);
     Ok(settings)
+}
+
+/// The command logs why a server stops. Its last change of role would read like an election.
+pub(crate) fn log_while_running(log: Log, name: String) -> EventSink {
+    let (mut log_event, mut is_stopping) = (notices::log_events(log, name), false);
+    Box::new(move |event| {
+        is_stopping |= matches!(event, ServerEvent::Stopping);
+        if !is_stopping {
+            log_event(event);
+        }
+    })
 }
 
 fn name(config: &ServerConfig) -> String {
@@ -344,16 +349,6 @@ pub fn outlive_quit(log: Log) -> io::Result<()> {
     Ok(())
 }
 
-/// Caps the connection limit so that descriptors remain for the log and snapshots. `asked` is 0 for
-/// no limit.
-pub(crate) fn connections_max(asked: u32) -> u32 {
-    let descriptors = rlimit::Resource::NOFILE.get();
-    let descriptors = descriptors.map_or(u64::MAX, |(limit, _)| limit);
-    let room = descriptors.saturating_sub(DESCRIPTORS_RESERVED).max(1);
-    let room = u32::try_from(room).unwrap_or(u32::MAX);
-    if asked == 0 { room } else { asked.min(room) }
-}
-
 /// Raises the soft limit on file descriptors to the hard limit.
 pub fn raise_limits(log: Log) {
     match rlimit::increase_nofile_limit(u64::MAX) {
@@ -406,8 +401,6 @@ fn resolve(host: &str, port: u16) -> Result<SocketAddr, ServeError> {
 /// A killed server holds its lock until the kernel has freed its memory.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 const DESCRIPTORS_WANTED: u64 = 4_096;
-/// Reserved for files and connections to other servers.
-const DESCRIPTORS_RESERVED: u64 = 200;
 
 #[cfg(test)]
 mod tests {

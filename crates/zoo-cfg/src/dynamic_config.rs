@@ -6,11 +6,12 @@
 
 use crate::listen_host::{is_empty_host, with_client_hosts};
 use crate::{Property, decode, parse_properties};
-use std::fs::{self, OpenOptions, Permissions};
+use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use zk_types::{Member, Membership, ServerId};
+
+pub use shell_core::durable::{replace, sync_directory_of};
 
 /// The key under which a non-member keeps its own `server.N` line in `zoo.cfg`. The line cannot go
 /// in the dynamic file, because scripts treat every server in that file as a member.
@@ -126,23 +127,4 @@ fn lines(members: &Membership, left_out: Option<ServerId>) -> String {
         .collect();
     lines.sort_unstable();
     lines.join("\n")
-}
-
-/// Replaces a file atomically and durably.
-pub fn replace(path: &Path, bytes: &[u8], permissions: &Permissions) -> io::Result<()> {
-    let temporary = with_suffix(path, ".tmp");
-    let mut options = OpenOptions::new();
-    let options = options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(&temporary)?;
-    file.write_all(bytes)?;
-    file.set_permissions(permissions.clone())?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    sync_directory_of(path)
-}
-
-/// Makes the creation, renaming or removal of a file durable.
-pub fn sync_directory_of(path: &Path) -> io::Result<()> {
-    let path = std::path::absolute(path)?;
-    fs::File::open(path.parent().unwrap_or(&path))?.sync_all()
 }

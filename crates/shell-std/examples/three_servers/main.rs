@@ -120,14 +120,11 @@ fn options(home: &Path, ports: &[(u16, u16)], id: u64) -> Result<ServerSettings,
 }
 
 fn config(me: ServerId, members: Vec<(ServerId, String)>) -> Config {
-    let mut seed = [0; 32];
-    seed[..8].copy_from_slice(&me.0.to_be_bytes());
     Config {
         members,
         tick: Duration::from_millis(200),
         init_limit: 50,
         segment_bytes: 4 << 20,
-        seed,
         ..Config::new(me)
     }
 }

@@ -2,10 +2,13 @@
 //! tokio or smol.
 
 mod encrypted;
+mod ending;
 mod plain_text;
+mod protections;
 mod shells;
 
 use shells::Shell;
+pub(crate) use shells::runtime;
 
 /// Makes a test of each function in `$part`, for one shell.
 macro_rules! tests {
@@ -31,6 +34,19 @@ macro_rules! plain_text {
             a_reconfiguration_moves_the_ports_and_updates_the_member_file,
             an_ensemble_replicates_and_survives_the_loss_of_a_server,
             an_inspector_reads_metrics,
+        );
+        tests!($shell, protections:
+            only_the_server_with_the_wrong_volume_stays_out,
+            a_member_whose_files_arrive_late_starts_again_from_them,
+            a_volume_that_is_mounted_late_stays_untouched,
+            clones_of_the_directories_admit_one_server_at_a_time,
+            a_member_remembers_its_addresses,
+        );
+        tests!($shell, ending:
+            a_stopped_server_ends_in_order,
+            a_failed_server_ends_in_order,
+            a_server_that_panics_ends_in_order,
+            a_sink_that_keeps_panicking_ends_only_its_server,
         );
     };
 }
@@ -64,11 +80,13 @@ mod on_std_with_io_threads {
 
 mod on_tokio {
     plain_text!(super::Shell::Tokio);
+    tests!(super::Shell::Tokio, ending: a_server_that_loses_its_runtime_ends_in_order);
     encrypted!(super::Shell::Tokio);
 }
 
 mod on_smol {
     plain_text!(super::Shell::Smol);
+    tests!(super::Shell::Smol, ending: a_server_that_loses_its_runtime_ends_in_order);
 
     #[test]
     fn tls_settings_are_refused() {

@@ -236,14 +236,14 @@ pub(super) async fn an_inspector_reads_metrics(shell: Shell) {
 }
 
 /// The quorum, election and client ports of a member.
-struct MemberPorts([BoundPort; 3]);
+pub(super) struct MemberPorts(pub(super) [BoundPort; 3]);
 
 impl MemberPorts {
-    fn reserve() -> MemberPorts {
+    pub(super) fn reserve() -> MemberPorts {
         MemberPorts([(); 3].map(|()| reserve_port()))
     }
 
-    fn line(&self, id: u64) -> String {
+    pub(super) fn line(&self, id: u64) -> String {
         let [quorum, election, client] = self.0.each_ref().map(BoundPort::address);
         format!(
             "server.{id}={quorum}:{}:participant;{client}",
@@ -255,7 +255,6 @@ impl MemberPorts {
         let [quorum, election, client] = self.0.each_ref().map(BoundPort::address);
         let mut settings = standalone(home);
         settings.replica.config.me = ServerId(id);
-        settings.replica.config.seed[..8].copy_from_slice(&id.to_be_bytes());
         settings.replica.members = Membership::parse(lines).unwrap();
         settings.client_address = client;
         settings.peer_listen = Some(PeerListen { quorum, election });
@@ -264,14 +263,17 @@ impl MemberPorts {
 }
 
 /// Polls until the port is open or closed, as `is_open` demands. The server has no event for that.
-async fn wait_for_port(address: SocketAddr, is_open: bool) {
+pub(super) async fn wait_for_port(address: SocketAddr, is_open: bool) {
     let mut interval = tokio::time::interval(Duration::from_millis(10));
     while TcpStream::connect(address).await.is_ok() != is_open {
         interval.tick().await;
     }
 }
 
-async fn inspect<T: Send + 'static>(server: &Server, query: fn(&replica::Replica) -> T) -> T {
+pub(super) async fn inspect<T: Send + 'static>(
+    server: &Server,
+    query: fn(&replica::Replica) -> T,
+) -> T {
     let (answer, answered) = oneshot::channel();
     let inspector = &server.inspector;
     inspector.inspect(move |replica| _ = answer.send(query(replica)));

@@ -5,8 +5,9 @@ pub(crate) mod tls;
 
 use settings::standalone;
 use shell_core::{BoundPort, Listener, PeerListen, ServerSettings};
+use std::fs;
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// A free port. While this exists, only a server of this process can take it.
 pub(crate) fn reserve_port() -> BoundPort {
@@ -29,6 +30,16 @@ pub(crate) fn serve(settings: ServerSettings) -> shell_std::Server {
     let server = shell_std::Server::spawn(settings).unwrap();
     assert!(server.wait_until_serving(settings::TIMEOUT));
     server
+}
+
+/// Hides a data directory behind another, as a mount would. Returns the one file of the other.
+pub(crate) fn mount_other_data(data: &Path) -> PathBuf {
+    let volume = data.with_extension("volume");
+    fs::create_dir_all(volume.join("vivarium-1")).unwrap();
+    fs::write(volume.join("vivarium-1/promise"), "other").unwrap();
+    fs::rename(data, data.with_extension("hidden")).unwrap();
+    fs::rename(volume, data).unwrap();
+    data.join("vivarium-1/promise")
 }
 
 pub(crate) fn framed(body: &[u8]) -> Vec<u8> {

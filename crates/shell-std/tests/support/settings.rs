@@ -31,7 +31,6 @@ fn config() -> Config {
         connections_per_ip_max: 0,
         segment_bytes: 1 << 20,
         four_letter_words: FourLetterWords::All,
-        seed: [3; 32],
         ..Config::new(ServerId(1))
     }
 }
