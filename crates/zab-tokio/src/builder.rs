@@ -3,7 +3,7 @@
 use crate::changes::{AnyDepth, Feed, FeedLimits};
 use crate::driver::{self, Channels, Event};
 use crate::handle::Shared;
-use crate::lifecycle::Lifecycle;
+use crate::lifecycle::{InUse, Lifecycle, NodeThread};
 use crate::network::{Listeners, Network};
 use crate::notice::{self, Notify};
 use crate::requests::Requests;
@@ -26,6 +26,7 @@ pub(crate) const STACK_BYTES: usize = 64 << 20;
 #[must_use]
 pub struct Builder {
     settings: Settings,
+    keeps_seed: bool,
     directory: PathBuf,
     when_missing: WhenMissing,
     listen: Option<MemberAddress>,
@@ -50,6 +51,7 @@ impl Builder {
         settings.reports_changes = true;
         Builder {
             settings,
+            keeps_seed: false,
             directory: directory.into(),
             when_missing: WhenMissing::Create,
             listen: None,
@@ -84,6 +86,13 @@ impl Builder {
     /// Changes timeouts, limits and other [`Settings`].
     pub fn settings(mut self, change: impl FnOnce(&mut Settings)) -> Builder {
         change(&mut self.settings);
+        self
+    }
+
+    /// Uses [`Settings::seed`] as it is, for a reproducible test. By default, each start mixes
+    /// fresh randomness into it. Clusters that begin with equal seeds cannot tell their data apart.
+    pub fn keep_seed(mut self) -> Builder {
+        self.keeps_seed = true;
         self
     }
 
@@ -142,11 +151,14 @@ impl Builder {
     ///
     /// # Panics
     /// Outside a tokio runtime with I/O and timers enabled.
-    pub async fn start<M>(self) -> Result<Handle<M>, StartError>
+    pub async fn start<M>(mut self) -> Result<Handle<M>, StartError>
     where
         M: StateMachine<Command: Clone + Send, Reply: Send> + 'static,
     {
-        let (transport, id) = (self.transport()?, self.settings.me);
+        if !self.keeps_seed {
+            self.settings.seed = self.settings.seed.map(|byte| byte ^ rand::random::<u8>());
+        }
+        let (transport, id) = (self.transport().await?, self.settings.me);
         let address = self.listen.as_ref().or(self.settings.members.get(&id));
         let listeners = Listeners::bind(address.ok_or(StartError::NoAddress(id))?).await?;
 
@@ -174,21 +186,33 @@ impl Builder {
             lifecycle: Lifecycle(lifecycle),
         }));
 
-        let ((started, recovered), ports_in_use) = (oneshot::channel(), stopped.clone());
+        let _status = channels.status.sender.clone();
+        let ports_in_use = Arc::new(InUse { _status, stopped });
+        let in_use = Arc::clone(&ports_in_use);
+        let (started, recovered) = oneshot::channel();
+        let ((to_task, ended), (to_drop, ended_blocking)) =
+            (oneshot::channel(), std::sync::mpsc::channel());
         let (settings, directory, missing) = (self.settings, self.directory, self.when_missing);
         thread::Builder::new()
             .name(format!("zab-node-{id}"))
             .stack_size(STACK_BYTES)
-            .spawn(move || driver::run(settings, directory, missing, channels, started, &stopped))
+            .spawn(move || {
+                let stopped = &in_use.stopped;
+                driver::run(settings, directory, missing, channels, started, stopped);
+                drop((in_use, to_drop, to_task));
+            })
             .map_err(StartError::Thread)?;
         recovered.await.expect("the thread catches panics")?;
 
+        let to_node = events.clone();
+        let thread = NodeThread {
+            stop: Box::new(move || drop(to_node.send(Event::RuntimeGone))),
+            ended: (ended, ended_blocking),
+            _in_use: ports_in_use,
+        };
         let report = Box::new(move |event| drop(events.send(Event::Link(event))));
         let network = Network::new(transport, report, &self.notify);
-        tokio::spawn(async move {
-            network.run(listeners, dials_received).await;
-            drop(ports_in_use);
-        });
+        thread.spawn_with(network.run(listeners, dials_received));
         Ok(handle)
     }
 
@@ -206,10 +230,11 @@ impl Builder {
         Ok(Wal::refound(&mut disk, self.settings.me)?)
     }
 
-    fn transport(&self) -> Result<Transport, StartError> {
+    async fn transport(&self) -> Result<Transport, StartError> {
         #[cfg(feature = "tls")]
-        if let Some(options) = &self.tls {
-            return Ok(Transport::tls(options)?);
+        if let Some(options) = self.tls.clone() {
+            let read = tokio::task::spawn_blocking(move || Transport::tls(&options)).await;
+            return Ok(read.map_err(|error| StartError::Thread(error.into()))??);
         }
         Ok(Transport::Plain)
     }

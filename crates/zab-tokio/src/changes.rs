@@ -146,7 +146,7 @@ impl<M: StateMachine> Changes<M> {
                 self.next += missed;
                 Ok(Change::Lagged { missed })
             }
-            Err(_) => Err(self.lifecycle.stopped().await),
+            Err(_) => Err(self.lifecycle.released().await),
         }
     }
 }

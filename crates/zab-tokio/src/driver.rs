@@ -31,6 +31,7 @@ pub(crate) enum Event {
     Link(LinkEvent),
     Disk(DiskReport),
     ShutDown,
+    RuntimeGone,
 }
 
 /// The node's side of its channels. Dropping it disconnects the handles and the network.
@@ -82,7 +83,8 @@ pub(crate) fn run<M>(
         let node = Node::<M>::start(settings, &mut disk, clock.now())?;
         let events = channels.events.clone();
         let threads = DiskThreads::start(&disk, move |it| drop(events.send(Event::Disk(it))));
-        Ok((node, disk, threads.map_err(StartError::Thread)?))
+        let threads = threads.map_err(StartError::Thread)?;
+        Ok((node, disk, threads.finish_on_drop()))
     };
     let (node, files, disk) = match catch_panic(recover).unwrap_or_else(|panic| Err(panic.into())) {
         Ok(recovered) => recovered,
@@ -201,7 +203,7 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
                 self.step(Input::Bytes { link, bytes });
             }
             Event::Link(LinkEvent::Closed(link)) => self.on_closed(link),
-            Event::Link(LinkEvent::RuntimeGone) => return Err(StopReason::RuntimeGone),
+            Event::RuntimeGone => return Err(StopReason::RuntimeGone),
             Event::Disk(DiskReport::Done { id, bytes }) if id == FreeSpace::TASK => {
                 if let Some(free) = FreeSpace::read(&bytes) {
                     self.step(Input::DiskFull(free));

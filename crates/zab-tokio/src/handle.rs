@@ -114,7 +114,7 @@ impl<M: StateMachine> Handle<M> {
         self.call(|done| Action::Reconfigure(id, None, done)).await
     }
 
-    /// The node's status, and its later changes. The channel closes when the node stops.
+    /// The node's status, and its later changes. The channel closes with [`Handle::stopped`].
     ///
     /// The node updates the value, so do not hold a borrow of it for long. [`Status::applied`] and
     /// [`Status::lag`] are always current, but wake the receiver at most ten times a second.
@@ -132,9 +132,10 @@ impl<M: StateMachine> Handle<M> {
         )
     }
 
-    /// Waits until the node has stopped, for any reason.
+    /// Waits until the node has stopped, for any reason, and its directory and ports are free.
+    /// Calls fail with [`Error::Stopped`] earlier, so that they do not wait for a hung disk.
     pub async fn stopped(&self) -> StopReason {
-        self.0.lifecycle.stopped().await
+        self.0.lifecycle.released().await
     }
 
     /// Stops the node, and waits until its directory and its ports are free. Requests under way get
@@ -147,7 +148,6 @@ impl<M: StateMachine> Handle<M> {
     /// case too.
     pub async fn shutdown(&self) -> Result<(), StopReason> {
         let _ = self.0.events.send(Event::ShutDown);
-        self.0.lifecycle.released().await;
         let reason = self.stopped().await;
         if matches!(reason, StopReason::ShutDown) {
             return Ok(());
@@ -168,7 +168,7 @@ impl<M: StateMachine> Handle<M> {
         place.on_answered();
         match answer {
             Ok(result) => result,
-            Err(_) => Err(self.stopped().await.into()),
+            Err(_) => Err(self.0.lifecycle.reason().await.into()),
         }
     }
 }

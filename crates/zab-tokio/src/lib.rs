@@ -23,6 +23,7 @@ pub use error::{Error, StartError, StopReason};
 pub use handle::Handle;
 pub use members::{Members, ParseError, parse_address};
 pub use notice::Notice;
+pub use serde;
 pub use status::Status;
 pub use zab_node;
 pub use zab_node::{

@@ -19,7 +19,6 @@ pub(crate) enum LinkEvent {
     Connected(LinkId),
     Bytes(LinkId, Vec<u8>, OwnedSemaphorePermit),
     Closed(LinkId),
-    RuntimeGone,
 }
 
 pub(crate) type Report = Box<dyn Fn(LinkEvent) + Send + Sync>;

@@ -4,9 +4,10 @@ use crate::link::{self, LinkEvent, Report, SocketEnd};
 use crate::notice::{Notify, Throttled};
 use crate::stream::{Stream, Transport};
 use crate::{Notice, StartError};
+use socket2::SockRef;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Shutdown, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
@@ -33,8 +34,19 @@ pub(crate) struct Dial {
 }
 
 pub(crate) struct Listeners {
-    quorum: TcpListener,
-    election: TcpListener,
+    quorum: Listener,
+    election: Listener,
+}
+
+/// Is shut down when it is dropped. Closing it is not enough: a program that another thread is
+/// starting shares it until its `exec`, and would keep the port in use.
+struct Listener(TcpListener);
+
+impl Drop for Listener {
+    fn drop(&mut self) {
+        // Not every system can shut down a listener.
+        let _ = SockRef::from(&self.0).shutdown(Shutdown::Both);
+    }
 }
 
 pub(crate) struct Network {
@@ -56,15 +68,15 @@ impl Listeners {
 
     async fn accept(&self) -> (PeerPort, io::Result<(TcpStream, SocketAddr)>) {
         tokio::select! {
-            accepted = self.quorum.accept() => (PeerPort::Quorum, accepted),
-            accepted = self.election.accept() => (PeerPort::Election, accepted),
+            accepted = self.quorum.0.accept() => (PeerPort::Quorum, accepted),
+            accepted = self.election.0.accept() => (PeerPort::Election, accepted),
         }
     }
 }
 
-async fn bind(host: &str, port: u16) -> Result<TcpListener, StartError> {
+async fn bind(host: &str, port: u16) -> Result<Listener, StartError> {
     let listener = TcpListener::bind((host, port)).await;
-    listener.map_err(|source| StartError::Listen {
+    listener.map(Listener).map_err(|source| StartError::Listen {
         host: host.to_owned(),
         port,
         source,
@@ -202,13 +214,6 @@ impl Network {
             address.to_socket_addrs().map(Iterator::collect)
         });
         found.await?
-    }
-}
-
-/// The last task is gone. That only reaches a running node if the runtime has dropped the tasks.
-impl Drop for Network {
-    fn drop(&mut self) {
-        (self.report)(LinkEvent::RuntimeGone);
     }
 }
 

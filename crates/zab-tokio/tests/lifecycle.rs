@@ -139,6 +139,42 @@ fn a_node_stops_with_its_last_handle_or_its_runtime() {
 }
 
 #[test]
+fn the_directory_and_the_ports_are_free_once_the_owner_knows_of_the_end() {
+    let assert_free = |cluster: &Cluster| {
+        let data = cluster.home.path().join("0");
+        wal_fs::DataDirectories::open_read_only(&data, &data).unwrap();
+        std::net::TcpListener::bind(("127.0.0.1", cluster.address(0).quorum_port)).unwrap();
+    };
+    for watches_status in [false, true] {
+        let cluster = Cluster::new(1);
+        let _without_its_runtime = run(cluster.start(0));
+        assert_free(&cluster);
+        run(async {
+            let node = cluster.start(0).await;
+            node.submit(Command::Panic).await.unwrap_err();
+            let mut status = node.status();
+            match watches_status {
+                true => while status.changed().await.is_ok() {},
+                false => drop(node.stopped().await),
+            }
+            assert_free(&cluster);
+            assert_eq!(status.borrow().leader, None);
+        });
+    }
+}
+
+#[test]
+fn clusters_with_one_seed_share_a_history_id_only_on_request() {
+    let history = |change: fn(zab_tokio::Builder) -> zab_tokio::Builder| {
+        let cluster = Cluster::new(1);
+        run(cluster.start_all(|it| change(it.settings(|it| it.seed = [1; 32]))));
+        std::fs::read(cluster.home.path().join("0/vivarium-1/history")).unwrap()
+    };
+    assert_ne!(history(|it| it), history(|it| it));
+    assert_eq!(history(|it| it.keep_seed()), history(|it| it.keep_seed()));
+}
+
+#[test]
 fn a_start_says_what_is_wrong() {
     run(async {
         let cluster = Cluster::new(1);

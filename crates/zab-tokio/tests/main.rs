@@ -11,6 +11,7 @@ mod directories;
 mod encoding;
 mod lifecycle;
 mod members;
+mod readme;
 #[cfg(feature = "tls")]
 mod tls;
 
