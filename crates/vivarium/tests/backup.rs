@@ -89,6 +89,46 @@ fn a_restore_undoes_deletions_and_changes() {
     other.server.stop();
 }
 
+/// The procedure in `docs/upgrades.md`.
+#[test]
+fn a_restore_into_new_directories_ends_a_shared_history_id() {
+    use shell_std::{Config, DataDirectories, Server, ServerId, ServerSettings, WhenMissing};
+    let embedded = |home: &TestDir, keeps_seed, command: &[&str]| {
+        let directories = DataDirectories::open(&home.data(), &home.data(), WhenMissing::Create);
+        let mut settings = ServerSettings::new(Config::new(ServerId(1)), directories.unwrap());
+        settings.client_address = ([127, 0, 0, 1], 0).into();
+        (settings.keeps_seed, settings.replica.config.segment_bytes) = (keeps_seed, 1 << 20);
+        let server = Server::spawn(settings).unwrap();
+        assert!(server.wait_until_serving(std::time::Duration::from_secs(60)));
+        let output = shell_ok(&server.client_address().to_string(), command);
+        server.stop().unwrap();
+        output
+    };
+    let history_id = |home: &TestDir| {
+        let (_, out, error) = run(&["inspect", &text(&home.data())]);
+        let output = out + &error;
+        let line = output.lines().find(|line| line.contains("history "));
+        line.expect(&output).to_owned()
+    };
+    let [old, twin, new] = [(); 3].map(|()| TestDir::new());
+    embedded(&old, true, &["create", "/app", "kept"]);
+    embedded(&twin, true, &["ls", "/"]);
+    embedded(&old, false, &["ls", "/"]);
+    assert_eq!(history_id(&old), history_id(&twin));
+
+    let file = text(&old.path().join("backup.viv"));
+    assert_eq!(
+        run(&["backup", "--from", &text(&old.data()), &file]).0,
+        Some(0)
+    );
+    let mut zk = AdminServer::start(&new);
+    let (code, output) = zk.run_admin("restore", &[&file]);
+    assert_eq!(code, Some(0), "{output}");
+    zk.server.stop();
+    assert_eq!(embedded(&new, false, &["get", "/app"]), "kept\n");
+    assert_ne!(history_id(&new), history_id(&twin));
+}
+
 /// A writer stores an increasing counter in ten znodes in turn, so a consistent backup has ten
 /// consecutive numbers.
 #[tokio::test]
