@@ -8,6 +8,8 @@
 pub(crate) mod http;
 pub(crate) mod members;
 
+use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::unistd::Pid;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
@@ -195,6 +197,11 @@ impl Process {
         let command = format!("kill -{name} {}", self.pid());
         let status = Command::new("sh").args(["-c", &command]).status().unwrap();
         assert!(status.success());
+        if name == "STOP" {
+            // The other threads keep running until one has been scheduled to take the signal.
+            let pid = Pid::from_raw(self.pid().cast_signed());
+            waitpid(pid, Some(WaitPidFlag::WUNTRACED)).unwrap();
+        }
     }
 }
 
