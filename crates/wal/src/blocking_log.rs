@@ -73,8 +73,9 @@ impl<D: Disk> BlockingLog<D> {
             ..WalConfig::with_repair(OWNER, Repair::Nobody)
         };
         let mut snapshot = SnapshotBytes::default();
-        let (wal, found) = Wal::recover(config, &mut disk, random, &mut snapshot)
+        let (mut wal, found) = Wal::recover(config, &mut disk, random, &mut snapshot)
             .map_err(LogError::of_recovery)?;
+        wal.expect_snapshot(found.base.as_ref().map_or(0, |(id, _)| id.bytes));
         let mut end = found.base.map(|(_, meta)| meta).unwrap_or_default();
         for record in &found.records {
             extend(&mut end, record);
@@ -146,6 +147,7 @@ impl<D: Disk> BlockingLog<D> {
     /// When the disk fails or is full.
     pub fn snapshot(&mut self, state: &[u8]) -> Result<(), LogError<D::Error>> {
         self.check_usable()?;
+        self.wal.expect_snapshot(as_u64(state.len()));
         if self.end.zxid == Zxid::ZERO {
             self.begin_epoch();
         }
@@ -230,9 +232,10 @@ impl<D: Disk> BlockingLog<D> {
     /// Whether `bytes` of log leave room for the last snapshot plus an eighth of the later entries.
     fn has_room_for(&self, bytes: u64) -> bool {
         let last = self.wal.newest_snapshot().map_or(0, |(id, _)| id.bytes);
-        let snapshot = last + (self.bytes_since_snapshot() + bytes) / 8;
-        // Two more segments may be allocated first, each with an eighth of the free space.
-        let needed = bytes + snapshot + snapshot / 3 + SLACK_BYTES;
+        let growth = (self.bytes_since_snapshot() + bytes) / 8;
+        // Two more segments may be allocated first. Each takes an eighth of what is free beside a
+        // snapshot like the last.
+        let needed = bytes + last + growth + growth / 3 + SLACK_BYTES;
         self.wal.free_bytes().is_none_or(|free| free >= needed)
     }
 

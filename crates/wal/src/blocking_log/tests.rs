@@ -176,6 +176,21 @@ fn a_full_volume_can_be_compacted() {
 }
 
 #[test]
+fn a_state_of_nearly_half_the_volume_leaves_room_for_entries() {
+    let state = vec![2; (4 << 20) * 43 / 100];
+    let mut log = open_volume(MemoryDisk::default(), 4 << 20);
+    for round in 0..4 {
+        if round == 2 {
+            log = open_volume(log.into_disk().disk, 4 << 20);
+        }
+        log.snapshot(&state).unwrap();
+        let error = core::iter::repeat_with(|| log.append(&[1; 5000])).find_map(Result::err);
+        assert_eq!(error, Some(LogError::Full));
+        assert!(log.bytes_since_snapshot() > 10_000, "{round}");
+    }
+}
+
+#[test]
 fn a_full_log_continues_once_space_is_freed() {
     let mut log = open_volume(MemoryDisk::default(), 200_000);
     while log.append(&[1; 1000]).is_ok() {}

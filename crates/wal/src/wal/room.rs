@@ -300,6 +300,11 @@ impl Wal {
         self.issue_next();
     }
 
+    /// Makes new segments leave room for a snapshot of this size.
+    pub(crate) fn expect_snapshot(&mut self, bytes: u64) {
+        self.room.state_bytes = bytes;
+    }
+
     /// Asks the disks for their free space.
     pub(crate) fn measure_again(&mut self) {
         for directory in [Directory::Log, Directory::Data] {
