@@ -11,8 +11,8 @@ use zk_types::{ServerId, mutant};
 /// The cause of a wait and its remedy, as a sentence about "this server".
 pub fn advice(need: &Need, unreachable: &[ServerId]) -> String {
     let cause = cause(need, unreachable);
-    // That reason begins with its own cause, and names these servers later.
-    if matches!(need, Need::NotWhole { .. }) {
+    // These reasons begin with their own cause.
+    if matches!(need, Need::NotWhole { .. } | Need::Restart) {
         return cause;
     }
     if unreachable.is_empty() || mutant!("unreachable-servers-not-named", false, true) {
@@ -30,8 +30,8 @@ pub fn advice(need: &Need, unreachable: &[ServerId]) -> String {
 pub fn advice_for_defect(defect: &dyn Display) -> String {
     format!(
         "{defect}, so this server runs without its data, and has changed nothing. First check that its disks are \
-         mounted, that `dataDir` and `dataLogDir` are right, and that any copy has finished: it starts from its \
-         files once they are whole"
+         mounted, that `dataDir` and `dataLogDir` are right, and that any copy has finished. If it goes on \
+         waiting once its files are back, restart it"
     )
 }
 
@@ -120,10 +120,11 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
             limit >> 20
         ),
         Need::NotWhole { defect, besides, .. } => format!(
-            "{}. Otherwise it needs a leader: {}",
+            "{}. If they are lost, it needs a leader: {}",
             advice_for_defect(defect),
             advice(besides, unreachable)
         ),
+        Need::Restart => "its files have changed since it started, so it must start again to use them".into(),
         Need::Space => "the leader's data does not fit beside the `replaced-*` files, which may hold writes that no other \
              server has; enlarge the volume, or move those files to another disk and restart this server"
             .into(),

@@ -146,8 +146,7 @@ pub enum Input<'a> {
 
 /// Everything that a server asks of its shell. Outputs are carried out in order.
 ///
-/// A shell ignores variants that it does not know: new ones only serve features that the shell has
-/// not enabled.
+/// `docs/writing-a-shell.md` says which of them a shell must handle.
 #[derive(Clone, Debug)]
 #[must_use]
 #[non_exhaustive]
@@ -226,8 +225,7 @@ pub enum Output {
         /// The change.
         update: FileUpdate,
     },
-    /// Append a task to its disk queue, and carry it out with [`DiskTask::run`]. If it fails for any
-    /// reason but lack of space, stop the server.
+    /// Append a task to its disk queue, and follow the rules on [`DiskTask`].
     Disk(DiskTask),
     /// Stop the server: its log cannot advance until this directory has space, and the other
     /// members can go on without it. Follows an [`Input::DiskFull`].
@@ -257,7 +255,7 @@ pub enum Output {
     /// As [`Output::Disk`]. Only [`crate::Replica::poll_vectored`] returns it.
     DiskVectored(VectoredTask),
     /// Stop the server, and start it again: its files were not whole, and have changed. Follows an
-    /// [`Input::DiskDone`].
+    /// [`Input::DiskDone`]. Until then it writes nothing, and its notices ask for a restart.
     Restart,
 }
 

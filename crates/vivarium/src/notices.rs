@@ -281,6 +281,11 @@ impl EventFormatter {
                 (Level::Error, text)
             }
             Notice::NotWhole(defect) => (Level::Warn, replica::advice_for_defect(defect)),
+            Notice::RestartNeeded => (Level::Info, replica::advice(&replica::Need::Restart, &[])),
+            Notice::DefaultSeed => (
+                Level::Warn,
+                "has the default seed; give it a random one".into(),
+            ),
             Notice::FilesSetAside { prefix } => {
                 let text = format!(
                     "set its log and snapshots aside as `{prefix}*` in their directories; delete these files when you no \

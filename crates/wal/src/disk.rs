@@ -153,8 +153,37 @@ pub(crate) const SCRUB_TASK: u64 = 1 << 62;
 /// The ID of a task that repeats recovery's verdict.
 pub(crate) const VERDICT_TASK: TaskId = TaskId(1 << 61);
 
-/// One operation for a lane. A failed one is not reported back: the server stops, and recovery
-/// decides. The exception is [`DiskTask::may_fail`].
+/// One operation for a lane. These rules hold whether the task comes from a [`crate::Wal`], a
+/// `zab_node::Node` or a `replica::Replica`.
+///
+/// 1. **Order.** Run the tasks of each [`Lane`] one after the other. Lanes may run in parallel.
+/// 2. **Running.** Call [`DiskTask::run`]. If your storage cannot block, carry out
+///    [`op`](Self::op) yourself; see below for the difference.
+/// 3. **Answers.** If the task has an [`id`](Self::id), report it with the bytes that it returned.
+///    An ID needs all 64 bits.
+/// 4. **A failed read** is answered without bytes, and is [no reason to stop](Self::may_fail).
+/// 5. **A full disk.** Keep the task at the head of its lane, and retry it. Report the
+///    [`FreeSpace`](crate::FreeSpace) after each attempt, and run the tasks that
+///    [may overtake it](Self::take_one_that_may_pass), because they free space. To stop instead is
+///    safe too.
+/// 6. **Any other failure** is not reported: run no further task, stop, and recover. Never retry a
+///    failed sync, because it may then succeed without the data.
+/// 7. **Ownership.** Keep others out of the directories until the last task has ended. If a volume
+///    is mounted over one of them after the first write, do not write to that volume.
+///
+/// `wal_fs::DiskThreads` follows these rules on real files.
+///
+/// # Files that return
+///
+/// A log that started without some of its files (see [`crate::Wal::defect`]) looks for them from
+/// time to time, and once more before it first writes. No [`DiskOp`] can list a directory, so it
+/// issues a read of zero bytes for which [`DiskTask::is_verdict`] is true.
+///
+/// - [`DiskTask::run`] then checks all files as recovery did, and returns a hash of the result.
+/// - If you carry out the read, the answer is empty. The log then uses ordinary reads to check its
+///   metadata, the files that it missed, and the names that it is about to write. So it overwrites
+///   no file that has returned, but only a restart notices a segment or a snapshot that was
+///   repaired in place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskTask {
     /// The lane.
@@ -166,15 +195,12 @@ pub struct DiskTask {
 }
 
 impl DiskTask {
-    /// Whether this task of a log with a [`crate::Wal::defect`] reads all files again. Its
-    /// operation is an empty read, with which the log assumes that nothing has changed.
+    /// Whether this task looks for [files that have returned](DiskTask#files-that-return).
     pub fn is_verdict(&self) -> bool {
         self.id == Some(VERDICT_TASK)
     }
 
-    /// Whether this is a read of [`crate::Wal::scrub`]. It should bypass caches. If it fails,
-    /// complete it without bytes: the file is then treated as corrupt, and the server keeps
-    /// running.
+    /// Whether this is a read of [`crate::Wal::scrub`]. It should bypass caches.
     pub fn is_scrub(&self) -> bool {
         matches!(self.op, DiskOp::Read { .. }) && self.id.is_some_and(|id| id.0 & SCRUB_TASK != 0)
     }

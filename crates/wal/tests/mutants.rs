@@ -39,6 +39,7 @@ fn mutants_of_recovery_are_found() {
     );
     assert_killed(
         &[
+            "empty-verdict-trusted",
             "outdated-manifest-trusted",
             "returned-files-ignored",
             "unreadable-history-is-none",
@@ -46,6 +47,7 @@ fn mutants_of_recovery_are_found() {
         ],
         &[
             not_whole::files_that_are_not_whole_are_only_read_and_the_defect_names_one,
+            not_whole::plain_operations_notice_missing_files_and_metadata_that_return,
             not_whole::files_that_return_before_the_first_write_are_not_set_aside,
             unreadable::a_bad_block_costs_the_vote_if_and_only_if_it_may_cost_a_record,
         ],

@@ -7,7 +7,7 @@ use crate::support::harness::{Harness, config, recover};
 use crate::support::model::txn;
 use crate::support::rng::Rng;
 use wal::{Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Replacement, Settled, Ticket, Wal};
-use zk_types::{Epoch, Promise, Standing, Zxid};
+use zk_types::{Chain, Epoch, Promise, Record, RecordBody, Standing, Zxid};
 
 const HISTORY: &[u8] = b"our history";
 const OFFERED: Promise = Promise {
@@ -200,6 +200,84 @@ pub(crate) fn files_that_return_before_the_first_write_are_not_set_aside() {
         });
         assert_eq!(wal.poll_replacement(), Some(Replacement::Outdated));
         assert_eq!(wal.poll_settled(), None);
+    }
+}
+
+/// Accepts an epoch with a shell that knows nothing of verdicts.
+fn accept_with_plain_operations(wal: &mut Wal, disk: &mut MemDisk) -> Option<Replacement> {
+    wal.write_promise(Ticket(1), OFFERED);
+    wal.flush();
+    while let Some(task) = wal.poll_task() {
+        if wal.defect().is_some() {
+            assert_eq!(
+                wal.poll_replacement(),
+                None,
+                "a restart leaves no task behind"
+            );
+        }
+        let answer = disk.run(&task.op).unwrap();
+        if let Some(id) = task.id {
+            wal.try_on_done(id, answer).unwrap();
+        }
+    }
+    wal.poll_replacement()
+}
+
+#[test]
+pub(crate) fn plain_operations_notice_missing_files_and_metadata_that_return() {
+    let (whole, _) = member();
+    for (mut disk, name) in mistakes() {
+        let is_repaired_in_place = name == "log." && disk.files() == whole.files();
+        let (mut wal, ..) = recover(&config(), &mut disk);
+        let mut disk = whole.clone();
+        let replacement = accept_with_plain_operations(&mut wal, &mut disk);
+        if !is_repaired_in_place {
+            assert_eq!(replacement, Some(Replacement::Outdated), "{name}");
+            assert!(contents(&disk) == contents(&whole), "{name}");
+        }
+    }
+}
+
+#[test]
+fn plain_operations_overwrite_no_single_file_that_returns() {
+    let (whole, _) = member();
+    for (disk, name) in mistakes() {
+        let mut returning = contents(&whole);
+        returning
+            .retain(|(file, _)| !file.name.starts_with("spare.") && !file.name.ends_with(".tmp"));
+        for (file, bytes) in returning {
+            let mut disk = disk.clone();
+            let (mut wal, ..) = recover(&config(), &mut disk);
+            disk.replace(&file, bytes.clone());
+            accept_with_plain_operations(&mut wal, &mut disk);
+            let is_kept =
+                |(now, kept): &(File, Vec<u8>)| now.name.ends_with(&file.name) && *kept == bytes;
+            assert!(contents(&disk).iter().any(is_kept), "{name}: {file}");
+        }
+    }
+}
+
+#[test]
+fn plain_operations_rejoin_if_nothing_returns() {
+    for (mut disk, name) in mistakes() {
+        let (mut wal, ..) = recover(&config(), &mut disk);
+        wal.repeat_verdict();
+        accept_with_plain_operations(&mut wal, &mut disk);
+        assert_eq!(
+            wal.poll_settled(),
+            Some(Settled::Written(Ticket(1))),
+            "{name}"
+        );
+        let zxid = Zxid::marker(OFFERED.accepted);
+        let marker = Record::new(Chain::default(), zxid, Zxid::ZERO, RecordBody::Marker);
+        wal.try_append(Ticket(2), marker.clone()).unwrap();
+        run(&mut wal, &mut disk, |disk, task| {
+            let mut crashed = disk.crash(Crash::Torn, &mut Rng::new(1), Some(&task.op));
+            assert_eq!(recover(&config(), &mut crashed).0.defect(), None, "{name}");
+        });
+        assert_eq!(recover(&config(), &mut disk).1.records, [marker]);
+        let could_return = |file: &File| file.name.starts_with("log.00000000");
+        assert!(!disk.files().iter().any(could_return), "{name}");
     }
 }
 

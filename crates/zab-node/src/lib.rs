@@ -17,7 +17,7 @@ pub use node::{
 };
 pub use wal::{
     Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Lane, MemoryDisk, RecoveryError,
-    RefoundError, TaskId, Wal,
+    RefoundError, TaskId, Wal, check_disk,
 };
 pub use zab_core::{HistoryId, LearnerState, LearnerSummary, LinkId, Role, Summary};
 pub use zk_types::{Instant, MemberAddress, ServerId, Zxid};

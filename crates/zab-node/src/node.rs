@@ -67,6 +67,8 @@ pub struct Node<M: StateMachine> {
     wall_clock: Option<(Instant, Duration)>,
     /// The deadline of an [`Input::ShutDown`].
     shutdown: Option<Instant>,
+    /// When the shell counts as having ignored an [`Output::Restart`].
+    restart_by: Option<Instant>,
     work: VecDeque<Work>,
     outputs: VecDeque<Output<M::Reply>>,
     is_stopped: bool,
@@ -116,6 +118,7 @@ impl<M: StateMachine> Node<M> {
         let dialled_count = self.links.close_all();
         self.drain_links();
         let mut next = Node::start_after(dialled_count, settings, disk, now)?;
+        self.outputs.retain(|it| !matches!(it, Output::Stop(_)));
         self.outputs.append(&mut next.outputs);
         next.outputs = core::mem::take(&mut self.outputs);
         next.wall_clock = self.wall_clock;
@@ -186,6 +189,7 @@ impl<M: StateMachine> Node<M> {
             term: Term::default(),
             wall_clock: None,
             shutdown: None,
+            restart_by: None,
             work: VecDeque::new(),
             outputs: findings.map(Output::Notice).collect(),
             is_stopped: false,
@@ -227,6 +231,11 @@ impl<M: StateMachine> Node<M> {
             }
             Input::RemoveMember { id, server } => {
                 self.forward(id, Proposal::RemoveMember(server), 0);
+            }
+            Input::Timeout if self.restart_by.is_some_and(|at| at <= now) => {
+                self.restart_by = None;
+                let (zxid, reason) = (Zxid::ZERO, notice::RESTART.into());
+                self.stop(Output::Stop(UnknownCommand { zxid, reason }));
             }
             _ if self.is_stopped => {}
             Input::WallClock(time) => self.wall_clock = Some((now, time)),
@@ -281,7 +290,7 @@ impl<M: StateMachine> Node<M> {
             (!self.backlog.is_empty()).then_some(self.now),
         ];
         let next = deadlines.into_iter().flatten().min();
-        next.filter(|_| !self.is_stopped)
+        next.filter(|_| !self.is_stopped).or(self.restart_by)
     }
 
     /// This node's copy of the state. It holds committed commands only, but may be stale: see
@@ -577,6 +586,10 @@ impl<M: StateMachine> Node<M> {
             store::Effect::Restart => {
                 // The node has never served, so it has sent none of these.
                 self.fail_retried(u64::MAX, RequestError::NoLeader);
+                self.notify(Notice::Waiting(
+                    self.links.waiting_for(self.now, Need::Restart),
+                ));
+                self.restart_by = Some(self.now + self.settings.peer_timeout);
                 self.stop(Output::Restart);
             }
             store::Effect::BaseWritten { .. } => unreachable!("a node begins no base"),

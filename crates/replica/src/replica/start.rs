@@ -297,6 +297,9 @@ impl Replica {
             restoring: Restoring::NOTHING,
             compat: super::compat::Queues::default(),
         };
+        if replica.config.seed == [0; 32] {
+            replica.notify(Notice::DefaultSeed);
+        }
         if !migrate_from.is_empty() && !is_migrating {
             replica.notify(Notice::Migration(Migration::Forgettable));
         }

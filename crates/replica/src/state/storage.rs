@@ -250,7 +250,10 @@ impl State {
                 store::Effect::OldFilesSetAside { prefix, .. } => {
                     self.emit(Output::Notice(Notice::FilesSetAside { prefix }));
                 }
-                store::Effect::Restart => self.emit(Output::Restart),
+                store::Effect::Restart => {
+                    self.emit(Output::Notice(Notice::RestartNeeded));
+                    self.emit(Output::Restart);
+                }
                 store::Effect::ReplacedFilesKept { prefix } => {
                     self.emit(Output::Notice(Notice::ReplacedFilesKept { prefix }));
                 }

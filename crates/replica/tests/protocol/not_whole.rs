@@ -3,9 +3,10 @@
 use crate::reconfig::{reconfig, server_line, write};
 use crate::stale_members::membership;
 use crate::support::*;
-use replica::io::Input;
-use wal::{Directory, File, FreeSpace};
-use zk_types::Standing;
+use replica::io::{Input, Output};
+use replica::{Config, Need, Notice, Replica};
+use wal::{Directory, Disk, File, FreeSpace};
+use zk_types::{Instant, ServerId, Standing};
 
 fn in_log(name: &str) -> File {
     File {
@@ -58,6 +59,43 @@ fn servers_name_the_missing_file_and_start_from_their_files_when_it_returns() {
         let replica = ensemble.replica(index);
         assert!(replica.waiting().is_none() && replica.tree().stat("/kept").is_some());
     }
+}
+
+/// Runs a server without peers, as a shell for 0.1.4 would, and returns its notices.
+fn run_in_an_old_shell(server: &mut Replica, disk: &mut MemoryDisk) -> Vec<Notice> {
+    let mut notices = Vec::new();
+    for now in (0..200).map(|ticks| Instant::ZERO + TICK * ticks) {
+        let mut inputs = vec![Input::BatchEnd, Input::Timeout];
+        loop {
+            while let Some(output) = server.poll() {
+                if let Output::Disk(task) = output {
+                    let bytes = disk.run(&task.op).expect("the disk works");
+                    inputs.splice(..0, task.id.map(|id| Input::DiskDone { id, bytes }));
+                } else if let Output::Notice(notice) = output {
+                    notices.push(notice);
+                }
+            }
+            let Some(input) = inputs.pop() else { break };
+            server.step(now, wall(now), input);
+        }
+    }
+    notices
+}
+
+#[test]
+fn a_shell_that_sets_no_seed_and_ignores_a_restart_is_told_of_both() {
+    let whole = stopped().copy_of_disk(0);
+    let mut disk = whole.clone();
+    disk.files.remove(&in_log("promise"));
+    let mut settings = replica::Settings::from(Config::new(ServerId(1)));
+    settings.members = membership(&[1, 2, 3], &[]);
+    let server = Replica::start(settings, &mut disk, Instant::ZERO, wall(Instant::ZERO));
+    let mut disk = whole.clone();
+    let notices = run_in_an_old_shell(&mut server.expect("it starts"), &mut disk);
+    assert!(disk == whole);
+    assert!(notices.contains(&Notice::DefaultSeed) && notices.contains(&Notice::RestartNeeded));
+    let asks = |it: &&Notice| matches!(it, Notice::Waiting { need, .. } if *need == Need::Restart);
+    assert!(notices.iter().filter(asks).count() > 1, "{notices:?}");
 }
 
 #[test]

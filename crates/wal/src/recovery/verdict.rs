@@ -19,7 +19,7 @@ use super::walk::{Log, LogScanner, ScannedLog};
 use super::{Finding, RecoveryError};
 use crate::defect::{Defect, Problem};
 use crate::format::{history, manifest, names};
-use crate::{DataIdentity, Disk, DiskOp, DiskTask, SnapshotSink, Unread, WalConfig};
+use crate::{DataIdentity, Disk, DiskTask, SnapshotSink, Unread, WalConfig};
 use alloc::vec::Vec;
 use xxhash_rust::xxh3::xxh3_64;
 use zk_types::{Epoch, ServerId, mutant};
@@ -187,13 +187,14 @@ impl<E> Verdict<E> {
         promised.unwrap_or_default().max(self.last_epoch())
     }
 
-    /// A hash of all that a server which is not whole takes from its files, and of their names.
-    /// Which reads fail may vary, so the defect itself is left out.
-    pub(super) fn summary<D: Disk>(&self, access: &Access<'_, D>) -> u64 {
+    /// A hash that changes if a start would now go differently. It covers the files' names and
+    /// owner, the promise, the history, and whether there is a defect. Which reads fail may vary,
+    /// so the defect itself is left out.
+    pub(super) fn summary<D: Disk>(&self, access: &Access<'_, D>, owner: ServerId) -> u64 {
         let mut bytes = alloc::vec![u8::from(self.defect(access).is_some())];
         let promised = self.promised.map_or(0, |(sequence, _)| sequence);
         let history = self.history.as_ref().map_or(0, |(sequence, _)| *sequence);
-        for number in [self.identity.storage_id, promised, history] {
+        for number in [owner.0, self.identity.storage_id, promised, history] {
             bytes.extend(number.to_be_bytes());
         }
         for file in access.files.keys().filter(|it| names::parse(it).is_some()) {
@@ -204,16 +205,13 @@ impl<E> Verdict<E> {
 }
 
 impl DiskTask {
-    /// Carries the task out. Prefer this to [`Disk::run`], which cannot repeat a verdict.
+    /// Carries the task out, and returns the bytes of its answer.
     ///
     /// # Errors
     /// Those of the disk.
     pub fn run<D: Disk>(&self, disk: &mut D) -> Result<Vec<u8>, D::Error> {
-        if self.is_verdict()
-            && let DiskOp::Read { offset: server, .. } = self.op
-        {
-            let summary = repeat(disk, ServerId(server));
-            return Ok(summary.unwrap_or_default().to_be_bytes().to_vec());
+        if self.is_verdict() {
+            return Ok(repeat(disk).unwrap_or_default().to_be_bytes().to_vec());
         }
         disk.run(&self.op)
     }
@@ -221,11 +219,12 @@ impl DiskTask {
 
 /// Repeats the verdict, and returns its [`Verdict::summary`]. Unused directories and errors have
 /// none, and so differ from every verdict.
-fn repeat<D: Disk>(disk: &mut D, me: ServerId) -> Option<u64> {
-    let config = WalConfig::with_repair(me, crate::Repair::Peers);
+fn repeat<D: Disk>(disk: &mut D) -> Option<u64> {
+    let config = WalConfig::with_repair(ServerId(0), crate::Repair::Peers);
     let mut access = Access::new(disk, config.read_bytes).ok()?;
-    let verdict = examine(&mut access, me, &mut Unread).ok()??;
-    Some(verdict.summary(&access))
+    let owner = owner::named(&mut access).ok()?;
+    let verdict = examine(&mut access, owner, &mut Unread).ok()??;
+    Some(verdict.summary(&access, owner))
 }
 
 /// Loads the base and reads the log in parallel, starting at the zxid in the newest snapshot's

@@ -9,16 +9,19 @@
 use super::Wal;
 use super::work::InFlight;
 use crate::disk::VERDICT_TASK;
-use crate::format::names;
-use crate::{Defect, Directory, DiskOp, DiskTask, Lane, Misuse, TaskId};
+use crate::format::{names, slots};
+use crate::{Defect, Directory, DiskOp, DiskTask, File, Lane, Misuse, TaskId};
 use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::vec::Vec;
-use zk_types::{ServerId, mutant};
+use xxhash_rust::xxh3::xxh3_64;
+use zk_types::mutant;
 
 /// The renaming's last sync of each directory, which reports its free space.
 const LOG_MEASURED: TaskId = TaskId(VERDICT_TASK.0 + 1);
 const REPLACED: TaskId = TaskId(VERDICT_TASK.0 + 2);
+/// The read of the first [`Sample`]. The others follow.
+const FIRST_SAMPLE: u64 = VERDICT_TASK.0 + 3;
 
 /// What has become of files that were not whole; see [`Wal::poll_replacement`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,17 +38,33 @@ pub enum Replacement {
     },
 }
 
+/// How a file began when the log was opened. It stands in for a verdict that the shell cannot run.
+#[derive(Clone, Debug)]
+pub(crate) struct Sample {
+    file: File,
+    hash: u64,
+}
+
+impl Sample {
+    /// `start` has the first [`slots::FILE_BYTES`] of the file, or none if it is missing.
+    pub(crate) fn new(file: File, start: &[u8]) -> Sample {
+        let hash = xxh3_64(start);
+        Sample { file, hash }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct OldFiles {
     defect: Defect,
     /// Of the verdict from which the log was built.
     summary: u64,
+    samples: Vec<Sample>,
     prefix: String,
     /// The operations that rename the old files and create new ones.
     plan: Vec<DiskOp>,
     stage: Stage,
-    /// The verdicts that were issued and have not ended.
-    verdicts: u32,
+    /// The verdicts and reads of samples that were issued and have not ended.
+    checks: u32,
     tasks: VecDeque<DiskTask>,
 }
 
@@ -58,14 +77,20 @@ enum Stage {
 }
 
 impl OldFiles {
-    pub(crate) fn new(defect: Defect, summary: u64, prefix: String, plan: Vec<DiskOp>) -> Self {
+    pub(crate) fn new(
+        defect: Defect,
+        (summary, samples): (u64, Vec<Sample>),
+        prefix: String,
+        plan: Vec<DiskOp>,
+    ) -> Self {
         OldFiles {
             defect,
             summary,
+            samples,
             prefix,
             plan,
             stage: Stage::Waiting,
-            verdicts: 0,
+            checks: 0,
             tasks: VecDeque::new(),
         }
     }
@@ -74,18 +99,45 @@ impl OldFiles {
         self.tasks.pop_front()
     }
 
-    fn issue_verdict(&mut self, me: ServerId) {
-        self.verdicts += 1;
-        // `DiskTask::run` takes the server's id from the offset.
+    fn issue_verdict(&mut self) {
+        self.issue_check(VERDICT_TASK, names::identity(), 0);
+    }
+
+    fn issue_check(&mut self, id: TaskId, file: File, bytes_max: u32) {
+        self.checks += 1;
         self.tasks.push_back(DiskTask {
-            lane: Lane::Background(Directory::Log),
+            lane: Lane::Background(file.directory),
             op: DiskOp::Read {
-                file: names::identity(),
-                offset: me.0,
-                bytes_max: 0,
+                file,
+                offset: 0,
+                bytes_max,
             },
-            id: Some(VERDICT_TASK),
+            id: Some(id),
         });
+    }
+
+    /// Whether the answer shows that the files have changed; `None` if no such check is under way.
+    fn end_check(&mut self, id: TaskId, answer: &[u8]) -> Option<bool> {
+        let differs = if id == VERDICT_TASK {
+            answer != self.summary.to_be_bytes()
+        } else {
+            let index = usize::try_from(id.0.checked_sub(FIRST_SAMPLE)?).ok()?;
+            xxh3_64(answer) != self.samples.get(index)?.hash
+        };
+        self.checks = self.checks.checked_sub(1)?;
+        // If an empty answer meant that nothing has changed:
+        // 1. A server starts before its log directory is mounted. The mount follows.
+        // 2. A leader appears, and the server creates a new promise and log.
+        // 3. Those overwrite the files that have returned.
+        if id == VERDICT_TASK && answer.is_empty() {
+            mutant!("empty-verdict-trusted", return Some(false));
+            let bytes = u32::try_from(slots::FILE_BYTES).expect("metadata is small");
+            for (id, sample) in (FIRST_SAMPLE..).zip(self.samples.clone()) {
+                self.issue_check(TaskId(id), sample.file, bytes);
+            }
+        }
+        // A read that failed is empty too.
+        Some(differs && !answer.is_empty())
     }
 
     fn issue_plan(&mut self) {
@@ -117,9 +169,9 @@ impl Wal {
     /// file may arrive, and a read error may pass.
     pub fn repeat_verdict(&mut self) {
         if let Some(old) = &mut self.old_files
-            && (old.stage, old.verdicts) == (Stage::Waiting, 0)
+            && (old.stage, old.checks) == (Stage::Waiting, 0)
         {
-            old.issue_verdict(self.config.me);
+            old.issue_verdict();
         }
     }
 
@@ -142,7 +194,7 @@ impl Wal {
             && old.stage == Stage::Waiting
         {
             old.stage = Stage::LastVerdict;
-            old.issue_verdict(self.config.me);
+            old.issue_verdict();
         }
     }
 
@@ -150,17 +202,6 @@ impl Wal {
     pub(super) fn on_old_files_task(&mut self, id: TaskId, answer: &[u8]) -> Result<(), Misuse> {
         let old = self.old_files.as_mut().expect("the caller has checked");
         match (id, old.stage) {
-            (VERDICT_TASK, stage) if old.verdicts > 0 => {
-                old.verdicts -= 1;
-                let has_changed = !answer.is_empty() && answer != old.summary.to_be_bytes();
-                mutant!("returned-files-ignored", has_changed = false);
-                if has_changed && stage != Stage::Outdated {
-                    old.stage = Stage::Outdated;
-                    self.replacement = Some(Replacement::Outdated);
-                } else if (stage, old.verdicts) == (Stage::LastVerdict, 0) {
-                    old.issue_plan();
-                }
-            }
             (LOG_MEASURED, Stage::Renaming) => self.measure(answer),
             (REPLACED, Stage::Renaming) => {
                 let prefix = core::mem::take(&mut old.prefix);
@@ -170,7 +211,24 @@ impl Wal {
                 self.measure(answer);
                 self.begin();
             }
-            _ => return Err(Misuse::UnknownTask(id)),
+            (_, stage) => {
+                let has_changed = old.end_check(id, answer).ok_or(Misuse::UnknownTask(id))?;
+                mutant!("returned-files-ignored", has_changed = false);
+                if has_changed || stage == Stage::Outdated {
+                    old.stage = Stage::Outdated;
+                    // An answer that was still due would reach the log that replaces this one.
+                    self.replacement = (old.checks == 0).then_some(Replacement::Outdated);
+                } else if (stage, old.checks) == (Stage::LastVerdict, 0) {
+                    old.issue_plan();
+                    // Samples cannot cover the names of all later segments, so those skip a random
+                    // distance, beyond any segment that may have returned.
+                    if id != VERDICT_TASK {
+                        let next = &mut self.segments.next_generation;
+                        *next = next.saturating_add(1 << 32 | self.storage_id >> 32);
+                        self.segments.floor_generation = *next;
+                    }
+                }
+            }
         }
         Ok(())
     }

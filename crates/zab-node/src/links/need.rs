@@ -106,6 +106,8 @@ pub enum Need {
         /// Those servers.
         servers: Vec<ServerId>,
     },
+    /// This server's files were not whole, and have changed. It must start again.
+    Restart,
 }
 
 impl Need {
@@ -131,6 +133,7 @@ impl Need {
             Need::Space => "space",
             Need::Identity { .. } => "identity",
             Need::Handshake { .. } => "handshake",
+            Need::Restart => "restart",
         }
     }
 
@@ -173,6 +176,7 @@ impl Need {
                 defect: "`manifest` in the log directory is missing".into(),
                 besides: Box::new(Need::Majority { missing: 1 }),
             },
+            Need::Restart,
             Need::Space,
         ]
     }

@@ -172,11 +172,9 @@ pub enum Output<R> {
         /// The link.
         link: LinkId,
     },
-    /// Append a task to its disk queue. If it fails for any reason but lack of space, stop the
-    /// node.
+    /// Append a task to its disk queue, and follow the rules on [`DiskTask`].
     Disk(DiskTask),
-    /// Stop the node. It would otherwise diverge from the others, and fails all requests from now
-    /// on.
+    /// Show this error, and stop the node. It fails all requests from now on.
     Stop(UnknownCommand),
     /// A message for the log. This is the only output that may be dropped.
     Notice(Notice),
@@ -189,8 +187,8 @@ pub enum Output<R> {
     /// node.
     ShutDown,
     /// The files that were not whole have changed, and the node has stopped. Call
-    /// [`crate::Node::start_again`], or end the process and start it again. Requires that disk
-    /// tasks are carried out with [`DiskTask::run`].
+    /// [`crate::Node::start_again`], or end the process and start it again. If you do neither
+    /// within [`crate::Settings::peer_timeout`], [`Output::Stop`] follows.
     Restart,
 }
 
@@ -269,15 +267,29 @@ pub enum RequestError {
     TooDeep,
 }
 
-/// A committed command that this version of the state machine cannot decode.
+/// A committed command that this version of the state machine cannot decode. The node stops,
+/// because it would otherwise diverge from the others.
+///
+/// This is the only error on which every shell stops, so it also ends a node whose shell has ignored
+/// [`Output::Restart`]. Its message then says so.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "cannot decode the command at zxid {zxid} ({reason}); run the version of the state machine that submitted it"
-)]
 #[non_exhaustive]
 pub struct UnknownCommand {
-    /// Its place in the log.
+    /// Its place in the log, or zero if no command is the cause.
     pub zxid: Zxid,
-    /// The decoder's error.
+    /// The decoder's error, or the other cause.
     pub reason: String,
+}
+
+impl core::fmt::Display for UnknownCommand {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        let UnknownCommand { zxid, reason } = self;
+        if *zxid == Zxid::ZERO {
+            return f.write_str(reason);
+        }
+        write!(
+            f,
+            "cannot decode the command at zxid {zxid} ({reason}); run the version of the state machine that submitted it"
+        )
+    }
 }

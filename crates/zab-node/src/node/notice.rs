@@ -167,8 +167,11 @@ impl fmt::Display for Notice {
     }
 }
 
-const NOT_WHOLE: &str = "nothing was changed; check the directory's mount and path first. This node starts from \
-     its files once they are whole, or sets them aside once the others have a leader";
+const NOT_WHOLE: &str = "nothing was changed; check the directory's mount and path first. If you bring the files \
+     back and this node goes on waiting, restart it. It sets them aside once the others have a leader";
+
+pub(super) const RESTART: &str =
+    "this node's files have changed since it started, so it must start again to use them";
 
 fn advice(need: &Need) -> &'static str {
     match need {
@@ -201,6 +204,7 @@ fn advice(need: &Need) -> &'static str {
         Need::Memory { .. } => "the state has outgrown this node's memory",
         Need::Migration => "this node has yet to get the data of the cluster that it replaces",
         Need::NotWhole { .. } => NOT_WHOLE,
+        Need::Restart => RESTART,
         Need::Space => {
             "the leader's state does not fit beside the `replaced-*` files, which may hold commands that no other node \
              has; move them to another disk, and restart this node"

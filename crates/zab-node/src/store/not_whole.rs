@@ -16,6 +16,7 @@ pub(super) struct NotWhole {
     pub(super) next_verdict: Option<Instant>,
     verdicts: Backoff,
     inquiries: Backoff,
+    needs_restart: bool,
 }
 
 impl Store {
@@ -32,6 +33,9 @@ impl Store {
 
     /// The reason for a wait, if this server's files explain it better than `need`.
     pub fn explain(&self, need: Need) -> Need {
+        if self.not_whole.needs_restart {
+            return Need::Restart;
+        }
         if let Some(defect) = self.wal.defect() {
             let (defect, besides) = (defect.to_string(), Box::new(need));
             return Need::NotWhole { defect, besides };
@@ -87,7 +91,10 @@ impl Store {
                 self.not_whole = NotWhole::default();
                 self.effects.push_back(Effect::OldFilesSetAside { prefix });
             }
-            Some(Replacement::Outdated | _) => self.effects.push_back(Effect::Restart),
+            Some(Replacement::Outdated | _) => {
+                self.not_whole.needs_restart = true;
+                self.effects.push_back(Effect::Restart);
+            }
         }
     }
 }

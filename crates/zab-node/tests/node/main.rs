@@ -3,6 +3,7 @@
 
 #[path = "../../examples/kv/map.rs"]
 mod map;
+mod old_shell;
 mod property;
 mod serde_types;
 mod shared_records;

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedSender as Sender, unbounded_channel as channel};
 use tokio::task::spawn_local;
 use turmoil::net::{TcpListener, TcpStream};
-use zab_node::{Disk, Input, Instant, LinkId, MemberAddress, Node, Output, PeerPort};
+use zab_node::{Input, Instant, LinkId, MemberAddress, Node, Output, PeerPort};
 use zab_node::{RequestId, ServerId, Settings, accepted_link};
 
 enum Event {
@@ -39,6 +39,7 @@ pub(crate) async fn run(me: usize, world: Rc<RefCell<World>>) -> turmoil::Result
         };
         (ServerId(node as u64), address)
     };
+    // A simulation must repeat. A real shell draws random bytes.
     let mut seed = [0; 32];
     seed[..8].copy_from_slice(&next().to_be_bytes());
     let mut settings = Settings::new(ServerId(me as u64), (0..3).map(member), seed);
@@ -62,12 +63,16 @@ pub(crate) async fn run(me: usize, world: Rc<RefCell<World>>) -> turmoil::Result
                 Output::Send { link, bytes } => drop(links.get(&link).map(|to| to.send(bytes))),
                 Output::Close { link } => drop(links.remove(&link)),
                 Output::Disk(task) => {
-                    let bytes = world.disks[me].run(&task.op)?;
+                    let bytes = match task.run(&mut world.disks[me]) {
+                        Err(_) if task.may_fail() => Vec::new(),
+                        result => result?,
+                    };
                     let done = task
                         .id
                         .map(|id| Event::Input(Input::DiskDone { id, bytes }));
                     drop(done.map(|done| events.send(done)));
                 }
+                Output::Restart => node.start_again(&mut world.disks[me], now())?,
                 Output::Stop(error) => return Err(error.into()),
                 _ => {}
             }
