@@ -24,8 +24,10 @@ fn step(command: u8, id: i64, argument: u8) -> Step {
     let server = u64::from(argument % 3) + 1;
     match command % 16 {
         0..=2 => Step::Advance(u64::from(argument) * 5),
-        3 | 4 => Step::Track(id, (i32::from(argument) - 3) * 10),
-        5..=7 => Step::Touch(id),
+        3 => Step::Track(id, (i32::from(argument) - 3) * 10),
+        4 => Step::Extend(id, (i32::from(argument) - 3) * 10),
+        5 | 6 => Step::Touch(id),
+        7 => Step::CheckAndTouch(id),
         8 => Step::Close(id),
         9 => Step::Forget(id),
         10 | 11 => Step::Expire,
