@@ -24,11 +24,27 @@ pub(super) type OwnFiles = BTreeMap<String, OwnFile>;
 #[derive(Debug, Default)]
 pub(super) struct OwnFile {
     inode: u64,
+    /// The length when the file was last listed or closed.
+    closed_length: Option<u64>,
     /// The length, if the file was listed or allocated.
     pub(super) length: Option<u64>,
     pub(super) handle: Option<Arc<fs::File>>,
     /// Whether the file was copied back, until the scrub has reported it.
     pub(super) was_lost: bool,
+}
+
+impl OwnFile {
+    pub(super) fn close(&mut self) {
+        if let Some(handle) = self.handle.take() {
+            self.closed_length = handle.metadata().map(|it| it.len()).ok();
+        }
+    }
+
+    /// Only an open file is sure to keep its inode number: sshfs forgets it, and overlayfs may
+    /// change it at the first write.
+    fn matches(&self, inode: u64, length: u64) -> bool {
+        self.inode == inode || self.handle.is_none() && self.closed_length == Some(length)
+    }
 }
 
 impl FileDisk {
@@ -46,12 +62,13 @@ impl FileDisk {
     pub(super) fn stat_own(&self, file: &File) -> io::Result<Option<Stat>> {
         let directory = self.shared.directories.get(file.directory);
         let named = directory.stat(&file.name)?;
-        let own = self
-            .own_files(file.directory)
-            .get(&file.name)
-            .map(|own| own.inode);
+        let is_own = |named: &Stat| {
+            let files = self.own_files(file.directory);
+            (files.get(&file.name))
+                .is_some_and(|own| own.matches(named.st_ino, named.st_size.unsigned_abs()))
+        };
         match named {
-            Some(named) if Some(named.st_ino) != own => Err(other_data()),
+            Some(named) if !is_own(&named) => Err(other_data()),
             named => Ok(named),
         }
     }
@@ -63,12 +80,12 @@ impl FileDisk {
         if let Some(handle) = cached {
             return Ok((handle, true));
         }
-        let (handle, inode) = self.open_by_name(file, OFlags::empty())?;
+        let (handle, found) = self.open_by_name(file, OFlags::empty())?;
         let mut files = self.own_files(file.directory);
         limit_open_files(&mut files);
-        let own = files.get_mut(&file.name).filter(|own| own.inode == inode);
-        let is_own = own
-            .map(|own| own.handle = Some(Arc::clone(&handle)))
+        let is_own = (files.get_mut(&file.name))
+            .filter(|own| own.matches(found.ino(), found.len()))
+            .map(|own| (own.inode, own.handle) = (found.ino(), Some(Arc::clone(&handle))))
             .is_some();
         Ok((handle, is_own))
     }
@@ -83,18 +100,19 @@ impl FileDisk {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             opened => return opened,
         }
-        let (handle, inode) = self.open_by_name(file, OFlags::CREATE | OFlags::EXCL)?;
+        let (handle, created) = self.open_by_name(file, OFlags::CREATE | OFlags::EXCL)?;
         let mut files = self.own_files(file.directory);
         limit_open_files(&mut files);
         let own = files.entry(file.name.clone()).or_default();
-        (own.inode, own.handle) = (inode, Some(Arc::clone(&handle)));
+        (own.inode, own.handle) = (created.ino(), Some(Arc::clone(&handle)));
         Ok(handle)
     }
 
     /// Creates the file, or empties it.
     pub(super) fn open_empty(&self, file: &File) -> io::Result<Arc<fs::File>> {
         // An open file may have lost its name.
-        self.update(file, |own| own.handle = None);
+        self.stat_own(file)?;
+        self.update(file, OwnFile::close);
         let handle = self.open_or_create(file)?;
         if handle.metadata()?.len() > 0 {
             handle.set_len(0)?;
@@ -102,7 +120,11 @@ impl FileDisk {
         Ok(handle)
     }
 
-    fn open_by_name(&self, file: &File, flags: OFlags) -> io::Result<(Arc<fs::File>, u64)> {
+    fn open_by_name(
+        &self,
+        file: &File,
+        flags: OFlags,
+    ) -> io::Result<(Arc<fs::File>, fs::Metadata)> {
         let directories = &self.shared.directories;
         let access = match directories.is_writable {
             true => OFlags::RDWR,
@@ -113,8 +135,8 @@ impl FileDisk {
                 .get(file.directory)
                 .open(&file.name, flags | access)
         })?;
-        let inode = handle.metadata()?.ino();
-        Ok((Arc::new(handle), inode))
+        let metadata = handle.metadata()?;
+        Ok((Arc::new(handle), metadata))
     }
 
     pub(super) fn rename_own(&self, from: &File, to: &File) -> io::Result<()> {
@@ -125,7 +147,9 @@ impl FileDisk {
         let mut files = self.own_files(to.directory);
         if let Some(mut own) = files.remove(&from.name) {
             // The operator may delete files that were set aside, and expects their space back.
-            own.handle.take_if(|_| !scrub::is_metadata(&to.name));
+            if !scrub::is_metadata(&to.name) {
+                own.close();
+            }
             own.was_lost = false;
             files.insert(to.name.clone(), own);
         }
@@ -133,8 +157,8 @@ impl FileDisk {
     }
 
     pub(super) fn remove(&self, file: &File) -> io::Result<()> {
-        self.update(file, |own| own.handle = None);
         if self.stat_own(file)?.is_some() {
+            self.update(file, OwnFile::close);
             let directory = self.shared.directories.get(file.directory);
             match retry_on_intr(|| unlinkat(&directory.handle, &file.name, AtFlags::empty())) {
                 Ok(()) | Err(Errno::NOENT) => {}
@@ -158,7 +182,7 @@ impl FileDisk {
             let (inode, length) = (named.st_ino, named.st_size.unsigned_abs());
             let known = self.own_files(directory).remove(&name);
             let mut own = known.filter(|own| own.inode == inode).unwrap_or_default();
-            (own.inode, own.length) = (inode, Some(length));
+            (own.inode, own.length, own.closed_length) = (inode, Some(length), Some(length));
             files.insert(name.clone(), own);
             listed.push((File { directory, name }, length));
         }

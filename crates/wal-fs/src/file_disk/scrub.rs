@@ -26,7 +26,7 @@ pub(super) fn close_inessential(files: &mut OwnFiles) {
         segments += usize::from(is_segment);
         let is_unfinished = matches!(name.rsplit_once('.'), Some((_, "tmp")));
         if !(is_metadata(name) || is_unfinished || is_segment && segments <= 2) {
-            own.handle = None;
+            own.close();
         }
     }
 }

@@ -402,6 +402,21 @@ fn a_file_that_arrives_later_is_changed_only_after_a_listing() {
 }
 
 #[test]
+fn a_closed_file_may_get_another_inode_number() {
+    let (file, other) = (log_file("log.1"), log_file("log.2"));
+    for op in changes_of(&file, &other) {
+        let (home, mut disk) = disk();
+        write(&mut disk, &other, 0, b"ours");
+        let (from, to) = (other.clone(), file.clone());
+        disk.run(&DiskOp::Rename { from, to }).unwrap();
+        write(&mut disk, &other, 0, b"ours");
+        fs::copy(disk.path(&file), home.path().join("copy")).unwrap();
+        fs::rename(home.path().join("copy"), disk.path(&file)).unwrap();
+        assert!(disk.run(&op).is_ok(), "{op:?}");
+    }
+}
+
+#[test]
 fn putting_back_never_replaces_a_name() {
     let (_home, mut disk) = disk();
     let file = log_file("manifest");
