@@ -89,6 +89,10 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
         Need::Vote => "it has lost data, and serves clients without a vote. The vote returns by itself while at least half \
              of the voters run with their data; restart no other voter until then"
             .into(),
+        Need::OtherVoters => "it has lost data, and only a leader can give its vote back, but it knows of no other voter; \
+             if there are other voters, list them as members in `zoo.cfg`, and restart it. If they are gone for good, stop \
+             it and run `vivarium refound --accept-data-loss zoo.cfg`, which continues with what it has"
+            .into(),
         Need::Membership => "it follows the ensemble, but is not a member; add it with `vivarium members add`, or stop it".into(),
         Need::Listing { servers: refusing } => format!(
             "it is refused by {}, where the log says why. Either another process has this server's `myid`, or the \

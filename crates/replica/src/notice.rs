@@ -258,6 +258,10 @@ impl Notice {
             Rejection::NotAMember { server, .. } => {
                 format!("{why}: no line `server.{server}` names it here")
             }
+            Rejection::FormerPeer { .. } => format!(
+                "{why}. If it is one, list all members here again; otherwise add that server with \
+                 `vivarium members add`, because `reconfig -add` does not work"
+            ),
             Rejection::OtherHistory { .. } => {
                 format!("{why} (`vivarium-1` in `dataDir` and `dataLogDir`)")
             }

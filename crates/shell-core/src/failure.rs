@@ -22,7 +22,7 @@ pub enum SpawnError {
         "acknowledged data in {directory} is damaged{what}, and a server that stands alone has no \
          other copy: if it was a member of an ensemble, list the members again; otherwise put back a copy \
          of its directories, or move all files out of the log and snapshot directories to a safe place \
-         and restore a backup"
+         and restore a backup; to continue with what is left, run `vivarium refound --accept-data-loss zoo.cfg`"
     )]
     Damaged {
         /// The log directory.

@@ -9,7 +9,8 @@ pub use apache_convert::{ExportArguments, ImportArguments, InspectArguments};
 pub(crate) use arguments::default_data_dir;
 pub use arguments::{
     CertsArguments, DevArguments, InitArguments, MembersArguments, MembersCommand,
-    MigrateArguments, MigrateCommand, RefoundArguments, ServeArguments, TestbedArguments,
+    MigrateArguments, MigrateCommand, RefoundArguments, RefoundOptions, ServeArguments,
+    TestbedArguments,
 };
 pub use generate::{CompletionsArguments, ManArguments};
 pub use vivarium_backup::{AdminArguments, BackupArguments, RestoreArguments};
@@ -36,6 +37,7 @@ fn add_options(subcommand: clap::Command) -> clap::Command {
         "backup" => BackupOptions::augment_args,
         "restore" => RestoreOptions::augment_args,
         "inspect" => InspectOptions::augment_args,
+        "refound" => RefoundOptions::augment_args,
         _ => return subcommand,
     };
     let options = options(clap::Command::new("options"));
@@ -64,6 +66,7 @@ pub fn parse(mut words: Vec<OsString>) -> Result<(CommandLine, SessionOptions), 
     match name {
         "backup" => line.backup = BackupOptions::from_arg_matches(flags)?,
         "restore" => line.restore = RestoreOptions::from_arg_matches(flags)?,
+        "refound" => line.refound = RefoundOptions::from_arg_matches(flags)?,
         "inspect" => line.inspect = InspectOptions::from_arg_matches(flags)?,
         _ => {}
     }
@@ -149,6 +152,9 @@ pub struct CommandLine {
     /// More arguments of [`AnyCommand::Inspect`].
     #[arg(skip)]
     pub inspect: InspectOptions,
+    /// More arguments of [`Command::Refound`].
+    #[arg(skip)]
+    pub refound: RefoundOptions,
 }
 
 /// Every subcommand.

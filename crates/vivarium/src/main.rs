@@ -29,6 +29,9 @@ fn main() -> ExitCode {
     };
     let log = Log::new(level).with_format(cli.log_format);
     match cli.command {
+        AnyCommand::First(Command::Refound(arguments)) if cli.refound.accept_data_loss => {
+            finish(log, refound::refound_with_losses(&arguments, log))
+        }
         AnyCommand::First(command) => run(command, &session, log),
         AnyCommand::Import(arguments) if arguments.to.as_os_str().is_empty() => {
             match vivarium::import::configured(&arguments) {

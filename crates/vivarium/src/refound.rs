@@ -2,8 +2,8 @@
 
 use crate::cli::RefoundArguments;
 use crate::outcome::ServeError;
-use crate::serve::configure_all;
-use shell_std::{DataDirectories, DirectoryError, FileDisk, WhenMissing};
+use crate::serve::{Configured, configure_all};
+use shell_std::{DataDirectories, DirectoryError, DiskError, FileDisk, ServerId, WhenMissing};
 use vivarium_log::Log;
 use wal::{RefoundError, Wal};
 
@@ -12,11 +12,8 @@ use wal::{RefoundError, Wal};
 /// # Errors
 /// When the server has no data, or damaged data, still runs, or cannot be elected.
 pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError> {
-    let configured = configure_all(std::slice::from_ref(&arguments.file), &arguments.defines)?;
-    let config = configured.server;
-    for warning in configured.warnings {
-        log.line(warning.level(), warning.text);
-    }
+    let configured = configure(arguments, log)?;
+    let config = &configured.server;
     let me = config.replica.me;
     let others = config.servers.iter().filter(|line| line.id != me);
     let others: Vec<String> = others.map(|line| line.id.to_string()).collect();
@@ -26,6 +23,44 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
             arguments.file
         )));
     }
+    on_disk(&configured, log, Wal::refound)?;
+    log.info(format_args!(
+        "the data of server {me} can begin a new ensemble: run `vivarium refound` on the servers {} too; where \
+         it reports that data is missing or lost, move everything except myid out of the data directories to a \
+         safe place; then start all servers; the ensemble serves clients as soon as every server runs",
+        others.join(", ")
+    ));
+    Ok(())
+}
+
+/// As [`refound`], for a server that has lost its vote or its history id.
+///
+/// # Errors
+/// When the server's log is missing or damaged, or the server still runs or cannot be elected.
+pub fn refound_with_losses(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError> {
+    on_disk(&configure(arguments, log)?, log, Wal::refound_with_losses)?;
+    log.warn(
+        "this server can begin a new ensemble with what it has, which may be little or nothing: start it, and any \
+         other listed server with empty data directories; then check the tree, and restore a backup if writes are \
+         missing; `replaced-*` files are kept, and docs/backup.md says how to read them",
+    );
+    Ok(())
+}
+
+fn configure(arguments: &RefoundArguments, log: Log) -> Result<Configured, ServeError> {
+    let configured = configure_all(std::slice::from_ref(&arguments.file), &arguments.defines)?;
+    for warning in &configured.warnings {
+        log.line(warning.level(), &warning.text);
+    }
+    Ok(configured)
+}
+
+fn on_disk(
+    configured: &Configured,
+    log: Log,
+    refound: fn(&mut FileDisk, ServerId) -> Result<(), RefoundError<DiskError>>,
+) -> Result<(), ServeError> {
+    let (config, me) = (&configured.server, configured.server.replica.me);
     ops_core::refound::check(&configured.members, me)
         .map_err(|error| ServeError::Arguments(error.to_string()))?;
     let opened = DataDirectories::open(&config.data_dir, &config.data_log_dir, WhenMissing::Refuse);
@@ -37,13 +72,6 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
         opened => opened?,
     };
     let mut disk = FileDisk::new(directories);
-    let refounded = Wal::refound(&mut disk, me);
-    refounded.map_err(|error| error.with_paths(&|file| disk.display(file)))?;
-    log.info(format_args!(
-        "the data of server {me} can begin a new ensemble: run `vivarium refound` on the servers {} too; where \
-         it reports that data is missing or lost, move everything except myid out of the data directories to a \
-         safe place; then start all servers; the ensemble serves clients as soon as every server runs",
-        others.join(", ")
-    ));
-    Ok(())
+    let refounded = refound(&mut disk, me);
+    Ok(refounded.map_err(|error| error.with_paths(&|file| disk.display(file)))?)
 }

@@ -356,6 +356,33 @@ fn an_old_log_that_returns_after_a_rejoin_is_not_whole() {
 }
 
 #[test]
+fn snapshots_name_their_history_if_the_whole_log_is_lost() {
+    let mut harness = Harness::without_crash_checks(1);
+    harness.begin_epoch();
+    for history in [b"an earlier one", HISTORY] {
+        harness
+            .wal
+            .write_history(Ticket(u64::MAX), history.to_vec());
+        run(&mut harness.wal, &mut harness.disk, |_, _| {});
+        while harness.wal.poll_settled().is_some() {}
+        harness.append_durably(Epoch(1), txn(100, 0));
+        harness.snapshot_durably();
+    }
+    let mut disk = without(&harness.disk, |file| file.directory == Directory::Log);
+    for mut wal in [
+        rejoin(&mut disk, |_, _| {}).0,
+        recover(&config(), &mut disk).0,
+    ] {
+        assert!(wal.keeps_old_files());
+        wal.release_old_files(&|history, _| history == HISTORY);
+        assert!(!wal.keeps_old_files());
+    }
+    let mut disk = without(&harness.disk, |file| file.name == "history");
+    let (wal, _) = rejoin(&mut disk, |_, _| {});
+    assert!(!wal.keeps_old_files(), "the segments can never be released");
+}
+
+#[test]
 fn old_files_make_way_only_on_a_full_volume_and_only_once_they_are_released() {
     let (whole, _) = member();
     let end = last(&recover(&config(), &mut whole.clone()).1);

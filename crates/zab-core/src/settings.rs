@@ -43,6 +43,10 @@ pub struct Settings {
     pub ran_standalone: bool,
     /// Whether no other server relies on this one at its start. That ends when it logs members.
     pub runs_standalone: bool,
+    /// Whether an amnesiac takes its vote back if it knows of no other voter. Turn this off if
+    /// voters can be added while [`Settings::ensemble`] stays the same: the records that name them
+    /// may be among those that were lost.
+    pub readmits_itself: bool,
     /// The value of the last [`crate::io::Output::WriteHistory`], or the default. With `None`, the
     /// history gets no id.
     pub history: Option<History>,
@@ -109,6 +113,7 @@ impl Settings {
             mark: DiskMark::None,
             ran_standalone: false,
             runs_standalone: false,
+            readmits_itself: true,
             history: Some(history),
             reconfigurable: false,
             observer_masters: false,

@@ -230,6 +230,16 @@ impl Builder {
         Ok(Wal::refound(&mut disk, self.settings.me)?)
     }
 
+    /// As [`Builder::refound`], for a node that has lost its vote. Acknowledged commands may be
+    /// missing from its state; see [`Wal::refound_with_losses`].
+    ///
+    /// # Errors
+    /// When the directory is in use, or its log is missing or corrupt.
+    pub fn refound_with_losses(self) -> Result<(), StartError> {
+        let mut disk = driver::open_disk(&self.directory, WhenMissing::Refuse)?;
+        Ok(Wal::refound_with_losses(&mut disk, self.settings.me)?)
+    }
+
     async fn transport(&self) -> Result<Transport, StartError> {
         #[cfg(feature = "tls")]
         if let Some(options) = self.tls.clone() {

@@ -39,7 +39,7 @@ use crate::net::AddressChanges;
 use crate::net::Net;
 use crate::panics;
 use replica::io::Input;
-use replica::{Config, ConnId, PeerKerberosAnswer, PeerKerberosToken, Replica, StartError};
+use replica::{Config, ConnId, PeerKerberosAnswer, PeerKerberosToken, Replica};
 use sim_core::internal::{
     Clock, ConnNumber, DiskError, Domain, Micros, Noise, Queue, Rng, SECOND, Side, SimDisk,
     SocketEvent,
@@ -58,7 +58,7 @@ use sim_trace::notes::Notes;
 use sim_trace::trace::{Kind, Recorder};
 use std::collections::VecDeque;
 use std::path::PathBuf;
-use wal::{Directory, DiskOp, FreeSpace, RecoveryError, TaskId};
+use wal::{Directory, DiskOp, FreeSpace, TaskId};
 use zab_core::LinkId;
 use zk_types::Membership;
 
@@ -210,7 +210,7 @@ impl Host {
         Host {
             index,
             config: config(index, settings),
-            members: files.as_configured_at(index, &members(settings)),
+            members: files.as_configured_at(index, &members(settings, index)),
             files,
             reported: Membership::default(),
             has_initialize_file: index < settings.initialized_servers,
@@ -370,10 +370,13 @@ impl Host {
                     .excused("because the disk fails, is foreign, lacks files for a while, or is damaged beyond the budget");
                 return Ok(self.refuse(error.to_string(), cx));
             }
-            // The model's image of a disk includes what is behind an unreadable sector.
-            Err(error @ StartError::Recovery(RecoveryError::Damaged { .. }))
-                if self.config_omits_other_voters()
+            // The model's image of a disk includes what is behind an unreadable sector, and a
+            // manifest whose renaming is not durable yet.
+            Err(error)
+                if crate::advice::says_to_list_members(&error.to_string())
+                    && self.config_omits_other_voters()
                     && (self.disk.is_unreadable()
+                        || !self.disk.files().keys().any(|it| it.name == "manifest")
                         || !cx.oracles.names_another_voter(self.index, &self.disk)?) =>
             {
                 Rule::Restart.excused("because the damaged server knows no other voter");
@@ -428,15 +431,18 @@ impl Host {
         self.members.voters().any(|(id, _)| id != self.config.me)
     }
 
+    pub(crate) fn has_other_voters(&self) -> bool {
+        self.lists_other_voters() || self.config_omits_other_voters()
+    }
+
     /// Whether the config file names none of the other voters. If the disk has lost their names
     /// too, only an operator knows that the data has other copies.
     pub(crate) fn config_omits_other_voters(&self) -> bool {
         !self.lists_other_voters() && self.reported.voters().any(|(id, _)| id != self.config.me)
     }
 
-    /// After a reconfiguration the config file gets the current members, as the binary would write
-    /// them. With the original file the server might be the only voter, and bootstrap a second
-    /// ensemble.
+    /// The operator also updates the config file, as `membership.md` demands for a lost disk. An
+    /// empty server that is the only voter there would bootstrap a second ensemble.
     pub(crate) fn replace_disk(&mut self, present: Option<&Membership>, servers: usize) {
         self.disk.wipe();
         self.files.wipe();

@@ -179,6 +179,12 @@ impl Nemesis {
         let server = rng.index(cx.ensemble.hosts.len());
         let fault = match cx.env.settings.deployment.layout {
             Layout::Plain | Layout::TwoNetworks | Layout::Firewall => return,
+            Layout::Grown if cx.ensemble.members().voters().count() > 1 => return,
+            // The operator of that profile adds the members.
+            Layout::Grown if cx.env.settings.has_scripted_faults => return,
+            Layout::Grown => Fault::Reconfig {
+                roles: vec![sim_script::fault::MemberRole::Voter(1); cx.ensemble.hosts.len()],
+            },
             Layout::Names | Layout::Nat => Fault::LoseName { server },
             Layout::Wildcards => Fault::RestateMembers,
             Layout::MovingPorts => Fault::ChangePorts {

@@ -3,6 +3,7 @@
 
 use crate::fault::MemberRole;
 use crate::settings::Settings;
+use crate::settings::deployment::Layout;
 use std::net::{IpAddr, Ipv4Addr};
 use zk_types::{Membership, PeerRole, ServerId};
 
@@ -22,6 +23,9 @@ fn server_line(server: usize, role: PeerRole) -> String {
 
 /// The initial membership, which lists even a standalone server.
 pub fn listed(settings: &Settings) -> Membership {
+    if settings.deployment.layout == Layout::Grown {
+        return members_of(&[MemberRole::Voter(1)]);
+    }
     let role = |server: usize| match settings.weights.get(server) {
         _ if server >= settings.voters() => MemberRole::Observer,
         Some(weight) => MemberRole::Voter(*weight),
@@ -36,10 +40,12 @@ pub fn members_of(roles: &[MemberRole]) -> Membership {
     Membership::parse(&grouped_lines(roles, 1)).expect("the lines are well formed")
 }
 
-/// Like [`listed`], but empty for a standalone server.
-pub fn members(settings: &Settings) -> Membership {
+/// The members in a server's first config file: none for a standalone server.
+pub fn members(settings: &Settings, server: usize) -> Membership {
     if settings.servers == 1 {
         Membership::default()
+    } else if server > 0 {
+        with_others(&listed(settings), settings.servers)
     } else {
         listed(settings)
     }

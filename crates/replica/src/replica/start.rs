@@ -310,6 +310,12 @@ impl Replica {
             replica.notify(Notice::Removed);
         }
         replica.settle();
+        if replica
+            .waiting()
+            .is_some_and(|it| it.need == crate::Need::OtherVoters)
+        {
+            replica.report_waiting();
+        }
         Ok(replica)
     }
 
@@ -334,7 +340,7 @@ fn start_zab(
 ) -> Zab {
     if listed.is_empty() {
         let mut standalone = zab_settings(config, Ensemble::Standalone, false);
-        standalone.runs_standalone = true;
+        standalone.runs_standalone = settings.runs_standalone;
         standalone.sizes = settings.sizes;
         standalone.history = settings.history;
         return Zab::start(standalone, recovered, rng, now);
@@ -415,6 +421,7 @@ const STANDALONE_WINDOW_BYTES: usize = 128 << 10;
 fn zab_settings(config: &Config, ensemble: Ensemble, has_peers: bool) -> zab_core::Settings {
     let mut settings =
         zab_core::Settings::recommended(config.me, ensemble, zab_core::History::default());
+    settings.readmits_itself = false;
     settings.tick = config.tick;
     settings.init_limit = config.init_limit;
     settings.sync_limit = config.sync_limit;

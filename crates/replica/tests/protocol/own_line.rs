@@ -4,7 +4,8 @@
 use crate::reconfig::{add_voter, write};
 use crate::stale_members::membership;
 use crate::support::*;
-use replica::Need;
+use replica::{Need, Notice};
+use wal::Wal;
 use zk_types::{ServerId, Standing};
 
 /// Three stopped members. Server 1 has missed `/last`.
@@ -33,6 +34,78 @@ fn start_alone(ensemble: &mut Ensemble, index: usize) {
 
 fn start_as_member(ensemble: &mut Ensemble, index: usize) {
     start_with(ensemble, index, &[1, 2, 3]);
+}
+
+#[test]
+fn a_sole_voter_grows_by_config_files_after_its_first_run() {
+    for was_standalone in [false, true] {
+        let mut ensemble = stopped();
+        (0..3).for_each(|index| *ensemble.disk(index) = MemoryDisk::default());
+        if was_standalone {
+            start_with(&mut ensemble, 0, &[]);
+        } else {
+            start_alone(&mut ensemble, 0);
+        }
+        let mut client = connect(&mut ensemble, 0);
+        write(&mut ensemble, 0, &mut client, "/first");
+        if was_standalone {
+            start_alone(&mut ensemble, 0);
+        }
+        (0..3).for_each(|index| start_as_member(&mut ensemble, index));
+        assert_all_vote_and_have(&mut ensemble, "/first");
+    }
+}
+
+/// As [`stopped`], but server 1 was stopped on a new disk before it got its vote back.
+fn stopped_as_amnesiac() -> Ensemble {
+    let mut ensemble = stopped();
+    *ensemble.disk(0) = MemoryDisk::default();
+    (1..3).for_each(|index| start_as_member(&mut ensemble, index));
+    ensemble.launch_server(0);
+    ensemble.run_until(|it| it.replica(0).summary().durable.0 > 0);
+    assert_eq!(ensemble.replica(0).summary().standing, Standing::Amnesiac);
+    ensemble.stop_server(0);
+    (1..3).for_each(|index| ensemble.stop_server(index));
+    ensemble
+}
+
+#[test]
+fn an_amnesiac_gets_its_vote_from_a_leader_or_an_operator_and_not_from_its_list() {
+    for (listed, are_gone) in [(&[1][..], false), (&[1], true), (&[], false), (&[], true)] {
+        let mut ensemble = stopped_as_amnesiac();
+        start_with(&mut ensemble, 0, listed);
+        assert!(!ensemble.replica(0).is_serving());
+        let says_why = |it: &Notice| {
+            matches!(
+                it,
+                Notice::Waiting {
+                    need: Need::OtherVoters,
+                    ..
+                }
+            )
+        };
+        assert!(ensemble.notices(0).iter().any(says_why));
+        if are_gone {
+            ensemble.stop_server(0);
+            assert!(Wal::refound(ensemble.disk(0), ServerId(1)).is_err());
+            assert!(Wal::refound_with_losses(ensemble.disk(0), ServerId(1)).is_ok());
+            start_with(&mut ensemble, 0, listed);
+            assert!(ensemble.replica(0).is_serving());
+        } else {
+            (0..3).for_each(|index| start_as_member(&mut ensemble, index));
+            assert_all_vote_and_have(&mut ensemble, "/last");
+        }
+    }
+}
+
+#[test]
+fn an_amnesiac_that_was_refounded_by_mistake_has_no_vote_among_the_old_members() {
+    let mut ensemble = stopped_as_amnesiac();
+    assert!(Wal::refound_with_losses(ensemble.disk(0), ServerId(1)).is_ok());
+    (0..2).for_each(|index| start_as_member(&mut ensemble, index));
+    assert!(!ensemble.replica(1).is_serving());
+    start_as_member(&mut ensemble, 2);
+    assert_all_vote_and_have(&mut ensemble, "/last");
 }
 
 fn assert_all_vote_and_have(ensemble: &mut Ensemble, path: &str) {

@@ -301,6 +301,7 @@ impl Ensemble {
 
     /// The members in a server's config file, from its next start on.
     pub(crate) fn set_members(&mut self, index: usize, members: Membership) {
+        self.servers[index].config.members.clear();
         self.servers[index].members = members;
     }
 

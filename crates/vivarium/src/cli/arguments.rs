@@ -177,6 +177,16 @@ pub struct RefoundArguments {
     pub defines: Vec<String>,
 }
 
+/// More arguments of `refound`.
+#[derive(Debug, Default, Args)]
+#[non_exhaustive]
+pub struct RefoundOptions {
+    /// Continue with this server's data although acknowledged writes may be missing from it; use
+    /// this only if the data of all other servers is gone for good
+    #[arg(long)]
+    pub accept_data_loss: bool,
+}
+
 /// Arguments of `certs`.
 #[derive(Debug, Args)]
 #[non_exhaustive]

@@ -145,7 +145,7 @@ impl fmt::Display for Finding {
             }
             Finding::PromiseLost => write!(
                 f,
-                "the file `promise` is lost or outdated: this server does not vote until a leader readmits it"
+                "the file `promise` is lost or outdated: if there are other voters, this server does not vote until a leader readmits it"
             ),
             Finding::ManifestLost => {
                 write!(
@@ -176,7 +176,7 @@ pub enum RecoveryError<E> {
     /// Acknowledged records are lost, and a lone server has no peer with a copy. Nothing was
     /// changed.
     #[error(
-        "part of the data is lost or unreadable, and no other server is known to have a copy ({}); nothing was changed: check the mounts and paths first; if there are other voters, list them as members; otherwise put back a copy of both directories, or {GIVE_UP} and restore a backup",
+        "part of the data is lost or unreadable, and no other server is known to have a copy ({}); nothing was changed: check the mounts and paths first; {LIST_VOTERS}; otherwise put back a copy of both directories, or {GIVE_UP} and restore a backup",
         messages(findings)
     )]
     Damaged {
@@ -196,7 +196,7 @@ pub enum RecoveryError<E> {
     /// The data directory belongs to a log, the log directory is empty, and no peer is known.
     #[error(
         "{found} shows that this data has a log, and the log directory has none: mount the log's disk, \
-         or correct that directory's path; if the log is lost, {GIVE_UP} and restore a backup"
+         or correct that directory's path; {LIST_VOTERS}; if the log is lost, {GIVE_UP} and restore a backup"
     )]
     LogMissing {
         /// The `log-identity` file.
@@ -205,7 +205,7 @@ pub enum RecoveryError<E> {
     /// The manifest names snapshots or is lost, the data directory has none, and no peer is known.
     #[error(
         "{found} names snapshots or is corrupt, and the snapshot directory has none: mount the snapshots' \
-         disk, or correct that directory's path; if they are lost, copy `identity` from the log directory \
+         disk, or correct that directory's path; {LIST_VOTERS}; if the snapshots are lost, copy `identity` from the log directory \
          to `log-identity` in the snapshot directory, and the server starts if its log has everything"
     )]
     SnapshotsMissing {
@@ -231,8 +231,8 @@ pub enum RecoveryError<E> {
     },
     /// The identity cannot be read or derived from other files, and no peer is known.
     #[error(
-        "both copies in {file} are damaged: put that file back from a copy of this server's directories, \
-         or {GIVE_UP} and restore a backup"
+        "both copies in {file} are damaged: put that file back from a copy of this server's directories; \
+         {LIST_VOTERS}; otherwise {GIVE_UP} and restore a backup"
     )]
     IdentityDamaged {
         /// The file.
@@ -316,13 +316,16 @@ fn log_files() -> &'static str {
 }
 
 /// The rest of the message of [`RecoveryError::IdentityMissing`].
+/// This comes before [`GIVE_UP`]: an empty server that lists no other voter begins a second ensemble.
+const LIST_VOTERS: &str = "if there are other voters, list them as members";
+
 fn without_identity(found: &File) -> String {
     if found.name.ends_with(names::IMPORT_IN_PROGRESS) {
         return "shows that an import has not finished, so the data is incomplete: run the import again".into();
     }
     format!(
         "exists, but the file `identity` is missing: put that file back from a copy of this server's \
-         directories, or {GIVE_UP} and restore a backup"
+         directories; {LIST_VOTERS}; otherwise {GIVE_UP} and restore a backup"
     )
 }
 

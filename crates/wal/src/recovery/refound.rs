@@ -63,7 +63,7 @@ impl<E> RefoundError<E> {
 /// See [`crate::Wal::is_new`].
 pub(crate) fn is_new<D: Disk>(disk: &mut D, me: ServerId) -> Result<bool, RecoveryError<D::Error>> {
     let ran_standalone = Wal::claim(disk, me)?;
-    match recover_intact(disk, me) {
+    match recover_intact(disk, me, Losses::Refused) {
         Ok((_, found)) => {
             let mut records = found.records.iter();
             Ok(ran_standalone
@@ -76,24 +76,36 @@ pub(crate) fn is_new<D: Disk>(disk: &mut D, me: ServerId) -> Result<bool, Recove
     }
 }
 
+/// Whether the operator wants to go on with data that may lack acknowledged records.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Losses {
+    Refused,
+    Accepted,
+}
+
 /// See [`crate::Wal::refound`].
-pub(crate) fn refound<D: Disk>(disk: &mut D, me: ServerId) -> Result<(), RefoundError<D::Error>> {
+pub(super) fn refound<D: Disk>(
+    disk: &mut D,
+    me: ServerId,
+    losses: Losses,
+) -> Result<(), RefoundError<D::Error>> {
     let is_standalone = Wal::claim(disk, me)?;
     let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
     let server = match owner::find(&mut access, me)? {
         Owner::Named(found) | Owner::Proven(found) => found.server,
         Owner::Nobody | Owner::Unknown { .. } => me,
     };
-    let (opened, found) = recover_intact(disk, server)?;
+    let (opened, found) = recover_intact(disk, server, losses)?;
     let promise = later_promise(found.promise.accepted, Standing::Fresh);
     // Another member's data counts as standalone data from here on, which any id may claim. As this
     // server's own data, it would make the server a member if the old ensemble still exists:
     // 1. A and B commit a write. B then gets C's directory, which lacks the write.
     // 2. B meets the member C, takes that log for its own, and votes.
     // 3. B and C elect a leader without the write.
+    // The same holds for this server's own data after a loss.
     // This one write decides. After a crash, the next start or `refound` changes the owner.
     let is_repeated = is_standalone && found.promise.standing == Standing::Fresh;
-    let payload = if server == me && !is_repeated {
+    let payload = if server == me && !is_repeated && losses == Losses::Refused {
         promise::encode(promise)
     } else {
         promise::encode_standalone(promise)
@@ -131,6 +143,7 @@ pub(super) fn replace_lost_promise<D: Disk>(
 fn recover_intact<D: Disk>(
     disk: &mut D,
     me: ServerId,
+    losses: Losses,
 ) -> Result<(Opened, Recovered), RefoundError<D::Error>> {
     let config = WalConfig {
         snapshots_kept: WalConfig::SNAPSHOTS_KEPT_MAX,
@@ -142,6 +155,11 @@ fn recover_intact<D: Disk>(
     };
     // The files are read once. A second reading could differ, and would escape these checks.
     let promised = verdict.promised;
+    if losses == Losses::Accepted {
+        // Opening a damaged log would cut it, and destroy the records after the damage.
+        refuse_losses(&mut access, &mut verdict, &Unread)?;
+        return Ok(open_whole(access, &config, verdict, promised)?);
+    }
     let may_vote = promised.is_some_and(|(_, it)| is_intact(it.standing));
     if may_vote || verdict.mismatch.is_some() {
         // This error says what is missing.

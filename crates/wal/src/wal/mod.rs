@@ -69,6 +69,8 @@ pub struct Wal {
     promise_sequence: u64,
     history_sequence: u64,
     recovered_history: Vec<u8>,
+    /// The latest history, until it is copied with a snapshot.
+    uncopied_history: Vec<u8>,
     is_standalone: bool,
     history: History,
     segments: Segments,
@@ -143,6 +145,7 @@ impl Wal {
             manifest_sequence: opened.manifest_sequence,
             promise_sequence: opened.promise_sequence,
             history_sequence: opened.history_sequence,
+            uncopied_history: opened.recovered_history.clone(),
             recovered_history: opened.recovered_history,
             is_standalone: false,
             history: opened.history,
@@ -272,6 +275,7 @@ impl Wal {
     /// # Panics
     /// A longer value panics when it is issued.
     pub fn write_history(&mut self, ticket: Ticket, payload: Vec<u8>) {
+        self.uncopied_history.clone_from(&payload);
         self.queue.push_back(Work::History { ticket, payload });
     }
 

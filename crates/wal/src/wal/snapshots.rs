@@ -267,7 +267,7 @@ impl Wal {
         self.write_local(offset, footer);
         self.snapshots.recycled_bytes = 0;
         self.snapshots.completing = Some(id.bytes);
-        let ops = sync_and_rename(names::snapshot_unfinished(), id);
+        let ops = self.complete(names::snapshot_unfinished(), id);
         self.issue_background(
             ops,
             Background::SnapshotComplete {
@@ -369,10 +369,8 @@ impl Wal {
             self.settled.push_back(Settled::InstallFailed(ticket));
             return;
         }
-        self.issue_background(
-            sync_and_rename(names::staged(), id),
-            Background::StagedComplete(ticket),
-        );
+        let ops = self.complete(names::staged(), id);
+        self.issue_background(ops, Background::StagedComplete(ticket));
         self.snapshots.completing = Some(id.bytes);
         self.snapshots.finished = Zxid::ZERO;
         self.undo.keeps_first_records = false;
@@ -540,6 +538,18 @@ impl Wal {
             bytes,
         };
         self.issue_background(alloc::vec![write], written);
+    }
+
+    /// The operations that finish a snapshot. The history comes first, so that its copy is never
+    /// older than a snapshot.
+    fn complete(&mut self, unfinished: File, id: SnapshotId) -> Vec<DiskOp> {
+        let history = core::mem::take(&mut self.uncopied_history);
+        let copy = (!history.is_empty())
+            .then(|| crate::format::history::write_copy(self.storage_id, &history));
+        copy.into_iter()
+            .flatten()
+            .chain(sync_and_rename(unfinished, id))
+            .collect()
     }
 }
 

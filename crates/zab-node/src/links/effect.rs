@@ -114,6 +114,16 @@ pub enum Rejection {
         /// The name of this server's history.
         own: String,
     },
+    /// This server runs alone, and the peer has data of the same ensemble.
+    #[error(
+        "server {server} is not a member of this ensemble, but has its data: this server was started alone, which \
+         may be a mistake, and a former peer's joining would make that permanent"
+    )]
+    #[non_exhaustive]
+    FormerPeer {
+        /// The peer.
+        server: ServerId,
+    },
 }
 
 impl From<&str> for Rejection {

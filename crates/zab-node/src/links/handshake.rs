@@ -272,6 +272,8 @@ impl Links {
         let (server, is_logged) = (sender, !self.has_configured_members());
         Err(if sender != self.me && self.members.get(sender).is_some() {
             Rejection::NotAVoter { server, is_logged }
+        } else if self.admits_non_members && self.is_former_peer(handshake) {
+            Rejection::FormerPeer { server }
         } else {
             Rejection::NotAMember { server, is_logged }
         })

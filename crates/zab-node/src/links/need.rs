@@ -108,6 +108,9 @@ pub enum Need {
     },
     /// This server's files were not whole, and have changed. It must start again.
     Restart,
+    /// This server has lost its vote, and knows of no other voter whose leader could give it back.
+    /// They must be listed. If they are gone for good, see [`wal::Wal::refound_with_losses`].
+    OtherVoters,
 }
 
 impl Need {
@@ -134,6 +137,7 @@ impl Need {
             Need::Identity { .. } => "identity",
             Need::Handshake { .. } => "handshake",
             Need::Restart => "restart",
+            Need::OtherVoters => "other-voters",
         }
     }
 
@@ -158,6 +162,7 @@ impl Need {
             Need::Snapshot,
             Need::CatchUp { leader },
             Need::Vote,
+            Need::OtherVoters,
             Need::Membership,
             Need::Listing {
                 servers: servers.clone(),

@@ -136,7 +136,7 @@ impl Links {
     /// grow.
     #[inline]
     pub fn take_due_report(&mut self, now: Instant) -> bool {
-        let is_due = self.wait.due <= now && !self.mesh.is_empty();
+        let is_due = self.wait.due <= now;
         if is_due {
             self.wait.due = now + self.wait.pause;
             self.wait.pause = (self.wait.pause * 2).min(self.wait.tick * LONGEST_TICKS);
@@ -236,6 +236,10 @@ impl Links {
     /// What a server without a link to a leader needs. A refusal is the reason only if the other
     /// peers cannot help.
     fn need(&self, peers: &Peers, own: &Summary, quorum: &QuorumRule) -> Need {
+        let has_lost_vote = matches!(own.standing, Standing::Damaged | Standing::Amnesiac);
+        if has_lost_vote && quorum.voters().iter().eq([self.me]) && peers.leader().is_none() {
+            return Need::OtherVoters;
+        }
         let refusal = peers.refusal();
         if self.observes() {
             return refusal.unwrap_or(Need::Leader);

@@ -205,6 +205,10 @@ fn advice(need: &Need) -> &'static str {
         Need::Migration => "this node has yet to get the data of the cluster that it replaces",
         Need::NotWhole { .. } => NOT_WHOLE,
         Need::Restart => RESTART,
+        Need::OtherVoters => {
+            "this node has lost data, and only a leader can give its vote back; list the other members, and restart it. \
+             If they are gone for good, stop it, and call `refound_with_losses` to continue with what it has"
+        }
         Need::Space => {
             "the leader's state does not fit beside the `replaced-*` files, which may hold commands that no other node \
              has; move them to another disk, and restart this node"

@@ -61,6 +61,7 @@ pub(super) fn recover<D: Disk>(
         loader,
         member: (copies != Copies::Nowhere).then_some(config.me),
         listed_version,
+        lists_other_voters: copies == Copies::Elsewhere,
         found: Cell::new(None),
     };
     let (wal, recovered) = Wal::recover(config, disk, new_storage_id, &mut sink)?;
@@ -84,6 +85,7 @@ struct VoterCheckingSink<'l> {
     member: Option<ServerId>,
     /// The version of a configuration file that names no other voter.
     listed_version: u64,
+    lists_other_voters: bool,
     /// The newest members that were read, if they include another voter.
     found: Cell<Option<Membership>>,
 }
@@ -111,7 +113,16 @@ impl SnapshotSink for VoterCheckingSink<'_> {
 
     fn has_other_voters(&self, log: &[Record]) -> bool {
         let mut newest = self.loader.members().cloned().unwrap_or_default();
-        for record in log {
+        // A proposed list must not take the place of the configured one: the server would count
+        // its quorums alone, although it may never be committed. A server that was the only voter
+        // is safe, because the others can have a leader without it only after that commit.
+        let committed = log.iter().map(|record| record.committed_upto).max();
+        let needs_commit = self.lists_other_voters;
+        zk_types::mutant!("proposed-members-replace-the-listed", needs_commit = false);
+        for record in log
+            .iter()
+            .filter(|it| !needs_commit || Some(it.zxid) <= committed)
+        {
             keep_newer_members(&mut newest, record);
         }
         // What can be read may be outdated:

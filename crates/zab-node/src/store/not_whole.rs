@@ -59,7 +59,9 @@ impl Store {
         }
         if let Some(leader) = links.leader_outline() {
             self.wal.release_old_files(&|history, last| {
-                let id = history::decode(history).id();
+                let history = history::decode(history);
+                // No leader has the writes of a standalone run, whatever their zxids.
+                let id = history.id().filter(|_| !history.has_standalone_writes());
                 id.is_some_and(|id| leader.has_committed(id, last))
             });
         }

@@ -223,7 +223,7 @@ impl Ensemble {
         server: usize,
         env: &Environment,
     ) -> Result<(), Violation> {
-        if env.settings.deployment.layout == Layout::Plain {
+        if let Layout::Plain | Layout::Grown = env.settings.deployment.layout {
             return Ok(());
         }
         let host = &self.hosts[server];

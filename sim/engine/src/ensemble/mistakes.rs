@@ -82,11 +82,13 @@ impl Ensemble {
 
     pub(crate) fn has_target(&self, server: usize, harm: Harm) -> bool {
         let host = &self.hosts[server];
-        if let Harm::Unmounted { .. } = harm {
+        if let Harm::Unmounted { only: Some(_) } = harm {
+            return host.has_other_voters();
+        }
+        if let Harm::Unmounted { only: None } = harm {
             // Empty directories alone are a consistent earlier copy: a new installation.
             return host.lists_other_voters()
-                && (harm != Harm::Unmounted { only: None }
-                    || self.oracles.has_other_member(server, self.hosts.len()));
+                && self.oracles.has_other_member(server, self.hosts.len());
         }
         !struck(harm, &host.disk.files(), &self.mistakes.copies[server]).is_empty()
     }

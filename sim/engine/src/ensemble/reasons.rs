@@ -107,7 +107,10 @@ impl Ensemble {
         let running = || self.hosts.iter().filter_map(Host::replica);
         let peer = |id: &ServerId| running().find(|it| it.config().me == *id);
         let leader = own.summary().vote.and_then(|vote| peer(&vote.leader));
-        let has_plain_addresses = env.settings.deployment.layout == Layout::Plain;
+        let has_plain_addresses = matches!(
+            env.settings.deployment.layout,
+            Layout::Plain | Layout::Grown
+        );
         let agrees = |id: &ServerId| {
             let has_same_list = |it: &Replica| it.known_members() == own.known_members();
             has_plain_addresses && members.get(me).is_some() && peer(id).is_some_and(has_same_list)
@@ -148,6 +151,10 @@ impl Ensemble {
                 let reached = |id| peer(&id).filter(|_| is_healed && has_redialled && agrees(&id));
                 let others = Vec::from_iter(others.map(|id| reached(id).map(has_leader)));
                 return Ok(refute_all_members(&others));
+            }
+            Need::OtherVoters => {
+                let has_vote = matches!(own.summary().standing, Standing::Fresh | Standing::Member);
+                (has_vote, "it has a vote")
             }
             Need::Refounding { .. } => {
                 let is_quorum = is_quorum_of(intact.into_iter(), members);

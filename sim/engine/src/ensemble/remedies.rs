@@ -1,6 +1,7 @@
 //! An operator who reads the message of a waiting server, and does what it says.
 
 use super::Ensemble;
+use crate::advice::says_to_list_members;
 use crate::environment::Environment;
 use crate::host::Host;
 use replica::Replica;
@@ -32,6 +33,20 @@ pub(super) fn doubts_address(replica: &Replica, peer: ServerId) -> bool {
 }
 
 impl Ensemble {
+    /// Lists the members in the config file of each running server that asks for that.
+    pub(crate) fn list_members_if_advised(&mut self, env: &mut Environment) {
+        let servers = self.hosts.len();
+        for server in 0..servers {
+            let host = &mut self.hosts[server];
+            let asks = |replica| says_to_list_members(&message(replica));
+            if host.replica().is_some_and(asks) {
+                host.list_members(self.oracles.write_file(server), servers);
+                env.count("operator: members listed as advised");
+                self.restart(server, env);
+            }
+        }
+    }
+
     /// Runs the procedure with `vivarium refound` if every voter asks for it, and returns whether
     /// it did. The history of a run cannot go on without a committed write, so some disk must still
     /// have them all.

@@ -65,6 +65,7 @@ impl Files {
                 Layout::Names | Layout::Nat => vec![at(0).name()],
                 Layout::TwoNetworks => vec![at(0).ip().to_string(), at(1).ip().to_string()],
                 Layout::Plain
+                | Layout::Grown
                 | Layout::Wildcards
                 | Layout::Firewall
                 | Layout::MovingPorts

@@ -156,7 +156,7 @@ fn refused_mount(fault: &Fault, cx: &mut Handle<'_>) -> Result<Option<Unmounted>
         Mount::Data => Directory::Data,
         Mount::Log => Directory::Log,
     };
-    let runs = cx.ensemble.hosts[server].lists_other_voters()
+    let runs = cx.ensemble.hosts[server].has_other_voters()
         && cx.ensemble.may_make_mistake(server, cx.env)?;
     Ok((!runs).then_some(Unmounted::Directory(directory)))
 }

@@ -139,7 +139,7 @@ impl Operator {
             Ok(()) if Wal::is_new(&mut disk.clone(), me).is_ok_and(|is_new| !is_new) => {
                 Ok(Some(disk))
             }
-            Ok(()) | Err(_) if disk.failed().is_some() => Ok(None),
+            Ok(()) | Err(_) if disk.failed().is_some() || disk.has_lost_directory() => Ok(None),
             Ok(()) => Err(Rule::Refound.violated("the result counts as a new disk".to_owned())),
             Err(error) => {
                 let name = server_name(server);

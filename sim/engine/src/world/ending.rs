@@ -97,6 +97,7 @@ impl World {
         let now = self.env.queue.now();
         let elapsed = now - self.ending.healed_at;
         if elapsed > self.init_and_sync_timeout() {
+            self.ensemble.list_members_if_advised(&mut self.env);
             self.ensemble.name_wildcard_leader(&mut self.env);
             self.ensemble.correct_ports_of_non_members(&mut self.env);
         }

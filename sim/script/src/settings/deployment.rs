@@ -34,4 +34,6 @@ pub enum Layout {
     Copy,
     /// One volume is started at another address, and the other servers' files are corrected later.
     Move,
+    /// As `Plain`, but the first server begins alone, with only its own line, and the others join.
+    Grown,
 }

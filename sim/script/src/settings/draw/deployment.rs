@@ -7,13 +7,24 @@ use crate::settings::security::PeerAuth;
 use crate::settings::{MemberLists, Settings};
 
 impl Settings {
+    pub(super) fn begin_with_one_server(&mut self) {
+        self.deployment.layout = Layout::Grown;
+        self.reconfigures = true;
+    }
+
     /// Behind a firewall no server changes its role, because the firewall's rules would have to
     /// change with it.
     pub(super) fn add_deployment(&mut self, seed: u64) {
         use Layout::{Copy, Firewall, Move, MovingPorts, Names, Nat, TwoNetworks, Wildcards};
         let rng = &mut Substream::Deployment.rng(seed);
         self.deployment.is_writable = rng.percent(60);
-        if self.servers < 2 || self.faults.is_empty() || !rng.percent(25) {
+        if self.servers < 2 || self.faults.is_empty() {
+            return;
+        }
+        if !rng.percent(25) {
+            if self.reconfigures && rng.percent(25) {
+                self.begin_with_one_server();
+            }
             return;
         }
         let layout = rng.pick(&[

@@ -250,7 +250,7 @@ const MECHANISMS: &[Mechanism] = &[
         name: "addresses",
         defaults_percent: 60,
         faults: &[ProcessCrash, Partition, Wipe, SlowFileWrites, NameChanged, ConnectHangs, Reconfig],
-        applies: |it| it.deployment.layout != Layout::Plain,
+        applies: |it| !matches!(it.deployment.layout, Layout::Plain | Layout::Grown),
         adjust: |_| {},
         patterns: &[],
     },
@@ -276,6 +276,14 @@ const MECHANISMS: &[Mechanism] = &[
         faults: &[IsolateLeader, LeaderPause],
         applies: |it| it.voters() >= 3 && it.probes.is_none() && !it.requires_auth && it.failover_timeout.is_some(),
         adjust: add_lock_holders,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "the first server of a grown ensemble",
+        defaults_percent: 50,
+        faults: &[PromiseLoss, CrashAtFile, CrashAtEffect, CrashStorm, LostSegment, EmptyMount, HiddenFiles, Reconfig],
+        applies: |it| it.servers == 3 && it.deployment.layout == Layout::Grown && !it.deployment.is_writable,
+        adjust: |it| it.faults_end *= 2,
         patterns: &[],
     },
 ];

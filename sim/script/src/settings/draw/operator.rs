@@ -27,6 +27,9 @@ impl Settings {
             // The data fills a good part of this, so a copy or an old backup may not fit.
             self.memory_limits = vec![rng.log_uniform(8_000, 40_000); self.servers];
         }
+        if self.reconfigures && self.servers > 1 && rng.percent(20) {
+            self.begin_with_one_server();
+        }
         // The operator's actions are faults too.
         self.has_scripted_faults = true;
     }
