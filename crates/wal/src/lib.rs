@@ -31,6 +31,8 @@ pub use free_space::FreeSpace;
 pub use memory_disk::{MemoryDisk, MemoryDiskError};
 pub use misuse::Misuse;
 pub use recovery::{Archive, Finding, FoundError, Recovered, RecoveryError, RefoundError, Span};
+#[doc(hidden)]
+pub use recovery::{Evidence, Loss, Opening};
 pub use segment_reader::{NoSegment, SegmentReader};
 pub use settled::{Repair, Settled, Ticket, WalConfig};
 pub use snapshot::{

@@ -1,9 +1,37 @@
 //! The API of earlier releases.
+#![expect(deprecated, reason = "released names stay")]
 
 use crate::links::Links;
-use crate::store::{Copies, Loader, SnapshotPolicy, Store};
+use crate::store::{Listed, Loader, SnapshotPolicy, Store};
 use wal::{Disk, Recovered, RecoveryError, WalConfig};
 use zab_core::Zab;
+use zk_types::{Membership, ServerId};
+
+/// Where there may be copies of the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[deprecated(note = "use `Store::open_listed`")]
+pub enum Copies {
+    /// Nowhere: the server is standalone.
+    Nowhere,
+    /// On the voters that the log names: the configuration file names no other voter.
+    WhereTheLogSays,
+    /// On other voters.
+    Elsewhere,
+}
+
+impl Copies {
+    /// For the server `me`, whose configuration file lists these members.
+    pub fn of(listed: &Membership, me: ServerId) -> Copies {
+        if listed.is_empty() {
+            Copies::Nowhere
+        } else if Listed::of(listed, me) == Listed::OtherVoters {
+            Copies::Elsewhere
+        } else {
+            Copies::WhereTheLogSays
+        }
+    }
+}
 
 impl Links {
     /// Does nothing.
@@ -24,6 +52,11 @@ impl Store {
         new_storage_id: u64,
         loader: &mut dyn Loader,
     ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
-        Store::recover(config, (copies, 0), policy, disk, new_storage_id, loader)
+        let listed = match copies {
+            Copies::Nowhere => Listed::Nobody,
+            Copies::WhereTheLogSays => Listed::NoOtherVoter,
+            Copies::Elsewhere => Listed::OtherVoters,
+        };
+        Store::recover(config, (listed, 0), policy, disk, new_storage_id, loader)
     }
 }

@@ -140,8 +140,9 @@ impl<M: StateMachine> Node<M> {
         (policy.entries_per_record, policy.scrub_interval) = (1, settings.scrub_interval);
         let mut loader = StateLoader::<M>::default();
         let log = (&settings.wal(), &listed);
-        let (store, recovered) =
+        let (store, mut recovered) =
             Store::open_listed(log, policy, disk, rng.next_u64(), &mut loader)?;
+        store.start().apply(&mut protocol, &mut recovered.promise);
         let state = loader.loaded.take().unwrap_or_default();
 
         let former = store.former_members(&listed);

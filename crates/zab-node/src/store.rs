@@ -4,20 +4,24 @@
 //! The caller owns the state, and lends it as a [`SnapshotSource`] and a [`Loader`].
 
 mod backoff;
-mod copies;
 mod history;
 mod installing;
 mod invariants;
 mod not_whole;
+mod recovery;
 mod reloading;
 mod scrubbing;
 mod set_aside;
 mod snapshots;
+mod start;
 mod undo;
 
-pub use copies::Copies;
+#[expect(deprecated, reason = "released names stay")]
+pub use crate::compat::Copies;
 pub use installing::Loader;
 pub use snapshots::{SnapshotPolicy, SnapshotSource};
+#[doc(hidden)]
+pub use start::{Listed, Start};
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
@@ -76,6 +80,7 @@ pub struct Store {
     reload: Option<Reload>,
     set_aside: SetAside,
     not_whole: NotWhole,
+    start: Start,
     former_members: Option<Membership>,
     scrubbing: Scrubbing,
     /// When each snapshot within reach of the log was complete, oldest first.
@@ -159,13 +164,15 @@ impl Store {
         new_storage_id: u64,
         loader: &mut dyn Loader,
     ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
-        let copies = (Copies::of(listed, config.me), listed.version());
-        Store::recover(config, copies, policy, disk, new_storage_id, loader)
+        let listed = (Listed::of(listed, config.me), listed.version());
+        Store::recover(config, listed, policy, disk, new_storage_id, loader)
     }
 
-    pub(crate) fn recover<D: Disk>(
+    /// As [`Store::open_listed`], for a server that may ask to run standalone.
+    #[doc(hidden)]
+    pub fn recover<D: Disk>(
         config: &WalConfig,
-        copies: (Copies, u64),
+        (listed, listed_version): (Listed, u64),
         policy: SnapshotPolicy,
         disk: &mut D,
         new_storage_id: u64,
@@ -175,11 +182,16 @@ impl Store {
         if policy.undo_window.is_some() {
             recovery.snapshots_kept = WalConfig::SNAPSHOTS_KEPT_MAX;
         }
-        let copies::Found {
-            mut wal,
-            recovered,
-            former_members,
-        } = copies::recover(&recovery, copies, disk, new_storage_id, loader)?;
+        loader.discard();
+        let mut sink = recovery::Deciding {
+            loader,
+            me: config.me,
+            listed,
+            listed_version,
+            start: Start::Refused,
+            former_members: None,
+        };
+        let (mut wal, recovered) = Wal::recover(recovery, disk, new_storage_id, &mut sink)?;
         if policy.undo_window.is_some() {
             wal.enable_undo(config.snapshots_kept);
         }
@@ -205,13 +217,20 @@ impl Store {
             reload: None,
             set_aside: SetAside::default(),
             not_whole: NotWhole::default(),
-            former_members,
+            start: sink.start,
+            former_members: sink.former_members,
             scrubbing: Scrubbing::default(),
             snapshot_times: Vec::new(),
             syncs: BTreeMap::new(),
             effects: VecDeque::new(),
         };
         Ok((store, recovered))
+    }
+
+    /// How the server must start.
+    #[doc(hidden)]
+    pub fn start(&self) -> Start {
+        self.start
     }
 
     /// The log, for queries.

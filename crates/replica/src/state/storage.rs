@@ -18,8 +18,8 @@ use watch::WatchTable;
 use zab_core::Role;
 use zab_core::io::Output as ZabOutput;
 use zab_node::links::Links;
-use zab_node::store::{self, SnapshotPolicy, Store};
-use zk_types::{Instant, Membership, Record, SnapshotId, WallTime, mutant};
+use zab_node::store::{self, Listed, SnapshotPolicy, Store};
+use zk_types::{Instant, Record, SnapshotId, WallTime, mutant};
 use znode_tree::{Tree, TreeConfig};
 
 /// A sync that takes longer is reported to operators.
@@ -42,14 +42,20 @@ impl State {
     pub(super) fn open<D: Disk>(
         config: Arc<Config>,
         parts: &StateConfig,
-        listed: &Membership,
+        listed: (Listed, u64),
         disk: &mut D,
         random: &Randomness,
     ) -> Result<(State, Recovered), RecoveryError<D::Error>> {
         let mut loader = StateLoader::new(parts.tree.clone());
-        let (log, policy) = ((&parts.wal, listed), parts.snapshots.clone());
-        let (store, recovered) =
-            Store::open_listed(log, policy, disk, random.recovery, &mut loader)?;
+        let policy = parts.snapshots.clone();
+        let (store, recovered) = Store::recover(
+            &parts.wal,
+            listed,
+            policy,
+            disk,
+            random.recovery,
+            &mut loader,
+        )?;
         let replicated = loader.take_state();
         let replicated = replicated.unwrap_or_else(|| initial_state(&parts.tree, parts.root_age));
         assert_eq!(

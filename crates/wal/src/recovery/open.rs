@@ -19,12 +19,15 @@ pub(super) struct LoadedManifest {
 /// The promise with its sequence number, `None` when it is lost.
 pub(super) type Promised = Option<(u64, Promise)>;
 
+/// Also returns whether a standalone server wrote it.
 pub(super) fn promise<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
-) -> Result<Promised, RecoveryError<D::Error>> {
+) -> Result<(Promised, bool), RecoveryError<D::Error>> {
     let read = access.read_slots(promise::kind(storage_id), &names::promise())?;
-    Ok(read.and_then(|(sequence, payload)| Some((sequence, promise::decode(&payload)?))))
+    let (sequence, payload) = read.unwrap_or_default();
+    let promised = promise::decode(&payload).map(|promise| (sequence, promise));
+    Ok((promised, promise::is_standalone(&payload)))
 }
 
 pub(super) fn manifest<D: Disk>(

@@ -4,7 +4,7 @@
 use super::access::Access;
 use super::outcome::messages;
 use super::owner::{self, Owner};
-use super::{Recovered, RecoveryError, open_whole, refuse_losses, verdict};
+use super::{Recovered, RecoveryError, open_whole, verdict};
 use crate::format::{names, promise};
 use crate::snapshot::Unread;
 use crate::wal::Opened;
@@ -157,18 +157,18 @@ fn recover_intact<D: Disk>(
     let promised = verdict.promised;
     if losses == Losses::Accepted {
         // Opening a damaged log would cut it, and destroy the records after the damage.
-        refuse_losses(&mut access, &mut verdict, &Unread)?;
-        return Ok(open_whole(access, &config, verdict, promised)?);
+        verdict.refuse_losses(&mut access, &Unread)?;
+        return Ok(open_whole(access, &config, verdict)?);
     }
     let may_vote = promised.is_some_and(|(_, it)| is_intact(it.standing));
     if may_vote || verdict.mismatch.is_some() {
         // This error says what is missing.
-        refuse_losses(&mut access, &mut verdict, &Unread)?;
+        verdict.refuse_losses(&mut access, &Unread)?;
     }
     if !may_vote || verdict.defect(&access).is_some() {
         return Err(RefoundError::NotWhole);
     }
-    let (opened, recovered) = open_whole(access, &config, verdict, promised)?;
+    let (opened, recovered) = open_whole(access, &config, verdict)?;
     // Probably a server on a new disk. The ensemble's data is then on the other servers, whose
     // directories the operator is about to empty.
     if recovered.is_empty() {

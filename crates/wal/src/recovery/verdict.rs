@@ -34,6 +34,7 @@ pub(super) struct Verdict<E> {
     /// Why the directories cannot be used together, if they cannot.
     pub(super) mismatch: Option<(Defect, RecoveryError<E>)>,
     pub(super) promised: Promised,
+    pub(super) ran_standalone: bool,
     pub(super) history: Option<Value>,
     pub(super) loaded: LoadedManifest,
     pub(super) files: Vec<SegmentFile>,
@@ -76,7 +77,7 @@ pub(super) fn examine<D: Disk>(
     }
     let storage_id = identity.storage_id;
     let pairing = owner::pairing(access, identity)?;
-    let promised = open::promise(access, storage_id)?;
+    let (promised, ran_standalone) = open::promise(access, storage_id)?;
     let history = access.read_slots(history::kind(storage_id), &names::history())?;
     let loaded = open::manifest(access, storage_id)?;
     let files = segments::list(access, storage_id)?;
@@ -108,6 +109,7 @@ pub(super) fn examine<D: Disk>(
         is_linked: pairing == Pairing::Linked,
         mismatch,
         promised,
+        ran_standalone,
         history,
         loaded,
         files,

@@ -51,6 +51,12 @@ pub trait SnapshotSink {
     fn can_rebuild_from_log(&self) -> bool {
         true
     }
+
+    /// Decides in place of [`crate::Repair`] and the three methods above.
+    #[doc(hidden)]
+    fn opening(&mut self, _evidence: &crate::Evidence<'_>) -> Option<crate::Opening> {
+        None
+    }
 }
 
 /// A sink that ignores the contents, for verifying a snapshot without loading it.

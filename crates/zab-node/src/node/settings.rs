@@ -166,7 +166,6 @@ impl Settings {
         protocol.notification_interval = (first.min(tick), self.peer_timeout);
         protocol.failover_timeout = self.failover_timeout;
         protocol.reconfigurable = true;
-        protocol.readmits_itself = false;
         protocol.window_bytes_max = self.window_bytes;
         protocol.chunk_bytes = self.chunk_bytes;
         if self.is_new {

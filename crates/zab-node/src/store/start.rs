@@ -1,0 +1,145 @@
+//! Decides how a server starts, from what its files show and what its configuration lists.
+//! Recovery, `Node` and the ZooKeeper server only obey. Source: `zab.md` §17.
+
+#[cfg(test)]
+mod tests;
+
+use wal::Loss;
+use zk_types::{Membership, Promise, ServerId, Standing, mutant};
+
+/// What a server's configuration lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Listed {
+    /// No server. It asks to run standalone, whatever its log says.
+    Nobody,
+    /// Only itself. It asks to run standalone, unless its log names members.
+    Itself,
+    /// Members, of which no other votes.
+    NoOtherVoter,
+    /// Another voter.
+    OtherVoters,
+}
+
+/// The newest member list that can be read from the snapshot and the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Logged {
+    Nobody,
+    /// It has no other voter, or the configured list is at least as new.
+    NoOtherVoter,
+    OtherVoters,
+}
+
+/// Whether the data comes from a standalone run that no ensemble has adopted or replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Run {
+    None,
+    WithoutWrites,
+    WithWrites,
+}
+
+/// What a server's files show.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Files {
+    pub(super) loss: Option<Loss>,
+    /// `None` if the promise cannot be read.
+    pub(super) standing: Option<Standing>,
+    /// Whether the promise says that no other server relies on it.
+    pub(super) ran_standalone: bool,
+    pub(super) run: Run,
+    pub(super) logged: Logged,
+}
+
+/// How a server starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Start {
+    /// Not at all. Its files stay as they are.
+    Refused,
+    /// Empty and without a vote. Its files stay as they are until there is a leader.
+    WithoutFiles,
+    /// From its files, but without a vote until a leader gives it back.
+    WithoutVote,
+    /// From its files, as a fresh server or a member.
+    InEnsemble,
+    /// It leads by itself.
+    Standalone {
+        /// Whether its promise says that it did so before.
+        ran_standalone: bool,
+    },
+    /// It led by itself before, and is fresh again. If it kept its vote, it would win an election
+    /// with the epochs that it began alone.
+    AfterStandalone {
+        /// Whether its promise says so, and not only its history.
+        ran_standalone: bool,
+    },
+}
+
+pub(super) fn decide(files: Files, listed: Listed) -> Start {
+    let Files {
+        loss,
+        standing,
+        ran_standalone,
+        run,
+        logged,
+    } = files;
+    let is_apart = listed == Listed::Nobody || ran_standalone;
+    // The configuration does not show that a server has no peers: a reconfiguration may have added
+    // voters. Scenario: `a-promise-is-lost-where-only-the-log-names-voters`.
+    let logs_other_voters = logged == Logged::OtherVoters;
+    mutant!("logged-voters-ignored", logs_other_voters = false);
+    let is_alone = is_apart || listed != Listed::OtherVoters && !logs_other_voters;
+    match loss {
+        None => {}
+        // No quorum ever had a standalone run's writes, so only an operator may give them up.
+        Some(_) if !is_alone && run == Run::WithWrites => return Start::Refused,
+        Some(_) if !is_alone => return Start::WithoutFiles,
+        Some(Loss::Promise) => {}
+        // A sole voter would draw a new history id, and its observers would reject it for good.
+        // Scenario: `a-sole-voter-misses-its-history`.
+        Some(Loss::History) if is_apart => {}
+        Some(_) => return Start::Refused,
+    }
+    // To seem alone gives no vote back:
+    // 1. A begins as the only voter. B and C are added, and A's configuration stays as it was.
+    // 2. A loses its files, and is killed before it has fetched the record that adds B and C.
+    // 3. A leads a part of the data, beside the real leader.
+    if let Some(Standing::Damaged | Standing::Amnesiac) = standing {
+        return Start::WithoutVote;
+    }
+    let is_unlogged = logged == Logged::Nobody;
+    let has_run = run != Run::None && standing != Some(Standing::Fresh) && is_unlogged;
+    let was_standalone = ran_standalone;
+    mutant!("standalone-stays-a-member", was_standalone = false);
+    if listed == Listed::Nobody || listed == Listed::Itself && is_unlogged {
+        Start::Standalone { ran_standalone }
+    } else if was_standalone || has_run {
+        Start::AfterStandalone { ran_standalone }
+    } else {
+        Start::InEnsemble
+    }
+}
+
+impl Listed {
+    /// For the server `me`, which runs standalone only if there are no `members`.
+    pub fn of(members: &Membership, me: ServerId) -> Listed {
+        if members.is_empty() {
+            Listed::Nobody
+        } else if members.voters().any(|(id, _)| id != me) {
+            Listed::OtherVoters
+        } else {
+            Listed::NoOtherVoter
+        }
+    }
+}
+
+impl Start {
+    /// Tells the protocol of the decision.
+    pub fn apply(self, protocol: &mut zab_core::Settings, promise: &mut Promise) {
+        protocol.readmits_itself = false;
+        protocol.runs_standalone = matches!(self, Start::Standalone { .. });
+        if let Start::AfterStandalone { .. } = self {
+            (protocol.ran_standalone, promise.standing) = (true, Standing::Fresh);
+        }
+    }
+}

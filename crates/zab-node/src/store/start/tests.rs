@@ -1,0 +1,95 @@
+//! Checks the decision for every input.
+
+use super::*;
+use Standing::{Amnesiac, Damaged, Fresh, Member};
+
+fn for_every_input(check: impl Fn(Files, Listed, Start) -> bool) {
+    use Listed::{Itself, NoOtherVoter, Nobody, OtherVoters};
+    for loss in [
+        None,
+        Some(Loss::Promise),
+        Some(Loss::History),
+        Some(Loss::Records),
+    ] {
+        for standing in [
+            None,
+            Some(Fresh),
+            Some(Member),
+            Some(Damaged),
+            Some(Amnesiac),
+        ] {
+            for run in [Run::None, Run::WithoutWrites, Run::WithWrites] {
+                for logged in [Logged::Nobody, Logged::NoOtherVoter, Logged::OtherVoters] {
+                    for listed in [Nobody, Itself, NoOtherVoter, OtherVoters] {
+                        for ran_standalone in [false, true] {
+                            let files = Files {
+                                loss,
+                                standing,
+                                ran_standalone,
+                                run,
+                                logged,
+                            };
+                            let start = decide(files, listed);
+                            assert!(
+                                check(files, listed, start),
+                                "{files:?} {listed:?} {start:?}"
+                            );
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn has_vote(start: Start) -> bool {
+    !matches!(
+        start,
+        Start::Refused | Start::WithoutFiles | Start::WithoutVote
+    )
+}
+
+fn has_lost_vote(files: Files) -> bool {
+    matches!(files.standing, Some(Damaged | Amnesiac))
+}
+
+#[test]
+fn no_server_leads_if_it_is_stored_without_a_vote_or_has_lost_records() {
+    for_every_input(|files, _, start| {
+        !has_vote(start) || !has_lost_vote(files) && files.loss != Some(Loss::Records)
+    });
+}
+
+#[test]
+fn whole_files_keep_their_vote() {
+    for_every_input(|files, _, start| {
+        files.loss.is_some() || has_lost_vote(files) || has_vote(start)
+    });
+}
+
+#[test]
+fn files_are_given_up_only_if_another_voter_can_replace_them() {
+    for_every_input(|files, listed, start| {
+        let has_peer = listed == Listed::OtherVoters
+            || listed != Listed::Nobody && files.logged == Logged::OtherVoters;
+        let is_replicated = has_peer && !files.ran_standalone && files.run != Run::WithWrites;
+        (start == Start::WithoutFiles) == (files.loss.is_some() && is_replicated)
+    });
+}
+
+#[test]
+fn a_server_runs_standalone_only_if_it_asks_to() {
+    for_every_input(|files, listed, start| {
+        let asks =
+            listed == Listed::Nobody || (listed, files.logged) == (Listed::Itself, Logged::Nobody);
+        matches!(start, Start::Standalone { .. }) == (asks && has_vote(start))
+    });
+}
+
+#[test]
+fn a_sole_voter_needs_no_promise() {
+    for_every_input(|files, listed, start| {
+        let is_sole = listed != Listed::OtherVoters && files.logged != Logged::OtherVoters;
+        !(is_sole && files.loss == Some(Loss::Promise)) || has_lost_vote(files) || has_vote(start)
+    });
+}
