@@ -26,6 +26,23 @@ fn a_crash_anywhere_in_election_sync_broadcast_snapshot_and_log_roll_breaks_no_r
     assert_eq!(counts.runs, chosen * 3 * 2);
 }
 
+#[cfg(mutants)]
+#[test]
+fn the_sweep_finds_a_server_that_gives_itself_its_vote_back() {
+    let sweep = Sweep::default();
+    let mut rejoin = sweep.boundaries().unwrap();
+    rejoin.retain(|it| it.section() == "its rejoin by DIFF" && it.number.is_multiple_of(40));
+    sim::activate("amnesiac-readmits-itself");
+    let mut is_found = false;
+    let chosen = |number| rejoin.iter().any(|it| it.number == number);
+    let swept = sweep.run(&chosen, &mut |crash| {
+        is_found = crash.report.failed();
+        !is_found
+    });
+    sim::activate("");
+    assert!(swept.is_ok() && is_found);
+}
+
 #[test]
 fn a_crash_is_the_same_run_every_time() {
     let again = || {

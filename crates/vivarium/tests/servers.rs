@@ -257,6 +257,28 @@ fn refound_turns_a_standalone_server_into_an_ensemble() {
 }
 
 #[test]
+fn a_sole_voter_without_its_history_goes_on_with_the_command_that_it_names() {
+    let home = TestDir::new();
+    home.write_myid(1);
+    let [a, b, c, d] = free_ports();
+    let file = home.config(&format!(
+        "dataDir=DATA\nclientPort=0\nclientPortAddress=127.0.0.1\ninitLimit=5\nsyncLimit=5\n\
+         standaloneEnabled=false\nserver.1=127.0.0.1:{a}:{b}\nserver.2=127.0.0.1:{c}:{d}:observer\n"
+    ));
+    let mut server = Process::serve(&file);
+    shell_ok(&server.address(), &["create", "/a", "1"]);
+    server.stop();
+    fs::remove_file(home.data().join("vivarium-1/history")).unwrap();
+
+    let error = expect_exit(10, &["serve", &file]);
+    assert!(error.contains("refound --accept-data-loss"), "{error}");
+    expect_exit(0, &["refound", "--accept-data-loss", &file]);
+    let mut server = Process::serve(&file);
+    assert_eq!(shell_ok(&server.address(), &["get", "/a"]), "1\n");
+    server.stop();
+}
+
+#[test]
 fn the_json_log_has_one_object_per_line() {
     let home = TestDir::new();
     let mut server = Process::serve_with(&home.standalone(""), &["--log-format", "json"]);

@@ -147,6 +147,12 @@ impl History {
         self.standalone.is_some_and(StandaloneRun::has_writes)
     }
 
+    /// The last epoch that has a nonce.
+    #[doc(hidden)]
+    pub fn last_epoch(&self) -> Epoch {
+        self.nonces.last().map_or(Epoch(0), |nonce| nonce.epoch)
+    }
+
     pub(crate) fn nonce_of(&self, epoch: Epoch) -> Option<u32> {
         let at = self
             .nonces

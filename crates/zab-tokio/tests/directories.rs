@@ -178,6 +178,20 @@ fn one_survivor_refounds_a_cluster_that_lost_its_quorum() {
 }
 
 #[test]
+fn a_sole_node_without_its_history_goes_on_if_the_loss_is_accepted() {
+    run(async {
+        let cluster = Cluster::new(1);
+        let node = cluster.start(0).await;
+        node.submit(Command::Push(7)).await.unwrap();
+        node.shutdown().await.unwrap();
+        fs::remove_file(cluster.home.path().join("0/vivarium-1/history")).unwrap();
+        assert!(cluster.builder(0).start::<List>().await.is_err());
+        cluster.builder(0).refound_with_losses().unwrap();
+        assert_eq!(values(&cluster.start(0).await).await, [7]);
+    });
+}
+
+#[test]
 fn a_node_can_refuse_a_missing_directory() {
     run(async {
         let cluster = Cluster::new(1);

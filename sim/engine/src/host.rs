@@ -133,8 +133,8 @@ pub(crate) struct Host {
     /// The members in its config file; empty for a standalone server.
     members: Membership,
     files: Files,
-    /// The members that the server reported last. A read-only config file keeps an older list until
-    /// the operator replaces it.
+    /// The newest members that the server has reported. A read-only config file keeps an older list
+    /// until the operator replaces it.
     reported: Membership,
     pub(crate) has_initialize_file: bool,
     replica: Option<Replica>,

@@ -37,7 +37,7 @@ use core::mem;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use session::IdGenerator;
-use wal::{Disk, Recovered, RecoveryError};
+use wal::{Disk, Finding, Recovered, RecoveryError};
 use zab_core::{DiskMark, Ensemble, QuorumRule, Role, Zab};
 use zab_node::links::{Links, Need};
 use zab_node::reconfiguration::ReadinessChecks;
@@ -53,7 +53,14 @@ pub enum StartError<E: core::fmt::Debug + core::fmt::Display> {
 
 /// Names the settings that a recovery error refers to.
 fn settings_hint<E>(error: &RecoveryError<E>) -> &'static str {
+    let leaves_log_intact = |finding: &Finding| {
+        matches!(finding, Finding::PromiseLost | Finding::TornTail { .. })
+            || matches!(finding, Finding::Missing { file } if file.name.ends_with("history"))
+    };
     match error {
+        RecoveryError::Damaged { findings } if findings.iter().all(leaves_log_intact) => {
+            " (`zoo.cfg` lists the members; the directories are `vivarium-1` in `dataDir` and in `dataLogDir`; if no other server has this data, `vivarium refound --accept-data-loss zoo.cfg` continues with its log)"
+        }
         RecoveryError::Damaged { .. } => {
             " (`zoo.cfg` lists the members; the directories are `vivarium-1` in `dataDir` and in `dataLogDir`)"
         }

@@ -7,7 +7,7 @@ use super::{Finding, RecoveryError};
 use crate::format::manifest::Manifest;
 use crate::format::names;
 use crate::{Disk, Repair, SnapshotSink};
-use zk_types::{Record, Standing, mutant};
+use zk_types::{Epoch, Record, Standing, mutant};
 
 /// What the files show, before anything is written.
 #[derive(Debug)]
@@ -23,6 +23,8 @@ pub struct Evidence<'a> {
     pub history: &'a [u8],
     /// The records that can be read after the snapshot.
     pub records: &'a [Record],
+    /// The epoch of the last record, or else of the snapshot.
+    pub last_epoch: Epoch,
 }
 
 /// Why files are not whole.
@@ -62,6 +64,7 @@ impl<E> Verdict<E> {
             ran_standalone: self.ran_standalone,
             history: self.history.as_ref().map_or(&[], |(_, value)| value),
             records: &self.scanned.records,
+            last_epoch: self.last_epoch(),
         };
         let has_peers = repair == Repair::Peers;
         match state.opening(&evidence) {

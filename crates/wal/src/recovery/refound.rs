@@ -157,7 +157,9 @@ fn recover_intact<D: Disk>(
     let promised = verdict.promised;
     if losses == Losses::Accepted {
         // Opening a damaged log would cut it, and destroy the records after the damage.
-        verdict.refuse_losses(&mut access, &Unread)?;
+        if verdict.mismatch.is_some() || verdict.lost_records(&access).is_some() {
+            return Err(verdict.refusal(&mut access).into());
+        }
         return Ok(open_whole(access, &config, verdict)?);
     }
     let may_vote = promised.is_some_and(|(_, it)| is_intact(it.standing));

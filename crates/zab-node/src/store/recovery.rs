@@ -59,6 +59,8 @@ impl Deciding<'_> {
                 true if history.has_standalone_writes() => Run::WithWrites,
                 true => Run::WithoutWrites,
             },
+            lacks_an_epoch: !history.has_standalone_run()
+                && history.last_epoch() > evidence.last_epoch,
             logged: match self.newest_members(evidence.records.iter()) {
                 None => Logged::Nobody,
                 Some(members) if self.adds_voters(&members) => Logged::OtherVoters,

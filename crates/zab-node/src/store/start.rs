@@ -48,6 +48,8 @@ pub(super) struct Files {
     pub(super) ran_standalone: bool,
     pub(super) run: Run,
     pub(super) logged: Logged,
+    /// Whether an ensemble's history names an epoch that the log has not reached.
+    pub(super) lacks_an_epoch: bool,
 }
 
 /// How a server starts.
@@ -82,22 +84,31 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
         ran_standalone,
         run,
         logged,
+        lacks_an_epoch,
     } = files;
+    mutant!("partial-log-needs-no-promise", lacks_an_epoch = false);
     let is_apart = listed == Listed::Nobody || ran_standalone;
     // The configuration does not show that a server has no peers: a reconfiguration may have added
     // voters. Scenario: `a-promise-is-lost-where-only-the-log-names-voters`.
     let logs_other_voters = logged == Logged::OtherVoters;
     mutant!("logged-voters-ignored", logs_other_voters = false);
     let is_alone = is_apart || listed != Listed::OtherVoters && !logs_other_voters;
+    let was_member = match logged {
+        Logged::Nobody => !matches!(standing, None | Some(Standing::Fresh)),
+        Logged::NoOtherVoter => false,
+        Logged::OtherVoters => true,
+    };
     match loss {
         None => {}
         // No quorum ever had a standalone run's writes, so only an operator may give them up.
         Some(_) if !is_alone && run == Run::WithWrites => return Start::Refused,
         Some(_) if !is_alone => return Start::WithoutFiles,
-        Some(Loss::Promise) => {}
+        // The lost promise may have said that this server has only a part of a leader's log.
+        Some(Loss::Promise) if is_apart || !lacks_an_epoch => {}
         // A sole voter would draw a new history id, and its observers would reject it for good.
         // Scenario: `a-sole-voter-misses-its-history`.
-        Some(Loss::History) if is_apart => {}
+        // A former member could not record its standalone run, and so could never rejoin.
+        Some(Loss::History) if ran_standalone || is_apart && !was_member => {}
         Some(_) => return Start::Refused,
     }
     // To seem alone gives no vote back:

@@ -65,7 +65,10 @@ impl Host {
         let (now, name) = (cx.queue.now(), server_name(self.index));
         let text = notice_text(&notice);
         cx.notes.add(now, name, text);
-        if let Notice::Members(members) = notice {
+        // A server that has a part of the log reports an older list, which changes no deployment.
+        if let Notice::Members(members) = notice
+            && members.version() >= self.reported.version()
+        {
             self.reported = members;
         }
     }

@@ -21,11 +21,12 @@ fn for_every_input(check: impl Fn(Files, Listed, Start) -> bool) {
             for run in [Run::None, Run::WithoutWrites, Run::WithWrites] {
                 for logged in [Logged::Nobody, Logged::NoOtherVoter, Logged::OtherVoters] {
                     for listed in [Nobody, Itself, NoOtherVoter, OtherVoters] {
-                        for ran_standalone in [false, true] {
+                        for bits in 0..4 {
                             let files = Files {
                                 loss,
                                 standing,
-                                ran_standalone,
+                                ran_standalone: bits & 1 != 0,
+                                lacks_an_epoch: bits & 2 != 0,
                                 run,
                                 logged,
                             };
@@ -90,6 +91,15 @@ fn a_server_runs_standalone_only_if_it_asks_to() {
 fn a_sole_voter_needs_no_promise() {
     for_every_input(|files, listed, start| {
         let is_sole = listed != Listed::OtherVoters && files.logged != Logged::OtherVoters;
-        !(is_sole && files.loss == Some(Loss::Promise)) || has_lost_vote(files) || has_vote(start)
+        let is_complete = files.loss == Some(Loss::Promise) && !files.lacks_an_epoch;
+        !(is_sole && is_complete) || has_lost_vote(files) || has_vote(start)
+    });
+}
+
+#[test]
+fn a_standalone_server_needs_no_history_but_a_former_member_does() {
+    for_every_input(|files, _, start| {
+        let applies = (files.loss, files.standing) == (Some(Loss::History), Some(Member));
+        !applies || files.logged == Logged::NoOtherVoter || has_vote(start) == files.ran_standalone
     });
 }
