@@ -30,6 +30,10 @@ fn mutants_of_claims_are_found() {
 #[test]
 fn mutants_of_recovery_are_found() {
     assert_killed(
+        &["lost-log-makes-a-sole-voter"],
+        &[not_whole::a_log_that_was_set_aside_does_not_open_alone_without_its_promise],
+    );
+    assert_killed(
         &["log-continues-at-a-copy"],
         &[corruption::a_copy_of_the_base_record_before_its_place_is_damage],
     );

@@ -4,7 +4,7 @@ use crate::lost_files::{last, without};
 use crate::set_aside::{alone, without_prefix};
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, config, recover};
-use crate::support::model::txn;
+use crate::support::model::{Sink, txn};
 use crate::support::rng::Rng;
 use wal::{Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Replacement, Settled, Ticket, Wal};
 use zk_types::{Chain, Epoch, Promise, Record, RecordBody, Standing, Zxid};
@@ -353,6 +353,14 @@ fn an_old_log_that_returns_after_a_rejoin_is_not_whole() {
         disk.replace(&file, bytes);
     }
     assert!(recover(&config(), &mut disk).0.defect().is_some());
+}
+
+#[test]
+pub(crate) fn a_log_that_was_set_aside_does_not_open_alone_without_its_promise() {
+    let mut disk = without(&member().0, |file| file.name == "promise");
+    rejoin(&mut disk, |_, _| {});
+    let mut disk = without(&disk, |file| file.name == "promise");
+    assert!(Wal::recover(alone(), &mut disk, 1, &mut Sink::default()).is_err());
 }
 
 #[test]
