@@ -2,6 +2,7 @@
 
 mod connection;
 mod incoming;
+mod renewal;
 mod requests;
 mod sasl;
 mod server_list;
@@ -20,9 +21,12 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
+use renewal::Renewal;
 use sasl::SaslExchange;
 use server_list::Following;
-use zk_proto::{EventKind, FrameDecoder, Incoming, KeeperState, PASSWORD_BYTES, Request, Xid};
+use zk_proto::{
+    EventKind, FrameDecoder, FrameError, Incoming, KeeperState, PASSWORD_BYTES, Request, Xid,
+};
 use zk_types::{Instant, SessionId, Zxid};
 
 /// One ZooKeeper client.
@@ -49,6 +53,7 @@ pub struct Client {
     closing: Closing,
     sasl_exchange: Option<SaslExchange>,
     following: Following,
+    renewal: Renewal,
     outputs: VecDeque<Output>,
 }
 
@@ -99,7 +104,7 @@ impl Client {
             rearm_from: None,
             replay: Replay::default(),
             known_to,
-            last_received: None,
+            last_contact: None,
             lease: SessionLease::default(),
         };
         let client = Client {
@@ -116,6 +121,7 @@ impl Client {
             closing: Closing::No,
             sasl_exchange: None,
             following: Following::No,
+            renewal: Renewal::default(),
             outputs: VecDeque::new(),
         };
         // Panic now, and not in the first handshake, if the timeout is out of range.
@@ -168,7 +174,7 @@ impl Client {
                 let ping = last_sent + self.session.ping_interval();
                 return Some(match self.sasl_exchange {
                     Some(_) => read_deadline,
-                    None => read_deadline.min(ping),
+                    None => read_deadline.min(ping).min(self.renew_at().unwrap_or(ping)),
                 });
             }
             Phase::Terminated(_) => return None,
@@ -206,13 +212,15 @@ impl Client {
     /// of the timeout after it was sent. Reads, pings and handshakes do not, because a deposed
     /// leader and its followers still answer them for a while. Nor do the first writes and syncs
     /// after the client has been silent, because the leader may expire the session before the
-    /// server reports the new activity. `None` before the first lease and after termination.
+    /// server reports the new activity. `None` before the first lease, and from the moment at which
+    /// the client closes or terminates.
     ///
     /// This holds for timeouts of at least two ticks, the default minimum, and not for local
     /// sessions. Apache's servers answer a sync without a quorum, so with them a deposed leader can
     /// mislead the client until it notices.
     pub fn certain_until(&self) -> Option<Instant> {
-        let is_over = matches!(self.phase, Phase::Terminated(_));
+        // The session's locks pass on before the reply to `closeSession` arrives.
+        let is_over = matches!(self.phase, Phase::Terminated(_)) || self.closing == Closing::Sent;
         self.session.lease.until().filter(|_| !is_over)
     }
 
@@ -257,6 +265,7 @@ impl Client {
             {
                 self.drop_connection(now, Loss::ReadTimeout);
             }
+            Phase::Up { .. } if self.renew_at().is_some_and(|at| at <= now) => self.renew(now),
             Phase::Up { last_sent, .. }
                 if self.sasl_exchange.is_none()
                     && last_sent + self.session.ping_interval() <= now =>
@@ -284,10 +293,14 @@ impl Client {
             let handled = match decoder.next(&mut bytes) {
                 Ok(Some(Incoming::Frame(frame))) => self.on_frame(now, frame),
                 Ok(None) => break,
-                Ok(Some(Incoming::Word(_))) | Err(_) => Err(Loss::Protocol),
+                Ok(Some(Incoming::Word(_))) => Err(Loss::Protocol),
+                Err(FrameError::Length { length, limit }) => {
+                    self.on_oversized_reply(length, limit);
+                    Err(Loss::Protocol)
+                }
             };
             match handled {
-                // return, => The frame terminated the client, so the remaining bytes are dropped.
+                // The frame terminated the client, so the remaining bytes are dropped.
                 Ok(()) if self.server().is_some() => {}
                 Ok(()) => return,
                 Err(loss) => return self.drop_connection(now, loss),

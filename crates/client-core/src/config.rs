@@ -73,7 +73,8 @@ pub enum ReadOnlyServers {
 /// The behaviour when no server can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unreachable {
-    /// Treat the session as expired after four thirds of its timeout, as recent Java clients do.
+    /// Treat the session as expired once no server has answered, or closed a handshake, for four
+    /// thirds of its timeout. So it outlasts a lost quorum, as with recent Java clients.
     GiveUp,
     /// Retry forever, as older Java clients do. A session can survive an outage of the whole
     /// ensemble.

@@ -32,12 +32,13 @@ pub enum ClientError {
         /// The maximum number of outstanding requests.
         limit: usize,
     },
-    /// The request exceeds the size limit, and was not sent.
+    /// The request exceeds the size limit, and was not applied. For a read, it may be the reply.
     #[error("the request is too large: {bytes} bytes (the limit is {limit})")]
     TooLong {
         /// The request's size.
         bytes: usize,
-        /// The maximum size.
+        /// The maximum size. If servers kept closing the connection over the request, their limit
+        /// is unknown, and this is a lower bound.
         limit: usize,
     },
     /// The path is malformed. The request was not sent.

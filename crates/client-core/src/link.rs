@@ -43,8 +43,8 @@ pub(crate) struct Session {
     pub(crate) rearm_from: Option<Zxid>,
     pub(crate) replay: Replay,
     pub(crate) known_to: KnownTo,
-    /// When the client last received anything on its previous connection.
-    pub(crate) last_received: Option<Instant>,
+    /// When a server was last known to be running. `None` until a connection has been lost.
+    pub(crate) last_contact: Option<Instant>,
     pub(crate) lease: SessionLease,
 }
 
@@ -87,7 +87,7 @@ impl Session {
 
     /// When the session is treated as expired, unless the client has reconnected.
     pub(crate) fn give_up_at(&self) -> Option<Instant> {
-        self.last_received.map(|heard| heard + self.timeout * 4 / 3)
+        self.last_contact.map(|at| at + self.timeout * 4 / 3)
     }
 
     /// Records a reply's zxid, unless it is negative.

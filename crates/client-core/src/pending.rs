@@ -33,6 +33,8 @@ pub(crate) enum Purpose {
     Rearm(WatchBatch),
     /// The removal of a watch without listeners.
     Unwatch,
+    /// A sync that extends the session lease.
+    Renewal,
     /// The read of `/zookeeper/config`.
     Members,
     /// The `closeSession` request.
@@ -110,6 +112,12 @@ impl PendingRequests {
         self.in_flight.push_front(request);
     }
 
+    pub(crate) fn withdraw(&mut self, mut is_unwanted: impl FnMut(Ticket) -> bool) {
+        self.waiting.retain(
+            |queued| !matches!(queued.purpose, Purpose::User { ticket, .. } if is_unwanted(ticket)),
+        );
+    }
+
     /// Whether a reply that is still to come sets this watch.
     pub(crate) fn will_watch(&self, table: Table, path: &str) -> bool {
         self.purposes().any(|purpose| match purpose {
@@ -124,6 +132,7 @@ impl PendingRequests {
             Purpose::User { .. }
             | Purpose::Rearm(_)
             | Purpose::Unwatch
+            | Purpose::Renewal
             | Purpose::Members
             | Purpose::Close => false,
         })

@@ -257,7 +257,7 @@ impl Watches {
 }
 
 impl Table {
-    const ALL: [Table; 5] = [
+    pub(crate) const ALL: [Table; 5] = [
         Table::Data,
         Table::Exist,
         Table::Child,

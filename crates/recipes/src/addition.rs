@@ -3,7 +3,7 @@
 //! is lost.
 
 use crate::directory::{EnsurePath, Progress};
-use crate::machine::{Ask, Input, NO_NODE, Outbox, Output, Recipe, is_transient};
+use crate::machine::{Ask, Input, NO_AUTH, NO_NODE, Outbox, Output, Recipe, is_transient};
 use crate::{Transaction, Verdict};
 use alloc::boxed::Box;
 use alloc::format;
@@ -83,12 +83,16 @@ pub struct Addition {
     step: Step,
     pending_id: Option<Ask>,
     tries: u32,
+    has_synced: bool,
+    has_given_up: bool,
     sum: Option<Sum>,
 }
 
 #[derive(Clone, Debug)]
 enum Step {
     Reading,
+    /// The value allows no addition, but may be stale.
+    Syncing,
     MakingPath(EnsurePath),
     /// Writes this sum, if the counter's version is unchanged.
     Writing(Box<Transaction>, i64),
@@ -108,6 +112,8 @@ impl Addition {
             step: Step::Reading,
             pending_id: None,
             tries: 0,
+            has_synced: false,
+            has_given_up: false,
             sum: None,
         };
         addition.read();
@@ -119,7 +125,25 @@ impl Addition {
         self.sum
     }
 
+    /// Makes no further attempt. One that is under way may still be applied.
+    pub fn give_up(&mut self) {
+        self.has_given_up = true;
+        match &mut self.step {
+            Step::Writing(transaction, _) => transaction.give_up(),
+            Step::Reading | Step::Syncing | Step::MakingPath(_) | Step::Finished => self.stop(),
+        }
+    }
+
+    fn stop(&mut self) {
+        self.sum.get_or_insert(Sum::Failed(ClientError::Closed));
+        self.step = Step::Finished;
+        self.pending_id = None;
+    }
+
     fn send(&mut self, step: Step, request: ClientRequest) {
+        if self.has_given_up {
+            return self.stop();
+        }
         self.step = step;
         self.pending_id = Some(self.outbox.send(request));
     }
@@ -128,6 +152,16 @@ impl Addition {
         let path = self.path.clone();
         let watch = None;
         self.send(Step::Reading, ClientRequest::GetData { path, watch });
+    }
+
+    /// Ends with an outcome that rests on a read, once that read is known to be current.
+    fn refuse(&mut self, sum: Sum) {
+        if self.has_synced {
+            self.sum = Some(sum);
+        } else {
+            let path = self.path.clone();
+            self.send(Step::Syncing, ClientRequest::Sync { path });
+        }
     }
 
     fn write(&mut self, data: &[u8], version: i32) -> Result<Step, Sum> {
@@ -150,8 +184,13 @@ impl Addition {
             (Step::Reading, Ok(Response::Data { data, stat })) => {
                 match self.write(&data.unwrap_or_default(), stat.version) {
                     Ok(step) => self.step = step,
-                    Err(sum) => self.sum = Some(sum),
+                    Err(sum) => self.refuse(sum),
                 }
+            }
+            (Step::Reading, Err(NO_AUTH)) => self.refuse(Sum::Failed(NO_AUTH)),
+            (Step::Syncing, Ok(_)) => {
+                self.has_synced = true;
+                self.read();
             }
             (Step::Reading, Err(NO_NODE)) => {
                 let ensure = EnsurePath::with_data(&self.path, self.form.zero());
@@ -163,7 +202,7 @@ impl Addition {
                 Progress::Done => self.read(),
                 Progress::Failed(error) => self.sum = Some(Sum::Failed(error)),
             },
-            (Step::Reading, Err(error)) if is_transient(error) => self.read(),
+            (Step::Reading | Step::Syncing, Err(error)) if is_transient(error) => self.read(),
             (_, Err(error)) => self.sum = Some(Sum::Failed(error)),
             (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),
         }
@@ -205,7 +244,7 @@ impl Recipe for Addition {
     fn poll_output(&mut self) -> Option<Output> {
         let inner = match &mut self.step {
             Step::Writing(transaction, _) => transaction.poll_output(),
-            Step::Reading | Step::MakingPath(_) | Step::Finished => None,
+            Step::Reading | Step::Syncing | Step::MakingPath(_) | Step::Finished => None,
         };
         inner.or_else(|| self.outbox.poll())
     }
@@ -213,7 +252,7 @@ impl Recipe for Addition {
     fn is_over(&self) -> bool {
         match &self.step {
             Step::Writing(transaction, _) => self.sum.is_some() && transaction.is_over(),
-            Step::Reading | Step::MakingPath(_) => false,
+            Step::Reading | Step::Syncing | Step::MakingPath(_) => false,
             Step::Finished => true,
         }
     }

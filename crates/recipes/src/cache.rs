@@ -2,6 +2,9 @@
 //!
 //! A persistent watch reports each change, and the cache rereads the changed node. Not every server
 //! replays missed events, so the cache rereads everything after a reconnect.
+//!
+//! It reads in rounds. What changes during a round is read in the next, so every round ends, however
+//! busy the tree is.
 
 use crate::machine::{Ask, Input, NO_AUTH, NO_NODE, Outbox, Output, Recipe, is_transient};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -33,8 +36,12 @@ pub struct Cache {
     outbox: Outbox,
     watch: Ask,
     is_watching: bool,
+    /// The unsent reads of this round.
     queued_reads: BTreeSet<Read>,
     in_flight: BTreeMap<Ask, Read>,
+    next_round: BTreeSet<Read>,
+    /// `changes` at the ends of the last two rounds, the later one first.
+    round_ends: [Option<u64>; 2],
     changes: u64,
     failure: Option<ClientError>,
 }
@@ -61,6 +68,8 @@ impl Cache {
             is_watching: false,
             queued_reads: BTreeSet::new(),
             in_flight: BTreeMap::new(),
+            next_round: BTreeSet::new(),
+            round_ends: [None; 2],
             changes: 0,
             failure: None,
         }
@@ -78,12 +87,21 @@ impl Cache {
 
     /// Whether the watch is set, and all known changes have been read.
     pub fn is_complete(&self) -> bool {
-        self.is_watching && self.queued_reads.is_empty() && self.in_flight.is_empty()
+        self.is_watching && self.is_between_rounds()
     }
 
     /// How often a node of the cache has changed.
     pub fn changes(&self) -> u64 {
         self.changes
+    }
+
+    /// How many of the [changes](Cache::changes) are ready to be reported, because whatever changed
+    /// with them has been read too. `None` until the whole tree has been read. Unlike
+    /// [`Cache::is_complete`], this does not wait for the tree to be quiet.
+    pub fn settled_changes(&self) -> Option<u64> {
+        // The first event of a multi may begin a round, which leaves the others to the next.
+        let complete = self.is_complete().then_some(self.changes);
+        complete.or(self.round_ends[1])
     }
 
     /// The error that stopped the cache, if any.
@@ -97,10 +115,10 @@ impl Cache {
     }
 
     fn read_all(&mut self) {
-        self.queued_reads.clear();
-        self.queued_reads.insert(Read::Data(self.root.clone()));
+        self.next_round.clear();
+        self.next_round.insert(Read::Data(self.root.clone()));
         if self.depth > 0 {
-            self.queued_reads.insert(Read::Children(self.root.clone()));
+            self.next_round.insert(Read::Children(self.root.clone()));
         }
         self.send_reads();
     }
@@ -108,11 +126,18 @@ impl Cache {
     fn queue_read(&mut self, read: Read) {
         // Read again even if the same read is in flight, because that reply may predate this
         // change.
-        self.queued_reads.insert(read);
+        self.next_round.insert(read);
         self.send_reads();
     }
 
+    fn is_between_rounds(&self) -> bool {
+        self.queued_reads.is_empty() && self.in_flight.is_empty()
+    }
+
     fn send_reads(&mut self) {
+        if self.is_between_rounds() {
+            self.queued_reads.append(&mut self.next_round);
+        }
         while self.in_flight.len() < READS_MAX
             && let Some(read) = self.queued_reads.pop_first()
         {
@@ -162,8 +187,12 @@ impl Cache {
 
     fn on_event(&mut self, event: &WatchedEvent) {
         let path = &event.path;
+        let is_connected = matches!(
+            event.state,
+            KeeperState::SyncConnected | KeeperState::ConnectedReadOnly
+        );
         match event.kind {
-            EventKind::None if event.state == KeeperState::SyncConnected && !event.is_gap() => {
+            EventKind::None if is_connected && !event.is_gap() => {
                 if mutant!("cache-sleeps-through-a-reconnect", true, false) {
                     self.read_all();
                 }
@@ -217,6 +246,9 @@ impl Cache {
             (read, Err(error)) if is_transient(error) => drop(self.queued_reads.insert(read)),
             (_, Err(error)) => self.failure = Some(error),
             (read, Ok(response)) => unreachable!("unexpected {response:?} for {read:?}"),
+        }
+        if self.is_between_rounds() {
+            self.round_ends = [Some(self.changes), self.round_ends[0]];
         }
         if self.failure.is_none() {
             self.send_reads();

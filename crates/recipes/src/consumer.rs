@@ -4,10 +4,10 @@
 //! A consumer claims an item in `entries` by creating an ephemeral node of the same name in
 //! `taken`. Acknowledging deletes both. If the session ends first, another consumer gets the item.
 
-use crate::directory::{EnsurePath, Progress};
+use crate::directory::{EnsurePath, Progress, child};
 use crate::machine::{
     Ask, Input, NO_AUTH, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe, ends_session,
-    is_transient, multi_error,
+    is_transient, multi_error, reported,
 };
 use crate::producer::{ENTRIES, TAKEN};
 use alloc::collections::VecDeque;
@@ -41,7 +41,8 @@ pub enum Delivery {
     Acknowledged,
     /// The consumer returned its item to the queue, or stopped waiting.
     Returned,
-    /// The session ended, or a request was refused. Another consumer gets the item.
+    /// The session ended, or a request was refused. Another consumer gets the item, unless the
+    /// error leaves the outcome of an acknowledgement open.
     Failed(ClientError),
 }
 
@@ -178,7 +179,7 @@ impl Consumer {
         for watch in mem::take(&mut self.watches) {
             self.outbox.unwatch(watch);
         }
-        let path = [&*self.path, ENTRIES].concat();
+        let path = child(&self.path, ENTRIES);
         let watch = (watching == Watching::Yes).then_some(Watcher::Own);
         let watch = mutant!("queue-misses-a-new-item", watch, None);
         let request = ClientRequest::GetChildren { path, watch };
@@ -193,7 +194,7 @@ impl Consumer {
     }
 
     fn list_taken(&mut self, watching: Watching, items: Vec<String>) {
-        let path = [&*self.path, TAKEN].concat();
+        let path = child(&self.path, TAKEN);
         let watch = (watching == Watching::Yes).then_some(Watcher::Own);
         let watch = mutant!("queue-misses-a-returned-item", watch, None);
         let request = ClientRequest::GetChildren { path, watch };
@@ -290,13 +291,16 @@ impl Consumer {
     }
 
     fn create_directory(&mut self, part: &str) {
-        let ensure = EnsurePath::new(&[&*self.path, part].concat());
+        let ensure = EnsurePath::new(&child(&self.path, part));
         let request = ensure.request(&self.acl);
         self.on_path_progress(ensure, Progress::Send(request));
     }
 
     fn fail(&mut self, error: ClientError) {
-        self.final_state = Some(Delivery::Failed(error));
+        // A failed clean-up must not hide the first error, which may leave an outcome open.
+        if !matches!(self.final_state, Some(Delivery::Failed(_))) {
+            self.final_state = Some(Delivery::Failed(error));
+        }
         self.finish();
     }
 
@@ -315,7 +319,7 @@ impl Consumer {
     }
 
     fn note_failure(&mut self, error: ClientError) {
-        if self.final_state != Some(Delivery::Returned) {
+        if let None | Some(Delivery::Acknowledged) = self.final_state {
             self.final_state = Some(Delivery::Failed(error));
         }
     }
@@ -334,11 +338,11 @@ impl Consumer {
     }
 
     fn item_path(&self, name: &str) -> String {
-        [&*self.path, ENTRIES, "/", name].concat()
+        child(&child(&self.path, ENTRIES), name)
     }
 
     fn taken_path(&self, name: &str) -> String {
-        [&*self.path, TAKEN, "/", name].concat()
+        child(&child(&self.path, TAKEN), name)
     }
 
     /// Reads a newly claimed item, or returns it if the caller no longer wants one.
@@ -420,7 +424,9 @@ impl Consumer {
             {
                 self.sync(Step::SyncingItem);
             }
-            (Step::Acknowledging | Step::SyncingItem | Step::CheckingItem, Err(error)) => {
+            (Step::Acknowledging, Err(error)) => self.fail_to_acknowledge(error),
+            (Step::SyncingItem | Step::CheckingItem, Err(error)) => {
+                self.note_failure(reported(error, true));
                 self.fail_to_acknowledge(error);
             }
             (Step::SyncingItem, Ok(_)) => {

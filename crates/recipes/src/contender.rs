@@ -7,7 +7,7 @@
 //! A contender watches only its predecessor, so a release wakes a single contender. It may have two
 //! nodes, one named for kazoo and one for Curator; see `names.rs`.
 
-use crate::directory::{EnsurePath, Progress};
+use crate::directory::{EnsurePath, Progress, child, name_of};
 use crate::machine::{
     Ask, Input, NO_AUTH, NO_NODE, Outbox, Output, RecheckBudget, Recipe, ends_session,
     is_transient, multi_error,
@@ -64,6 +64,7 @@ pub enum Standing {
 #[derive(Clone, Debug)]
 pub struct Contender {
     place: Place,
+    directory_mode: CreateMode,
     outbox: Outbox,
     step: Step,
     /// The request or the watch that the contender waits for. Replies to earlier requests are
@@ -105,6 +106,7 @@ impl Contender {
     pub fn new(place: Place) -> Contender {
         let mut contender = Contender {
             place,
+            directory_mode: CreateMode::Persistent,
             outbox: Outbox::default(),
             step: Step::Creating,
             pending_id: None,
@@ -117,6 +119,18 @@ impl Contender {
         };
         contender.create();
         contender
+    }
+
+    /// Creates a missing directory as a container, which the server deletes once it is empty.
+    #[must_use]
+    pub fn in_container(mut self) -> Contender {
+        self.directory_mode = CreateMode::Container;
+        self
+    }
+
+    /// Whether it has found another contender ahead of it.
+    pub fn is_blocked(&self) -> bool {
+        matches!(self.step, Step::Waiting(_) | Step::WaitingForList(_))
     }
 
     /// The current state.
@@ -157,8 +171,9 @@ impl Contender {
                 self.delete();
             }
             Step::Listing if !self.nodes.is_empty() => self.delete(),
+            Step::MakingPath(_) => self.finish(),
             // The reply decides which nodes are to be deleted.
-            Step::Creating | Step::MakingPath(_) | Step::Syncing | Step::Listing => {}
+            Step::Creating | Step::Syncing | Step::Listing => {}
             Step::Deleting | Step::Finished => {}
         }
     }
@@ -182,7 +197,7 @@ impl Contender {
         let prefix = prefix(token);
         let create = |marker: &&str| {
             MultiOp::Create(Create {
-                path: format!("{directory}/{prefix}{marker}"),
+                path: child(directory, &format!("{prefix}{marker}")),
                 data: Some(data.clone()),
                 acl: acl.clone(),
                 mode: CreateMode::EphemeralSequential,
@@ -195,8 +210,9 @@ impl Contender {
 
     fn on_created(&mut self, parts: Vec<Result<PartResponse, PartError>>) {
         match multi_error(&parts) {
-            Some(NO_NODE) => {
-                let ensure = EnsurePath::new(&self.place.directory);
+            Some(NO_NODE) if self.final_state.is_none() => {
+                let mut ensure = EnsurePath::new(&self.place.directory);
+                ensure.mode = self.directory_mode;
                 let request = ensure.request(&self.place.acl);
                 self.send(Step::MakingPath(ensure), request);
             }
@@ -236,7 +252,7 @@ impl Contender {
         } = &self.place;
         let (claim, prefix) = (*claim, prefix(&self.place.token));
         let own = own_nodes(claim, &prefix, names);
-        let paths = own.iter().map(|(_, name)| format!("{directory}/{name}"));
+        let paths = own.iter().map(|(_, name)| child(directory, name));
         self.nodes = paths.collect();
         let has_all_nodes = own.len() >= claim.markers().len();
         let Some((number, _)) = own
@@ -247,7 +263,7 @@ impl Contender {
         };
         match predecessor(claim, &prefix, *number, names) {
             Some(name) => {
-                let path = format!("{directory}/{name}");
+                let path = child(directory, name);
                 let watch = Some(Watcher::Own);
                 let request = mutant!(
                     "lock-wakes-the-herd",
@@ -340,8 +356,7 @@ impl Contender {
                 self.send(Step::WaitingForList(before), request);
             }
             (Step::WaitingForList(before), Ok(Response::Children { names, stat: _ })) => {
-                let name = &before[self.place.directory.len() + 1..];
-                if names.iter().any(|other| other == name) {
+                if names.iter().any(|other| other == name_of(&before)) {
                     self.step = Step::WaitingForList(before);
                 } else {
                     self.list();

@@ -6,13 +6,25 @@ use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response};
 use zk_types::Acl;
 
+/// The path of `name` in `directory`, which may be the root.
+pub fn child(directory: &str, name: &str) -> String {
+    let separator = if directory == "/" { "" } else { "/" };
+    [directory, separator, name].concat()
+}
+
+/// The last component of a path.
+pub(crate) fn name_of(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or_default()
+}
+
 /// A directory creation in progress. It starts at the full path and walks up only as far as needed,
 /// because the client may lack permission to create nodes near the root.
 #[derive(Clone, Debug)]
 pub(crate) struct EnsurePath {
     path: String,
-    /// The data of the directory itself.
+    /// The data and the mode of the directory itself.
     data: Vec<u8>,
+    pub(crate) mode: CreateMode,
     /// `path[..end]` is the node to create next.
     end: usize,
 }
@@ -34,18 +46,23 @@ impl EnsurePath {
         EnsurePath {
             path: path.into(),
             data,
+            mode: CreateMode::Persistent,
             end: path.len(),
         }
     }
 
     pub(crate) fn request(&self, acl: &[Acl]) -> ClientRequest {
         let is_parent = self.end < self.path.len();
-        let data: &[u8] = if is_parent { &[] } else { &self.data };
+        let (data, mode): (&[u8], _) = if is_parent {
+            (&[], CreateMode::Persistent)
+        } else {
+            (&self.data, self.mode)
+        };
         ClientRequest::Create(Create {
             path: self.path[..self.end].into(),
             data: Some(data.into()),
             acl: acl.into(),
-            mode: CreateMode::Persistent,
+            mode,
             reply: CreateReply::Path,
         })
     }

@@ -7,7 +7,7 @@
 //! Clients queue for a lock. Its holder waits for a free lease, takes it, and releases the lock. So
 //! a returned lease wakes only one client, and two clients never both take the last lease.
 
-use crate::directory::{EnsurePath, Progress};
+use crate::directory::{EnsurePath, Progress, child};
 use crate::machine::{
     Ask, Input, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe, ends_session,
     is_transient,
@@ -19,6 +19,8 @@ use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response, Watcher};
 use core::mem;
 use zk_types::{Acl, Instant, mutant};
+
+const LOCK_SUFFIX: &str = "-__lock__";
 
 /// A semaphore's znode layout and its number of leases.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +37,7 @@ impl Pool {
     pub fn new(path: &str, size: usize) -> Pool {
         Pool {
             leases: path.into(),
-            lock: [path, "-__lock__"].concat(),
+            lock: [path, LOCK_SUFFIX].concat(),
             size,
         }
     }
@@ -43,8 +45,8 @@ impl Pool {
     /// At most `size` leases, with the layout of Curator's `InterProcessSemaphoreV2` at `path`.
     pub fn of_curator(path: &str, size: usize) -> Pool {
         Pool {
-            leases: [path, "/leases"].concat(),
-            lock: [path, "/locks"].concat(),
+            leases: child(path, "leases"),
+            lock: child(path, "locks"),
             size,
         }
     }
@@ -86,6 +88,10 @@ pub struct Lease {
     /// A watch reported the deletion of our node. The read that confirms it may have to wait for a
     /// connection.
     is_deleted: bool,
+    /// Whether all leases were taken at the last count.
+    is_full: bool,
+    /// Whether an earlier create may have been applied.
+    may_have_node: bool,
     rechecks: RecheckBudget,
 }
 
@@ -114,7 +120,7 @@ impl Lease {
             acl: acl.clone(),
         });
         let node = Create {
-            path: [&*pool.leases, "/", &prefix(token)].concat(),
+            path: child(&pool.leases, &prefix(token)),
             data: Some(data),
             acl,
             mode: CreateMode::Ephemeral,
@@ -130,6 +136,8 @@ impl Lease {
             pending_id: None,
             final_state: None,
             is_deleted: false,
+            is_full: false,
+            may_have_node: false,
             rechecks: RecheckBudget::default(),
         }
     }
@@ -141,6 +149,11 @@ impl Lease {
             (None, Step::Holding) => Tenure::Held,
             (None, _) => Tenure::Waiting,
         }
+    }
+
+    /// Whether it has found all leases taken, or another client ahead of it.
+    pub fn is_blocked(&self) -> bool {
+        self.is_full || self.lock.is_blocked()
     }
 
     /// Whether the client surely has the lease at `now`; see [`Contender::holds`].
@@ -198,9 +211,10 @@ impl Lease {
     fn on_count(&mut self, leases: usize) {
         let holds_lock = matches!(self.lock.standing(), Standing::Held { .. });
         let holds_lock = mutant!("semaphore-without-its-queue", holds_lock, true);
+        self.is_full = leases >= self.size;
         if !holds_lock {
             self.stop(Tenure::Lost);
-        } else if leases < self.size {
+        } else if !self.is_full {
             self.unwatch();
             self.take();
         }
@@ -232,7 +246,8 @@ impl Lease {
         match (mem::replace(&mut self.step, Step::Finished), result) {
             (Step::Counting, Ok(Response::Children { names, stat: _ })) => {
                 self.step = Step::Counting;
-                self.on_count(names.len());
+                // At the root, the lock's directory is among the leases.
+                self.on_count(names.iter().filter(|name| *name != LOCK_SUFFIX).count());
             }
             (Step::Counting, Err(NO_NODE)) => {
                 let ensure = EnsurePath::new(&self.directory);
@@ -247,6 +262,7 @@ impl Lease {
                 }
             }
             (Step::Taking, Err(error)) if self.final_state.is_none() && is_transient(error) => {
+                self.may_have_node = true;
                 self.take();
             }
             (Step::Taking, Ok(_) | Err(NODE_EXISTS)) if self.final_state.is_none() => {
@@ -272,6 +288,10 @@ impl Lease {
             }
             (Step::Returning, Err(error)) if is_transient(error) => self.delete(),
             (Step::Taking | Step::Returning, Err(error)) if self.rechecks.should_recheck(error) => {
+                self.delete();
+                self.stop(Tenure::Failed(error));
+            }
+            (Step::Taking, Err(error)) if self.may_have_node && !ends_session(error) => {
                 self.delete();
                 self.stop(Tenure::Failed(error));
             }

@@ -24,6 +24,8 @@ pub use addition::{Addition, Form, Sum};
 pub use cache::{Cache, CachedNode};
 pub use consumer::{Consumer, Delivery, Item};
 pub use contender::{Contender, Place, Standing};
+#[doc(hidden)]
+pub use directory::child;
 pub use gate::Gate;
 pub use lease::{Lease, Pool, Tenure};
 pub use machine::{Ask, Input, Output, Recipe};

@@ -138,6 +138,23 @@ pub(crate) fn is_transient(error: ClientError) -> bool {
     }
 }
 
+/// Whether a write may have been applied despite this error.
+pub(crate) fn is_outcome_unknown(error: ClientError) -> bool {
+    matches!(
+        error,
+        ClientError::ConnectionLoss | ClientError::UnknownCode(_)
+    )
+}
+
+/// The error to report. That of a later request must not deny an earlier write in doubt.
+pub(crate) fn reported(error: ClientError, is_in_doubt: bool) -> ClientError {
+    if is_in_doubt && !is_outcome_unknown(error) {
+        ClientError::ConnectionLoss
+    } else {
+        error
+    }
+}
+
 /// Codes that `ErrorCode` lacks. A server sends them for a failure between servers.
 const CONNECTION_LOSS: i32 = -4;
 const OPERATION_TIMEOUT: i32 = -7;

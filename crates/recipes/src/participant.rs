@@ -6,7 +6,7 @@
 //! The next round starts once `ready` is deleted. Creating `ready` also bumps the directory's
 //! version. Joining and deleting `ready` are conditional on that version, so a stale request fails.
 
-use crate::directory::{EnsurePath, Progress};
+use crate::directory::{EnsurePath, Progress, child, name_of};
 use crate::machine::{
     Ask, BAD_VERSION, Input, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe,
     ends_session, is_transient, multi_error,
@@ -96,7 +96,7 @@ impl Participant {
         acl: Vec<Acl>,
     ) -> Participant {
         let own_node = Create {
-            path: [directory, "/", &prefix(token)].concat(),
+            path: child(directory, &prefix(token)),
             data: Some(data),
             acl,
             mode: CreateMode::Ephemeral,
@@ -132,8 +132,12 @@ impl Participant {
         }
         self.attendance = Attendance::Leaving;
         self.unwatch();
-        // Requests are ordered, so this listing reflects all earlier ones.
-        self.list(Watching::No);
+        if let Step::Writing | Step::Syncing = self.step {
+            // The write's connection may be lost, and the next server may not list its node yet.
+            self.sync();
+        } else {
+            self.list(Watching::No);
+        }
     }
 
     fn send(&mut self, step: Step, request: ClientRequest) {
@@ -160,13 +164,13 @@ impl Participant {
     }
 
     fn await_node(&mut self, step: Step, name: &str) {
-        let path = [&*self.directory, "/", name].concat();
+        let path = child(&self.directory, name);
         let watch = Some(Watcher::Own);
         self.send(step, ClientRequest::Exists { path, watch });
     }
 
     fn ready_path(&self) -> String {
-        [&*self.directory, "/", READY].concat()
+        child(&self.directory, READY)
     }
 
     /// Writes if the directory's version is unchanged since the listing.
@@ -180,7 +184,7 @@ impl Participant {
     }
 
     fn on_children(&mut self, names: &[String], version: i32, watching: Watching) {
-        let own_node = &self.own_node.path[self.directory.len() + 1..];
+        let own_node = name_of(&self.own_node.path);
         let has_joined = names.iter().any(|name| name == own_node);
         let others = names
             .iter()

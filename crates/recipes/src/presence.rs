@@ -3,7 +3,7 @@
 
 use crate::directory::{EnsurePath, Progress};
 use crate::machine::{
-    Ask, Input, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe, ends_session,
+    Ask, Input, NO_AUTH, NO_NODE, NODE_EXISTS, Outbox, Output, RecheckBudget, Recipe, ends_session,
     is_transient,
 };
 use alloc::vec::Vec;
@@ -29,8 +29,8 @@ pub struct Presence {
     needs_write: bool,
     /// The last accepted data, kept as a fallback until the new data is accepted.
     fallback_data: Option<Vec<u8>>,
-    /// Whether the server rejected the caller's latest data.
-    was_refused: bool,
+    /// Why the caller's latest data was rejected.
+    refusal: Option<ClientError>,
     is_leaving: bool,
     /// The error that ended the recipe.
     failure: Option<ClientError>,
@@ -61,6 +61,9 @@ enum Step {
     Syncing,
     /// Reads who owns the node, and watches the node.
     Watching,
+    /// Reads the node's data, which is unknown: a reply was lost, or another recipe of this session
+    /// created the node.
+    Comparing,
     /// Writes this data.
     Updating(Option<Vec<u8>>),
     Deleting,
@@ -87,7 +90,7 @@ impl Presence {
             is_own: false,
             needs_write: false,
             fallback_data: None,
-            was_refused: false,
+            refusal: None,
             is_leaving: false,
             failure: None,
             rechecks: RecheckBudget::default(),
@@ -113,7 +116,7 @@ impl Presence {
     pub fn set_data(&mut self, data: Vec<u8>) {
         let before = self.node.data.replace(data);
         self.fallback_data = self.fallback_data.take().or(before);
-        self.was_refused = false;
+        self.refusal = None;
         self.needs_write = true;
         if let Step::Watching = self.step {
             self.unwatch();
@@ -123,7 +126,12 @@ impl Presence {
 
     /// Whether the node has the data of the last [`Presence::set_data`].
     pub fn is_up_to_date(&self) -> bool {
-        !self.needs_write && !self.was_refused
+        !self.needs_write && self.refusal.is_none()
+    }
+
+    /// Why the data of the last [`Presence::set_data`] was rejected, if it was.
+    pub fn refusal(&self) -> Option<ClientError> {
+        self.refusal
     }
 
     /// The latest data that a server accepted.
@@ -143,6 +151,8 @@ impl Presence {
             } else {
                 self.watch();
             }
+        } else if let Step::MakingPath(_) = self.step {
+            self.finish(Seat::Left);
         }
     }
 
@@ -177,6 +187,13 @@ impl Presence {
         self.send(Step::Watching, ClientRequest::Exists { path, watch });
     }
 
+    fn compare(&mut self) {
+        self.unwatch();
+        let (path, watch) = (self.node.path.clone(), None);
+        self.outbox.send(ClientRequest::Sync { path: path.clone() });
+        self.send(Step::Comparing, ClientRequest::GetData { path, watch });
+    }
+
     fn update(&mut self) {
         self.unwatch();
         self.needs_write = false;
@@ -190,11 +207,11 @@ impl Presence {
     }
 
     /// Reverts to the old data after a rejection, unless the caller has set newer data since.
-    fn revert_data(&mut self, refused: Option<&[u8]>) {
+    fn revert_data(&mut self, refused: Option<&[u8]>, error: ClientError) {
         if self.node.data.as_deref() == refused {
             self.node.data = self.fallback_data.take();
             self.needs_write = false;
-            self.was_refused = true;
+            self.refusal = Some(error);
         }
         self.watch();
     }
@@ -227,7 +244,10 @@ impl Presence {
     }
 
     fn on_owner(&mut self, owner: SessionId) {
-        self.is_own = owner == self.session;
+        let was_own = mem::replace(&mut self.is_own, owner == self.session);
+        if self.is_own && !was_own && !self.is_leaving {
+            return self.compare();
+        }
         self.state = if self.is_own {
             Seat::Present
         } else {
@@ -288,10 +308,19 @@ impl Presence {
                 self.watch();
             }
             // Another client may have deleted the node.
-            (Step::Updating(_), Err(NO_NODE)) => self.watch(),
-            (Step::Updating(_), Err(error)) if is_transient(error) => {
+            (Step::Updating(_) | Step::Comparing, Err(NO_NODE))
+            | (Step::Comparing, Err(NO_AUTH)) => self.watch(),
+            (Step::Updating(_) | Step::Comparing, Err(error)) if is_transient(error) => {
                 self.needs_write = true;
-                self.watch();
+                self.compare();
+            }
+            (Step::Comparing, Ok(Response::Data { data, stat })) => {
+                self.needs_write = data != self.node.data;
+                if self.needs_write && stat.ephemeral_owner == self.session && !self.is_leaving {
+                    self.update();
+                } else {
+                    self.watch();
+                }
             }
             (Step::Deleting, Ok(_) | Err(NO_NODE)) => self.finish(Seat::Left),
             (Step::Creating(_) | Step::Syncing | Step::Deleting, Err(error))
@@ -302,7 +331,7 @@ impl Presence {
             (Step::Creating(data) | Step::Updating(data), Err(error))
                 if self.fallback_data.is_some() && !ends_session(error) =>
             {
-                self.revert_data(data.as_deref());
+                self.revert_data(data.as_deref(), error);
             }
             (_, Err(error)) => self.fail(error),
             (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),

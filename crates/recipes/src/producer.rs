@@ -1,8 +1,10 @@
 //! The producer's side of the queue recipe: creates the item's node, and the queue's directory if
 //! that is missing.
 
-use crate::directory::{EnsurePath, Progress};
-use crate::machine::{Ask, Input, NO_NODE, Outbox, Output, Recipe, is_transient};
+use crate::directory::{EnsurePath, Progress, child};
+use crate::machine::{
+    Ask, Input, NO_NODE, Outbox, Output, Recipe, is_outcome_unknown, is_transient, reported,
+};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,6 +21,8 @@ pub struct Producer {
     outbox: Outbox,
     pending_id: Ask,
     ensure: Option<EnsurePath>,
+    /// Whether an earlier create may have been applied.
+    is_in_doubt: bool,
     outcome: Option<Result<String, ClientError>>,
 }
 
@@ -26,7 +30,7 @@ impl Producer {
     /// Puts an item into the queue at `path`, with the layout of kazoo's `LockingQueue`. Items with
     /// a lower `priority` come first; it is at most 999.
     pub fn new(path: &str, priority: u16, data: Vec<u8>, acl: Vec<Acl>) -> Producer {
-        let directory = [path, ENTRIES].concat();
+        let directory = child(path, ENTRIES);
         let item = Create {
             path: format!("{directory}/entry-{:03}-", priority.min(PRIORITY_MAX)),
             data: Some(data),
@@ -42,6 +46,7 @@ impl Producer {
             outbox,
             pending_id,
             ensure: None,
+            is_in_doubt: false,
             outcome: None,
         }
     }
@@ -49,6 +54,16 @@ impl Producer {
     /// The item's path, or the error. `None` while the outcome is pending.
     pub fn outcome(&self) -> Option<&Result<String, ClientError>> {
         self.outcome.as_ref()
+    }
+
+    /// Sends no more requests. The item may still be queued.
+    pub fn give_up(&mut self) {
+        self.fail(ClientError::ConnectionLoss);
+    }
+
+    fn fail(&mut self, error: ClientError) {
+        let error = reported(error, self.is_in_doubt);
+        self.outcome.get_or_insert(Err(error));
     }
 
     fn create(&mut self) {
@@ -63,7 +78,7 @@ impl Producer {
                 self.ensure = None;
                 self.create();
             }
-            Progress::Failed(error) => self.outcome = Some(Err(error)),
+            Progress::Failed(error) => self.fail(error),
         }
     }
 }
@@ -73,7 +88,7 @@ impl Recipe for Producer {
         let Input::Answer { ask, result } = input else {
             return;
         };
-        if ask != self.pending_id {
+        if ask != self.pending_id || self.is_over() {
             return;
         }
         if let Some(ensure) = &mut self.ensure {
@@ -89,13 +104,14 @@ impl Recipe for Producer {
                 self.on_path_progress(Progress::Send(request));
             }
             Err(error) if is_transient(error) => {
+                self.is_in_doubt |= is_outcome_unknown(error);
                 if mutant!("queue-trusts-a-lost-put", true, false) {
                     self.create();
                 } else {
                     self.outcome = Some(Ok(self.item.path.clone()));
                 }
             }
-            Err(error) => self.outcome = Some(Err(error)),
+            Err(error) => self.fail(error),
             Ok(response) => unreachable!("unexpected {response:?} for a create"),
         }
     }
@@ -110,6 +126,6 @@ impl Recipe for Producer {
 }
 
 /// A queue's two subdirectories: the items, and the consumers' claims on them.
-pub(crate) const ENTRIES: &str = "/entries";
-pub(crate) const TAKEN: &str = "/taken";
+pub(crate) const ENTRIES: &str = "entries";
+pub(crate) const TAKEN: &str = "taken";
 const PRIORITY_MAX: u16 = 999;

@@ -3,8 +3,8 @@
 //! The multi also creates a marker: an ephemeral node with a unique name. After a lost reply, the
 //! marker shows whether the multi was committed. If it was not, it is retried.
 
-use crate::directory::{EnsurePath, Progress};
-use crate::machine::{Ask, Input, Outbox, Output, Recipe, is_transient};
+use crate::directory::{EnsurePath, Progress, child};
+use crate::machine::{Ask, Input, Outbox, Output, RecheckBudget, Recipe, is_transient, reported};
 use alloc::string::String;
 use alloc::vec::Vec;
 use client_core::{
@@ -32,9 +32,8 @@ pub enum Verdict {
         /// Why.
         code: ErrorCode,
     },
-    /// The session ended, or a request was rejected. [`ClientError::ConnectionLoss`] means that the
-    /// outcome is unknown, because the session ended before the marker was read. After any other
-    /// error nothing was applied.
+    /// The session ended, or a request was rejected. After [`ClientError::ConnectionLoss`] or an
+    /// unknown code the outcome is unknown. After any other error nothing was applied.
     Failed(ClientError),
 }
 
@@ -49,6 +48,9 @@ pub struct Transaction {
     step: Step,
     pending_id: Ask,
     outcome_unknown: bool,
+    /// The error to end with, in place of another attempt.
+    last_error: Option<ClientError>,
+    rechecks: RecheckBudget,
     verdict: Option<Verdict>,
 }
 
@@ -69,7 +71,7 @@ impl Transaction {
     /// `token` must be unique.
     pub fn new(directory: &str, token: &str, ops: Vec<MultiOp>, acl: Vec<Acl>) -> Transaction {
         let marker = Create {
-            path: [directory, "/_t_", token].concat(),
+            path: child(directory, &["_t_", token].concat()),
             data: Some(Vec::new()),
             acl,
             mode: CreateMode::Ephemeral,
@@ -85,6 +87,8 @@ impl Transaction {
             step: Step::Committing,
             pending_id,
             outcome_unknown: false,
+            last_error: None,
+            rechecks: RecheckBudget::default(),
             verdict: None,
         }
     }
@@ -94,13 +98,38 @@ impl Transaction {
         self.verdict.as_ref()
     }
 
+    /// Makes no further attempt. The marker of one that is under way is still deleted.
+    pub(crate) fn give_up(&mut self) {
+        self.last_error = Some(ClientError::Closed);
+    }
+
     fn send(&mut self, step: Step, request: ClientRequest) {
         self.step = step;
         self.pending_id = self.outbox.send(request);
     }
 
     fn commit(&mut self) {
-        self.send(Step::Committing, commit(&self.ops, &self.marker));
+        self.attempt(Step::Committing, commit(&self.ops, &self.marker));
+    }
+
+    fn attempt(&mut self, step: Step, request: ClientRequest) {
+        match self.last_error {
+            Some(error) => self.fail(error),
+            None => self.send(step, request),
+        }
+    }
+
+    fn on_missing_directory(&mut self) {
+        let deletes_it =
+            |op: &_| matches!(op, MultiOp::Delete { path, .. } if *path == self.directory);
+        if let Some(part) = self.ops.iter().rposition(deletes_it) {
+            let code = ErrorCode::NotEmpty;
+            self.verdict = Some(Verdict::Refused { part, code });
+            return;
+        }
+        let ensure = EnsurePath::new(&self.directory);
+        let request = ensure.request(&self.marker.acl);
+        self.attempt(Step::MakingPath(ensure), request);
     }
 
     fn sync(&mut self) {
@@ -135,9 +164,7 @@ impl Transaction {
         // The operation at index `ops.len()` is the creation of the marker.
         match refused {
             Some((part, ErrorCode::NoNode)) if part == self.ops.len() => {
-                let ensure = EnsurePath::new(&self.directory);
-                let request = ensure.request(&self.marker.acl);
-                self.send(Step::MakingPath(ensure), request);
+                self.on_missing_directory();
             }
             Some((part, code)) if part == self.ops.len() => self.fail(ClientError::Server(code)),
             Some((part, code)) => self.verdict = Some(Verdict::Refused { part, code }),
@@ -153,12 +180,7 @@ impl Transaction {
     }
 
     fn fail(&mut self, error: ClientError) {
-        let error = if self.outcome_unknown {
-            ClientError::ConnectionLoss
-        } else {
-            error
-        };
-        self.verdict = Some(Verdict::Failed(error));
+        self.verdict = Some(Verdict::Failed(reported(error, self.outcome_unknown)));
     }
 
     fn on_reply(&mut self, result: Result<Response, ClientError>) {
@@ -168,6 +190,9 @@ impl Transaction {
                 self.on_outcome(parts);
             }
             (Step::Committing, Err(error)) if may_be_applied(error) => {
+                if !is_transient(error) && !self.rechecks.should_recheck(error) {
+                    self.last_error = Some(error);
+                }
                 if mutant!("transaction-repeated-blindly", true, false) {
                     self.sync();
                 } else {
@@ -176,7 +201,7 @@ impl Transaction {
             }
             (Step::MakingPath(mut ensure), result) => {
                 match ensure.on_reply(&result, &self.marker.acl) {
-                    Progress::Send(request) => self.send(Step::MakingPath(ensure), request),
+                    Progress::Send(request) => self.attempt(Step::MakingPath(ensure), request),
                     Progress::Done => self.commit(),
                     Progress::Failed(error) => self.fail(error),
                 }

@@ -71,6 +71,11 @@ pub(crate) fn strip_chroot(chroot: &Chroot, response: &mut Response) {
     }
 }
 
+/// Whether the event is about the session, or about a node within the chroot.
+pub(crate) fn concerns(chroot: &Chroot, event: &WatchedEvent) -> bool {
+    event.path.is_empty() || chroot.add(chroot.strip(&event.path)) == event.path
+}
+
 pub(crate) fn strip_event_chroot(chroot: &Chroot, mut event: WatchedEvent) -> WatchedEvent {
     event.path = chroot.strip(&event.path).to_owned();
     event

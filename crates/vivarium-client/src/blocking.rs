@@ -4,7 +4,7 @@ use crate::{Client, ConnectSettings, OpenError};
 use std::fmt;
 use std::io;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle};
@@ -12,7 +12,8 @@ use tokio::sync::oneshot;
 use tokio::time;
 
 /// A client whose session lives on a thread of its own. Has the methods of [`Client`];
-/// [`BlockingClient::wait`] waits for the answer of a call.
+/// [`BlockingClient::wait`] waits for the answer of a call. Dropping it closes the session, and
+/// blocks for up to two seconds.
 ///
 /// ```no_run
 /// use vivarium_client::{BlockingClient, ConnectSettings};
@@ -88,9 +89,23 @@ impl fmt::Debug for BlockingClient {
 
 impl Drop for BlockingClient {
     fn drop(&mut self) {
-        // Without an answer the server lets the session expire.
-        let close = async { time::timeout(CLOSE_TIMEOUT, self.client.close()).await };
-        let _ = self.runtime.handle.block_on(close);
+        // `block_on` would panic in async code, and in the destructor of a thread-local.
+        let (done, is_done) = mpsc::channel::<()>();
+        let client = self.client.clone();
+        // The session's own thread cannot wait for itself, so there the task keeps it alive.
+        let own_thread = self.runtime.is_current().then(|| Arc::clone(&self.runtime));
+        // Kept nodes may live on in a successor session, for as long as the thread does.
+        let is_last = Arc::strong_count(&self.runtime) == 1 + usize::from(own_thread.is_some());
+        let successor = is_last.then(|| client.end_succession()).flatten();
+        let waits = own_thread.is_none();
+        self.runtime.handle.spawn(async move {
+            // Without an answer the server lets the session expire.
+            let _ = time::timeout(CLOSE_TIMEOUT, client.close_with(successor)).await;
+            drop((done, own_thread));
+        });
+        if waits {
+            let _ = is_done.recv();
+        }
     }
 }
 
@@ -116,11 +131,19 @@ impl Runtime {
         let thread = Some((end, thread.map_err(failed)?));
         Ok(Runtime { handle, thread })
     }
+
+    fn is_current(&self) -> bool {
+        let own = self.thread.as_ref().map(|(_, it)| it.thread().id());
+        own == Some(thread::current().id())
+    }
 }
 
 impl Drop for Runtime {
     fn drop(&mut self) {
-        if let Some((end, thread)) = self.thread.take() {
+        // On the thread itself, dropping the sender suffices.
+        if !self.is_current()
+            && let Some((end, thread)) = self.thread.take()
+        {
             let _ = end.send(());
             let _ = thread.join();
         }

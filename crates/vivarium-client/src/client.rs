@@ -1,9 +1,11 @@
 //! The async client handle. It sends commands to the session's background task, the driver, and
 //! reads the state that the driver publishes.
 
+mod calls;
 mod origin;
 mod reads;
 mod servers;
+mod successors;
 mod trees;
 mod updates;
 #[cfg(feature = "json")]
@@ -14,37 +16,32 @@ mod writes;
 pub(crate) use self::writes::path_of;
 
 use self::origin::Shared;
-use crate::below;
-use crate::driver::{Answer, Command, Published, Session, SetsWatch};
-use crate::error::{Error, OpenError};
+use crate::driver::{Command, Ends, Published, Session};
+use crate::error::OpenError;
 use crate::fault::{Reason, ServerFault};
-use crate::observe::{observe, operation_and_path};
+use crate::feed::feed;
 use crate::runtime::Handle;
 use crate::status::{self, Status};
-use crate::{ConnectSettings, Events, Tls, Watch};
-use client_core::{
-    Auth, Chroot, ClientError, ClientRequest, ConnectionState, End, PageEnd, Response,
-};
+use crate::turns::Place;
+use crate::{ConnectSettings, Events};
+use client_core::{Auth, Chroot, ClientError, ConnectionState, End, PageEnd, Response};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::coop::consume_budget as cooperate;
 use zk_types::{Stat, ZnodePath};
 
 /// A handle on one session. Clones share it; when the last is gone, the session is closed.
 ///
 /// Requests are sent and answered in the order in which they are first polled, with up to
 /// [`ConnectSettings::requests_max`] in flight. While disconnected, they wait for the next
-/// connection. A version of `None` matches any version. After an [`Error`], use
-/// [`Error::is_outcome_unknown`] to check whether the request may have been applied.
+/// connection. A version of `None` matches any version. The crate's
+/// [rules](crate#what-you-can-rely-on) say what errors and dropped futures mean.
 #[derive(Clone, Debug)]
 pub struct Client {
-    commands: mpsc::Sender<Command>,
-    latest: watch::Receiver<Published>,
+    shared: Arc<Shared>,
     /// The root of this handle's paths, below the chroot of the connection string.
     root: Chroot,
     repeats_reads: bool,
-    tls: Option<Tls>,
-    origin: Arc<Shared>,
 }
 
 /// A node that was created.
@@ -140,7 +137,7 @@ impl Client {
     /// See [`OpenError`].
     pub async fn connected(&self) -> Result<(), OpenError> {
         let runtime = self.runtime();
-        let (mut latest, start) = (self.latest.clone(), runtime.now());
+        let (mut latest, start) = (self.driver().latest.clone(), runtime.now());
         let mut may_serve_soon = false;
         loop {
             let is_decided = |latest: &Published| {
@@ -182,13 +179,14 @@ impl Client {
     /// `srvr`.
     async fn all_unresponsive(&self) -> bool {
         let (untried, server) = {
-            let latest = self.latest.borrow();
+            let latest = self.driver().latest.borrow();
             (latest.untried, latest.session.server.clone())
         };
         match (untried, server) {
             (0, _) => true,
             (1, Some(server)) => {
-                Status::probe(self.runtime(), &server, self.tls.as_ref()).await == Status::Silent
+                Status::probe(self.runtime(), &server, self.shared.settings.tls.as_ref()).await
+                    == Status::Silent
             }
             _ => false,
         }
@@ -201,7 +199,7 @@ impl Client {
             session,
             mut faults,
             ..
-        } = self.latest.borrow().clone();
+        } = self.driver().latest.borrow().clone();
         let is_new = |server: &String| faults.iter().all(|fault| fault.server != *server);
         if session.state == ConnectionState::Connecting
             && let Some(server) = session.server.filter(is_new)
@@ -209,19 +207,21 @@ impl Client {
             let reason = Reason::NoAnswer;
             faults.push(ServerFault { server, reason });
         }
-        status::explain(self.runtime(), faults, self.tls.as_ref()).await
+        status::explain(self.runtime(), faults, self.shared.settings.tls.as_ref()).await
     }
 
     /// The current state of the session.
     pub fn session(&self) -> Session {
-        self.latest.borrow().session.clone()
+        self.driver().latest.borrow().session.clone()
     }
 
     /// The events from now on: changes of the session's state, and the events of its watches.
     pub async fn events(&self) -> Events {
-        let (sender, receiver) = mpsc::channel(Watch::EVENTS_MAX);
+        let (sender, receiver) = feed();
         // If the driver has stopped, the stream ends at once.
-        let _ = self.commands.send(Command::Events(sender)).await;
+        self.driver()
+            .send(Command::Events(self.root.clone(), sender));
+        cooperate().await;
         Events::new(receiver, self.root.clone())
     }
 
@@ -233,55 +233,32 @@ impl Client {
             scheme: scheme.to_owned(),
             auth: auth.to_vec(),
         };
-        self.origin.remember_auth(&auth);
+        self.shared.remember_auth(&auth);
         // If the driver has stopped, the next request reports that.
-        let _ = self.commands.send(Command::AddAuth(auth)).await;
+        self.driver().send(Command::AddAuth(auth));
+        cooperate().await;
     }
 
     /// Closes the session, and waits until the server confirms it or the connection is lost.
+    /// Call it before the program ends, or its locks stay until the session expires. It also closes
+    /// the session in which recipes have gone on after an expiry.
     pub async fn close(&self) {
-        let mut latest = self.latest.clone();
-        // If the driver has stopped, the session has already ended.
-        let _ = self.commands.send(Command::Close).await;
-        let is_over = |latest: &Published| matches!(latest.session.state, ConnectionState::Over(_));
-        let _ = latest.wait_for(is_over).await;
+        self.close_with(self.end_succession()).await;
     }
 
-    async fn call(
-        &self,
-        operation: &'static str,
-        path: &str,
-        request: ClientRequest,
-    ) -> Result<Response, Error> {
-        let answer = self.exchange(request, SetsWatch::No);
-        let answer = observe(operation, path, answer).await;
-        answer.result.map_err(|cause| Error {
-            operation,
-            path: path.to_owned(),
-            cause,
-        })
-    }
-
-    async fn call_and_watch(
-        &self,
-        operation: &'static str,
-        path: &str,
-        request: ClientRequest,
-    ) -> Result<(Response, Watch), Error> {
-        let answer = self.exchange(request, SetsWatch::Yes);
-        let Answer { result, watch } = observe(operation, path, answer).await;
-        match result {
-            Ok(response) => Ok((response, watch.expect("a watch was asked for"))),
-            Err(cause) => Err(Error {
-                operation,
-                path: path.to_owned(),
-                cause,
-            }),
+    pub(crate) async fn close_with(&self, successor: Option<Client>) {
+        let sessions = [self, successor.as_ref().unwrap_or(self)];
+        for session in sessions {
+            session.driver().send(Command::Close);
+        }
+        for session in sessions {
+            let is_over = |state| matches!(state, ConnectionState::Over(_));
+            session.state_when(is_over).await;
         }
     }
 
     /// Another handle on the session, which retries reads after a connection loss. Writes are not
-    /// retried, because they may have been applied; see [`Error::is_outcome_unknown`].
+    /// retried, because they may have been applied; see [`crate::Error::is_outcome_unknown`].
     #[must_use]
     pub fn repeating_reads(&self) -> Self {
         Client {
@@ -290,80 +267,43 @@ impl Client {
         }
     }
 
-    /// Runs any request for a recipe, with the same tracing and metrics as the public methods.
-    pub(crate) async fn perform(&self, request: ClientRequest) -> Answer {
-        let sets_watch = matches!(
-            request,
-            ClientRequest::Exists { watch: Some(_), .. }
-                | ClientRequest::GetData { watch: Some(_), .. }
-                | ClientRequest::GetChildren { watch: Some(_), .. }
-                | ClientRequest::AddWatch { .. }
-        );
-        let listen = if sets_watch {
-            SetsWatch::Yes
-        } else {
-            SetsWatch::No
-        };
-        let (operation, path) = operation_and_path(&request);
-        let path = path.to_owned();
-        observe(operation, &path, self.exchange(request, listen)).await
+    fn state(&self) -> ConnectionState {
+        self.driver().latest.borrow().session.state
     }
 
-    /// Waits until the client is connected, or its session is over.
-    pub(crate) async fn first_state(&self) -> ConnectionState {
-        let mut latest = self.latest.clone();
-        let latest = latest
-            .wait_for(|latest| latest.session.state != ConnectionState::Connecting)
-            .await;
-        latest.map_or(ConnectionState::Over(End::Closed), |latest| {
-            latest.session.state
-        })
+    /// Waits for a state that `is_wanted`, or for the driver's end.
+    pub(crate) async fn state_when(
+        &self,
+        is_wanted: fn(ConnectionState) -> bool,
+    ) -> ConnectionState {
+        let mut latest = self.driver().latest.clone();
+        let found = latest.wait_for(|it| is_wanted(it.session.state)).await;
+        found.map_or(ConnectionState::Over(End::Closed), |it| it.session.state)
+    }
+
+    /// Why the session has ended.
+    pub(crate) fn end_cause(&self) -> ClientError {
+        match self.state() {
+            ConnectionState::Over(End::Expired) => ClientError::SessionExpired,
+            ConnectionState::Over(End::AuthFailed) => ClientError::AuthFailed,
+            ConnectionState::Over(End::Closed)
+            | ConnectionState::Connecting
+            | ConnectionState::Connected
+            | ConnectionState::ConnectedReadOnly => ClientError::Closed,
+        }
     }
 
     pub(crate) fn runtime(&self) -> &Handle {
-        &self.origin.runtime
+        &self.shared.runtime
     }
 
-    /// The current time, and the end of the session lease.
-    pub(crate) fn session_lease(&self) -> (zk_types::Instant, Option<zk_types::Instant>) {
-        let latest = self.latest.borrow();
-        (latest.clock.now(), latest.certain_until)
+    pub(crate) fn driver(&self) -> &Ends {
+        &self.shared.driver
     }
 
-    async fn exchange(&self, mut request: ClientRequest, listen: SetsWatch) -> Answer {
-        below::add_chroot(&self.root, &mut request);
-        while self.repeats_reads && request.is_read() {
-            let answer = self.exchange_once(request.clone(), listen).await;
-            if !matches!(answer.result, Err(ClientError::ConnectionLoss)) {
-                return answer;
-            }
-        }
-        self.exchange_once(request, listen).await
-    }
-
-    /// If the runtime shuts down after the request was queued, its outcome is unknown.
-    async fn exchange_once(&self, request: ClientRequest, listen: SetsWatch) -> Answer {
-        let (answer, answered) = oneshot::channel();
-        let failed = |error| Answer {
-            result: Err(error),
-            watch: None,
-        };
-        let command = Command::Request {
-            request,
-            listen,
-            answer,
-        };
-        if self.commands.send(command).await.is_err() {
-            return failed(ClientError::Closed);
-        }
-        let Ok(mut answer) = answered.await else {
-            return failed(ClientError::ConnectionLoss);
-        };
-        if let Ok(response) = &mut answer.result {
-            below::strip_chroot(&self.root, response);
-        }
-        answer.watch = answer.watch.map(|watch| watch.below(&self.root));
-        answer
+    /// A place in this session's queue for `path`.
+    pub(crate) fn place_at(&self, path: &str) -> Place {
+        self.shared.turns.place(self.root.add(path).into_owned())
     }
 }
 

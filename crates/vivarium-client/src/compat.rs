@@ -21,7 +21,10 @@ impl Client {
         };
         match client
             .runtime()
-            .timeout(connect_within, client.first_state())
+            .timeout(
+                connect_within,
+                client.state_when(|it| it != ConnectionState::Connecting),
+            )
             .await
         {
             Some(ConnectionState::Over(end)) => Err(ConnectError::Refused(end)),

@@ -1,99 +1,35 @@
 //! A client's background task, which connects `client-core` to the socket, timers and handles.
 
+mod ends;
+mod holders;
 mod servers;
 
+pub use self::ends::Session;
+pub(crate) use self::ends::{Answer, Command, Ends, Notice, Published, SetsWatch};
+
+use self::holders::Holders;
 use self::servers::Servers;
-use crate::Tls;
 use crate::clock::Clock;
 use crate::fault::{Reason, ServerFault};
+use crate::feed::{Feed, Reader, feed};
 use crate::link::{DnsCache, Link, LinkEvent};
-use crate::runtime::Handle;
+use crate::options::REQUESTS_MAX_DEFAULT;
+use crate::runtime::{Handle, yield_now};
 use crate::watch::Watch;
+use crate::{ConnectSettings, Tls, below};
 use client_core::{
-    Auth, Client, ClientError, ClientRequest, ConnectionState, Input, KeeperState, Loss, Output,
+    Chroot, Client, ClientError, ConnectionState, End, EventKind, Input, KeeperState, Loss, Output,
     Response, Roster, Ticket, WatchedEvent,
 };
 use std::collections::BTreeMap;
-use std::fmt;
-use std::time::Duration;
+use std::mem;
 use tls::wants_tls;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
-use zk_types::{Instant, SessionId, Zxid};
+use zk_types::Instant;
 
-/// The state of a client's session.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Session {
-    /// Connected, looking for a server, or over.
-    pub state: ConnectionState,
-    /// The session's id, [`SessionId::NONE`] before the first connection.
-    pub id: SessionId,
-    /// The session's password. With the id and the password another client can take over the
-    /// session.
-    pub password: Vec<u8>,
-    /// The negotiated session timeout.
-    pub timeout: Duration,
-    /// The last transaction that the client saw in a reply.
-    pub last_zxid_seen: Zxid,
-    /// The server of the connection, as the connection string names it.
-    pub server: Option<String>,
-}
-
-/// Shows no password.
-impl fmt::Debug for Session {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Session")
-            .field("state", &self.state)
-            .field("id", &self.id)
-            .field("timeout", &self.timeout)
-            .field("last_zxid_seen", &self.last_zxid_seen)
-            .field("server", &self.server)
-            .finish_non_exhaustive()
-    }
-}
-
-/// The state that the driver publishes to the handles.
-#[derive(Clone, Debug)]
-pub(crate) struct Published {
-    pub(crate) session: Session,
-    /// The servers that failed since the last connection, in the order of the connection string.
-    pub(crate) faults: Vec<ServerFault>,
-    /// How many servers have no entry in `faults`.
-    pub(crate) untried: usize,
-    /// The end of the session lease. A change of this field alone wakes no task.
-    pub(crate) certain_until: Option<Instant>,
-    /// The clock for `certain_until`.
-    pub(crate) clock: Clock,
-}
-
-/// The most commands, or dropped watches, to handle before polling the connection again.
+/// The most commands, or notices, to handle before polling the connection again.
 const BATCH_MAX: usize = 1_024;
-
-/// A message from a handle to the task.
-pub(crate) enum Command {
-    Request {
-        request: ClientRequest,
-        listen: SetsWatch,
-        answer: oneshot::Sender<Answer>,
-    },
-    AddAuth(Auth),
-    Events(mpsc::Sender<WatchedEvent>),
-    /// Answered once an earlier change of the server list has been applied and published.
-    Barrier(oneshot::Sender<()>),
-    Close,
-}
-
-/// Whether the request sets a watch, which is then returned in its [`Answer`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SetsWatch {
-    No,
-    Yes,
-}
-
-pub(crate) struct Answer {
-    pub(crate) result: Result<Response, ClientError>,
-    pub(crate) watch: Option<Watch>,
-}
 
 pub(crate) struct Driver {
     core: Client,
@@ -108,22 +44,29 @@ pub(crate) struct Driver {
     dns: DnsCache,
     tls: Option<Tls>,
     link: Link,
-    commands: mpsc::Receiver<Command>,
+    commands: mpsc::UnboundedReceiver<Command>,
     has_handles: bool,
-    /// A [`Watch`] sends its request's ticket here when it is dropped.
-    unwatch_sender: mpsc::UnboundedSender<Ticket>,
-    unwatched: mpsc::UnboundedReceiver<Ticket>,
+    /// Whether the queued commands have waited for a connection, or for room on it.
+    has_backlog: bool,
+    requests_max: usize,
+    notifier: mpsc::UnboundedSender<Notice>,
+    notices: mpsc::UnboundedReceiver<Notice>,
+    holders: Holders,
     latest: watch::Sender<Published>,
     next_ticket: Ticket,
     callers: BTreeMap<Ticket, Caller>,
-    listeners: BTreeMap<Ticket, mpsc::Sender<WatchedEvent>>,
-    events: Vec<mpsc::Sender<WatchedEvent>>,
+    listeners: BTreeMap<Ticket, Feed>,
+    events: Vec<(Chroot, Feed)>,
+    /// Whether streams have got events since the task last yielded.
+    has_fed: bool,
+    /// Whether this batch of commands has looked for dropped requests, which takes a while.
+    has_made_room: bool,
 }
 
 /// A caller that is waiting for the reply to its request.
 struct Caller {
     answer: oneshot::Sender<Answer>,
-    listener: Option<mpsc::Receiver<WatchedEvent>>,
+    listener: Option<Reader>,
 }
 
 impl Driver {
@@ -131,9 +74,8 @@ impl Driver {
         mut core: Client,
         runtime: Handle,
         roster: watch::Sender<Roster>,
-        tls: Option<Tls>,
-        commands: mpsc::Receiver<Command>,
-    ) -> (Self, watch::Receiver<Published>) {
+        settings: &ConnectSettings,
+    ) -> (Self, Ends) {
         let clock = Clock::start(runtime.clone());
         let servers = Servers::new(roster);
         core.use_servers(clock.now(), servers.roster());
@@ -141,10 +83,17 @@ impl Driver {
             session: session_of(&core, &servers),
             faults: Vec::new(),
             untried: servers.count(),
-            certain_until: None,
-            clock: clock.clone(),
         });
-        let (unwatch_sender, unwatched) = mpsc::unbounded_channel();
+        let (sender, commands) = mpsc::unbounded_channel();
+        let (notifier, notices) = mpsc::unbounded_channel();
+        let holders = Holders::default();
+        let ends = Ends {
+            commands: sender,
+            notices: notifier.clone(),
+            latest: receiver,
+            lease_end: holders.subscribe(),
+            clock: clock.clone(),
+        };
         let driver = Driver {
             core,
             runtime,
@@ -155,55 +104,88 @@ impl Driver {
             faults: BTreeMap::new(),
             is_connected: false,
             dns: DnsCache::default(),
-            tls,
+            tls: settings.tls.clone(),
             link: Link::Idle,
             commands,
             has_handles: true,
-            unwatch_sender,
-            unwatched,
+            has_backlog: true,
+            requests_max: settings.requests_max,
+            notifier,
+            notices,
+            holders,
             latest,
             next_ticket: Ticket(0),
             callers: BTreeMap::new(),
             listeners: BTreeMap::new(),
             events: Vec::new(),
+            has_fed: false,
+            has_made_room: false,
         };
-        (driver, receiver)
+        (driver, ends)
     }
 
     /// Runs until all handles are dropped and the session has ended.
     pub(crate) async fn run(mut self) {
         while self.has_handles || self.core.next_deadline().is_some() {
             let deadline = self.core.next_deadline();
+            let takes_commands = self.takes_commands();
             // An unbiased `select!` is random, so simulated runs would not be reproducible.
             tokio::select! {
                 biased;
                 event = self.link.next() => self.on_link_event(event),
-                command = self.commands.recv(), if self.has_handles => self.on_command(command),
-                Some(ticket) = self.unwatched.recv() => self.on_watch_dropped(ticket),
+                command = self.commands.recv(), if takes_commands => self.on_command(command),
+                Some(notice) = self.notices.recv() => self.on_notice(notice),
                 () = self.servers.changed() => self.on_server_list_changed(),
                 () = self.clock.sleep_until(deadline) => {}
             }
             self.handle_ready();
-            self.publish();
+            if mem::take(&mut self.has_fed) {
+                // Readers on this thread get their turn before the next batch of events.
+                yield_now().await;
+            }
         }
+    }
+
+    /// On a connection, a burst waits for replies, and is not refused; see
+    /// [`ConnectSettings::requests_max`].
+    fn takes_commands(&self) -> bool {
+        let is_full = self.core.outstanding() >= self.requests_max.max(REQUESTS_MAX_DEFAULT);
+        self.has_handles && !(is_full && self.is_connected)
+    }
+
+    /// Forgets the requests that wait for a connection, but have no caller any more.
+    fn withdraw_dropped(&mut self) {
+        self.core.withdraw(|ticket| {
+            let is_dropped = self.callers[&ticket].answer.is_closed();
+            if is_dropped {
+                self.callers.remove(&ticket);
+                self.listeners.remove(&ticket);
+            }
+            is_dropped
+        });
     }
 
     /// Handles whatever else is ready, so that a busy connection starves nothing.
     fn handle_ready(&mut self) {
         for _ in 0..BATCH_MAX {
+            if !self.takes_commands() {
+                self.has_backlog = true;
+                break;
+            }
             match self.commands.try_recv() {
                 Ok(command) => self.on_command(Some(command)),
-                Err(TryRecvError::Disconnected) if self.has_handles => {
-                    self.on_command(None);
+                Err(TryRecvError::Disconnected) => self.on_command(None),
+                Err(TryRecvError::Empty) => {
+                    self.has_backlog = !self.is_connected;
+                    break;
                 }
-                Err(_) => break,
             }
         }
         for _ in 0..BATCH_MAX {
-            let Ok(ticket) = self.unwatched.try_recv() else {
+            let Ok(notice) = self.notices.try_recv() else {
                 break;
             };
-            self.on_watch_dropped(ticket);
+            self.on_notice(notice);
         }
         if self.servers.refresh() {
             self.on_server_list_changed();
@@ -212,9 +194,14 @@ impl Driver {
         if self.core.next_deadline().is_some_and(|at| at <= now) {
             self.handle(Input::Timeout);
         }
+        self.publish();
+        self.holders.confirm(now, &self.core);
+        self.has_made_room = false;
     }
 
     fn on_link_event(&mut self, event: LinkEvent) {
+        // These bytes may complete a handshake, which sends all that waits.
+        self.withdraw_dropped();
         let now = self.clock.now();
         self.core.handle(
             now,
@@ -237,7 +224,7 @@ impl Driver {
                 }
             },
         );
-        self.drain_outputs();
+        self.drain_outputs(now);
         if let Some(members) = self.core.take_members() {
             self.servers.follow(&members, self.tls.as_ref());
         }
@@ -246,8 +233,9 @@ impl Driver {
     fn on_server_list_changed(&mut self) {
         self.faults.retain(|&server, _| self.servers.has(server));
         let roster = self.servers.roster();
-        self.core.use_servers(self.clock.now(), roster);
-        self.drain_outputs();
+        let now = self.clock.now();
+        self.core.use_servers(now, roster);
+        self.drain_outputs(now);
     }
 
     fn on_command(&mut self, command: Option<Command>) {
@@ -266,16 +254,22 @@ impl Driver {
                 let _ = done.send(());
             }
             Some(Command::AddAuth(auth)) => self.handle(Input::AddAuth(auth)),
-            Some(Command::Events(events)) => self.subscribe(events),
+            Some(Command::Events(root, feed)) => self.subscribe(root, feed),
+            Some(Command::Request { answer, .. }) if self.has_backlog && answer.is_closed() => {}
             Some(Command::Request {
                 request,
                 listen,
                 answer,
             }) => {
+                if self.core.outstanding() >= self.requests_max
+                    && !mem::replace(&mut self.has_made_room, true)
+                {
+                    self.withdraw_dropped();
+                }
                 let ticket = self.next_ticket;
                 self.next_ticket = Ticket(ticket.0 + 1);
                 let listener = (listen == SetsWatch::Yes).then(|| {
-                    let (sender, receiver) = mpsc::channel(Watch::EVENTS_MAX);
+                    let (sender, receiver) = feed();
                     self.listeners.insert(ticket, sender);
                     receiver
                 });
@@ -285,25 +279,33 @@ impl Driver {
         }
     }
 
-    fn on_watch_dropped(&mut self, ticket: Ticket) {
-        self.listeners.remove(&ticket);
-        self.handle(Input::Unwatch { ticket });
+    fn on_notice(&mut self, notice: Notice) {
+        match notice {
+            Notice::WatchDropped(ticket) => {
+                self.listeners.remove(&ticket);
+                self.handle(Input::Unwatch { ticket });
+            }
+            Notice::LeaseTaken(confirm) => self.holders.add(confirm, &mut self.core),
+            Notice::LeaseDropped => self.holders.remove(&mut self.core),
+        }
     }
 
-    /// Subscribes to events. After the session has ended, the sender is dropped to end the stream.
-    fn subscribe(&mut self, events: mpsc::Sender<WatchedEvent>) {
+    /// Subscribes to events. After the session has ended, the feed is dropped to end the stream.
+    fn subscribe(&mut self, root: Chroot, feed: Feed) {
         if self.core.next_deadline().is_some() {
-            self.events.push(events);
+            self.events.retain(|(_, feed)| feed.has_reader());
+            self.events.push((root, feed));
         }
     }
 
     fn handle(&mut self, input: Input<'_>) {
-        self.core.handle(self.clock.now(), input);
-        self.drain_outputs();
+        let now = self.clock.now();
+        self.core.handle(now, input);
+        self.drain_outputs(now);
     }
 
     /// Carries out the core's outputs. Publishes first, so that a woken caller sees the new state.
-    fn drain_outputs(&mut self) {
+    fn drain_outputs(&mut self, now: Instant) {
         self.publish();
         while let Some(output) = self.core.poll_output() {
             match output {
@@ -319,7 +321,7 @@ impl Driver {
                 Output::Send(bytes) => self.link.send(&bytes),
                 Output::Disconnect => self.link = Link::Idle,
                 Output::Reply { ticket, result, .. } => self.answer(ticket, result),
-                Output::Event { event, watchers } => self.dispatch_event(&event, &watchers),
+                Output::Event { event, watchers } => self.dispatch_event(now, &event, &watchers),
                 Output::WatchEnded { ticket } => drop(self.listeners.remove(&ticket)),
                 Output::State(state) => {
                     self.is_connected = state != ConnectionState::Connecting;
@@ -355,21 +357,22 @@ impl Driver {
             self.listeners.remove(&ticket);
         }
         let listener = listener.filter(|_| result.is_ok());
-        let watch = listener.map(|events| Watch::new(events, ticket, self.unwatch_sender.clone()));
+        let watch = listener.map(|events| Watch::new(events, ticket, self.notifier.clone()));
         let _ = answer.send(Answer { result, watch });
     }
 
     /// Passes an event on. A stream that is full or dropped ends.
-    fn dispatch_event(&mut self, event: &WatchedEvent, watchers: &[Ticket]) {
+    fn dispatch_event(&mut self, now: Instant, event: &WatchedEvent, watchers: &[Ticket]) {
+        self.has_fed = true;
         for ticket in watchers {
-            if let Some(listener) = self.listeners.get(ticket)
-                && listener.try_send(event.clone()).is_err()
+            if let Some(listener) = self.listeners.get_mut(ticket)
+                && !listener.push(now, event)
             {
                 self.listeners.remove(ticket);
             }
         }
         self.events
-            .retain(|events| events.try_send(event.clone()).is_ok());
+            .retain_mut(|(root, feed)| !below::concerns(root, event) || feed.push(now, event));
         if let KeeperState::Expired | KeeperState::AuthFailed | KeeperState::Closed = event.state {
             self.events.clear();
         }
@@ -377,8 +380,8 @@ impl Driver {
 
     fn publish(&mut self) {
         let (core, servers, faults) = (&self.core, &self.servers, &self.faults);
+        self.holders.publish(core.certain_until());
         self.latest.send_if_modified(|latest| {
-            latest.certain_until = core.certain_until();
             let session = &latest.session;
             let is_stale = session.state != core.state()
                 || session.id != core.session_id()
@@ -403,6 +406,25 @@ impl Driver {
             }
             is_stale || faults_changed
         });
+    }
+}
+
+impl Drop for Driver {
+    /// If the runtime shuts down under a live session, its handles see a closed one.
+    fn drop(&mut self) {
+        if self.core.next_deadline().is_none() {
+            return;
+        }
+        self.holders.publish(None);
+        let closed = ConnectionState::Over(End::Closed);
+        self.latest.send_modify(|it| it.session.state = closed);
+        let event = WatchedEvent {
+            kind: EventKind::None,
+            state: KeeperState::Closed,
+            path: String::new(),
+            zxid: None,
+        };
+        self.dispatch_event(self.clock.now(), &event, &[]);
     }
 }
 

@@ -10,14 +10,18 @@ mod compat;
 mod driver;
 mod error;
 mod fault;
+mod feed;
+mod lease;
 mod link;
 mod observe;
 mod options;
 pub mod recipes;
+mod retries;
 pub mod runtime;
 mod secure;
 mod status;
 mod stream;
+mod turns;
 mod watch;
 
 pub use address::{AddressError, Addresses};
@@ -36,11 +40,18 @@ pub use compat::{ConnectError, ConnectOptions};
 pub use driver::Session;
 pub use error::{Error, MultiError, OpenError};
 pub use fault::{Reason, ServerFault};
+pub use lease::SessionLease;
 pub use options::{ConnectSettings, ServerList};
 pub use secure::Tls;
 pub use tls;
 pub use watch::{Events, Watch};
 pub use zk_types::{Acl, ErrorCode, Identity, PathError, Perms, SessionId, Stat, ZnodePath, Zxid};
+
+/// Ignores poisoning, so that no `Drop` panics.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    let locked = mutex.lock();
+    locked.unwrap_or_else(std::sync::PoisonError::into_inner)
+}
 
 #[cfg(test)]
 mod tests;

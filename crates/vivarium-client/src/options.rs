@@ -35,7 +35,9 @@ pub struct ConnectSettings {
     pub auths: Vec<Auth>,
     /// A session to resume in place of a new one. Default none.
     pub session: Option<SavedSession>,
-    /// The most requests in flight. Default 10,000.
+    /// The most requests in flight. Default 10,000. Further requests wait while there is a
+    /// connection. Without one, or if you lower this limit, they fail with
+    /// [`crate::ClientError::TooManyRequests`].
     pub requests_max: usize,
     /// The longest request, in bytes (`jute.maxbuffer`). Default 1,048,575. Replies may be 64 times
     /// as long.
@@ -58,6 +60,8 @@ pub enum ServerList {
     Members,
 }
 
+pub(crate) const REQUESTS_MAX_DEFAULT: usize = 10_000;
+
 impl Default for ConnectSettings {
     fn default() -> Self {
         let config = ClientConfig::new(1);
@@ -68,7 +72,7 @@ impl Default for ConnectSettings {
             unreachable: config.unreachable,
             auths: config.auths,
             session: config.session,
-            requests_max: config.requests_max,
+            requests_max: REQUESTS_MAX_DEFAULT,
             frame_bytes_max: config.frame_bytes_max,
             tls: None,
             server_list: ServerList::Given,

@@ -31,7 +31,7 @@ mod kept_node;
 mod lock;
 mod queue;
 mod read_write;
-mod renewal;
+mod running;
 mod semaphore;
 mod task;
 mod transaction;
@@ -51,10 +51,10 @@ pub use recipes::CachedNode;
 pub use semaphore::{Lease, Semaphore};
 pub use transaction::{Committed, Transaction};
 
-use crate::{Error, runtime};
-use client_core::ClientError;
+use crate::{Client, Error, runtime};
+use client_core::{ClientError, ConnectionState};
 use std::time::Duration;
-use zk_types::ErrorCode;
+use zk_types::{ErrorCode, PathError};
 
 /// A name that is unique among contenders, consumers and members.
 fn token() -> String {
@@ -81,5 +81,32 @@ fn ends_session(error: ClientError) -> bool {
     )
 }
 
-/// The delay before retrying a throttled request.
-const THROTTLE_DELAY: Duration = Duration::from_millis(10);
+/// The path of the node `name` in `directory`. A slash would create a permanent parent, which other
+/// clients would take for a member.
+fn named_child(operation: &'static str, directory: &str, name: &str) -> Result<String, Error> {
+    let error = match name {
+        "" => PathError::EmptyComponent,
+        _ if name.contains('/') => PathError::Character('/'.into()),
+        _ => return Ok(recipes::child(directory, name)),
+    };
+    Err(failed(operation, name, ClientError::Path(error)))
+}
+
+/// Waits for `acquired` until `timeout`. If that is zero, it waits for the ensemble's answer: until
+/// the recipe is `blocked`, or there is no connection.
+async fn within<T>(
+    client: &Client,
+    timeout: Duration,
+    acquired: impl Future<Output = T>,
+    blocked: impl Future<Output = ()>,
+) -> Option<T> {
+    if !timeout.is_zero() {
+        return client.runtime().timeout(timeout, acquired).await;
+    }
+    tokio::select! {
+        biased;
+        acquired = acquired => Some(acquired),
+        () = blocked => None,
+        _ = client.state_when(|state| state == ConnectionState::Connecting) => None,
+    }
+}

@@ -13,9 +13,11 @@ pub(crate) use self::handle::Handle;
 use self::handle::Scoped;
 use futures::future::BoxFuture;
 use futures::io::{AsyncRead, AsyncWrite};
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::{Duration, Instant, SystemTime};
 
 /// An async runtime. The provided methods ask the operating system; only a simulator needs to
@@ -76,6 +78,16 @@ pub fn scope<F: Future>(runtime: Arc<dyn Runtime>, future: F) -> impl Future<Out
 /// Outside both a tokio runtime and a [`scope`], as do [`sleep`] and [`timeout`].
 pub fn spawn(task: impl Future<Output = ()> + Send + 'static) {
     Handle::current().spawn(task);
+}
+
+/// Lets the other tasks run, on any runtime.
+pub(crate) async fn yield_now() {
+    poll_fn(|cx| {
+        cx.waker().wake_by_ref();
+        Poll::Ready(())
+    })
+    .await;
+    futures::pending!();
 }
 
 /// Waits for `duration`.

@@ -429,3 +429,23 @@ async fn many_children_are_listed_at_once_by_any_other_server() {
         assert_eq!(children.names, ["a", "b"]);
     }
 }
+
+#[tokio::test]
+async fn the_search_for_an_outcome_waits_out_a_read_only_server() {
+    static HAS_QUORUM: AtomicBool = AtomicBool::new(false);
+    let server = FakeServer::start(|seen, out| {
+        if let Request::Write(_) = seen.request() {
+            return Reaction::HangUp;
+        } else if let Request::Exists { .. } = seen.request() {
+            reply::stat(out, seen.xid, Zxid(1), &server::STAT);
+        } else if HAS_QUORUM.swap(true, Ordering::Relaxed) {
+            reply::path(out, seen.xid, Zxid(1), "/");
+        } else {
+            reply::error(out, seen.xid, Zxid(1), ErrorCode::NotReadOnly);
+        }
+        Reaction::Continue
+    });
+    let server = server.await;
+    let transaction = crate::recipes::Transaction::new(&connect(&server).await, "/");
+    assert_eq!(transaction.commit().await.unwrap().zxid, server::STAT.czxid);
+}

@@ -1,6 +1,8 @@
 //! Watches and session events as streams.
 
 use crate::below::strip_event_chroot;
+use crate::driver::Notice;
+use crate::feed::Reader;
 use client_core::{Chroot, Ticket, WatchedEvent};
 use futures::Stream;
 use std::pin::Pin;
@@ -12,24 +14,25 @@ use tokio::sync::mpsc;
 /// A one-shot watch yields one event and ends; a persistent one goes on until it is removed or the
 /// session is over, and yields changes of the session, too. After a reconnect it yields the events
 /// that it missed; if an event [is a gap](WatchedEvent::is_gap), some may be lost, so read the node
-/// again. A stream that lags more than [`Watch::EVENTS_MAX`] events behind ends, too: read the node
-/// again and set a new watch. Dropping the stream removes the watch.
+/// again. A stream that [overflows](Watch::EVENTS_MAX) yields a gap and ends: set a new watch, and
+/// read the node again. Dropping the stream removes the watch.
 #[derive(Debug)]
 pub struct Watch {
-    events: mpsc::Receiver<WatchedEvent>,
+    events: Reader,
     ticket: Ticket,
-    dropped: mpsc::UnboundedSender<Ticket>,
+    dropped: mpsc::UnboundedSender<Notice>,
     root: Chroot,
 }
 
 impl Watch {
-    /// The number of events that a stream buffers.
+    /// The number of events that a stream buffers without a reader. While it is being read, with
+    /// pauses below half a second, it buffers 64 times as many.
     pub const EVENTS_MAX: usize = 1024;
 
     pub(crate) fn new(
-        events: mpsc::Receiver<WatchedEvent>,
+        events: Reader,
         ticket: Ticket,
-        dropped: mpsc::UnboundedSender<Ticket>,
+        dropped: mpsc::UnboundedSender<Notice>,
     ) -> Self {
         Watch {
             events,
@@ -50,7 +53,7 @@ impl Stream for Watch {
     type Item = WatchedEvent;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<WatchedEvent>> {
-        let event = self.events.poll_recv(cx);
+        let event = self.events.poll_next(cx);
         event.map(|event| event.map(|event| strip_event_chroot(&self.root, event)))
     }
 }
@@ -58,21 +61,23 @@ impl Stream for Watch {
 impl Drop for Watch {
     fn drop(&mut self) {
         // A driver that is gone has no watches left.
-        let _ = self.dropped.send(self.ticket);
+        let _ = self.dropped.send(Notice::WatchDropped(self.ticket));
     }
 }
 
-/// The events of a session: changes of the session's state, and events of watches.
+/// The events of a session: changes of the session's state, and events of watches within the
+/// handle's chroot.
 ///
-/// It ends with the session, or when it lags more than [`Watch::EVENTS_MAX`] events behind.
+/// Its last event is the end of the session, or a [gap](WatchedEvent::is_gap) if it
+/// [overflows](Watch::EVENTS_MAX).
 #[derive(Debug)]
 pub struct Events {
-    events: mpsc::Receiver<WatchedEvent>,
+    events: Reader,
     root: Chroot,
 }
 
 impl Events {
-    pub(crate) fn new(events: mpsc::Receiver<WatchedEvent>, root: Chroot) -> Self {
+    pub(crate) fn new(events: Reader, root: Chroot) -> Self {
         Events { events, root }
     }
 }
@@ -81,7 +86,7 @@ impl Stream for Events {
     type Item = WatchedEvent;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<WatchedEvent>> {
-        let event = self.events.poll_recv(cx);
+        let event = self.events.poll_next(cx);
         event.map(|event| event.map(|event| strip_event_chroot(&self.root, event)))
     }
 }

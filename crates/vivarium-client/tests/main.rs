@@ -4,8 +4,10 @@
 mod calls;
 mod features;
 mod first_release;
+mod limits;
 mod moving;
 mod recipes;
+mod runtimes;
 mod sharing;
 #[path = "../examples/smol.rs"]
 mod smol;

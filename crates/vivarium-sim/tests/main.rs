@@ -3,9 +3,14 @@
 
 mod applications;
 mod boundary;
+mod careless;
+mod client;
 mod consistency;
 mod failures;
 mod fence;
+#[path = "../examples/game.rs"]
+#[expect(dead_code, reason = "the example's `main` is not needed")]
+mod game;
 mod machines;
 #[path = "../examples/worker.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]

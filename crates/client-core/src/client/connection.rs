@@ -1,6 +1,7 @@
 //! The connection lifecycle: handshake, re-registering ("rearming") watches, disconnect and
 //! termination.
 
+use super::renewal::LastSync;
 use super::{Client, Closing};
 use crate::ClientError;
 use crate::api::{ConnectionState, End, Loss, Output};
@@ -155,12 +156,21 @@ impl Client {
             .server()
             .expect("a connection or an attempt is in progress");
         if let Phase::Up { last_received, .. } = self.phase {
-            self.session.last_received = Some(last_received);
+            self.session.last_contact = Some(last_received);
+        } else if let (Phase::Handshaking { .. }, Loss::Closed) = (self.phase, loss) {
+            // A server without a quorum closes handshakes, and then no session expires. A frozen
+            // one does not count, although its kernel accepts connections.
+            self.session.last_contact = self.session.last_contact.and(Some(now));
         }
+        self.renewal.last = LastSync::None;
         self.sasl_exchange = None;
         self.servers.on_failure();
-        let due = now + self.servers.pause(&mut self.rng);
-        self.phase = Phase::Waiting { due };
+        let mut pause = self.servers.pause(&mut self.rng);
+        if self.give_up_at().is_some() {
+            // A short session would otherwise give up between two attempts.
+            pause = pause.min(self.session.timeout / 3);
+        }
+        self.phase = Phase::Waiting { due: now + pause };
         self.outputs
             .push_back(Output::ConnectionLost { server, loss });
         self.fail_in_flight();

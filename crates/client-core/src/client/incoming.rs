@@ -3,6 +3,7 @@
 //! that it could not replay them all.
 
 use super::Client;
+use super::renewal::LastSync;
 use super::sasl::SASL_XID;
 use crate::api::{End, Loss, Output, Ticket, WatchedEvent};
 use crate::pending::{Effect, InFlight, Purpose, WatchBatch};
@@ -56,6 +57,20 @@ impl Client {
         }
     }
 
+    /// Fails the read whose reply this is. After a mere connection loss it would be repeated, and
+    /// break every later connection too.
+    pub(super) fn on_oversized_reply(&mut self, length: i32, limit: usize) {
+        let Some(request) = self.pending.next_in_flight() else {
+            return;
+        };
+        match (&request.purpose, usize::try_from(length)) {
+            (Purpose::User { ticket, .. }, Ok(bytes)) if !needs_leader(request.opcode) => {
+                self.fail_request(*ticket, ClientError::TooLong { bytes, limit });
+            }
+            _ => self.pending.put_back(request),
+        }
+    }
+
     pub(super) fn complete(
         &mut self,
         now: Instant,
@@ -75,6 +90,10 @@ impl Client {
             // The watches were not registered, and would never fire on this connection.
             Purpose::Rearm(_) => Err(Loss::Protocol),
             Purpose::Unwatch => Ok(()),
+            Purpose::Renewal => {
+                self.renewal.last = LastSync::Answered(now);
+                Ok(())
+            }
             Purpose::Members => self.on_members(now, header, body),
             Purpose::Close => {
                 self.finish(End::Closed);

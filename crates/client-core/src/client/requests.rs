@@ -12,10 +12,16 @@ use crate::request::ClientRequest;
 use crate::watches::Table;
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
-use zk_proto::{AuthPacket, Request, Xid};
+use zk_proto::{AuthPacket, Request, WatcherType, Xid};
 use zk_types::{Instant, Op};
 
 impl Client {
+    /// Calls `is_unwanted` for each request that still waits for a connection, and forgets those
+    /// for which it returns true. They are never sent, and get no [`Output::Reply`].
+    pub fn withdraw(&mut self, is_unwanted: impl FnMut(Ticket) -> bool) {
+        self.pending.withdraw(is_unwanted);
+    }
+
     pub(super) fn on_request(&mut self, now: Instant, ticket: Ticket, request: &ClientRequest) {
         let limit = self.config.requests_max;
         let prepared = if let Phase::Terminated(end) = self.phase {
@@ -96,8 +102,13 @@ impl Client {
         let Some(kind) = table.removal_type() else {
             return;
         };
-        let wanted = self.watches.contains(table, path) || self.pending.will_watch(table, path);
-        if let (Phase::Up { .. }, Closing::No, false) = (self.phase, self.closing, wanted) {
+        let is_wanted =
+            |table| self.watches.contains(table, path) || self.pending.will_watch(table, path);
+        if let (Phase::Up { .. }, Closing::No, false) = (self.phase, self.closing, is_wanted(table))
+        {
+            // Before 3.9, Apache removes a persistent watch only with all others on its path.
+            let has_others = Table::ALL.into_iter().any(is_wanted) || self.has_config_watch(path);
+            let kind = if has_others { kind } else { WatcherType::Any };
             let request = Request::RemoveWatches {
                 path: Some(Cow::Borrowed(path)),
                 kind,

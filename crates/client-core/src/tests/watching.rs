@@ -248,6 +248,10 @@ fn a_persistent_watch_is_removed_from_the_server_with_its_last_listener() {
     let mut harness = Harness::connected(config());
     let (one, _) = harness.exchange(add_watch("/a", AddWatchMode::Persistent), void_at(40));
     let (two, _) = harness.exchange(add_watch("/a", AddWatchMode::Persistent), void_at(40));
+    harness.exchange(
+        add_watch("/a", AddWatchMode::PersistentRecursive),
+        void_at(40),
+    );
     assert!(harness.step(Input::Unwatch { ticket: one }).is_empty());
     let outputs = harness.step(Input::Unwatch { ticket: two });
     let sent = sent(&outputs);
@@ -284,7 +288,8 @@ fn unwatching_before_the_reply_leaves_no_watch() {
         harness.send_request(add_watch("/a", AddWatchMode::PersistentRecursive));
     harness.step(Input::Unwatch { ticket });
     let outputs = harness.reply_ok(sent_add.xid());
-    let kind = WatcherType::PersistentRecursive;
+    // No other watch is on the path, and Apache 3.8 knows only this way.
+    let kind = WatcherType::Any;
     assert_eq!(
         sent(&outputs)[0].request(),
         Request::RemoveWatches {

@@ -160,3 +160,41 @@ fn a_permanent_unknown_error_ends_every_recipe() {
     let acl = Acl::open().to_vec();
     assert!(ends(Participant::new("/job", 2, "me", Vec::new(), acl)));
 }
+
+#[test]
+fn a_refused_retry_neither_denies_nor_forgets_the_first_attempt() {
+    let (lost, refused) = (ClientError::ConnectionLoss, crate::machine::NO_AUTH);
+    let mut lease = first_in_the_queue();
+    answer(&mut lease, Err(lost));
+    answer(&mut lease, Err(refused));
+    assert_eq!(
+        answer(&mut lease, Ok(Response::Done)),
+        deletion("/pool/_c_me")
+    );
+
+    for error in [refused, ClientError::SessionExpired] {
+        let mut producer = Producer::new("/queue", 1, Vec::new(), Vec::new());
+        answer(&mut producer, Err(lost));
+        answer(&mut producer, Err(error));
+        assert_eq!(producer.outcome(), Some(&Err(lost)));
+
+        let mut consumer = holder();
+        consumer.acknowledge();
+        answer(&mut consumer, Err(lost));
+        while !consumer.is_over() {
+            answer(&mut consumer, Err(error));
+        }
+        assert_eq!(consumer.delivery(), Delivery::Failed(lost));
+    }
+}
+
+#[test]
+fn a_transaction_that_always_gets_an_unknown_code_ends() {
+    let mut transaction = Transaction::new("/marks", "me", Vec::new(), Vec::new());
+    for _ in 0..5 {
+        for result in [Err(UNKNOWN), Ok(Response::Done), Ok(Response::Exists(None))] {
+            answer(&mut transaction, result);
+        }
+    }
+    assert_eq!(transaction.verdict(), Some(&Verdict::Failed(UNKNOWN)));
+}

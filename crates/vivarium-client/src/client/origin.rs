@@ -1,65 +1,61 @@
-//! Starts sessions. A successor is a new session with the same settings, which replaces one that
-//! has ended.
+//! Starts sessions.
 
 use super::Client;
-use crate::driver::{Command, Driver, Published};
+use super::successors::Successors;
+use crate::driver::{Driver, Ends};
 use crate::error::OpenError;
 use crate::runtime::Handle;
-use crate::{Addresses, ConnectSettings, ServerList};
+use crate::turns::Turns;
+use crate::{Addresses, ConnectSettings, ServerList, lock};
 use client_core::{Auth, Chroot, ConnectionState, End, Roster};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
-use zk_types::Instant;
+use std::sync::{Arc, Mutex};
+use tokio::sync::watch;
 
-/// The settings that a session's handles share, and that a successor session inherits.
+/// What the handles of a session share. Dropping it closes the session.
 #[derive(Debug)]
 pub(super) struct Shared {
+    pub(super) driver: Ends,
     addresses: Addresses,
-    /// The server list, shared with predecessor and successor sessions.
-    roster: watch::Sender<Roster>,
-    settings: ConnectSettings,
-    /// The runtime of the session's task.
+    /// The server list, shared with earlier and later sessions.
+    pub(super) roster: watch::Sender<Roster>,
+    pub(super) settings: ConnectSettings,
+    /// The runtime of the session's tasks.
     pub(super) runtime: Handle,
     /// The credentials from the settings and from [`Client::add_auth`].
     auths: Mutex<Vec<Auth>>,
-    successor: Mutex<Option<Successor>>,
-    /// A single permit, which serialises session lease renewals. A tokio mutex would make `Client`
-    /// not unwind safe.
-    renewal_lock: Semaphore,
-    last_renewal: Mutex<Option<Instant>>,
-}
-
-/// A weak handle on the successor session that recipes share. It closes with its last recipe.
-#[derive(Debug)]
-struct Successor {
-    commands: mpsc::WeakSender<Command>,
-    latest: watch::Receiver<Published>,
-    origin: Arc<Shared>,
+    pub(super) successors: Arc<Mutex<Successors>>,
+    pub(super) turns: Turns,
 }
 
 impl Shared {
-    fn new(
+    fn start(
         addresses: Addresses,
         roster: watch::Sender<Roster>,
         settings: ConnectSettings,
         runtime: Handle,
-    ) -> Shared {
-        Shared {
+        successors: Arc<Mutex<Successors>>,
+    ) -> Arc<Shared> {
+        let mut core = client_core::Client::new(
+            settings.clone().into_config(&addresses),
+            ChaCha8Rng::from_seed(runtime.random_seed()),
+        );
+        if settings.server_list == ServerList::Members {
+            core = core.following_members();
+        }
+        let (task, driver) = Driver::new(core, runtime.clone(), roster.clone(), &settings);
+        runtime.spawn(task.run());
+        Arc::new(Shared {
+            driver,
             addresses,
             roster,
             auths: Mutex::new(settings.auths.clone()),
             settings,
             runtime,
-            successor: Mutex::new(None),
-            renewal_lock: Semaphore::new(1),
-            last_renewal: Mutex::new(None),
-        }
-    }
-
-    pub(super) fn roster(&self) -> &watch::Sender<Roster> {
-        &self.roster
+            successors,
+            turns: Turns::default(),
+        })
     }
 
     /// Stores credentials for later sessions.
@@ -80,8 +76,12 @@ impl Client {
             return Err(OpenError::SessionTimeout);
         }
         let roster = watch::Sender::new(Roster::new(&addresses.servers));
-        let origin = Shared::new(addresses, roster, settings, Handle::current());
-        Ok(Client::spawn_driver(origin))
+        let runtime = Handle::current().preferring_the_callers();
+        Ok(Client {
+            shared: Shared::start(addresses, roster, settings, runtime, Arc::default()),
+            root: Chroot::default(),
+            repeats_reads: false,
+        })
     }
 
     /// Starts a new session with the same servers and settings, typically after this one has ended.
@@ -90,111 +90,32 @@ impl Client {
     /// tokio, it prefers the caller's.
     #[must_use]
     pub fn new_session(&self) -> Self {
-        let mut settings = self.origin.settings.clone();
-        if self.session().state != ConnectionState::Over(End::AuthFailed) {
-            settings.auths.clone_from(&lock(&self.origin.auths));
+        let runtime = self.runtime().preferring_the_callers();
+        self.view_of(self.another_session(runtime, Arc::default()))
+    }
+
+    pub(super) fn another_session(
+        &self,
+        runtime: Handle,
+        successors: Arc<Mutex<Successors>>,
+    ) -> Arc<Shared> {
+        let mut settings = self.shared.settings.clone();
+        settings.session = None;
+        if self.state() != ConnectionState::Over(End::AuthFailed) {
+            settings.auths.clone_from(&lock(&self.shared.auths));
         }
-        let runtime = self.runtime().clone();
-        let (addresses, roster) = (self.origin.addresses.clone(), self.origin.roster.clone());
-        let origin = Shared::new(addresses, roster, settings, runtime);
-        self.with_same_view(Client::spawn_driver(origin))
+        let (addresses, roster) = (self.shared.addresses.clone(), self.shared.roster.clone());
+        Shared::start(addresses, roster, settings, runtime, successors)
     }
 
-    /// The successor session, for recipes that survive expiry. They all share it, because servers
-    /// limit the connections per address.
-    pub(crate) fn next_session(&self) -> Self {
-        let mut successor = lock(&self.origin.successor);
-        let client = match successor.as_ref().and_then(Successor::client) {
-            Some(client) if matches!(client.session().state, ConnectionState::Over(_)) => {
-                client.next_session()
-            }
-            Some(client) => client,
-            None => {
-                let client = self.new_session();
-                *successor = Some(Successor {
-                    commands: client.commands.downgrade(),
-                    latest: client.latest.clone(),
-                    origin: Arc::clone(&client.origin),
-                });
-                client
-            }
-        };
-        self.with_same_view(client)
-    }
-
-    /// Waits until no other task is renewing the session lease; see `recipes/renewal.rs`.
-    pub(crate) async fn renewal_permit(&self) -> SemaphorePermit<'_> {
-        let permit = self.origin.renewal_lock.acquire().await;
-        permit.expect("the semaphore is never closed")
-    }
-
-    /// When the leader last confirmed this session to a holder of a lock or lease.
-    pub(crate) fn last_renewal(&self) -> MutexGuard<'_, Option<Instant>> {
-        let last_renewal = self.origin.last_renewal.lock();
-        last_renewal.unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Gives `client` this handle's chroot and retry setting.
-    fn with_same_view(&self, client: Client) -> Client {
+    /// A handle on another session, with this handle's chroot and retry setting.
+    pub(super) fn view_of(&self, shared: Arc<Shared>) -> Client {
         Client {
-            root: self.root.clone(),
-            repeats_reads: self.repeats_reads,
-            ..client
+            shared,
+            ..self.clone()
         }
     }
-
-    fn spawn_driver(mut origin: Shared) -> Client {
-        let runtime = origin.runtime.clone();
-        let settings = origin.settings.clone();
-        let tls = settings.tls.clone();
-        let mut core = client_core::Client::new(
-            settings.into_config(&origin.addresses),
-            ChaCha8Rng::from_seed(runtime.random_seed()),
-        );
-        if origin.settings.server_list == ServerList::Members {
-            core = core.following_members();
-        }
-        let (commands, received) = mpsc::channel(COMMANDS_MAX);
-        let (driver, latest) = Driver::new(
-            core,
-            runtime.clone(),
-            origin.roster.clone(),
-            tls.clone(),
-            received,
-        );
-        runtime.spawn(driver.run());
-        // Successor sessions must not resume the saved session again.
-        origin.settings.session = None;
-        Client {
-            commands,
-            latest,
-            root: Chroot::default(),
-            repeats_reads: false,
-            tls,
-            origin: Arc::new(origin),
-        }
-    }
-}
-
-impl Successor {
-    fn client(&self) -> Option<Client> {
-        Some(Client {
-            commands: self.commands.upgrade()?,
-            latest: self.latest.clone(),
-            root: Chroot::default(),
-            repeats_reads: false,
-            tls: self.origin.settings.tls.clone(),
-            origin: Arc::clone(&self.origin),
-        })
-    }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The scheme of [`Auth::sasl`].
 const SASL: &str = "sasl";
-
-/// The capacity of the channel from the handles to the driver.
-const COMMANDS_MAX: usize = 1024;

@@ -159,6 +159,14 @@ impl Client {
         self.call("sync", path, request).await.map(drop)
     }
 
+    /// Syncs before a read that decides whether to write. A read-only server takes no write anyway.
+    pub(crate) async fn catch_up(&self, path: &str) -> Result<(), Error> {
+        match self.sync(path).await {
+            Err(error) if error.code() == Some(ErrorCode::NotReadOnly) => Ok(()),
+            synced => synced,
+        }
+    }
+
     /// Runs several reads, which succeed or fail independently.
     ///
     /// # Errors

@@ -16,11 +16,11 @@ impl Client {
     /// If `addresses` is not a valid connect string. The list is then unchanged.
     pub async fn set_servers(&self, addresses: &str) -> Result<(), AddressError> {
         let servers = Addresses::parse(addresses)?.servers;
-        let roster = self.origin.roster();
+        let roster = &self.shared.roster;
         roster.send_modify(|roster| roster.replace(&servers));
         let (done, is_done) = oneshot::channel();
         // If the driver has stopped, the list still applies to the next session.
-        let _ = self.commands.send(Command::Barrier(done)).await;
+        self.driver().send(Command::Barrier(done));
         let _ = is_done.await;
         Ok(())
     }
@@ -28,7 +28,7 @@ impl Client {
     /// The servers that the client may use, as `host:port`. With [`crate::ServerList::Members`] the
     /// members come first.
     pub fn servers(&self) -> Vec<String> {
-        let roster = self.origin.roster().borrow();
+        let roster = self.shared.roster.borrow();
         let names = roster.servers().map(|server| roster.name(server));
         names.map(str::to_owned).collect()
     }

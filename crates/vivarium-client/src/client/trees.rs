@@ -14,6 +14,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn ensure_path(&self, path: &str, acl: &[Acl]) -> Result<(), Error> {
+        self.catch_up(path).await?;
         let (mut missing, mut above) = (Vec::new(), path);
         while self.is_missing(above).await? {
             missing.push(above);
@@ -70,15 +71,26 @@ impl Client {
     }
 
     /// Deletes a node and its descendants, at most 1,000 per transaction. Returns the number of
-    /// nodes.
+    /// nodes. If other clients add nodes meanwhile, it lists the rest again, up to 32 times.
     ///
     /// # Errors
     /// See [`MultiError`]. Some of the descendants may be deleted then.
     pub async fn delete_recursive(&self, path: &str) -> Result<usize, MultiError> {
-        let mut paths = self.subtree(path).await?;
-        paths.reverse();
-        self.delete_many(&paths, DELETIONS_AT_ONCE).await?;
-        Ok(paths.len())
+        self.catch_up(path).await?;
+        let (mut deleted, mut passes) = (0, 0);
+        loop {
+            let mut paths = match self.subtree(path).await {
+                Err(error) if passes > 0 && error.code() == Some(ErrorCode::NoNode) => Vec::new(),
+                listed => listed?,
+            };
+            paths.reverse();
+            passes += 1;
+            let result = self.delete_counting(&paths, DELETIONS_AT_ONCE, &mut deleted);
+            match result.await {
+                Err(error) if is_not_empty(&error) && passes <= RELISTS_MAX => {}
+                result => return result.map(|()| deleted),
+            }
+        }
     }
 
     /// Deletes nodes in this order, at most `at_once` in a transaction. Nodes that another client
@@ -87,6 +99,15 @@ impl Client {
     /// # Errors
     /// See [`MultiError`]. The nodes of earlier transactions are deleted then.
     pub async fn delete_many(&self, paths: &[String], at_once: usize) -> Result<(), MultiError> {
+        self.delete_counting(paths, at_once, &mut 0).await
+    }
+
+    async fn delete_counting(
+        &self,
+        paths: &[String],
+        at_once: usize,
+        deleted: &mut usize,
+    ) -> Result<(), MultiError> {
         let mut rest = paths;
         while !rest.is_empty() {
             let (batch, later) = rest.split_at(batch_length(rest, at_once));
@@ -96,13 +117,14 @@ impl Client {
                 version: None,
             };
             match self.multi(batch.iter().map(delete).collect()).await {
-                Ok(_) => {}
+                Ok(_) => *deleted += batch.len(),
                 Err(MultiError::Part {
                     code: ErrorCode::NoNode,
                     ..
                 }) => {
                     for path in batch {
                         self.delete_if_exists(path).await?;
+                        *deleted += 1;
                     }
                 }
                 Err(error) => return Err(error),
@@ -119,6 +141,13 @@ impl Client {
     }
 }
 
+fn is_not_empty(error: &MultiError) -> bool {
+    match error {
+        MultiError::Whole(error) => error.code() == Some(ErrorCode::NotEmpty),
+        MultiError::Part { code, .. } => *code == ErrorCode::NotEmpty,
+    }
+}
+
 /// How many of the leading paths fit into one request without exceeding the frame limit.
 fn batch_length(paths: &[String], at_once: usize) -> usize {
     let mut bytes = 0;
@@ -129,6 +158,7 @@ fn batch_length(paths: &[String], at_once: usize) -> usize {
     fitting.count().max(1)
 }
 
+const RELISTS_MAX: u32 = 32;
 const LISTS_AT_ONCE: usize = 128;
 const DELETIONS_AT_ONCE: usize = 1_000;
 const BATCH_PATH_BYTES: usize = 256 * 1024;

@@ -52,18 +52,10 @@ impl Barrier {
     /// # Errors
     /// When the session ends, or a request is refused.
     pub async fn wait(&self) -> Result<(), Error> {
-        let gate = CancelOnDrop(RecipeHandle::start(&self.client, Gate::new(&self.path)));
-        let passed = gate.0.until(Gate::outcome).await;
+        let gate = RecipeHandle::start(&self.client, Gate::new(&self.path), Gate::give_up);
+        let passed = gate.until(Gate::outcome).await;
         let passed = passed.unwrap_or(Err(ClientError::Closed));
         passed.map_err(|cause| failed("wait", &self.path, cause))
-    }
-}
-
-struct CancelOnDrop(RecipeHandle<Gate>);
-
-impl Drop for CancelOnDrop {
-    fn drop(&mut self) {
-        self.0.update(Gate::give_up);
     }
 }
 
@@ -117,7 +109,7 @@ impl DoubleBarrier {
         let (name, acl) = (self.name.clone().into_bytes(), Acl::open().to_vec());
         let participant = Participant::new(&self.path, self.clients, &token(), name, acl);
         let inside = Inside {
-            recipe: RecipeHandle::start(&self.client, participant),
+            recipe: RecipeHandle::start(&self.client, participant, Participant::leave),
             path: self.path.clone(),
         };
         let attendance = inside.wait_while(Attendance::Waiting).await;
@@ -165,12 +157,6 @@ impl fmt::Debug for Inside {
         f.debug_struct("Inside")
             .field("path", &self.path)
             .finish_non_exhaustive()
-    }
-}
-
-impl Drop for Inside {
-    fn drop(&mut self) {
-        self.recipe.update(Participant::leave);
     }
 }
 

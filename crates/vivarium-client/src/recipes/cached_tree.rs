@@ -58,18 +58,17 @@ impl CachedTree {
 
     async fn to_depth(client: &Client, path: &str, depth: usize) -> Result<CachedTree, Error> {
         let mut tree = CachedTree {
-            recipe: RecipeHandle::start(client, Cache::new(path, depth)),
+            recipe: RecipeHandle::start(client, Cache::new(path, depth), Cache::close),
             path: path.to_owned(),
             seen: 0,
         };
         let complete = |cache: &Cache| match cache.failure() {
-            None => cache.is_complete().then_some(Ok(())),
+            None => cache.settled_changes().map(Ok),
             Some(error) => Some(Err(error)),
         };
         let complete = tree.recipe.until(complete).await;
         let complete = complete.unwrap_or(Err(ClientError::Closed));
-        complete.map_err(|cause| failed("cache", path, cause))?;
-        tree.seen = tree.recipe.inspect(Cache::changes);
+        tree.seen = complete.map_err(|cause| failed("cache", path, cause))?;
         Ok(tree)
     }
 
@@ -94,21 +93,12 @@ impl CachedTree {
         let seen = self.seen;
         let changed = |cache: &Cache| match cache.failure() {
             Some(error) => Some(Err(error)),
-            None => {
-                let is_new = cache.is_complete() && cache.changes() != seen;
-                is_new.then(|| Ok(cache.changes()))
-            }
+            None => cache.settled_changes().filter(|it| *it > seen).map(Ok),
         };
         let changed = self.recipe.until(changed).await;
         let changed = changed.unwrap_or(Err(ClientError::Closed));
         self.seen = changed.map_err(|cause| failed("cache", &self.path, cause))?;
         Ok(())
-    }
-}
-
-impl Drop for CachedTree {
-    fn drop(&mut self) {
-        self.recipe.update(Cache::close);
     }
 }
 

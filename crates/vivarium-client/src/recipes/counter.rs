@@ -79,15 +79,18 @@ impl Counter {
         number.ok_or_else(|| CounterError::NoNumber(self.path.clone()))
     }
 
-    /// Adds `by`, which may be negative, and returns the sum.
+    /// Adds `by`, which may be negative, and returns the sum. The additions of a session take turns.
     ///
     /// # Errors
     /// See [`CounterError`].
     pub async fn add(&self, by: i64) -> Result<i64, CounterError> {
         let acl = Acl::open().to_vec();
         let addition = Addition::new(&self.path, self.form, by, &token(), acl);
-        let recipe = RecipeHandle::start(&self.client, addition);
-        let cause = match recipe.until(Addition::sum).await {
+        let mut recipe =
+            RecipeHandle::start_in_turn(&self.client, &self.path, addition, Addition::give_up);
+        let sum = recipe.until(Addition::sum).await;
+        recipe.detach();
+        let cause = match sum {
             Some(Sum::Is(sum)) => return Ok(sum),
             Some(Sum::NoNumber) => return Err(CounterError::NoNumber(self.path.clone())),
             Some(Sum::TooLarge) => return Err(CounterError::TooLarge(self.path.clone())),

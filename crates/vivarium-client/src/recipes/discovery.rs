@@ -2,13 +2,15 @@
 
 use super::CachedTree;
 use super::kept_node::KeptNode;
-use super::{ends_session, token};
+use super::{ends_session, named_child, token};
 use crate::client::values::ValueError;
 use crate::{Client, Error, runtime};
+use client_core::ClientError;
+use recipes::child;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::UNIX_EPOCH;
 use zk_types::{Acl, ErrorCode};
 
@@ -132,8 +134,8 @@ impl Discovery {
         }
     }
 
-    /// Registers an instance for as long as this program runs and the registration is not dropped.
-    /// The registration outlasts sessions.
+    /// Registers an instance until the registration is dropped, or the client is closed. It outlasts
+    /// sessions. Neither its name nor its ID may be empty or have a slash.
     ///
     /// # Errors
     /// See [`ValueError`].
@@ -141,7 +143,8 @@ impl Discovery {
         &self,
         instance: &Instance<P>,
     ) -> Result<Registration, ValueError> {
-        let path = format!("{}/{}/{}", self.path, instance.name, instance.id);
+        let service = named_child("register", &self.path, &instance.name)?;
+        let path = named_child("register", &service, &instance.id)?;
         let data = to_json(&path, instance)?;
         let client = self.client().clone();
         let node = KeptNode::create(&client, &path, &data, &Acl::open()).await?;
@@ -170,7 +173,7 @@ impl Discovery {
         service: &str,
     ) -> Result<Vec<Instance<P>>, ValueError> {
         let cache = self.watch_service(service).await?;
-        instances(&cache)
+        instances(&cache, &child(&self.path, service))
     }
 
     /// Waits until a service's instances differ from `known`, and returns them.
@@ -184,7 +187,7 @@ impl Discovery {
     ) -> Result<Vec<Instance<P>>, ValueError> {
         let mut cache = self.watch_service(service).await?;
         loop {
-            let instances = instances(&cache)?;
+            let instances = instances(&cache, &child(&self.path, service))?;
             if instances != known {
                 return Ok(instances);
             }
@@ -198,7 +201,7 @@ impl Discovery {
     }
 
     async fn watch_service(&self, service: &str) -> Result<CachedTree, Error> {
-        let path = &format!("{}/{service}", self.path);
+        let path = &child(&self.path, service);
         let copy = |client: Client| async move { CachedTree::children(&client, path).await };
         self.retry_on_expiry(copy).await
     }
@@ -211,20 +214,28 @@ impl Discovery {
         loop {
             let client = self.client().clone();
             match read(client.clone()).await {
-                Err(error) if ends_session(error.cause) => *self.client() = client.next_session(),
+                Err(error) if ends_session(error.cause) => {
+                    let cause = ClientError::Closed;
+                    *self.client() = client.next_session().ok_or(Error { cause, ..error })?;
+                }
                 outcome => return outcome,
             }
         }
     }
 
     fn client(&self) -> MutexGuard<'_, Client> {
-        self.client.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::lock(&self.client)
     }
 }
 
-/// Decodes the cached nodes, except the first, which is the service itself.
-fn instances<P: DeserializeOwned>(cache: &CachedTree) -> Result<Vec<Instance<P>>, ValueError> {
-    let nodes = cache.nodes().into_iter().skip(1);
+fn instances<P: DeserializeOwned>(
+    cache: &CachedTree,
+    service: &str,
+) -> Result<Vec<Instance<P>>, ValueError> {
+    let nodes = cache
+        .nodes()
+        .into_iter()
+        .filter(|(path, _)| path != service);
     let instances = nodes.map(|(path, node)| {
         let instance = serde_json::from_slice(&node.data);
         instance.map_err(|source| ValueError::Json { path, source })
@@ -251,13 +262,20 @@ impl Registration {
     /// Replaces the data of the instance. Its name and id stay.
     ///
     /// # Errors
-    /// [`ValueError::Json`] if the payload cannot be serialized.
+    /// If the payload cannot be serialized, or the registration has ended for good. The write
+    /// happens later, so only [`Registration::failure`] reports its refusal.
     pub fn update<P: Serialize>(&self, instance: &Instance<P>) -> Result<(), ValueError> {
         self.node.set_data(&to_json(&self.path, instance)?);
-        Ok(())
+        let end = self.failure().filter(|_| self.node.has_ended());
+        end.map_or(Ok(()), |error| Err(error.into()))
     }
 
-    /// Removes the instance, and waits until other clients can see the removal.
+    /// Why the instance is missing, or lacks its latest data; see [`KeptNode::failure`].
+    pub fn failure(&self) -> Option<Error> {
+        self.node.failure()
+    }
+
+    /// Removes the instance, and waits until that is done or the session has ended.
     pub async fn remove(self) {
         self.node.delete().await;
     }

@@ -13,9 +13,13 @@ use recipes::Claim;
 /// # async fn example(client: &vivarium_client::Client) -> Result<(), vivarium_client::Error> {
 /// let election = Election::new(client, "/app/leader").named("worker-1");
 /// let leadership = election.campaign().await?;
-/// while leadership.is_held() {
-///     // A piece of work that only the leader does.
+/// # let lead = async || ();
+/// tokio::select! {
+///     biased;
+///     () = leadership.lost() => {}
+///     () = lead() => {}
 /// }
+/// drop(leadership);
 /// # Ok(())
 /// # }
 /// ```
@@ -41,6 +45,13 @@ impl Election {
     #[must_use]
     pub fn named(self, name: &str) -> Election {
         let lock = self.lock.named(name);
+        Election { lock }
+    }
+
+    /// As [`Lock::in_container`].
+    #[must_use]
+    pub fn in_container(self) -> Election {
+        let lock = self.lock.in_container();
         Election { lock }
     }
 

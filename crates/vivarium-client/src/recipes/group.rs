@@ -1,12 +1,9 @@
 //! Group membership.
 
 use super::cached_tree::CachedTree;
-use super::failed;
-use super::task::RecipeHandle;
+use super::kept_node::{KeptNode, Lifetime};
+use super::{failed, named_child};
 use crate::{Client, Error};
-use client_core::ClientError;
-use recipes::{Presence, Recipe, Seat};
-use std::fmt;
 use zk_types::Acl;
 
 /// A group of programs. A member belongs to it until the member leaves or its session ends.
@@ -61,38 +58,20 @@ impl Group {
     }
 
     /// Makes this session a member. If an earlier session still has the name, such as that of the
-    /// same program before a crash, this waits until that session has expired.
+    /// same program before a crash, this waits until that session has expired. If this session
+    /// has it, the data is replaced, and the member stays until both have left.
     ///
     /// # Errors
-    /// When the session ends, or a request is refused.
+    /// When the name has a slash, the session ends, or a request is refused.
     pub async fn join(&self, name: &str, data: &[u8]) -> Result<Membership, Error> {
-        // Wait for a session ID. A sync needs no read permission.
-        self.client.repeating_reads().sync("/").await?;
-        let path = format!("{}/{name}{SUFFIX}", self.path);
-        let session = self.client.session().id;
-        let presence = Presence::new(&path, data.to_vec(), self.acl.clone(), session);
-        let membership = Membership {
-            recipe: RecipeHandle::start(&self.client, presence),
-        };
-        let join_outcome = |presence: &Presence| {
-            let seat = presence.seat();
-            let is_pending = matches!(seat, Seat::Missing | Seat::Occupied);
-            (!is_pending).then_some(seat)
-        };
-        let seat = membership.recipe.until(join_outcome).await;
-        if seat == Some(Seat::Present) {
-            return Ok(membership);
-        }
-        // If there is no error, the runtime has shut down.
-        let cause = if let Some(Seat::Failed(error)) = seat {
-            error
-        } else {
-            ClientError::Closed
-        };
-        Err(failed("join", &path, cause))
+        let path = named_child("join", &self.path, &format!("{name}{SUFFIX}"))?;
+        let node = KeptNode::keep(&self.client, &path, data, &self.acl, Lifetime::Session).await;
+        let node = node.map_err(|cause| failed("join", &path, cause))?;
+        Ok(Membership { node })
     }
 
-    /// The members, by name.
+    /// The members, by name. Like any read, this may lag behind what other clients have done, unless
+    /// it follows a [`Client::sync`].
     ///
     /// # Errors
     /// See [`Error`].
@@ -120,7 +99,7 @@ impl Group {
 fn members(cache: &CachedTree, group: &str) -> Vec<Member> {
     let nodes = cache.nodes().into_iter();
     let members = nodes.filter_map(|(path, node)| {
-        let name = path.strip_prefix(group)?.strip_prefix('/')?;
+        let (_, name) = path.rsplit_once('/').filter(|_| path != group)?;
         Some(Member {
             name: name.strip_suffix(SUFFIX).unwrap_or(name).to_owned(),
             data: node.data,
@@ -130,29 +109,20 @@ fn members(cache: &CachedTree, group: &str) -> Vec<Member> {
 }
 
 /// A session's membership of a group. Dropping it leaves the group.
+#[derive(Debug)]
 pub struct Membership {
-    recipe: RecipeHandle<Presence>,
+    node: KeptNode,
 }
 
 impl Membership {
-    /// Leaves the group, and waits until the other members can see it.
+    /// Why this session is not a member at present; see [`KeptNode::failure`].
+    pub fn failure(&self) -> Option<Error> {
+        self.node.failure()
+    }
+
+    /// Leaves the group, and waits until that is done or the session has ended.
     pub async fn leave(self) {
-        self.recipe.update(Presence::leave);
-        let over = |presence: &Presence| presence.is_over().then_some(());
-        self.recipe.until(over).await;
-    }
-}
-
-impl fmt::Debug for Membership {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seat = self.recipe.inspect(Presence::seat);
-        f.debug_struct("Membership").field("seat", &seat).finish()
-    }
-}
-
-impl Drop for Membership {
-    fn drop(&mut self) {
-        self.recipe.update(Presence::leave);
+        self.node.delete().await;
     }
 }
 

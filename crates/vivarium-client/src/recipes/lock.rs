@@ -1,12 +1,11 @@
 //! A distributed lock: the async API over the [`Contender`] state machine, whose state is a
 //! [`Standing`].
 
-use super::renewal::LeaseRenewal;
 use super::task::RecipeHandle;
-use super::{failed, token};
-use crate::{Client, Error};
+use super::{failed, token, within};
+use crate::{Client, Error, SessionLease};
 use client_core::{ClientError, MultiOp};
-use recipes::{Claim, Contender, Place, REVOKE, Recipe, Standing, contenders};
+use recipes::{Claim, Contender, Place, REVOKE, Standing, child, contenders};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +22,7 @@ pub struct Lock {
     claim: Claim,
     name: String,
     acl: Vec<Acl>,
+    is_container: bool,
 }
 
 impl Lock {
@@ -38,6 +38,7 @@ impl Lock {
             claim,
             name: String::new(),
             acl: Acl::open().to_vec(),
+            is_container: false,
         }
     }
 
@@ -55,46 +56,66 @@ impl Lock {
         self
     }
 
+    /// Creates the lock's node as a container, which the server deletes some time after the last
+    /// contender has gone. Use it for many short-lived locks. Other clients of the same lock must
+    /// expect that: Curator does, and kazoo does not.
+    #[must_use]
+    pub fn in_container(mut self) -> Lock {
+        self.is_container = true;
+        self
+    }
+
     /// Waits for the lock. Dropping the future ends the wait.
     ///
     /// # Errors
     /// When the session ends, or a request is refused. `NoNode` when another client deleted the
     /// node of the lock that was just acquired.
     pub async fn acquire(&self) -> Result<LockGuard, Error> {
-        let place = Place {
+        let recipe = self.contend();
+        let granted = self.granted(&recipe).await?;
+        Ok(LockGuard::new(recipe, granted))
+    }
+
+    fn contend(&self) -> RecipeHandle<Contender> {
+        let mut contender = Contender::new(Place {
             directory: self.path.clone(),
             claim: self.claim,
             token: token(),
             data: self.name.clone().into_bytes(),
             acl: self.acl.clone(),
-        };
-        let mut held = Held {
-            recipe: RecipeHandle::start(&self.client, Contender::new(place)),
-            renewal: LeaseRenewal::new(&self.client),
-        };
-        let done_waiting = |contender: &Contender| {
-            let standing = contender.standing();
-            (standing != Standing::Waiting).then_some(standing)
-        };
-        let standing = held.recipe.until(done_waiting).await;
-        if let Some(Standing::Held { fence, .. }) = standing {
-            let node = |contender: &Contender| contender.node().map(str::to_owned);
-            let node = held.recipe.inspect(node).unwrap_or_default();
-            let renewed = held.renewal.start().await;
-            renewed.map_err(|cause| failed("acquire", &self.path, cause))?;
-            let held = Arc::new(held);
-            return Ok(LockGuard { held, fence, node });
+        });
+        if self.is_container {
+            contender = contender.in_container();
         }
-        Err(failed("acquire", &self.path, cause(standing)))
+        RecipeHandle::start(&self.client, contender, Contender::release)
     }
 
-    /// As [`Lock::acquire`], but returns `None` after `timeout`.
+    async fn granted(&self, recipe: &RecipeHandle<Contender>) -> Result<Grant, Error> {
+        recipe.wait(|it| it.standing() != Standing::Waiting).await;
+        let state = |it: &Contender| (it.standing(), it.node().unwrap_or_default().to_owned());
+        let cause = match recipe.inspect(state) {
+            (Standing::Held { fence, .. }, node) => match self.client.lease().await {
+                Ok(lease) => return Ok(Grant { lease, fence, node }),
+                Err(error) => error.cause,
+            },
+            (Standing::Failed(error), _) => error,
+            (Standing::Lost, _) => ClientError::Server(ErrorCode::NoNode),
+            // The runtime that ran the contender has ended.
+            _ => ClientError::Closed,
+        };
+        Err(failed("acquire", &self.path, cause))
+    }
+
+    /// As [`Lock::acquire`], but returns `None` after `timeout`. A timeout of zero takes a free lock,
+    /// and returns `None` if the lock is taken or there is no connection.
     ///
     /// # Errors
     /// As [`Lock::acquire`].
     pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<LockGuard>, Error> {
-        let runtime = self.client.runtime();
-        runtime.timeout(timeout, self.acquire()).await.transpose()
+        let recipe = self.contend();
+        let blocked = recipe.wait(Contender::is_blocked);
+        let granted = within(&self.client, timeout, self.granted(&recipe), blocked).await;
+        Ok(granted.transpose()?.map(|it| LockGuard::new(recipe, it)))
     }
 
     /// The names of the holder and of the waiting clients, in the order of the queue.
@@ -119,14 +140,14 @@ impl Lock {
     /// # Errors
     /// See [`Error`].
     pub async fn revoke(&self) -> Result<bool, Error> {
-        let Some(holder) = self.nodes().await?.into_iter().next() else {
-            return Ok(false);
-        };
-        match self.client.set_data(&holder, REVOKE, None).await {
-            Ok(_) => Ok(true),
-            Err(error) if error.code() == Some(ErrorCode::NoNode) => Ok(false),
-            Err(error) => Err(error),
+        self.client.catch_up(&self.path).await?;
+        for holder in self.nodes().await? {
+            match self.client.set_data(&holder, REVOKE, None).await {
+                Err(error) if error.code() == Some(ErrorCode::NoNode) => {}
+                written => return written.map(|_| true),
+            }
         }
+        Ok(false)
     }
 
     /// The paths of the contenders' nodes, the holder's first.
@@ -137,7 +158,7 @@ impl Lock {
             Err(error) => return Err(error),
         };
         let nodes = contenders(self.claim, &names).into_iter();
-        Ok(nodes.map(|name| format!("{}/{name}", self.path)).collect())
+        Ok(nodes.map(|name| child(&self.path, name)).collect())
     }
 }
 
@@ -148,97 +169,83 @@ impl Lock {
 #[derive(Clone)]
 pub struct LockGuard {
     held: Arc<Held>,
-    fence: Zxid,
-    node: String,
 }
 
 struct Held {
     recipe: RecipeHandle<Contender>,
-    renewal: LeaseRenewal,
+    grant: Grant,
+}
+
+struct Grant {
+    lease: SessionLease,
+    fence: Zxid,
+    node: String,
 }
 
 impl LockGuard {
+    fn new(recipe: RecipeHandle<Contender>, grant: Grant) -> LockGuard {
+        let held = Arc::new(Held { recipe, grant });
+        LockGuard { held }
+    }
+
+    fn holds(&self, contender: &Contender) -> bool {
+        let (now, until) = self.held.grant.lease.now_and_end();
+        contender.holds(now, until)
+    }
+
     /// Whether the lock is held for certain at this moment. Without a connection the answer becomes
     /// false before the session can expire, and true again once the leader has confirmed the
     /// session.
     pub fn is_held(&self) -> bool {
-        let (now, certain_until) = self.held.renewal.now();
-        let holds = |contender: &Contender| contender.holds(now, certain_until);
-        self.held.recipe.inspect(holds)
+        self.held.recipe.inspect(|it| self.holds(it))
     }
 
     /// The fencing token: a number that rises with each holder of the lock. Send the token with
     /// each write to another store, and have the store refuse a token lower than the highest so
     /// far.
     pub fn fence(&self) -> Zxid {
-        self.fence
+        self.held.grant.fence
     }
 
     /// An operation that aborts a [`Client::multi`] or [`super::Transaction`] if the lock is lost.
     /// With it, writes to the ensemble itself need no fencing token.
     pub fn check(&self) -> MultiOp {
         MultiOp::Check {
-            path: self.node.clone(),
+            path: self.held.grant.node.clone(),
             version: None,
         }
     }
 
-    /// Waits until the lock is lost: the session ended, or another client deleted the lock's node.
+    /// Waits until [`LockGuard::is_held`] is false. This releases nothing, and the session may
+    /// recover, so drop the guard when you stop working.
     pub async fn lost(&self) {
-        let lost = |contender: &Contender| {
-            let is_held = matches!(contender.standing(), Standing::Held { .. });
-            (!is_held).then_some(())
-        };
-        self.held.recipe.until(lost).await;
+        let lost = self.held.recipe.wait(|it| !self.holds(it));
+        self.held.grant.lease.lost_or(lost).await;
     }
 
-    /// Waits until the lock is lost, or revoked through [`Lock::revoke`] or Curator's `Revoker`.
+    /// As [`LockGuard::lost`], but also returns after [`Lock::revoke`] or Curator's `Revoker`.
     pub async fn revoked(&self) {
-        let revoked = |contender: &Contender| {
-            let is_kept = matches!(
-                contender.standing(),
-                Standing::Held {
-                    is_revoked: false,
-                    ..
-                }
-            );
-            (!is_kept).then_some(())
-        };
-        self.held.recipe.until(revoked).await;
+        let revoked = self.held.recipe.wait(|it| {
+            !self.holds(it)
+                || matches!(it.standing(), Standing::Held { is_revoked, .. } if is_revoked)
+        });
+        self.held.grant.lease.lost_or(revoked).await;
     }
 
     /// Gives the lock back, and waits until the next contender can have it. While other clones of
     /// the guard exist, they keep the lock, and this returns at once.
     pub async fn release(self) {
-        let Some(held) = Arc::into_inner(self.held) else {
-            return;
-        };
-        held.recipe.update(Contender::release);
-        let over = |contender: &Contender| contender.is_over().then_some(());
-        held.recipe.until(over).await;
+        if let Some(mut held) = Arc::into_inner(self.held) {
+            held.recipe.finish(Contender::release).await;
+        }
     }
 }
 
 impl fmt::Debug for LockGuard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LockGuard")
-            .field("fence", &self.fence)
+            .field("fence", &self.fence())
             .field("is_held", &self.is_held())
             .finish_non_exhaustive()
-    }
-}
-
-impl Drop for Held {
-    fn drop(&mut self) {
-        self.recipe.update(Contender::release);
-    }
-}
-
-fn cause(standing: Option<Standing>) -> ClientError {
-    match standing {
-        Some(Standing::Failed(error)) => error,
-        Some(Standing::Lost) => ClientError::Server(ErrorCode::NoNode),
-        // The runtime that ran the contender has ended.
-        _ => ClientError::Closed,
     }
 }

@@ -7,10 +7,10 @@ use super::task::RecipeHandle;
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::ClientError;
-use recipes::{Consumer, Producer, Recipe};
+use recipes::{Consumer, Producer};
 use std::fmt;
 use std::mem;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use zk_types::Acl;
 
 /// A queue for any number of producers and consumers. No item is lost: if a consumer's session ends
@@ -73,9 +73,9 @@ impl Queue {
     /// As [`Queue::put`].
     pub async fn put_with_priority(&self, data: &[u8], priority: u16) -> Result<(), Error> {
         let producer = Producer::new(&self.path, priority, data.to_vec(), self.acl.clone());
-        let recipe = RecipeHandle::start(&self.client, producer);
+        let recipe = RecipeHandle::start(&self.client, producer, Producer::give_up);
         let outcome = recipe.until(|producer| producer.outcome().cloned()).await;
-        let outcome = outcome.unwrap_or(Err(ClientError::Closed));
+        let outcome = outcome.unwrap_or(Err(ClientError::ConnectionLoss));
         outcome
             .map(drop)
             .map_err(|cause| failed("put", &self.path, cause))
@@ -90,15 +90,15 @@ impl Queue {
         let backlog = mem::take(&mut *self.backlog());
         let (free, puts) = backlog.check(&self.client, &self.path).await;
         let consumer = Consumer::with_free(&self.path, &token(), self.acl.clone(), free);
-        let claim = ReturnOnDrop(RecipeHandle::start(&self.client, consumer));
+        let claim = RecipeHandle::start(&self.client, consumer, Consumer::give_back);
         let done_waiting = |consumer: &Consumer| {
             let delivery = consumer.delivery();
             (delivery != recipes::Delivery::Waiting).then_some(delivery)
         };
-        let delivery = claim.0.until(done_waiting).await;
+        let delivery = claim.until(done_waiting).await;
         if let Some(recipes::Delivery::Taken(item)) = delivery {
             let backlog = |consumer: &Consumer| Backlog::new(consumer.free(), puts);
-            *self.backlog() = claim.0.inspect(backlog);
+            *self.backlog() = claim.inspect(backlog);
             let (data, path) = (item.data, self.path.clone());
             return Ok(Delivery { claim, data, path });
         }
@@ -106,19 +106,17 @@ impl Queue {
     }
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
-        self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::lock(&self.backlog)
     }
 }
 
 /// An item that is hidden from other consumers until it is given back. Dropping the value gives the
 /// item back.
 pub struct Delivery {
-    claim: ReturnOnDrop,
+    claim: RecipeHandle<Consumer>,
     data: Vec<u8>,
     path: String,
 }
-
-struct ReturnOnDrop(RecipeHandle<Consumer>);
 
 impl Delivery {
     /// The data of the item.
@@ -126,28 +124,22 @@ impl Delivery {
         &self.data
     }
 
-    /// Removes the item from the queue: the work is done.
+    /// Removes the item from the queue: the work is done. Dropping the future does not stop that.
     ///
     /// # Errors
     /// When the session ended before. Another consumer may get the item.
-    pub async fn acknowledge(self) -> Result<(), Error> {
-        self.claim.0.update(Consumer::acknowledge);
-        let delivery = self.final_state().await;
-        if delivery == Some(recipes::Delivery::Acknowledged) {
+    pub async fn acknowledge(mut self) -> Result<(), Error> {
+        self.claim.finish(Consumer::acknowledge).await;
+        let delivery = self.claim.inspect(Consumer::delivery);
+        if delivery == recipes::Delivery::Acknowledged {
             return Ok(());
         }
-        Err(failed("acknowledge", &self.path, cause(delivery.as_ref())))
+        Err(failed("acknowledge", &self.path, cause(Some(&delivery))))
     }
 
     /// Gives the item back, and waits until other consumers can take the item.
-    pub async fn give_back(self) {
-        self.claim.0.update(Consumer::give_back);
-        self.final_state().await;
-    }
-
-    async fn final_state(&self) -> Option<recipes::Delivery> {
-        let over = |consumer: &Consumer| consumer.is_over().then(|| consumer.delivery());
-        self.claim.0.until(over).await
+    pub async fn give_back(mut self) {
+        self.claim.finish(Consumer::give_back).await;
     }
 }
 
@@ -160,17 +152,11 @@ impl fmt::Debug for Delivery {
     }
 }
 
-impl Drop for ReturnOnDrop {
-    fn drop(&mut self) {
-        self.0.update(Consumer::give_back);
-    }
-}
-
 fn cause(delivery: Option<&recipes::Delivery>) -> ClientError {
-    if let Some(recipes::Delivery::Failed(error)) = delivery {
-        *error
-    } else {
-        // The runtime that ran the consumer has ended.
-        ClientError::Closed
+    match delivery {
+        Some(recipes::Delivery::Failed(error)) => *error,
+        // The session's runtime has ended, in the first case during an acknowledgement.
+        Some(recipes::Delivery::Taken(_)) => ClientError::ConnectionLoss,
+        _ => ClientError::Closed,
     }
 }

@@ -11,17 +11,24 @@ use recipes::Claim;
 /// are the same lock.
 #[derive(Clone, Debug)]
 pub struct ReadWriteLock {
-    client: Client,
-    path: String,
+    read: Lock,
+    write: Lock,
 }
 
 impl ReadWriteLock {
     /// The lock at `path`.
     pub fn new(client: &Client, path: &str) -> ReadWriteLock {
         ReadWriteLock {
-            client: client.clone(),
-            path: path.to_owned(),
+            read: Lock::claiming(client, path, Claim::Read),
+            write: Lock::claiming(client, path, Claim::Write),
         }
+    }
+
+    /// As [`Lock::in_container`].
+    #[must_use]
+    pub fn in_container(self) -> ReadWriteLock {
+        let (read, write) = (self.read.in_container(), self.write.in_container());
+        ReadWriteLock { read, write }
     }
 
     /// Acquires the read lock, once no writer is ahead in the queue.
@@ -29,8 +36,7 @@ impl ReadWriteLock {
     /// # Errors
     /// As [`Lock::acquire`].
     pub async fn read(&self) -> Result<LockGuard, Error> {
-        let lock = Lock::claiming(&self.client, &self.path, Claim::Read);
-        lock.acquire().await
+        self.read.acquire().await
     }
 
     /// Acquires the write lock, once no other client is ahead in the queue.
@@ -38,7 +44,6 @@ impl ReadWriteLock {
     /// # Errors
     /// As [`Lock::acquire`].
     pub async fn write(&self) -> Result<LockGuard, Error> {
-        let lock = Lock::claiming(&self.client, &self.path, Claim::Write);
-        lock.acquire().await
+        self.write.acquire().await
     }
 }

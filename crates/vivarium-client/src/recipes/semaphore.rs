@@ -1,12 +1,11 @@
 //! A distributed semaphore: the async API over the [`recipes::Lease`] state machine, whose state is
 //! a [`Tenure`].
 
-use super::renewal::LeaseRenewal;
 use super::task::RecipeHandle;
-use super::{failed, token};
-use crate::{Client, Error};
+use super::{failed, token, within};
+use crate::{Client, Error, SessionLease};
 use client_core::ClientError;
-use recipes::{Pool, Recipe, Tenure};
+use recipes::{Pool, Tenure};
 use std::fmt;
 use std::time::Duration;
 use zk_types::{Acl, ErrorCode};
@@ -36,7 +35,8 @@ pub struct Semaphore {
 }
 
 impl Semaphore {
-    /// The semaphore with this many leases at `path`, shared with kazoo's `Semaphore`.
+    /// The semaphore with this many leases at `path`, shared with kazoo's `Semaphore`. Its clients
+    /// queue at `path` followed by `-__lock__`, so if one of them names it `/`, all must.
     pub fn new(client: &Client, path: &str, leases: usize) -> Semaphore {
         Semaphore::with_pool(client, Pool::new(path, leases))
     }
@@ -76,64 +76,73 @@ impl Semaphore {
     /// When the session ends, or a request is refused. `NoNode` when another client deleted this
     /// client's place in the queue or its new lease; the call may be repeated.
     pub async fn acquire(&self) -> Result<Lease, Error> {
+        let recipe = self.queue();
+        let session = self.granted(&recipe).await?;
+        Ok(Lease { recipe, session })
+    }
+
+    fn queue(&self) -> RecipeHandle<recipes::Lease> {
         let name = self.name.clone().into_bytes();
         let lease = recipes::Lease::new(&self.pool, &token(), name, self.acl.clone());
-        let mut lease = Lease {
-            recipe: RecipeHandle::start(&self.client, lease),
-            renewal: LeaseRenewal::new(&self.client),
-        };
-        let settled = |lease: &recipes::Lease| {
-            let tenure = lease.tenure();
-            (tenure != Tenure::Waiting).then_some(tenure)
-        };
-        let cause = match lease.recipe.until(settled).await {
-            Some(Tenure::Held) => match lease.renewal.start().await {
-                Ok(()) => return Ok(lease),
-                Err(error) => error,
+        RecipeHandle::start(&self.client, lease, recipes::Lease::give_back)
+    }
+
+    async fn granted(&self, recipe: &RecipeHandle<recipes::Lease>) -> Result<SessionLease, Error> {
+        recipe.wait(|it| it.tenure() != Tenure::Waiting).await;
+        let cause = match recipe.inspect(recipes::Lease::tenure) {
+            Tenure::Held => match self.client.lease().await {
+                Ok(session) => return Ok(session),
+                Err(error) => error.cause,
             },
-            Some(Tenure::Failed(error)) => error,
-            Some(Tenure::Lost) => ClientError::Server(ErrorCode::NoNode),
+            Tenure::Failed(error) => error,
+            Tenure::Lost => ClientError::Server(ErrorCode::NoNode),
             // The runtime that ran the lease has ended.
-            _ => ClientError::Closed,
+            Tenure::Waiting | Tenure::Returned | _ => ClientError::Closed,
         };
         Err(failed("acquire", self.pool.directory(), cause))
     }
 
-    /// As [`Semaphore::acquire`], but gives up after `timeout`, with `None`.
+    /// As [`Semaphore::acquire`], with a timeout as in [`super::Lock::acquire_within`]. With zero,
+    /// it also returns `None` while another client is taking a lease.
     ///
     /// # Errors
     /// As [`Semaphore::acquire`].
     pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<Lease>, Error> {
-        let runtime = self.client.runtime();
-        runtime.timeout(timeout, self.acquire()).await.transpose()
+        let recipe = self.queue();
+        let blocked = recipe.wait(recipes::Lease::is_blocked);
+        let granted = within(&self.client, timeout, self.granted(&recipe), blocked).await;
+        Ok(granted
+            .transpose()?
+            .map(|session| Lease { recipe, session }))
     }
 }
 
 /// A lease of a semaphore. Dropping it returns it.
 pub struct Lease {
     recipe: RecipeHandle<recipes::Lease>,
-    renewal: LeaseRenewal,
+    session: SessionLease,
 }
 
 impl Lease {
     /// Whether the lease is held for certain at this moment; see [`super::LockGuard::is_held`].
     pub fn is_held(&self) -> bool {
-        let (now, certain_until) = self.renewal.now();
-        self.recipe.inspect(|lease| lease.holds(now, certain_until))
+        self.recipe.inspect(|it| self.holds(it))
     }
 
-    /// Waits until the lease is lost: the session ended, or another client deleted the lease's
-    /// node.
+    fn holds(&self, lease: &recipes::Lease) -> bool {
+        let (now, until) = self.session.now_and_end();
+        lease.holds(now, until)
+    }
+
+    /// Waits until [`Lease::is_held`] is false. Drop the lease then, because this does not return it.
     pub async fn lost(&self) {
-        let lost = |lease: &recipes::Lease| (lease.tenure() != Tenure::Held).then_some(());
-        self.recipe.until(lost).await;
+        let lost = self.recipe.wait(|it| !self.holds(it));
+        self.session.lost_or(lost).await;
     }
 
     /// Returns the lease, and waits until another client can have it.
-    pub async fn release(self) {
-        self.recipe.update(recipes::Lease::give_back);
-        let over = |lease: &recipes::Lease| lease.is_over().then_some(());
-        self.recipe.until(over).await;
+    pub async fn release(mut self) {
+        self.recipe.finish(recipes::Lease::give_back).await;
     }
 }
 
@@ -141,11 +150,5 @@ impl fmt::Debug for Lease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let tenure = self.recipe.inspect(recipes::Lease::tenure);
         f.debug_struct("Lease").field("tenure", &tenure).finish()
-    }
-}
-
-impl Drop for Lease {
-    fn drop(&mut self) {
-        self.recipe.update(recipes::Lease::give_back);
     }
 }

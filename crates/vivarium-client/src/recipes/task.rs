@@ -1,58 +1,89 @@
-//! Runs a recipe's state machine as a background task. An [`Ask`] is the ID of one of its requests,
-//! and of that request's watch.
+//! Runs a recipe as a task of its session, and stops it when its handle is dropped.
 
-use super::THROTTLE_DELAY;
-use crate::Client;
-use crate::driver::Answer;
-use client_core::{ClientError, WatchedEvent};
-use futures::future::{AbortHandle, Abortable, FutureExt};
-use futures::stream::{self, FuturesUnordered, SelectAll, StreamExt};
-use recipes::{Ask, Input, Output, Recipe};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::{Notify, watch};
-use tokio::task::unconstrained;
-use zk_types::ErrorCode;
+use super::running::Running;
+use crate::{Client, lock};
+use recipes::Recipe;
+use std::future::poll_fn;
+use std::sync::{Arc, Mutex};
+use tokio::sync::watch;
 
-/// A handle on a running recipe. The task continues until the recipe finishes.
-pub(super) struct RecipeHandle<M> {
-    machine: Arc<Mutex<M>>,
-    /// Wakes the task after [`RecipeHandle::update`].
-    updated: Arc<Notify>,
+/// A handle on a recipe. Its task keeps the session open until the recipe has finished.
+pub(super) struct RecipeHandle<M: Recipe> {
+    running: Arc<Mutex<Running<M>>>,
     /// Signals each change of the state machine.
     changed: watch::Receiver<()>,
+    /// Tells the recipe to clean up and end. `None` if it is to finish without its caller.
+    stop: Option<fn(&mut M)>,
 }
 
 impl<M: Recipe + Send + 'static> RecipeHandle<M> {
-    /// Runs a machine. The session stays open as long as the machine runs.
-    pub(super) fn start(client: &Client, machine: M) -> RecipeHandle<M> {
-        let machine = Arc::new(Mutex::new(machine));
-        let updated = Arc::new(Notify::new());
-        let (changes, changed) = watch::channel(());
-        let task = RecipeTask {
-            client: client.clone(),
-            machine: Arc::clone(&machine),
-            updated: Arc::clone(&updated),
-            changes,
-            cancelled: BTreeSet::new(),
-            watches: BTreeMap::new(),
+    /// Sends the first requests, and leaves the rest to a task. A dropped handle calls `stop`.
+    pub(super) fn start(client: &Client, machine: M, stop: fn(&mut M)) -> Self {
+        let (handle, task) = RecipeHandle::new(machine, stop);
+        lock(&handle.running).begin(client.clone());
+        client.runtime().spawn(task);
+        handle
+    }
+
+    /// As [`RecipeHandle::start`], but after the session's earlier recipes for `path` have finished.
+    pub(super) fn start_in_turn(client: &Client, path: &str, machine: M, stop: fn(&mut M)) -> Self {
+        let (handle, task) = RecipeHandle::new(machine, stop);
+        let (running, session) = (Arc::clone(&handle.running), client.clone());
+        let place = client.place_at(path);
+        let hold_turn = async move {
+            let _turn = place.turn().await;
+            lock(&running).begin(session);
+            std::future::pending::<()>().await;
         };
-        client.runtime().spawn(task.run());
-        RecipeHandle {
-            machine,
-            updated,
+        client.runtime().spawn(async {
+            tokio::select! {
+                biased;
+                () = hold_turn => {}
+                () = task => {}
+            }
+        });
+        handle
+    }
+
+    fn new(machine: M, stop: fn(&mut M)) -> (Self, impl Future<Output = ()>) {
+        let running = Arc::new(Mutex::new(Running::new(machine)));
+        let (changes, changed) = watch::channel(());
+        let handle = RecipeHandle {
+            running: Arc::clone(&running),
             changed,
-        }
+            stop: Some(stop),
+        };
+        let task = poll_fn(move |cx| {
+            let polled = lock(&running).poll(cx);
+            changes.send_replace(());
+            polled
+        });
+        (handle, task)
     }
 
     pub(super) fn inspect<T>(&self, read: impl FnOnce(&M) -> T) -> T {
-        read(&lock(&self.machine))
+        read(lock(&self.running).machine())
     }
 
-    /// Changes the state machine, and wakes its task.
     pub(super) fn update(&self, change: impl FnOnce(&mut M)) {
-        change(&mut lock(&self.machine));
-        self.updated.notify_one();
+        lock(&self.running).update(change);
+    }
+
+    /// Lets the recipe finish even if the handle is dropped.
+    pub(super) fn detach(&mut self) {
+        self.stop = None;
+    }
+
+    /// Begins the recipe's last step, and waits for its end. A dropped future does not stop it.
+    pub(super) async fn finish(&mut self, last_step: fn(&mut M)) {
+        self.detach();
+        self.update(last_step);
+        self.wait(M::is_over).await;
+    }
+
+    /// Waits until `holds` does, or the task has ended.
+    pub(super) async fn wait(&self, holds: impl Fn(&M) -> bool) {
+        self.until(|machine| holds(machine).then_some(())).await;
     }
 
     /// Waits until `read` returns `Some`. Returns `None` if the task ends first.
@@ -70,96 +101,10 @@ impl<M: Recipe + Send + 'static> RecipeHandle<M> {
     }
 }
 
-fn lock<M>(machine: &Mutex<M>) -> MutexGuard<'_, M> {
-    machine.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Sends a recipe's requests, and feeds it their replies and watch events.
-struct RecipeTask<M> {
-    client: Client,
-    machine: Arc<Mutex<M>>,
-    updated: Arc<Notify>,
-    changes: watch::Sender<()>,
-    /// In-flight requests whose watch the recipe has already cancelled.
-    cancelled: BTreeSet<Ask>,
-    watches: BTreeMap<Ask, AbortHandle>,
-}
-
-impl<M: Recipe> RecipeTask<M> {
-    async fn run(mut self) {
-        let mut answers = FuturesUnordered::new();
-        let mut events = SelectAll::new();
-        loop {
-            while let Some(output) = self.poll_output() {
-                match output {
-                    Output::Request { ask, request } => {
-                        let client = self.client.clone();
-                        answers.push(async move {
-                            let answer = client.perform(request).await;
-                            if let Err(
-                                ClientError::TooManyRequests { .. }
-                                | ClientError::Server(ErrorCode::ThrottledOp),
-                            ) = answer.result
-                            {
-                                // Back off here, because the recipe retries immediately.
-                                client.runtime().sleep(THROTTLE_DELAY).await;
-                            }
-                            (ask, answer)
-                        });
-                    }
-                    Output::Unwatch { ask } => match self.watches.remove(&ask) {
-                        Some(watch) => watch.abort(),
-                        None => drop(self.cancelled.insert(ask)),
-                    },
-                }
-            }
-            self.changes.send_replace(());
-            if lock(&self.machine).is_over() {
-                return;
-            }
-            tokio::select! {
-                biased;
-                Some((ask, answer)) = answers.next() => events.extend(self.on_reply(ask, answer)),
-                Some((ask, event)) = events.next() => {
-                    // Deliver the replies that preceded this event first.
-                    while let Some(Some((ask, answer))) = unconstrained(answers.next()).now_or_never() {
-                        events.extend(self.on_reply(ask, answer));
-                    }
-                    self.on_event(ask, event.as_ref());
-                }
-                () = self.updated.notified() => {}
-            }
+impl<M: Recipe> Drop for RecipeHandle<M> {
+    fn drop(&mut self) {
+        if let Some(stop) = self.stop {
+            lock(&self.running).stop(stop);
         }
     }
-
-    fn poll_output(&self) -> Option<Output> {
-        lock(&self.machine).poll_output()
-    }
-
-    /// Passes an answer on. Returns the events of the request's watch.
-    fn on_reply(&mut self, ask: Ask, answer: Answer) -> Option<Events> {
-        let Answer { result, watch } = answer;
-        let is_wanted = !self.cancelled.remove(&ask);
-        lock(&self.machine).handle(Input::Answer { ask, result });
-        let watch = watch.filter(|_| is_wanted)?;
-        let events = watch.map(move |event| (ask, Some(event)));
-        let events = events.chain(stream::once(async move { (ask, None) }));
-        let (handle, registration) = AbortHandle::new_pair();
-        self.watches.insert(ask, handle);
-        Some(Abortable::new(events.boxed(), registration))
-    }
-
-    fn on_event(&mut self, ask: Ask, event: Option<&WatchedEvent>) {
-        let input = match event {
-            Some(event) => Input::Event { ask, event },
-            None => {
-                self.watches.remove(&ask);
-                Input::WatchEnded { ask }
-            }
-        };
-        lock(&self.machine).handle(input);
-    }
 }
-
-/// The events of a watch, and `None` at the end.
-type Events = Abortable<stream::BoxStream<'static, (Ask, Option<WatchedEvent>)>>;

@@ -45,6 +45,7 @@ pub struct Committed {
 
 impl Transaction {
     /// An empty transaction. `marks` is the directory for marker nodes, and is created if missing.
+    /// The transaction cannot delete it.
     pub fn new(client: &Client, marks: &str) -> Transaction {
         Transaction {
             client: client.clone(),
@@ -101,7 +102,8 @@ impl Transaction {
         let paths = ops.iter().map(crate::client::path_of).map(str::to_owned);
         let mut paths = paths.collect::<Vec<_>>().into_iter();
         let transaction = recipes::Transaction::new(&marks, &token(), ops, Acl::open().to_vec());
-        let recipe = RecipeHandle::start(&client, transaction);
+        let mut recipe = RecipeHandle::start(&client, transaction, |_| {});
+        recipe.detach();
         let verdict = recipe.until(|transaction| transaction.verdict().cloned());
         let cause = match verdict.await {
             Some(Verdict::Committed { zxid, parts }) => return Ok(Committed { zxid, parts }),

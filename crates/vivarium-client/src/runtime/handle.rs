@@ -18,7 +18,10 @@ thread_local! {
 }
 
 #[derive(Clone)]
-pub(crate) struct Handle(Arc<dyn Runtime>);
+pub(crate) struct Handle {
+    runtime: Arc<dyn Runtime>,
+    is_tokio: bool,
+}
 
 // Tokio's handle declares these too. Without them, `Client` could not be used within
 // `catch_unwind`.
@@ -27,16 +30,32 @@ impl RefUnwindSafe for Handle {}
 
 impl Handle {
     pub(crate) fn new(runtime: Arc<dyn Runtime>) -> Handle {
-        Handle(runtime)
+        let is_tokio = false;
+        Handle { runtime, is_tokio }
+    }
+
+    fn on_tokio() -> Handle {
+        let (runtime, is_tokio) = (Arc::new(Tokio::current()), true);
+        Handle { runtime, is_tokio }
+    }
+
+    /// The runtime for a new session: this one, unless the caller is on another tokio runtime.
+    pub(crate) fn preferring_the_callers(&self) -> Handle {
+        if self.is_tokio && tokio::runtime::Handle::try_current().is_ok() {
+            Handle::on_tokio()
+        } else {
+            self.clone()
+        }
     }
 
     pub(crate) fn current() -> Handle {
-        let scoped = CURRENT.with_borrow(Clone::clone);
-        scoped.unwrap_or_else(|| Handle(Arc::new(Tokio::current())))
+        let scoped = CURRENT.try_with(|current| current.borrow().clone());
+        scoped.ok().flatten().unwrap_or_else(Handle::on_tokio)
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.0.spawn(Box::pin(Scoped::new(self.clone(), task)));
+        self.runtime
+            .spawn(Box::pin(Scoped::new(self.clone(), task)));
     }
 
     pub(crate) async fn sleep(&self, duration: Duration) {
@@ -71,7 +90,7 @@ impl Deref for Handle {
     type Target = dyn Runtime;
 
     fn deref(&self) -> &Self::Target {
-        &*self.0
+        &*self.runtime
     }
 }
 

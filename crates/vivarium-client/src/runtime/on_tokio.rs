@@ -12,30 +12,30 @@ use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::runtime::{EnterGuard, Handle};
 
-/// The caller's tokio runtime, or else the one in which this was created.
+/// The tokio runtime in which this was created. Tasks always run there, because the caller's may end
+/// first. Timers prefer the caller's.
 pub(super) struct Tokio {
-    fallback: Option<Handle>,
+    home: Option<Handle>,
 }
 
 impl Tokio {
     pub(super) fn current() -> Tokio {
-        let fallback = Handle::try_current().ok();
-        Tokio { fallback }
+        let home = Handle::try_current().ok();
+        Tokio { home }
     }
 
     fn enter(&self) -> Option<EnterGuard<'_>> {
         let is_outside = Handle::try_current().is_err_and(|error| error.is_missing_context());
-        self.fallback
-            .as_ref()
-            .filter(|_| is_outside)
-            .map(Handle::enter)
+        self.home.as_ref().filter(|_| is_outside).map(Handle::enter)
     }
 }
 
 impl Runtime for Tokio {
     fn spawn(&self, task: BoxFuture<'static, ()>) {
-        let _entered = self.enter();
-        tokio::spawn(task);
+        match &self.home {
+            Some(home) => home.spawn(task),
+            None => tokio::spawn(task),
+        };
     }
 
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {

@@ -35,7 +35,7 @@ impl Backlog {
         client: &Client,
         queue: &str,
     ) -> (VecDeque<String>, Option<PutCount>) {
-        let entries = format!("{queue}/entries");
+        let entries = recipes::child(queue, "entries");
         let Ok(Some(stat)) = client.exists(&entries).await else {
             return (VecDeque::new(), None);
         };

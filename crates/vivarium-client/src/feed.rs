@@ -1,0 +1,115 @@
+//! The queue of events between the driver and one stream. The driver never waits for it.
+
+use crate::Watch;
+use client_core::{EventKind, WatchedEvent};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::sync::mpsc;
+use zk_types::{Instant, Zxid};
+
+/// One read from the socket can exceed [`Watch::EVENTS_MAX`], and the reader's thread may not be
+/// running just then. So a reader that was seen within `READER_ABSENCE_MAX` may lag by this much.
+const BURST_MAX: usize = 64 * Watch::EVENTS_MAX;
+const READER_ABSENCE_MAX: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Default)]
+struct Progress {
+    unread: AtomicUsize,
+    /// Whether the reader has asked for an event since the last one was added.
+    has_asked: AtomicBool,
+}
+
+pub(crate) struct Feed {
+    events: mpsc::UnboundedSender<WatchedEvent>,
+    progress: Arc<Progress>,
+    reader_seen: Option<Instant>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Reader {
+    events: mpsc::UnboundedReceiver<WatchedEvent>,
+    progress: Arc<Progress>,
+}
+
+pub(crate) fn feed() -> (Feed, Reader) {
+    let ((sender, events), progress) = (mpsc::unbounded_channel(), Arc::default());
+    let feed = Feed {
+        events: sender,
+        progress: Arc::clone(&progress),
+        reader_seen: None,
+    };
+    (feed, Reader { events, progress })
+}
+
+impl Feed {
+    pub(crate) fn has_reader(&self) -> bool {
+        !self.events.is_closed()
+    }
+
+    /// Adds the event, or a gap if there is no room. Returns whether the stream goes on.
+    pub(crate) fn push(&mut self, now: Instant, event: &WatchedEvent) -> bool {
+        if self.progress.has_asked.swap(false, Relaxed) {
+            self.reader_seen = Some(now);
+        }
+        let limit = match self.reader_seen {
+            Some(seen) if now.since(seen) < READER_ABSENCE_MAX => BURST_MAX,
+            Some(_) | None => Watch::EVENTS_MAX,
+        };
+        let has_room = self.progress.unread.fetch_add(1, Relaxed) < limit;
+        let event = if has_room { event.clone() } else { gap(event) };
+        self.events.send(event).is_ok() && has_room
+    }
+}
+
+fn gap(first_lost: &WatchedEvent) -> WatchedEvent {
+    let zxid = first_lost.zxid.unwrap_or_default();
+    WatchedEvent {
+        kind: EventKind::None,
+        state: first_lost.state,
+        path: String::new(),
+        zxid: Some(Zxid(zxid.0.saturating_sub(1))),
+    }
+}
+
+impl Reader {
+    pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<WatchedEvent>> {
+        self.progress.has_asked.store(true, Relaxed);
+        let event = ready!(self.events.poll_recv(cx));
+        let count = usize::from(event.is_some());
+        self.progress.unread.fetch_sub(count, Relaxed);
+        Poll::Ready(event)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use client_core::KeeperState;
+    use std::task::Waker;
+
+    #[test]
+    fn only_a_reader_that_is_present_may_lag_beyond_the_limit_and_each_overflow_is_a_gap() {
+        let event = WatchedEvent {
+            kind: EventKind::NodeDeleted,
+            state: KeeperState::SyncConnected,
+            path: "/a".to_owned(),
+            zxid: Some(Zxid(7)),
+        };
+        let cx = &mut Context::from_waker(Waker::noop());
+        for (waits, millis, kept) in [(false, 0, 1024), (true, 499, 65_536), (true, 500, 1024)] {
+            let (mut feed, mut reader) = feed();
+            assert!(!waits || reader.poll_next(cx).is_pending());
+            assert!(feed.push(Instant::ZERO, &event));
+            while feed.push(Instant::from_millis(millis), &event) {}
+            let mut events = Vec::new();
+            while let Poll::Ready(Some(event)) = reader.poll_next(cx) {
+                events.push(event);
+            }
+            let last = events.pop().unwrap();
+            assert!(last.is_gap());
+            assert_eq!((events.len(), last.zxid), (kept, Some(Zxid(6))));
+        }
+    }
+}
