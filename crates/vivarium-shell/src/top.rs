@@ -20,6 +20,7 @@ use server_metrics::status::{MemoryShortage, SESSIONS_PATH, TOP_PATH, Top, parse
 use std::io::{self, IsTerminal, Write};
 use std::thread;
 use std::time::{Duration, Instant};
+use tokio::time;
 use vivarium_client::{BlockingClient, ClientError, ConnectSettings, Error, ErrorCode};
 use zk_types::SessionId;
 
@@ -79,7 +80,9 @@ pub fn run(arguments: &TopArguments, options: &SessionOptions) -> Result<(), Str
 
 fn evict(client: &BlockingClient, session: SessionId, as_json: bool) -> Result<(), String> {
     let path = format!("{SESSIONS_PATH}{session}");
-    if let Err(error) = client.wait(client.delete(&path, None)) {
+    let deleted = wait(client, client.delete(&path, None))
+        .map_err(|why| format!("{why}; session {session} may still be evicted"))?;
+    if let Err(error) = deleted {
         let missing = "it does not exist, or the leader's release cannot evict sessions";
         let why = explain(&error, missing);
         return Err(format!("cannot evict session {session}: {why}"));
@@ -99,7 +102,9 @@ fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), S
     loop {
         let waited = started.elapsed();
         let may_wait = waited < FIRST_VIEW_TIMEOUT;
-        let text = match read_sample(client) {
+        let sample = wait(client, read_sample(client))
+            .map_err(|why| format!("cannot read the load: {why}"))?;
+        let text = match sample {
             Ok(Some((top, _))) if !top.complete && may_wait => None,
             Ok(Some(_)) if once && waited < SAMPLE_AGE_MAX => None,
             Ok(Some((top, shortage))) if as_json => {
@@ -147,9 +152,19 @@ fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), S
 }
 
 /// `None` until the server has a first sample.
-fn read_sample(client: &BlockingClient) -> Result<Option<(Top, Option<MemoryShortage>)>, Error> {
-    let node = client.wait(client.get_data(TOP_PATH))?;
+async fn read_sample(
+    client: &BlockingClient,
+) -> Result<Option<(Top, Option<MemoryShortage>)>, Error> {
+    let node = client.get_data(TOP_PATH).await?;
     Ok(wire::decode(&node.data))
+}
+
+/// Waits long enough for the client to give up on a silent server and to ask another. Without a
+/// limit, a request would wait for as long as the ensemble has no quorum.
+fn wait<T>(client: &BlockingClient, request: impl Future<Output = T>) -> Result<T, String> {
+    let limit = client.session().timeout * 4 / 3;
+    let response = client.wait(async { time::timeout(limit, request).await });
+    response.map_err(|_| format!("no response within {} ms", limit.as_millis()))
 }
 
 fn explain(error: &Error, missing: &str) -> String {

@@ -5,6 +5,7 @@ pub mod commands;
 mod completion;
 mod deletion;
 mod ensemble;
+mod events;
 pub mod failure;
 mod handles;
 mod interactive;

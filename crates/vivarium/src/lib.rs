@@ -18,6 +18,7 @@ pub mod new_disk;
 pub mod notices;
 pub mod outcome;
 pub mod refound;
+mod response;
 pub mod running;
 pub mod serve;
 pub mod testbed;

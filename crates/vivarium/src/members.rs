@@ -6,6 +6,7 @@
 )]
 
 use crate::cli::{MembersArguments, MembersCommand};
+use crate::response;
 use ops_core::members::{CONFIG_PATH, Command, Input, ListedMember, Members, Output, table};
 use serde_json::{Value, json};
 use shell_std::Clock;
@@ -17,6 +18,9 @@ use vivarium_client::{BlockingClient, Error, Node};
 use vivarium_log::Log;
 use vivarium_shell::SessionOptions;
 use vivarium_shell::Transport;
+
+/// A request gets this long even if `--patience` is used up, so that the last attempt can succeed.
+const LAST_ATTEMPT: Duration = Duration::from_secs(5);
 
 /// Lists the members, or changes them. The options say whether to connect with TLS.
 pub fn members(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> ExitCode {
@@ -36,6 +40,10 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
     let mut machine = Members::new(clock.now(), &command, &arguments.server, timeout)?;
     let transport = Transport::of(options)?;
     let auth = options.credentials(&arguments.auth)?;
+    let give_up_at = clock.now() + timeout;
+    let limit = |client: &BlockingClient| {
+        response::timeout(client).min(clock.until(give_up_at).max(LAST_ATTEMPT))
+    };
     let mut listed = None;
     let mut session: Option<BlockingClient> = None;
     loop {
@@ -51,10 +59,12 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
             }
             Some(Output::ReadConfig) => {
                 let client = session.as_ref().expect("the machine connects first");
-                input_of(client.wait(async {
+                let request = async {
                     client.sync(CONFIG_PATH).await?;
                     client.get_data(CONFIG_PATH).await
-                }))
+                };
+                response::within(client, limit(client), request)
+                    .map_or_else(Input::Failed, input_of)
             }
             Some(Output::Reconfig {
                 joining,
@@ -63,7 +73,9 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
             }) => {
                 let client = session.as_ref().expect("the machine connects first");
                 let request = client.reconfig(joining.as_deref(), leaving.as_deref(), version);
-                input_of(client.wait(request))
+                let unknown =
+                    |why| Input::Failed(format!("{why}; the change may still take effect"));
+                response::within(client, limit(client), request).map_or_else(unknown, input_of)
             }
             Some(Output::AskStatus(address)) => match transport.ask(&address, "srvr") {
                 Ok(text) => Input::Answered(text),

@@ -1,5 +1,6 @@
 //! Shell commands against a standalone server.
 
+use crate::support::members::{ensemble, lines};
 use crate::support::{Process, TestDir, shell, shell_ok};
 use serde_json::Value;
 use std::io::Write;
@@ -37,25 +38,8 @@ impl Fixture {
         (code.unwrap(), error.trim_end().to_owned())
     }
 
-    /// Runs a script that succeeds: its standard output and standard error.
     fn piped(&self, script: &str) -> (String, String) {
-        let address = self.server.address();
-        let mut child = Command::new(env!("CARGO_BIN_EXE_vivarium"))
-            .args(["shell", "--server", &address])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let mut stdin = child.stdin.take().unwrap();
-        let script = script.to_owned();
-        let writer = std::thread::spawn(move || stdin.write_all(script.as_bytes()));
-        let output = child.wait_with_output().unwrap();
-        writer.join().unwrap().unwrap();
-        let out = String::from_utf8(output.stdout).unwrap();
-        let error = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.success(), "{out}{error}");
-        (out, error)
+        piped(&self.server.address(), script)
     }
 
     fn json(&self, command: &[&str]) -> Value {
@@ -63,6 +47,26 @@ impl Fixture {
         all.extend(command);
         serde_json::from_str(&self.ok(&all)).unwrap()
     }
+}
+
+/// Runs a script that succeeds: its standard output and standard error.
+fn piped(address: &str, script: &str) -> (String, String) {
+    let mut child = Command::new(env!("CARGO_BIN_EXE_vivarium"))
+        .args(["shell", "--server", address])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut stdin = child.stdin.take().unwrap();
+    let script = script.to_owned();
+    let writer = std::thread::spawn(move || stdin.write_all(script.as_bytes()));
+    let output = child.wait_with_output().unwrap();
+    writer.join().unwrap().unwrap();
+    let out = String::from_utf8(output.stdout).unwrap();
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success(), "{out}{error}");
+    (out, error)
 }
 
 #[test]
@@ -381,4 +385,17 @@ fn a_user_authenticates_with_sasl() {
         (1, true),
         "{why}"
     );
+}
+
+#[test]
+fn a_shell_with_a_chroot_prints_its_own_events_and_those_of_the_config() {
+    let [voter, observer] = lines();
+    let machines = ensemble(&[voter]);
+    let (address, observer) = (machines[0].address(), observer.replace(';', ":observer;"));
+    shell_ok(&address, &["create", "/app"]);
+    let script =
+        format!("create /a\nget -w /a\ndelete /a\nconfig -w\nreconfig -add {observer}\nsync /\n");
+    let (_, events) = piped(&format!("{address}/app"), &script);
+    assert!(events.contains("NodeDeleted path:/a "), "{events}");
+    assert!(events.contains("path:/zookeeper/config "), "{events}");
 }

@@ -329,8 +329,9 @@ fn format_event(event: &WatchedEvent, style: Style) -> String {
                 &event.path
             };
             let zxid = zxid.map_or_else(|| "-1".to_owned(), |zxid| zxid.to_string());
+            let notice = if event.is_gap() { GAP_NOTICE } else { "" };
             format!(
-                "\nWATCHER::\n\nWatchedEvent state:{:?} type:{:?} path:{path} zxid: {zxid}",
+                "\nWATCHER::\n\nWatchedEvent state:{:?} type:{:?} path:{path} zxid: {zxid}{notice}",
                 event.state, event.kind
             )
         }
@@ -342,8 +343,11 @@ fn format_event(event: &WatchedEvent, style: Style) -> String {
             };
             let zxid = zxid.map(|zxid| format!("{zxid:#x}"));
             let (state, kind) = (format!("{:?}", event.state), format!("{:?}", event.kind));
-            json!({ "event": { "state": state, "type": kind, "path": path, "zxid": zxid } })
-                .to_string()
+            let mut fields = json!({ "state": state, "type": kind, "path": path, "zxid": zxid });
+            if event.is_gap() {
+                fields["events_lost"] = json!(true);
+            }
+            json!({ "event": fields }).to_string()
         }
     }
 }
@@ -363,3 +367,25 @@ fn history_file() -> Option<PathBuf> {
 }
 
 const HISTORY_LINES: usize = 11;
+const GAP_NOTICE: &str = "\nEvents may have been lost: read the watched znodes again.";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use vivarium_client::{EventKind, Zxid};
+
+    #[test]
+    fn only_a_gap_reports_lost_events() {
+        for zxid in [None, Some(Zxid(7))] {
+            let event = WatchedEvent {
+                kind: EventKind::None,
+                state: KeeperState::SyncConnected,
+                path: String::new(),
+                zxid,
+            };
+            for style in [Style::Text, Style::Json] {
+                assert_eq!(format_event(&event, style).contains("lost"), zxid.is_some());
+            }
+        }
+    }
+}

@@ -11,13 +11,14 @@ use crate::zkcli::err;
 use crate::zkcli::failure::Failure;
 use crate::zkcli::handles::Handles;
 use crate::zkcli::run;
+use futures::stream::BoxStream;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time;
 use vivarium_client::tls::Connector;
 use vivarium_client::{
-    Addresses, BlockingClient, Client, ConnectSettings, ConnectionState, ErrorCode, Events,
-    OpenError, ZnodePath,
+    Addresses, BlockingClient, Client, ConnectSettings, ConnectionState, ErrorCode, OpenError,
+    WatchedEvent, ZnodePath,
 };
 
 /// How long a failed command waits for each server to say whether the memory is full.
@@ -115,9 +116,8 @@ impl ShellSession {
     }
 
     /// The events of the session; `None` without a session.
-    pub(crate) fn events(&self) -> Option<Events> {
-        let handles = self.handles.as_ref()?;
-        Some(handles.root.wait(handles.chrooted.events()))
+    pub(crate) fn events(&self) -> Option<BoxStream<'static, WatchedEvent>> {
+        self.handles.as_ref().map(Handles::events)
     }
 
     /// Runs the task that shows the events of the session.
@@ -146,7 +146,8 @@ impl ShellSession {
             let run = with_renewed_timeout(run::run(handles, call), timeout, keep_waiting);
             match self.with_wait_notice(&handles.root, run).await {
                 Some(Err(failure)) if failure.code() == Some(ErrorCode::NoNode) => {
-                    Err(handles.missing_chroot().await.unwrap_or(failure))
+                    let missing = time::timeout(timeout, handles.missing_chroot()).await;
+                    Err(missing.ok().flatten().unwrap_or(failure))
                 }
                 Some(outcome) => outcome,
                 None => Err(Failure::Sentence(format!(

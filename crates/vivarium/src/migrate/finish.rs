@@ -8,6 +8,7 @@
 
 use super::{ask, concurrently, status};
 use crate::cli::MigrateArguments;
+use crate::response;
 use ops_core::finish::{
     CUTOVER_ZNODE, Error, Finish, Identity, Input, Options, Output, Write, WriteError,
 };
@@ -104,7 +105,8 @@ fn identify(transport: &Transport, server: &str, auth: &[String]) -> Result<Iden
             _ => transport.connect_to_either(server, &[]).map_err(|_| why),
         })?;
     let session = client.session().id;
-    let config = client.wait(client.get_data("/zookeeper/config"));
+    let request = client.get_data("/zookeeper/config");
+    let config = response::within(&client, response::timeout(&client), request)?;
     let config = config.map(|node| node.data).unwrap_or_default();
     Ok(Identity::new(session, &config))
 }
@@ -117,7 +119,7 @@ fn write_cutover_znode(
 ) -> Result<(), WriteError> {
     let client = transport.connect_to_either(&servers.join(","), auth);
     let client = client.map_err(WriteError::NoSession)?;
-    let result = client.wait(async {
+    let result = response::within(&client, response::timeout(&client), async {
         match write {
             Write::Create => {
                 let (mode, acl) = (CreateMode::Persistent, Acl::open());
@@ -133,8 +135,8 @@ fn write_cutover_znode(
         }
     });
     match result {
-        Err(error) if error.code() == Some(ErrorCode::NoAuth) => Err(WriteError::NoAuth),
+        Ok(Err(error)) if error.code() == Some(ErrorCode::NoAuth) => Err(WriteError::NoAuth),
         // `Finish` learns whether the write took effect by polling the servers.
-        Ok(()) | Err(_) => Ok(()),
+        Ok(_) | Err(_) => Ok(()),
     }
 }
