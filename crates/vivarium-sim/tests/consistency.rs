@@ -1,5 +1,6 @@
 //! ZooKeeper's consistency guarantees, as properties that must hold under any sequence of crashes,
-//! partitions, pauses and disk faults. They use only public API, so they also serve as examples.
+//! partitions, pauses, lost replies and disk faults. They use only public API, so they also serve
+//! as examples.
 
 use futures::future::{join, join_all};
 use futures::{FutureExt, StreamExt};
@@ -359,9 +360,22 @@ fn config() -> ProptestConfig {
     config
 }
 
-/// Faults of servers and clients.
+/// Faults of servers and clients. A client has no disk that could fail, and loses a reply instead.
 pub(crate) fn faults() -> impl Strategy<Value = Vec<Fault>> {
-    vivarium_sim::faults(SERVERS + CLIENTS, 0..16)
+    vivarium_sim::faults(SERVERS + CLIENTS, 0..16).prop_map(|mut faults| {
+        for fault in &mut faults {
+            if let Fault::DiskError(client @ SERVERS..) | Fault::WipeDisk(client @ SERVERS..) =
+                *fault
+            {
+                *fault = Fault::LoseReply(client, Duration::ZERO);
+            } else if let Fault::StallDisk(client @ SERVERS..)
+            | Fault::CorruptDisk(client @ SERVERS..) = *fault
+            {
+                *fault = Fault::LoseReply(client, SESSION_TIMEOUT / 3);
+            }
+        }
+        faults
+    })
 }
 
 /// Lets each client repeat `step` during the faults, and until all succeed again afterwards.

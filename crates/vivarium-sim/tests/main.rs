@@ -11,7 +11,9 @@ mod fence;
 #[path = "../examples/game.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]
 mod game;
+mod lost_replies;
 mod machines;
+mod reports;
 #[path = "../examples/worker.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]
 mod worker;

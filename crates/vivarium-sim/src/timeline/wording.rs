@@ -5,7 +5,7 @@
 )]
 
 use std::fmt::Debug;
-use zk_proto::{ConnectResponse, OpCode, OpResult, Request, Response, WatcherEvent, opcode_of};
+use zk_proto::{ConnectResponse, OpResult, Request, Response, WatcherEvent, opcode_of};
 use zk_types::{ErrorCode, Op, RawPath};
 
 const DATA_BYTES_MAX: usize = 24;
@@ -68,42 +68,40 @@ fn write(op: &Op<'_>) -> String {
     }
 }
 
-pub(super) fn reply(opcode: OpCode, error: i32, body: &[u8]) -> String {
+pub(super) fn reply(error: i32, response: Option<Response<'_>>) -> String {
     if error != 0 {
         return ErrorCode::from_code(error).map_or(format!("error {error}"), debug);
     }
-    shorten(match Response::decode(opcode, body) {
-        Ok(Response::Void) => "ok".to_owned(),
-        Ok(Response::Path(path)) => format!("ok, {}", text(&path)),
-        Ok(Response::PathStat { path, .. }) => format!("ok, {path}"),
-        Ok(Response::Stat(stat)) => format!("ok, version {}", stat.version),
-        Ok(Response::Data { data, stat }) => {
+    shorten(match response {
+        Some(Response::Void) => "ok".to_owned(),
+        Some(Response::Path(path)) => format!("ok, {}", text(&path)),
+        Some(Response::PathStat { path, .. }) => format!("ok, {path}"),
+        Some(Response::Stat(stat)) => format!("ok, version {}", stat.version),
+        Some(Response::Data { data, stat }) => {
             format!("{}, version {}", quote(data.as_deref()), stat.version)
         }
-        Ok(Response::Names(names) | Response::NamesStat { names, .. }) => debug(names),
-        Ok(Response::Multi(results)) => list(&results, |result| match result {
+        Some(Response::Names(names) | Response::NamesStat { names, .. }) => debug(names),
+        Some(Response::Multi(results)) => list(&results, |result| match result {
             OpResult::Create { path } | OpResult::Create2 { path, .. } => path.to_string(),
             OpResult::SetData { stat } => format!("version {}", stat.version),
             other => debug(other),
         }),
-        Ok(other) => debug(other),
-        Err(error) => format!("a malformed reply: {error}"),
+        Some(other) => debug(other),
+        None => "a malformed reply".to_owned(),
     })
 }
 
-pub(super) fn handshake(frame: &[u8]) -> Option<String> {
-    let response = ConnectResponse::decode(frame).ok()?;
-    Some(if response.is_refusal() {
+pub(super) fn handshake(response: &ConnectResponse<'_>) -> String {
+    if response.is_refusal() {
         "the session has expired".to_owned()
     } else {
         let (session, timeout_ms) = (response.session, response.timeout_ms);
         format!("connected, session {session}, timeout {timeout_ms} ms")
-    })
+    }
 }
 
-pub(super) fn event(body: &[u8]) -> Option<String> {
-    let event = WatcherEvent::decode(body).ok()?;
-    Some(format!("watch event {:?} {}", event.kind, event.path))
+pub(super) fn event(event: &WatcherEvent<'_>) -> String {
+    format!("watch event {:?} {}", event.kind, event.path)
 }
 
 fn text<'a>(path: &'a RawPath<'_>) -> &'a str {
