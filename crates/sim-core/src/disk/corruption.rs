@@ -11,6 +11,9 @@ use zk_types::{ServerId, Zxid};
 const CORRUPTION_ATTEMPTS: u32 = 8;
 
 impl SimDisk {
+    /// The stray file that is named like a snapshot.
+    pub const STRAY_SNAPSHOT: &str = "snapshot.0000000100000001-000000000000000f";
+
     /// Flips a bit of a durable byte.
     pub fn flip_bit(&mut self, file: &File, offset: usize, bit: u8) {
         self.change(file, |bytes| {
@@ -225,10 +228,7 @@ impl SimDisk {
             (Directory::Log, "lost+found"),
             (Directory::Data, "core.1234"),
             (Directory::Log, "log.old"),
-            (
-                Directory::Data,
-                "snapshot.0000000100000001-000000000000000f",
-            ),
+            (Directory::Data, SimDisk::STRAY_SNAPSHOT),
         ];
         for (directory, name) in names {
             let file = File {

@@ -9,6 +9,7 @@ use self::files::struck;
 use super::Ensemble;
 use crate::environment::{Environment, Phase};
 use crate::host::Host;
+use sim_core::internal::SimDisk;
 use sim_model::image::{Files, Image, is_snapshot};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -227,7 +228,9 @@ impl Ensemble {
             }
             Harm::Unmounted { only } => {
                 let covers_nothing = match only {
-                    Some(Directory::Data) => !now.keys().any(|file| is_snapshot(&file.name)),
+                    Some(Directory::Data) => !now.keys().any(|file| {
+                        is_snapshot(&file.name) && file.name != SimDisk::STRAY_SNAPSHOT
+                    }),
                     Some(Directory::Log) => !self.oracles.has_forgotten(server),
                     None => !mistake.has_voted && !is_member,
                 };
