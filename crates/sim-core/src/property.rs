@@ -4,100 +4,129 @@ mod attempt;
 mod inputs;
 mod macros;
 mod regressions;
+mod search;
 
 pub use self::attempt::{note_random_fault, report, scheduled_faults};
-pub use self::inputs::Inputs;
 
-use self::attempt::{Attempt, RandomFault};
-use crate::strategy::Shrinking;
-use proptest::strategy::{Just, Strategy, ValueTree};
+use self::inputs::{Inputs, Strategies, Test, Values};
+use self::search::Search;
+use proptest::strategy::{NewTree, Strategy, ValueTree};
 use proptest::test_runner::{
-    Config, TestCaseError, TestCaseResult, TestError, TestRng, TestRunner, contextualize_config,
+    Config, Reason, TestCaseResult, TestError, TestRunner, contextualize_config, noop_result_cache,
 };
 use std::cell::RefCell;
-use std::fmt::{self, Write as _};
+use std::fmt;
+use std::rc::Rc;
 
-type Test<'a> = &'a dyn Fn(&mut Inputs) -> TestCaseResult;
+/// Proptest's default, four runs per case, is too few for a property with a handful of cases.
+const SHRINK_RUNS_DEFAULT: u32 = 10_000;
 
-/// The body of [`proptest!`](crate::proptest!), for a property in the file `source` of the package
-/// in the directory `package`.
+/// Where a property is written.
+pub struct Source {
+    /// The directory of its package.
+    pub package: &'static str,
+    /// Its file.
+    pub file: &'static str,
+    /// Its test function, unless it is a closure.
+    pub test: Option<&'static str>,
+}
+
+/// The body of [`proptest!`](crate::proptest!).
 #[track_caller]
-pub fn check(config: Config, package: &str, source: &'static str, test: Test<'_>) {
-    let mut config = contextualize_config(config);
-    config.source_file = Some(source);
-    // Proptest's own shrinking has a limit, and goes over each argument only once.
-    config.max_shrink_iters = 0;
-    let replay = regressions::Replay::prepare(&mut config, package, source);
-    let shrunk = RefCell::new(String::new());
-    let cases = Just(()).prop_perturb(|(), rng| Case(rng, &shrunk));
-    let result = TestRunner::new(config.clone()).run(&cases, |Case(rng, _)| {
-        let mut inputs = Inputs::new(TestRunner::new_with_rng(config.clone(), rng));
-        let first = Attempt::run(test, &mut inputs, None);
-        if !first.has_failed() {
-            return first.result;
-        }
-        let (last, summary) = shrink(test, inputs, first);
-        shrunk.replace(last.inputs.clone());
-        Err(TestCaseError::fail(format!("{last}\n{summary}")))
+pub fn check<S: Strategies>(
+    config: &Config,
+    source: &Source,
+    strategies: &S,
+    body: impl Fn(Values<S>) -> TestCaseResult,
+) {
+    let draw = |runner: &mut TestRunner| {
+        let test = Inputs(strategies.draw(runner)?, &body);
+        Ok(Box::new(test) as Box<dyn Test>)
+    };
+    run(config, source, &Cases(&draw));
+}
+
+#[track_caller]
+fn run(config: &Config, source: &Source, cases: &Cases<'_>) {
+    let mut config = contextualize_config(config.clone());
+    (config.source_file, config.test_name) = (Some(source.file), source.test);
+    if source.test.is_none() {
+        proptest::sugar::force_no_fork(&mut config);
+    }
+    if config.max_shrink_iters == u32::MAX {
+        config.max_shrink_iters = SHRINK_RUNS_DEFAULT;
+    }
+    // The same arguments run with fewer and fewer faults, so a cached result would be wrong.
+    config.result_cache = noop_result_cache;
+    let replay = regressions::Replay::prepare(&mut config, source.package, source.file);
+    let result = TestRunner::new(config).run(cases, |case| {
+        case.search.borrow_mut().run(case.is_shrinking)
     });
     match result {
         Ok(()) => {}
-        Err(TestError::Fail(report, _)) => panic!("{report}\n{replay}"),
+        Err(TestError::Fail(why, case)) => {
+            let report = case.search.borrow().report(&replay.to_string());
+            let elsewhere =
+                || format!("{why}; see its output, if it has any.\nInput: {case:?}\n{replay}");
+            panic!("{}", report.unwrap_or_else(elsewhere));
+        }
         Err(TestError::Abort(why)) => panic!("the property was not tested: {why}"),
     }
 }
 
-/// What a case is drawn from, and its arguments once they are shrunk. Proptest prints the latter
-/// as a comment in the regression file.
-struct Case<'a>(TestRng, &'a RefCell<String>);
+type Draw<'a> = dyn Fn(&mut TestRunner) -> Result<Box<dyn Test + 'a>, Reason> + 'a;
 
-impl fmt::Debug for Case<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.1.borrow())
+struct Cases<'a>(&'a Draw<'a>);
+
+/// Lets proptest drive a [`Search`], so that its limits and its timeout apply to each run. For
+/// proptest, a case gets simpler and fails until the search is over. That rests on the results
+/// alone, which are all that it passes on from a forked process.
+#[derive(Clone)]
+struct Case<'a> {
+    search: Rc<RefCell<Search<'a>>>,
+    is_shrinking: bool,
+}
+
+impl<'a> Strategy for Cases<'a> {
+    type Tree = Case<'a>;
+    type Value = Case<'a>;
+
+    fn new_tree(&self, runner: &mut TestRunner) -> NewTree<Self> {
+        // Saved cases depend on this second generator.
+        let mut runner = TestRunner::new_with_rng(runner.config().clone(), runner.new_rng());
+        Ok(Case {
+            search: Rc::new(RefCell::new(Search::new(self.0(&mut runner)?))),
+            is_shrinking: false,
+        })
     }
 }
 
-/// Returns the smallest attempt that fails, and what the report says about its inputs.
-fn shrink(test: Test<'_>, mut inputs: Inputs, mut smallest: Attempt) -> (Attempt, String) {
-    if !Attempt::run(test, &mut inputs, None).has_failed() {
-        let summary = format!(
-            "Input: {}\nIt passed when it was run again, so it was not shrunk. Something other than the seed \
-             decides the run, such as a HashMap, the real time or an earlier case.",
-            smallest.inputs
-        );
-        return (smallest, summary);
+impl ValueTree for Case<'_> {
+    type Value = Self;
+
+    fn current(&self) -> Self {
+        self.clone()
     }
-    // Once one argument is smaller, a fault that was needed may no longer be.
-    let mut before = String::new();
-    while before != smallest.inputs {
-        before.clone_from(&smallest.inputs);
-        for index in 0..inputs.count() {
-            let mut has_candidate = inputs.step(index, true);
-            while has_candidate {
-                let fails = smallest.replace_if_failed(Attempt::run(test, &mut inputs, None));
-                has_candidate = inputs.step(index, fails);
-            }
-        }
+
+    fn simplify(&mut self) -> bool {
+        self.is_shrinking = true;
+        true
     }
-    let mut summary = format!("Minimal failing input: {}", smallest.inputs);
-    let drawn = smallest.random_faults.len();
-    let mut schedule = Shrinking::<RandomFault>::new(smallest.random_faults.clone(), None);
-    let mut has_candidate = schedule.simplify();
-    while has_candidate {
-        let attempt = Attempt::run(test, &mut inputs, Some(schedule.current()));
-        has_candidate = if smallest.replace_if_failed(attempt) {
-            schedule.simplify()
-        } else {
-            schedule.complicate()
-        };
+
+    fn complicate(&mut self) -> bool {
+        false
     }
-    if drawn > 0 {
-        let needed = schedule.current().len();
-        let _ = write!(
-            summary,
-            "\nOf the {drawn} faults that run_with_faults drew from the seed, this run has the {needed} that it \
-             needs to fail."
-        );
+}
+
+impl fmt::Debug for Cases<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Cases")
     }
-    (smallest, summary)
+}
+
+/// Proptest prints this as a comment in the regression file.
+impl fmt::Debug for Case<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.search.borrow().inputs())
+    }
 }

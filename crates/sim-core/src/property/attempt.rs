@@ -1,7 +1,7 @@
 //! One run of a property's body. What it would print is held back, because only one of the many
 //! runs is reported.
 
-use super::{Inputs, Test};
+use super::inputs::Test;
 use crate::clock::Micros;
 use crate::fault::Fault;
 use proptest::test_runner::{TestCaseError, TestCaseResult};
@@ -96,11 +96,7 @@ fn hold_back_panic_messages() {
 }
 
 impl Attempt {
-    pub(super) fn run(
-        test: Test<'_>,
-        inputs: &mut Inputs,
-        schedule: Option<Vec<RandomFault>>,
-    ) -> Attempt {
+    pub(super) fn run(test: &dyn Test, schedule: Option<Vec<RandomFault>>) -> Attempt {
         hold_back_panic_messages();
         let outer = CURRENT.replace(Some(Attempt {
             result: Ok(()),
@@ -111,8 +107,7 @@ impl Attempt {
             panic: None,
             timeline: None,
         }));
-        inputs.rewind();
-        let result = panic::catch_unwind(AssertUnwindSafe(|| test(inputs)));
+        let result = panic::catch_unwind(AssertUnwindSafe(|| test.run()));
         let mut attempt = CURRENT.replace(outer).expect("it was set above");
         attempt.result = result.unwrap_or_else(|payload| {
             let message = payload.downcast_ref::<String>().map(String::as_str);
@@ -120,21 +115,12 @@ impl Attempt {
             let message = message.unwrap_or("a panic without a message");
             Err(TestCaseError::fail(message.to_owned()))
         });
-        attempt.inputs = inputs.describe();
+        attempt.inputs = test.describe();
         attempt
     }
 
     pub(super) fn has_failed(&self) -> bool {
         matches!(self.result, Err(TestCaseError::Fail(_)))
-    }
-
-    /// Returns whether `other` has failed.
-    pub(super) fn replace_if_failed(&mut self, other: Attempt) -> bool {
-        let has_failed = other.has_failed();
-        if has_failed {
-            *self = other;
-        }
-        has_failed
     }
 }
 

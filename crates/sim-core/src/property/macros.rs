@@ -3,17 +3,21 @@
 /// Proptest's macro of the same name, adapted to simulations. Import it by name, and it takes the
 /// place of the one in `proptest::prelude`. When a case fails:
 ///
-/// - An argument with `seed` in its name keeps its value. The others are shrunk, without a limit on
-///   the number of runs.
+/// - An argument with `seed` in its name keeps its value. The others are shrunk, in at most 10,000
+///   runs unless you set `max_shrink_iters`.
 /// - Faults are removed until the case passes without any single one of those that are left. That
 ///   applies to [`faults`](crate::faults), and to `run_with_faults` of `vivarium-sim`.
 /// - The case is saved in the package's `proptest-regressions/`, and runs first from then on.
 /// - The test panics once, with the timeline of the smallest failing run.
+///
+/// With `fork` or `timeout`, the report is in the test's output, and a case that crashes or times
+/// out is not shrunk. `result_cache` has no effect.
 #[macro_export]
 macro_rules! proptest {
     (#![proptest_config($config:expr)] $($(#[$meta:meta])* fn $name:ident($($arguments:tt)+) $body:block)*) => {
         $($(#[$meta])* fn $name() {
-            $crate::proptest!(@parse $config, $body, [] $($arguments)+);
+            let test = ::core::concat!(::core::module_path!(), "::", ::core::stringify!($name));
+            $crate::proptest!(@parse ($config, ::core::option::Option::Some(test), [] $body) [] $($arguments)+);
         })*
     };
     ($($(#[$meta:meta])* fn $name:ident($($arguments:tt)+) $body:block)*) => {
@@ -22,30 +26,103 @@ macro_rules! proptest {
             $($(#[$meta])* fn $name($($arguments)+) $body)*
         }
     };
-    (@parse $config:expr, $body:expr, [$(($pattern:pat, $strategy:expr))*]) => {
+    (@parse ($config:expr, $test:expr, [$($capture:tt)?] $body:expr) [$($done:tt)*]) => {
         $crate::internal::check(
-            ::core::clone::Clone::clone(&$config),
-            ::core::option_env!("CARGO_MANIFEST_DIR").unwrap_or("."),
-            ::core::file!(),
-            &|inputs| {
-                let ($($pattern,)*) = ($(inputs.take(::core::stringify!($pattern), &$strategy)?,)*);
+            &$config,
+            &$crate::internal::Source {
+                package: ::core::option_env!("CARGO_MANIFEST_DIR").unwrap_or("."),
+                file: ::core::file!(),
+                test: $test,
+            },
+            &$crate::proptest!(@strategies $($done)*),
+            $($capture)? |$crate::proptest!(@patterns $($done)*)| {
                 let (): () = $body;
                 ::core::result::Result::Ok(())
             },
         )
     };
-    (@parse $config:expr, $body:expr, [$($done:tt)*] $pattern:pat in $strategy:expr $(, $($rest:tt)*)?) => {
-        $crate::proptest!(@parse $config, $body, [$($done)* ($pattern, $strategy)] $($($rest)*)?)
+    (@parse $head:tt [$($done:tt)*] $pattern:pat in $strategy:expr $(, $($rest:tt)*)?) => {
+        $crate::proptest!(@parse $head [$($done)* ($pattern, $strategy)] $($($rest)*)?)
     };
-    (@parse $config:expr, $body:expr, [$($done:tt)*] $($word:ident)+ : $type:ty $(, $($rest:tt)*)?) => {
-        $crate::proptest!(
-            @parse $config, $body, [$($done)* ($($word)+, $crate::internal::any::<$type>())] $($($rest)*)?
-        )
+    (@parse $head:tt $done:tt ($pattern:pat) : $type:ty $(, $($rest:tt)*)?) => {
+        $crate::proptest!(@parse $head $done $pattern in $crate::internal::any::<$type>() $(, $($rest)*)?)
     };
+    (@parse $head:tt $done:tt $($word:ident)+ : $($rest:tt)+) => {
+        $crate::proptest!(@parse $head $done ($($word)+) : $($rest)+)
+    };
+    (@parse $head:tt $done:tt $pattern:tt : $($rest:tt)+) => {
+        $crate::proptest!(@parse $head $done ($pattern) : $($rest)+)
+    };
+    (@parse $($rest:tt)*) => {
+        ::core::compile_error!("write each argument as `pattern in strategy` or as `name: Type`")
+    };
+    (@strategies ($pattern:pat, $strategy:expr) $($rest:tt)*) => {
+        (::core::stringify!($pattern), &$strategy, $crate::proptest!(@strategies $($rest)*))
+    };
+    (@patterns ($pattern:pat, $strategy:expr) $($rest:tt)*) => {
+        ($pattern, $crate::proptest!(@patterns $($rest)*))
+    };
+    (@$list:ident) => { () };
     (|($($arguments:tt)+)| $body:expr) => {
-        $crate::proptest!(@parse ::core::default::Default::default(), $body, [] $($arguments)+)
+        $crate::proptest!(::core::default::Default::default(), |($($arguments)+)| $body)
+    };
+    (move |($($arguments:tt)+)| $body:expr) => {
+        $crate::proptest!(::core::default::Default::default(), move |($($arguments)+)| $body)
     };
     ($config:expr, |($($arguments:tt)+)| $body:expr) => {
-        $crate::proptest!(@parse $config, $body, [] $($arguments)+)
+        $crate::proptest!(@parse ($config, ::core::option::Option::None, [] $body) [] $($arguments)+)
     };
+    ($config:expr, move |($($arguments:tt)+)| $body:expr) => {
+        $crate::proptest!(@parse ($config, ::core::option::Option::None, [move] $body) [] $($arguments)+)
+    };
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::hash_set;
+    use proptest::strategy::Strategy;
+    use proptest::test_runner::{Config, basic_result_cache};
+    use std::cell::Cell;
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+
+    crate::proptest! {
+        #[test]
+        fn arguments_are_written_as_in_proptest(
+            count in 1..5, share in 0.0..1.0, _: u8, [a, b]: [u8; 2], ((c, _)): (u8, u8), mut d: u8,
+        ) {
+            d &= a & b & c;
+            assert!(count < 5 && share < 1.0 && d <= a);
+        }
+    }
+
+    #[test]
+    fn a_strategy_may_borrow_and_a_closure_may_move() {
+        let (names, own) = (["a".to_owned()], "a".to_owned());
+        let (index, config) = ((0..1_usize).boxed(), &Config::with_cases(2));
+        crate::proptest!(config, move |(name in index.prop_map(|it| &names[it]))| assert_eq!(*name, own));
+    }
+
+    #[test]
+    fn shrinking_ends_and_obeys_its_limit() {
+        for (limit, runs_max, end) in [
+            (u32::MAX, 999, "n = 7\n"),
+            (3, 4, "stopped"),
+            (0, 1, "stopped"),
+        ] {
+            let (mut config, runs) = (Config::default(), Cell::new(0));
+            (config.failure_persistence, config.max_shrink_iters) = (None, limit);
+            config.result_cache = basic_result_cache;
+            let report = catch_unwind(AssertUnwindSafe(|| {
+                crate::proptest!(config, |(_set in hash_set(0..999, 9), _faults in crate::faults(3, 1..4), n: u64)| {
+                    runs.set(runs.get() + 1);
+                    assert!(n < 7);
+                });
+            }));
+            let report = report.unwrap_err().downcast::<String>().unwrap();
+            assert!(
+                runs.get() <= runs_max && report.contains(end),
+                "{runs:?}: {report}"
+            );
+        }
+    }
 }

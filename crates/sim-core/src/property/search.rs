@@ -1,0 +1,134 @@
+//! The search for the smallest failure of one case, one run at a time.
+
+use super::attempt::{Attempt, RandomFault};
+use super::inputs::Test;
+use crate::strategy::Shrinking;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::{TestCaseError, TestCaseResult};
+use std::fmt::Write as _;
+
+/// A timeline's text from here on goes at the very end of a report.
+const CODE_TO_PASTE: &str = "\nTo keep this case";
+
+pub(super) struct Search<'a> {
+    test: Box<dyn Test + 'a>,
+    smallest: Option<Attempt>,
+    phase: Phase,
+    /// The length of the arguments' text when this pass over them began.
+    length: usize,
+    /// How many random faults the smallest arguments draw.
+    drawn: usize,
+}
+
+/// What the next run tries.
+enum Phase {
+    Repetition,
+    Argument(usize),
+    Faults(Shrinking<RandomFault>),
+    Minimal,
+    Unrepeatable,
+}
+
+impl<'a> Search<'a> {
+    pub(super) fn new(test: Box<dyn Test + 'a>) -> Self {
+        Search {
+            test,
+            smallest: None,
+            phase: Phase::Repetition,
+            length: usize::MAX,
+            drawn: 0,
+        }
+    }
+
+    /// Runs the case, or its next candidate. While shrinking, it fails until there is none.
+    pub(super) fn run(&mut self, is_shrinking: bool) -> TestCaseResult {
+        let schedule = match &self.phase {
+            // The case has crashed an earlier process, or has timed out.
+            Phase::Repetition if is_shrinking && self.smallest.is_none() => return Ok(()),
+            Phase::Minimal | Phase::Unrepeatable => return Ok(()),
+            Phase::Repetition | Phase::Argument(_) => None,
+            Phase::Faults(faults) => Some(faults.current()),
+        };
+        let attempt = Attempt::run(&*self.test, schedule);
+        let has_failed = attempt.has_failed();
+        if has_failed {
+            self.smallest = Some(attempt);
+        } else if !is_shrinking {
+            return attempt.result;
+        }
+        if is_shrinking {
+            self.advance(has_failed);
+        }
+        Err(TestCaseError::fail(self.report("").unwrap_or_default()))
+    }
+
+    fn advance(&mut self, mut has_failed: bool) {
+        loop {
+            self.phase = match &mut self.phase {
+                Phase::Repetition if has_failed => Phase::Argument(0),
+                Phase::Repetition => Phase::Unrepeatable,
+                Phase::Argument(index) => match self.test.step(*index, has_failed) {
+                    Some(true) => return,
+                    Some(false) => Phase::Argument(*index + 1),
+                    None => self.after_a_pass(),
+                },
+                Phase::Faults(faults) => {
+                    let has_candidate = if has_failed {
+                        faults.simplify()
+                    } else {
+                        faults.complicate()
+                    };
+                    if has_candidate {
+                        return;
+                    }
+                    Phase::Minimal
+                }
+                Phase::Minimal | Phase::Unrepeatable => return,
+            };
+            has_failed = true;
+        }
+    }
+
+    /// Once one argument is smaller, a fault that was needed may no longer be. Only lengths are
+    /// compared, because a hash set's text differs every time.
+    fn after_a_pass(&mut self) -> Phase {
+        let smallest = self.smallest.as_ref().expect("the case has failed");
+        if smallest.inputs.len() < self.length {
+            self.length = smallest.inputs.len();
+            return Phase::Argument(0);
+        }
+        self.drawn = smallest.random_faults.len();
+        Phase::Faults(Shrinking::new(smallest.random_faults.clone(), None))
+    }
+
+    pub(super) fn inputs(&self) -> String {
+        let smallest = self.smallest.as_ref().map(|it| it.inputs.clone());
+        smallest.unwrap_or_else(|| self.test.describe())
+    }
+
+    /// `None` if no run has failed in this process.
+    pub(super) fn report(&self, replay: &str) -> Option<String> {
+        let smallest = self.smallest.as_ref()?;
+        let (inputs, needed) = (&smallest.inputs, smallest.random_faults.len());
+        let mut text = smallest.to_string();
+        let code = text.split_off(text.rfind(CODE_TO_PASTE).unwrap_or(text.len()));
+        let _ = match (&self.phase, self.drawn) {
+            (Phase::Minimal, 0) => write!(text, "\nMinimal failing input: {inputs}"),
+            (Phase::Minimal, drawn) => write!(
+                text,
+                "\nMinimal failing input: {inputs}\nOf the {drawn} faults that run_with_faults drew from the seed, \
+                 this run has the {needed} that it needs to fail."
+            ),
+            (Phase::Unrepeatable, _) => write!(
+                text,
+                "\nInput: {inputs}\nIt passed when it was run again, so it was not shrunk. Something other than the \
+                 seed decides the run, such as a HashMap, the real time or an earlier case."
+            ),
+            _ => write!(
+                text,
+                "\nInput: {inputs}\nShrinking stopped at `max_shrink_iters` or `max_shrink_time`."
+            ),
+        };
+        Some(format!("{text}\n{replay}{code}"))
+    }
+}
