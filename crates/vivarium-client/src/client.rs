@@ -20,14 +20,13 @@ use crate::driver::{Command, Ends, Published, Session};
 use crate::error::OpenError;
 use crate::fault::{Reason, ServerFault};
 use crate::feed::feed;
-use crate::runtime::Handle;
+use crate::runtime::{Handle, checkpoint};
 use crate::status::{self, Status};
 use crate::turns::Place;
 use crate::{ConnectSettings, Events};
 use client_core::{Auth, Chroot, ClientError, ConnectionState, End, PageEnd, Response};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::coop::consume_budget as cooperate;
 use zk_types::{Stat, ZnodePath};
 
 /// A handle on one session. Clones share it; when the last is gone, the session is closed.
@@ -115,6 +114,7 @@ impl Client {
     /// # Panics
     /// Outside a [runtime](crate::runtime). Use [`crate::BlockingClient::start`] there.
     pub fn start(addresses: &str, settings: impl Into<ConnectSettings>) -> Result<Self, OpenError> {
+        checkpoint();
         Client::launch(addresses, settings.into())
     }
 
@@ -221,7 +221,7 @@ impl Client {
         // If the driver has stopped, the stream ends at once.
         self.driver()
             .send(Command::Events(self.root.clone(), sender));
-        cooperate().await;
+        self.runtime().cooperate().await;
         Events::new(receiver, self.root.clone())
     }
 
@@ -236,7 +236,7 @@ impl Client {
         self.shared.remember_auth(&auth);
         // If the driver has stopped, the next request reports that.
         self.driver().send(Command::AddAuth(auth));
-        cooperate().await;
+        self.runtime().cooperate().await;
     }
 
     /// Closes the session, and waits until the server confirms it or the connection is lost.
@@ -298,6 +298,7 @@ impl Client {
     }
 
     pub(crate) fn driver(&self) -> &Ends {
+        checkpoint();
         &self.shared.driver
     }
 

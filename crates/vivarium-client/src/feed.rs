@@ -75,6 +75,7 @@ fn gap(first_lost: &WatchedEvent) -> WatchedEvent {
 
 impl Reader {
     pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<WatchedEvent>> {
+        crate::runtime::checkpoint();
         self.progress.has_asked.store(true, Relaxed);
         let event = ready!(self.events.poll_recv(cx));
         let count = usize::from(event.is_some());

@@ -64,6 +64,7 @@ fn token() -> String {
 }
 
 fn failed(operation: &'static str, path: &str, cause: ClientError) -> Error {
+    runtime::checkpoint();
     Error {
         operation,
         path: path.to_owned(),

@@ -6,11 +6,16 @@
 //! the simulator of the crate `vivarium-sim`.
 
 mod handle;
+mod interval;
 mod on_tokio;
 mod suspend;
+mod task;
 
-pub(crate) use self::handle::Handle;
+pub use self::interval::{Interval, interval};
+pub use self::task::{JoinError, JoinHandle, spawn_with_handle};
+
 use self::handle::Scoped;
+pub(crate) use self::handle::{Handle, checkpoint};
 use futures::future::BoxFuture;
 use futures::io::{AsyncRead, AsyncWrite};
 use std::future::poll_fn;
@@ -98,6 +103,7 @@ pub async fn sleep(duration: Duration) {
 /// Waits for `future` for at most `duration`. Returns `None`, and drops the future, if the time
 /// runs out.
 pub async fn timeout<F: Future>(duration: Duration, future: F) -> Option<F::Output> {
+    checkpoint();
     Handle::current().timeout(duration, future).await
 }
 

@@ -23,7 +23,13 @@ pub(crate) struct Clock {
     /// depend on it.
     origin: Instant,
     micros: AtomicU64,
+    /// How often it was read since it was last set.
+    readings: AtomicU64,
 }
+
+/// A loop around a future that is always ready never returns to the executor. The client reads the
+/// clock in each such future, so that the loop ends here.
+const READINGS_MAX: u64 = 3_000_000;
 
 impl Clock {
     #[expect(
@@ -34,14 +40,22 @@ impl Clock {
         Clock {
             origin: Instant::now(),
             micros: AtomicU64::new(0),
+            readings: AtomicU64::new(0),
         }
     }
 
     pub(crate) fn set(&self, micros: u64) {
+        self.readings.store(0, Ordering::Relaxed);
         self.micros.store(micros, Ordering::Relaxed);
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
+        // Only once, because destructors read the clock too.
+        assert!(
+            self.readings.fetch_add(1, Ordering::Relaxed) != READINGS_MAX,
+            "an application is in a busy loop: it used the client or the clock {READINGS_MAX} times without waiting; check for a loop \
+             over a stream that has ended, or one that retries on an expired session"
+        );
         Duration::from_micros(self.micros.load(Ordering::Relaxed))
     }
 

@@ -8,7 +8,7 @@ use vivarium_client::recipes::{
     Barrier, CachedTree, Counter, Discovery, DoubleBarrier, Group, Instance, Lock, Queue,
     Semaphore, Transaction,
 };
-use vivarium_client::runtime::{sleep, timeout};
+use vivarium_client::runtime::{interval, now, sleep, spawn_with_handle, timeout};
 use vivarium_client::{
     Acl, AddWatchMode, Client, ClientError, ConnectSettings, CreateMode, ErrorCode, MultiError,
     Perms, ZnodePath,
@@ -270,5 +270,66 @@ fn a_transaction_cannot_delete_the_directory_of_its_marker() {
         assert!(
             matches!(result, Err(MultiError::Part { code, .. }) if code == ErrorCode::NotEmpty)
         );
+    });
+}
+
+#[test]
+fn a_loop_around_what_is_always_ready_fails() {
+    for kind in 0..3 {
+        let spin = async move |client: Client| {
+            let mut cache = CachedTree::node(&client, "/").await.unwrap();
+            let (lease, mut events) = (client.lease().await.unwrap(), client.events().await);
+            client.close().await;
+            loop {
+                match kind {
+                    0 => drop(events.next().await),
+                    1 => drop(cache.changed().await),
+                    _ => lease.lost().await,
+                }
+            }
+        };
+        let panic = std::panic::catch_unwind(|| drop(begin::<()>(spin))).unwrap_err();
+        assert!(
+            panic
+                .downcast_ref::<String>()
+                .unwrap()
+                .contains("busy loop")
+        );
+    }
+}
+
+#[test]
+fn a_task_can_be_awaited_aborted_or_left_running() {
+    begin(async |client| {
+        let lock = Lock::new(&client, "/a");
+        let hold = |seconds: u32| {
+            let lock = lock.clone();
+            spawn_with_handle(async move {
+                let _guard = lock.acquire().await;
+                sleep(SECOND * seconds).await;
+                seconds
+            })
+        };
+        assert_eq!(hold(1).await, Ok(1));
+        let task = hold(100);
+        drop(hold(100));
+        sleep(SECOND).await;
+        task.abort();
+        assert!(task.await.is_err());
+        assert_eq!(lock.contenders().await.unwrap().len(), 1);
+    });
+}
+
+#[test]
+fn an_interval_neither_drifts_nor_loses_a_tick() {
+    begin(async |_| {
+        let (start, mut ticks) = (now(), interval(2 * SECOND));
+        assert_eq!((ticks.tick().await, now()), (start, start));
+        assert_eq!(timeout(SECOND, ticks.tick()).await, None);
+        sleep(4 * SECOND).await;
+        for (due, at) in [(2, 5), (4, 5), (6, 6)] {
+            assert_eq!(ticks.tick().await - start, due * SECOND);
+            assert_eq!((now() - start).as_secs(), at);
+        }
     });
 }

@@ -15,6 +15,7 @@ impl Client {
     /// # Errors
     /// If `addresses` is not a valid connect string. The list is then unchanged.
     pub async fn set_servers(&self, addresses: &str) -> Result<(), AddressError> {
+        crate::runtime::checkpoint();
         let servers = Addresses::parse(addresses)?.servers;
         let roster = &self.shared.roster;
         roster.send_modify(|roster| roster.replace(&servers));

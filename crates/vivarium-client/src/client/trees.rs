@@ -99,6 +99,7 @@ impl Client {
     /// # Errors
     /// See [`MultiError`]. The nodes of earlier transactions are deleted then.
     pub async fn delete_many(&self, paths: &[String], at_once: usize) -> Result<(), MultiError> {
+        crate::runtime::checkpoint();
         self.delete_counting(paths, at_once, &mut 0).await
     }
 

@@ -77,6 +77,7 @@ impl Client {
 }
 
 fn json(path: &str, source: serde_json::Error) -> ValueError {
+    crate::runtime::checkpoint();
     let path = path.to_owned();
     ValueError::Json { path, source }
 }

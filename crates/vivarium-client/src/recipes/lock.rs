@@ -235,6 +235,7 @@ impl LockGuard {
     /// Gives the lock back, and waits until the next contender can have it. While other clones of
     /// the guard exist, they keep the lock, and this returns at once.
     pub async fn release(self) {
+        crate::runtime::checkpoint();
         if let Some(mut held) = Arc::into_inner(self.held) {
             held.recipe.finish(Contender::release).await;
         }

@@ -62,6 +62,7 @@ impl<M: Recipe + Send + 'static> RecipeHandle<M> {
     }
 
     pub(super) fn inspect<T>(&self, read: impl FnOnce(&M) -> T) -> T {
+        crate::runtime::checkpoint();
         read(lock(&self.running).machine())
     }
 

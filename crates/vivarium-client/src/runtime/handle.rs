@@ -17,6 +17,15 @@ thread_local! {
     static CURRENT: RefCell<Option<Handle>> = const { RefCell::new(None) };
 }
 
+/// Marks a place where a future or a stream may be ready without waiting. A loop around it never
+/// returns to the executor, so a simulator can find that only by counting the readings of its clock.
+pub(crate) fn checkpoint() {
+    let _ = CURRENT.try_with(|current| {
+        let scoped = current.borrow().as_ref().filter(|it| !it.is_tokio).cloned();
+        scoped.map(|runtime| runtime.now())
+    });
+}
+
 #[derive(Clone)]
 pub(crate) struct Handle {
     runtime: Arc<dyn Runtime>,
@@ -56,6 +65,15 @@ impl Handle {
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.runtime
             .spawn(Box::pin(Scoped::new(self.clone(), task)));
+    }
+
+    /// Follows a command that has no answer, so that a loop cannot queue them without limit.
+    pub(crate) async fn cooperate(&self) {
+        if self.is_tokio {
+            tokio::task::coop::consume_budget().await;
+        } else {
+            super::yield_now().await;
+        }
     }
 
     pub(crate) async fn sleep(&self, duration: Duration) {
