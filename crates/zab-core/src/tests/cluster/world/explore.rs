@@ -1,6 +1,6 @@
 //! Model checking: runs the cluster through the states that a scope allows, and checks the same
-//! invariants as the random walk. `cargo xtask simulate explore` runs it, and `docs/testing.md`
-//! says what the scopes cover.
+//! invariants as the random walk. `cargo xtask simulate explore` runs it, and
+//! `sim/model-checking.md` says what the scopes cover.
 
 mod moves;
 #[cfg(mutants)]

@@ -167,7 +167,7 @@ fn mutants_in(folder: &Path) -> Vec<String> {
 #[test]
 fn the_manual_names_every_safety_mutant_that_the_search_does_not_kill() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let manual = fs::read_to_string(root.join("../../docs/testing.md")).unwrap();
+    let manual = fs::read_to_string(root.join("../../sim/model-checking.md")).unwrap();
     let (_, table) = manual.split_once("| Safety mutant |").unwrap();
     let rows = table.lines().take_while(|row| !row.is_empty()).skip(2);
     let cells = rows.map(|row| row.split('|').nth(1).unwrap());
@@ -179,7 +179,7 @@ fn the_manual_names_every_safety_mutant_that_the_search_does_not_kill() {
     let wrong: Vec<&String> = mutants.symmetric_difference(&known).collect();
     assert!(
         wrong.is_empty(),
-        "add or remove {wrong:?} in KILLS, NOT_ABOUT_SAFETY or \"Model checking\" in docs/testing.md"
+        "add or remove {wrong:?} in KILLS, NOT_ABOUT_SAFETY or sim/model-checking.md"
     );
 }
 
