@@ -9,6 +9,7 @@ use vivarium_log::{Level, Log};
 /// # Errors
 /// When the file cannot be read to its end; what comes before the damage is printed.
 #[deprecated(note = "run `vivarium inspect`")]
+#[doc(hidden)]
 pub fn inspect(arguments: &InspectArguments) -> Result<(), InspectError> {
     run_inspect(arguments, &InspectOptions::default(), Log::new(Level::Warn))
 }

@@ -28,6 +28,7 @@ pub fn replay_log(
 /// # Errors
 /// As [`replay_log`].
 #[deprecated(note = "use `replay_log`, which does not hold the log in memory")]
+#[doc(hidden)]
 #[expect(deprecated, reason = "released names stay")]
 pub fn read_past(data_dir: &Path, log_dir: Option<&Path>, log: Log) -> Result<Past, String> {
     read(data_dir, log_dir, log, Past::read, Past::damage)

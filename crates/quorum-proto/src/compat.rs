@@ -10,6 +10,7 @@ use zab_core::{DiskMark, Message, Notification};
 
 /// One frame of a peer port.
 #[deprecated(note = "use `PeerFrame`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
     /// A handshake, first from the side that dialled.
@@ -26,6 +27,7 @@ impl Decoder {
     /// # Errors
     /// When the bytes are not a frame.
     #[deprecated(note = "use `Decoder::next_frame`")]
+    #[doc(hidden)]
     #[expect(
         clippy::should_implement_trait,
         reason = "an iterator cannot go on after `None`"
@@ -51,12 +53,14 @@ impl Decoder {
 
     /// The checksum in the handshake that [`Decoder::next`] returned.
     #[deprecated(note = "use `Handshake::members_sum`")]
+    #[doc(hidden)]
     pub fn members_sum(&self) -> Option<MembersSum> {
         self.last_handshake.0
     }
 
     /// The mark in the handshake that [`Decoder::next`] returned.
     #[deprecated(note = "use `Handshake::mark`")]
+    #[doc(hidden)]
     pub fn mark(&self) -> DiskMark {
         self.last_handshake.1
     }
@@ -64,6 +68,7 @@ impl Decoder {
 
 /// Appends a handshake of version 2 or 3.
 #[deprecated(note = "use `PeerFrame::encode`")]
+#[doc(hidden)]
 pub fn encode_greeting(hello: &Hello, members: MembersSum, mark: DiskMark, out: &mut Vec<u8>) {
     let handshake = Handshake {
         members_sum: Some(members),
@@ -75,18 +80,21 @@ pub fn encode_greeting(hello: &Hello, members: MembersSum, mark: DiskMark, out: 
 
 /// Appends a handshake of version 1.
 #[deprecated(note = "use `PeerFrame::encode`")]
+#[doc(hidden)]
 pub fn encode_hello(hello: &Hello, out: &mut Vec<u8>) {
     PeerFrame::Handshake(Handshake::new(*hello)).encode(out);
 }
 
 /// Appends a message of the quorum port.
 #[deprecated(note = "use `PeerFrame::encode`")]
+#[doc(hidden)]
 pub fn encode_message(message: &Message, out: &mut Vec<u8>) {
     PeerFrame::Message(message.clone().into()).encode(out);
 }
 
 /// Appends a notification of the election port.
 #[deprecated(note = "use `PeerFrame::encode`")]
+#[doc(hidden)]
 pub fn encode_notification(notification: &Notification, out: &mut Vec<u8>) {
     PeerFrame::Notification(*notification).encode(out);
 }

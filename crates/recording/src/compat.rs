@@ -14,6 +14,7 @@ use zk_types::{Instant, WallTime};
 /// A recorded input or output.
 #[derive(Debug)]
 #[deprecated(note = "use `Event`")]
+#[doc(hidden)]
 pub enum Lent<'a> {
     /// An input, and when it came.
     Input(Instant, WallTime, Input<'a>),
@@ -26,6 +27,7 @@ pub enum Lent<'a> {
 /// # Errors
 /// If the recording cannot be read.
 #[deprecated(note = "use `for_each_event`")]
+#[doc(hidden)]
 pub fn lend(run: &Path, mut visit: impl FnMut(Lent<'_>)) -> Result<(), ReplayError> {
     for_each_event(run, |event| match event {
         Event::Input(now, wall, input) => {
@@ -61,6 +63,7 @@ pub(crate) fn repeat_call(replica: &mut Replica, entry: Entry<'_>) -> Option<()>
 impl Recorded {
     /// See [`Replica::handle`].
     #[deprecated(note = "use `step`")]
+    #[doc(hidden)]
     pub fn handle(&mut self, now: Instant, wall: WallTime, input: Input<'_>) {
         let input = io::Input::from(input);
         self.record_input(now, wall, &input);
@@ -70,6 +73,7 @@ impl Recorded {
 
     /// See [`Replica::poll_output`].
     #[deprecated(note = "use `poll`")]
+    #[doc(hidden)]
     pub fn poll_output(&mut self) -> Option<Output> {
         let output = self.replica.poll_output().map(io::Output::from);
         self.record_output(output.as_ref());
@@ -78,6 +82,7 @@ impl Recorded {
 
     /// See [`Replica::poll_notice`].
     #[deprecated(note = "use `poll`")]
+    #[doc(hidden)]
     pub fn poll_notice(&mut self) -> Option<Notice> {
         let notice = self.replica.poll_notice()?;
         if let Some(recorder) = &mut self.recorder {
@@ -88,18 +93,21 @@ impl Recorded {
 
     /// See [`Replica::poll_kerberos`].
     #[deprecated(note = "use `poll`")]
+    #[doc(hidden)]
     pub fn poll_kerberos(&mut self) -> Option<KerberosToken> {
         self.replica.poll_kerberos()
     }
 
     /// See [`Replica::poll_peer_kerberos`].
     #[deprecated(note = "use `poll`")]
+    #[doc(hidden)]
     pub fn poll_peer_kerberos(&mut self) -> Option<PeerKerberosToken> {
         self.replica.poll_peer_kerberos()
     }
 
     /// See [`Replica::client_certified`].
     #[deprecated(note = "use `step`")]
+    #[doc(hidden)]
     pub fn client_certified(&mut self, conn: ConnId, subject: &str) {
         if let Some(recorder) = &mut self.recorder {
             recorder.certified(conn, subject);
@@ -109,12 +117,14 @@ impl Recorded {
 
     /// See [`Replica::client_encrypted`].
     #[deprecated(note = "use `step`")]
+    #[doc(hidden)]
     pub fn client_encrypted(&mut self, conn: ConnId) {
         self.replica.client_encrypted(conn);
     }
 
     /// See [`Replica::kerberos_answered`].
     #[deprecated(note = "use `step`")]
+    #[doc(hidden)]
     pub fn kerberos_answered(&mut self, conn: ConnId, answer: &KerberosAnswer) {
         if let Some(recorder) = &mut self.recorder {
             recorder.kerberos(conn, answer);
@@ -124,6 +134,7 @@ impl Recorded {
 
     /// See [`Replica::peer_kerberos_answered`].
     #[deprecated(note = "use `step`")]
+    #[doc(hidden)]
     pub fn peer_kerberos_answered(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
         if let Some(recorder) = &mut self.recorder {
             recorder.peer_kerberos(link, &answer);
@@ -133,6 +144,7 @@ impl Recorded {
 
     /// See [`Replica::command`].
     #[deprecated(note = "use `step`")]
+    #[doc(hidden)]
     pub fn command(&mut self, command: Command) {
         if let Some(recorder) = &mut self.recorder {
             recorder.commanded(command);
@@ -142,6 +154,7 @@ impl Recorded {
 
     /// See [`Replica::restore`].
     #[deprecated(note = "use `step`")]
+    #[doc(hidden)]
     pub fn restore(&mut self, steps: &[RestoreStep]) {
         if let Some(recorder) = &mut self.recorder {
             recorder.restored(steps);
@@ -153,6 +166,7 @@ impl Recorded {
 impl Recorder {
     /// Records an input, before the replica has it.
     #[deprecated(note = "use `record_input`")]
+    #[doc(hidden)]
     pub fn input(&mut self, now: Instant, wall: WallTime, input: &Input<'_>) {
         let copy = match *input {
             Input::ClientConnected { conn, ip, port } => Input::ClientConnected { conn, ip, port },
@@ -176,24 +190,28 @@ impl Recorder {
 
     /// Records an output.
     #[deprecated(note = "use `record_output`")]
+    #[doc(hidden)]
     pub fn output(&mut self, output: &Output) {
         self.record_output(&output.clone().into());
     }
 
     /// Records a notice.
     #[deprecated(note = "use `record_output`")]
+    #[doc(hidden)]
     pub fn notice(&mut self, notice: &Notice) {
         self.record_output(&io::Output::Notice(notice.clone()));
     }
 
     /// Records the subject of a client's certificate.
     #[deprecated(note = "use `record_input`")]
+    #[doc(hidden)]
     pub fn certified(&mut self, conn: ConnId, subject: &str) {
         self.push(&Entry::Certified(conn.0, subject));
     }
 
     /// Records a Kerberos answer for a client.
     #[deprecated(note = "use `record_input`")]
+    #[doc(hidden)]
     pub fn kerberos(&mut self, conn: ConnId, answer: &KerberosAnswer) {
         let (token, name) = kerberos_parts(answer);
         self.push(&Entry::Kerberos(conn.0, token, name));
@@ -201,18 +219,21 @@ impl Recorder {
 
     /// Records a Kerberos answer for another server.
     #[deprecated(note = "use `record_input`")]
+    #[doc(hidden)]
     pub fn peer_kerberos(&mut self, link: LinkId, answer: &PeerKerberosAnswer) {
         self.push(&Entry::PeerKerberos(link.0, answer.clone()));
     }
 
     /// Records an operator's command.
     #[deprecated(note = "use `record_input`")]
+    #[doc(hidden)]
     pub fn commanded(&mut self, command: Command) {
         self.push(&Entry::Commanded(command));
     }
 
     /// Records a batch of restore operations.
     #[deprecated(note = "use `record_input`")]
+    #[doc(hidden)]
     pub fn restored(&mut self, steps: &[RestoreStep]) {
         let steps = postcard::to_allocvec(steps).expect("encoding into a Vec cannot fail");
         self.push(&Entry::Restored(&steps));

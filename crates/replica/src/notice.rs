@@ -302,9 +302,11 @@ pub enum MemoryPressure {
     },
     /// No longer reported.
     #[deprecated(note = "watches are never refused; see `Disconnected`")]
+    #[doc(hidden)]
     WatchesRefused,
     /// No longer reported.
     #[deprecated(note = "see `Disconnected`")]
+    #[doc(hidden)]
     ConnectionsClosed,
     /// This server is cutting a connection to free its memory. The session stays open.
     #[non_exhaustive]

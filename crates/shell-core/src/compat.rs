@@ -25,6 +25,7 @@ use zk_types::ServerId;
 
 /// One server to run.
 #[deprecated(note = "use `ServerSettings`")]
+#[doc(hidden)]
 pub struct ServerOptions {
     /// The replica's configuration. A [`replica::Facts::client_port`] of 0 becomes the real port.
     pub config: replica::Config,
@@ -60,6 +61,7 @@ impl ServerOptions {
 /// Another server's address. The name is resolved for each dial.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "the replica dials the addresses in its member list")]
+#[doc(hidden)]
 pub struct PeerAddress {
     /// Name or address, without brackets.
     pub host: String,
@@ -114,11 +116,13 @@ impl PeerOverrides {
 
 /// Receives the notices of one server, on the server's thread. Must not block.
 #[deprecated(note = "use `EventSink`")]
+#[doc(hidden)]
 pub type NoticeSink = Box<dyn FnMut(Notice) + Send>;
 
 /// Something an operator may want to know.
 #[derive(Debug)]
 #[deprecated(note = "use `ServerEvent`")]
+#[doc(hidden)]
 pub enum Notice {
     /// An event from the replica.
     Event(Event),
@@ -147,6 +151,7 @@ pub enum Notice {
 #[derive(Debug)]
 #[non_exhaustive]
 #[deprecated(note = "use `ServerEvent`")]
+#[doc(hidden)]
 pub enum Report {
     /// An event that already existed in the first release.
     Notice(Notice),
@@ -173,6 +178,7 @@ pub enum Report {
 
 /// Receives the reports of one server, on the server's thread. Must not block.
 #[deprecated(note = "use `EventSink`")]
+#[doc(hidden)]
 pub type ReportSink = Box<dyn FnMut(Report) + Send>;
 
 impl fmt::Display for Notice {
@@ -300,6 +306,7 @@ impl From<ServerOptions> for ServerSettings {
 /// # Errors
 /// If a port cannot be bound now.
 #[deprecated(note = "use `ServerSettings::bind`")]
+#[doc(hidden)]
 pub fn bind(options: &mut ServerOptions) -> Result<Vec<(Listener, BoundPort)>, BindError> {
     let clients = BoundPort::bind(Listener::Client, options.client_address)?;
     starting::set_client_port(&mut options.config, clients.address());
@@ -315,6 +322,7 @@ pub fn bind(options: &mut ServerOptions) -> Result<Vec<(Listener, BoundPort)>, B
 /// # Errors
 /// If the server cannot start from its data.
 #[deprecated(note = "use `ServerSettings::recover`")]
+#[doc(hidden)]
 pub fn recover(options: &mut ServerOptions) -> Result<Recovered, SpawnError> {
     let (mut config, record) = (options.config.clone(), options.record.as_ref());
     starting::mix_in_randomness(&mut config);
@@ -332,24 +340,28 @@ pub fn recover(options: &mut ServerOptions) -> Result<Recovered, SpawnError> {
 impl<I: Io> ServerLoop<I> {
     /// The shell's I/O.
     #[deprecated(note = "use `ServerLoop::io`")]
+    #[doc(hidden)]
     pub fn around(&mut self) -> &mut I {
         self.io()
     }
 
     /// A connection could not be accepted.
     #[deprecated(note = "use `ServerLoop::report`")]
+    #[doc(hidden)]
     pub fn accept_failed(&mut self, error: io::Error) {
         self.report(ServerEvent::AcceptFailed(error));
     }
 
     /// A port could not be opened.
     #[deprecated(note = "use `ServerLoop::report`")]
+    #[doc(hidden)]
     pub fn port_in_use(&mut self, error: BindError) {
         self.report(ServerEvent::PortInUse(error));
     }
 
     /// Starts the loop, and carries out the first outputs of the replica.
     #[deprecated(note = "use `ServerLoop::new`")]
+    #[doc(hidden)]
     pub fn start(
         replica: Recorded,
         io: I,
@@ -361,6 +373,7 @@ impl<I: Io> ServerLoop<I> {
 
     /// Starts the loop, and carries out the first outputs of the replica.
     #[deprecated(note = "use `ServerLoop::new`")]
+    #[doc(hidden)]
     pub fn reporting(
         replica: Recorded,
         io: I,
@@ -375,18 +388,21 @@ impl<I: Io> ServerLoop<I> {
 
     /// Answers clients' Kerberos tokens from now on.
     #[deprecated(note = "use `ServerSettings::kerberos`")]
+    #[doc(hidden)]
     pub fn set_kerberos(&mut self, handler: Option<KerberosHandler>) {
         self.kerberos = handler;
     }
 
     /// Answers other servers' Kerberos tokens from now on.
     #[deprecated(note = "use `ServerSettings::peer_kerberos`")]
+    #[doc(hidden)]
     pub fn set_peer_kerberos(&mut self, handler: Option<PeerKerberosHandler>) {
         self.peer_kerberos = handler;
     }
 
     /// Sets the port that an observer tries when a quorum port is unreachable.
     #[deprecated(note = "use `ServerSettings::observer_port`")]
+    #[doc(hidden)]
     pub fn set_observer_port(&mut self, port: Option<u16>) {
         self.overrides.observer_port = port;
         self.step(Input::Command(Command::SetObserverPort(port)));
@@ -394,6 +410,7 @@ impl<I: Io> ServerLoop<I> {
 
     /// Closes all connections, and returns the shell's I/O and the sink for notices.
     #[deprecated(note = "use `ServerLoop::into_io`")]
+    #[doc(hidden)]
     pub fn into_parts(mut self) -> (I, NoticeSink) {
         self.hang_up();
         let mut reporter = mem::replace(&mut self.reporter, Reporter::new(drop));
@@ -405,6 +422,7 @@ impl<I: Io> ServerLoop<I> {
 impl Inspector {
     /// Proposes one batch of restore operations; see [`replica::Replica::restored`].
     #[deprecated(note = "use `Inspector::submit_restore`")]
+    #[doc(hidden)]
     pub fn restore(&self, steps: Vec<RestoreStep>) {
         self.submit_restore(steps, |_| {});
     }

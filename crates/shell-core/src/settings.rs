@@ -41,6 +41,7 @@ pub struct ServerSettings {
     pub more_peer_listen: Vec<PeerListen>,
     /// Replaces the config file's addresses of other servers.
     #[deprecated(note = "the replica dials the addresses in its member list")]
+    #[doc(hidden)]
     #[expect(deprecated, reason = "the type is deprecated with the field")]
     pub peers: BTreeMap<ServerId, crate::compat::PeerAddress>,
     /// Receives each [`replica::FileUpdate`]. If you enable reconfiguration, store the new members
@@ -61,6 +62,7 @@ pub struct ServerSettings {
     pub events: EventSink,
     /// Receives the same events in their deprecated form.
     #[deprecated(note = "use `events`")]
+    #[doc(hidden)]
     #[expect(deprecated, reason = "the type is deprecated with the field")]
     pub reports: crate::compat::ReportSink,
     /// Answers clients' Kerberos tokens ([`replica::KerberosRules::offered`]), in the server loop.

@@ -12,6 +12,7 @@ impl Server {
     /// # Errors
     /// As [`Server::start`].
     #[deprecated(note = "use `Server::start`, which runs on the caller's runtime")]
+    #[doc(hidden)]
     pub async fn spawn(settings: impl Into<ServerSettings>) -> Result<Server, SpawnError> {
         let settings = settings.into();
         let (started, on_started) = oneshot::channel();

@@ -11,6 +11,7 @@ impl SessionOptions {
     /// # Errors
     /// If an option lacks its value, or `--user` its password file.
     #[deprecated(note = "use `vivarium::cli::parse`")]
+    #[doc(hidden)]
     pub fn take(words: Vec<String>) -> Result<(SessionOptions, Vec<String>), String> {
         let (mut words, mut rest) = (words.into_iter(), Vec::<String>::new());
         let subcommand = loop {

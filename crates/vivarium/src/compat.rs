@@ -37,12 +37,14 @@ fn notice_sink(mut reports: ReportSink) -> NoticeSink {
 
 /// Logs the reports of one server, with `name` at the start of each line.
 #[deprecated(note = "use `notices::log_events`")]
+#[doc(hidden)]
 pub fn reports_to_log(log: Log, name: String) -> ReportSink {
     report_sink(log_events(log, name))
 }
 
 /// Logs the notices of one server, with `name` at the start of each line.
 #[deprecated(note = "use `notices::log_events`")]
+#[doc(hidden)]
 pub fn to_log(log: Log, name: String) -> NoticeSink {
     notice_sink(reports_to_log(log, name))
 }
@@ -52,6 +54,7 @@ pub fn to_log(log: Log, name: String) -> NoticeSink {
 /// # Errors
 /// If the file cannot be opened.
 #[deprecated(note = "`running::server_settings` opens the audit log")]
+#[doc(hidden)]
 pub fn audited(
     settings: &AuditSettings,
     mut others: ReportSink,
@@ -71,6 +74,7 @@ pub fn audited(
 /// # Errors
 /// If a host name does not resolve, or a directory cannot be used.
 #[deprecated(note = "use `running::server_settings`")]
+#[doc(hidden)]
 pub fn settings(config: ServerConfig, log: Log) -> Result<ServerSettings, ServeError> {
     let peers = peers(&config);
     Ok(with_reports(basic_settings(config, log)?, peers))
@@ -82,6 +86,7 @@ pub fn settings(config: ServerConfig, log: Log) -> Result<ServerSettings, ServeE
 /// # Errors
 /// If a host name does not resolve, or a directory or certificate cannot be used.
 #[deprecated(note = "use `running::server_settings`")]
+#[doc(hidden)]
 pub fn all_settings(configured: Configured, log: Log) -> Result<ServerSettings, ServeError> {
     let (peers, path) = (peers(&configured.server), configured.path.clone());
     let initialize = Mark::of(&configured.server.data_dir);
@@ -141,6 +146,7 @@ fn peers(config: &ServerConfig) -> BTreeMap<ServerId, PeerAddress> {
 /// # Errors
 /// As [`settings`].
 #[deprecated(note = "use `running::server_settings`")]
+#[doc(hidden)]
 pub fn options(config: ServerConfig, log: Log) -> Result<ServerOptions, ServeError> {
     let settings = settings(config, log)?;
     Ok(ServerOptions {
@@ -158,6 +164,7 @@ pub fn options(config: ServerConfig, log: Log) -> Result<ServerOptions, ServeErr
 impl Mark {
     /// A sink that also removes the `initialize` file as soon as the server serves.
     #[deprecated(note = "a server from `running::server_settings` removes the file")]
+    #[doc(hidden)]
     pub fn until_served(self, mut reports: ReportSink, log: Log) -> ReportSink {
         let mut needs_removal = self.is_there();
         Box::new(move |report| {
@@ -178,24 +185,28 @@ impl Mark {
 
 /// Runs one shell command, or commands until the input ends.
 #[deprecated(note = "run `vivarium shell`, or use `vivarium-client`")]
+#[doc(hidden)]
 pub fn shell(arguments: &ShellArguments) -> ExitCode {
     shell_with(arguments, &SessionOptions::default())
 }
 
 /// As [`shell`], with connection options.
 #[deprecated(note = "run `vivarium shell`, or use `vivarium-client`")]
+#[doc(hidden)]
 pub fn shell_with(arguments: &ShellArguments, options: &SessionOptions) -> ExitCode {
     zkcli::run(arguments, options, &version::apache_form())
 }
 
 /// Prints the status of the given servers.
 #[deprecated(note = "run `vivarium status`")]
+#[doc(hidden)]
 pub fn status(arguments: &StatusArguments) -> ExitCode {
     status_with(arguments, &SessionOptions::default())
 }
 
 /// As [`status`], with connection options.
 #[deprecated(note = "run `vivarium status`")]
+#[doc(hidden)]
 pub fn status_with(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     vivarium_shell::status::run(arguments, options)
 }
@@ -205,6 +216,7 @@ pub fn status_with(arguments: &StatusArguments, options: &SessionOptions) -> Exi
 /// # Errors
 /// If the server refuses, or the snapshot does not arrive whole.
 #[deprecated(note = "run `vivarium backup`")]
+#[doc(hidden)]
 pub fn backup(arguments: &BackupArguments, log: Log) -> Result<(), BackupError> {
     run_backup(
         arguments,
@@ -219,6 +231,7 @@ pub fn backup(arguments: &BackupArguments, log: Log) -> Result<(), BackupError> 
 /// # Errors
 /// If the server refuses the backup.
 #[deprecated(note = "run `vivarium restore`")]
+#[doc(hidden)]
 pub fn restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupError> {
     let mut options = RestoreOptions::default();
     options.yes = true;

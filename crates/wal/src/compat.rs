@@ -7,6 +7,7 @@ use zk_types::{Record, ServerId, SnapshotId, SnapshotMeta, Zxid};
 impl WalConfig {
     /// The usual sizes, with [`Repair::Nobody`]: recovery refuses damaged files.
     #[deprecated(note = "use `with_repair`, which says whether the log has peers")]
+    #[doc(hidden)]
     pub fn new(me: ServerId) -> Self {
         WalConfig::with_repair(me, Repair::Nobody)
     }
@@ -18,6 +19,7 @@ impl Wal {
     /// # Panics
     /// Where that returns an error.
     #[deprecated(note = "use `try_append`, which reports misuse as an error")]
+    #[doc(hidden)]
     pub fn append(&mut self, ticket: Ticket, record: Record) {
         or_panic(self.try_append(ticket, record));
     }
@@ -28,6 +30,7 @@ impl Wal {
     /// # Panics
     /// When `to` is not in the log.
     #[deprecated(note = "use `try_truncate`, which reports misuse as an error")]
+    #[doc(hidden)]
     pub fn truncate(&mut self, ticket: Ticket, to: Zxid) {
         self.queue_truncate(ticket, to)
             .unwrap_or_else(|misuse| panic!("a log is cut at one of its records: {misuse}"));
@@ -38,6 +41,7 @@ impl Wal {
     /// # Panics
     /// Where that returns an error.
     #[deprecated(note = "use `try_on_done`, which reports misuse as an error")]
+    #[doc(hidden)]
     pub fn on_done(&mut self, id: TaskId, bytes: Vec<u8>) {
         or_panic(self.try_on_done(id, bytes));
     }
@@ -48,6 +52,7 @@ impl Wal {
     /// # Panics
     /// On any other misuse.
     #[deprecated(note = "use `try_begin_snapshot`, which reports misuse as an error")]
+    #[doc(hidden)]
     pub fn begin_snapshot(&mut self, meta: SnapshotMeta) {
         or_panic(self.begin_local(meta));
     }
@@ -57,6 +62,7 @@ impl Wal {
     /// # Panics
     /// Where that returns an error.
     #[deprecated(note = "use `try_snapshot_chunk`, which reports misuse as an error")]
+    #[doc(hidden)]
     pub fn snapshot_chunk(&mut self, body: &[u8]) {
         or_panic(self.try_snapshot_chunk(body));
     }
@@ -66,6 +72,7 @@ impl Wal {
     /// # Panics
     /// Where that returns an error.
     #[deprecated(note = "use `try_finish_snapshot`, which reports misuse as an error")]
+    #[doc(hidden)]
     pub fn finish_snapshot(&mut self) {
         or_panic(self.try_finish_snapshot());
     }
@@ -75,6 +82,7 @@ impl Wal {
     /// # Panics
     /// Where that returns an error.
     #[deprecated(note = "use `try_begin_base`, which reports misuse as an error")]
+    #[doc(hidden)]
     pub fn begin_base(&mut self, meta: SnapshotMeta) {
         or_panic(self.try_begin_base(meta));
     }
@@ -84,6 +92,7 @@ impl Wal {
     /// # Panics
     /// Where that returns an error.
     #[deprecated(note = "use `try_finish_base`, which reports misuse as an error")]
+    #[doc(hidden)]
     pub fn finish_base(&mut self, ticket: Ticket) -> SnapshotId {
         or_panic(self.try_finish_base(ticket))
     }

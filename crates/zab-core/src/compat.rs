@@ -26,6 +26,7 @@ use zk_types::{
 
 /// The predecessor of [`Settings`], where everything is documented.
 #[deprecated(note = "use `zab_core::Settings`")]
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Config {
     pub me: ServerId,
@@ -43,6 +44,7 @@ pub struct Config {
 
 /// The predecessor of [`io::Input`], where everything is documented.
 #[deprecated(note = "use `zab_core::io::Input`")]
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Input {
     Connected {
@@ -96,6 +98,7 @@ pub enum Input {
 
 /// The predecessor of [`io::Output`], where everything is documented.
 #[deprecated(note = "use `zab_core::io::Output`")]
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 #[must_use]
 pub enum Output {
@@ -158,6 +161,7 @@ pub enum Output {
 
 /// The predecessor of [`io::Note`], where everything is documented.
 #[deprecated(note = "use `zab_core::io::Note`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
     Elected {
@@ -185,6 +189,7 @@ pub enum Note {
 
 /// The predecessor of [`io::Message`], where everything is documented.
 #[deprecated(note = "use `zab_core::io::Message`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     FollowerInfo {
@@ -368,6 +373,7 @@ impl Output {
 
 impl Settings {
     #[deprecated(note = "use `Settings::recommended`, which has a history id and batches")]
+    #[doc(hidden)]
     pub fn new(me: ServerId, ensemble: Ensemble) -> Settings {
         Settings {
             history: None,
@@ -398,12 +404,14 @@ impl Config {
 #[expect(clippy::needless_pass_by_value, reason = "the signatures are released")]
 impl Zab {
     #[deprecated(note = "use `Zab::start` with `Ensemble::Voters`")]
+    #[doc(hidden)]
     pub fn new(config: Config, recovered: Recovered, rng: ChaCha8Rng, now: Instant) -> Zab {
         let quorum = QuorumRule::majority(config.voters.iter().copied());
         Zab::with_quorum(config, quorum, recovered, rng, now)
     }
 
     #[deprecated(note = "use `Zab::start` with `Ensemble::Voters`")]
+    #[doc(hidden)]
     pub fn with_quorum(
         config: Config,
         quorum: QuorumRule,
@@ -420,11 +428,13 @@ impl Zab {
     }
 
     #[deprecated(note = "use `Zab::start` with `Ensemble::Standalone`")]
+    #[doc(hidden)]
     pub fn alone(config: Config, recovered: Recovered, rng: ChaCha8Rng, now: Instant) -> Zab {
         Zab::start(config.settings(Ensemble::Standalone), recovered, rng, now)
     }
 
     #[deprecated(note = "use `Zab::start` with `Ensemble::Members`")]
+    #[doc(hidden)]
     pub fn with_members(
         config: Config,
         members: (&Membership, Option<Membership>),
@@ -441,6 +451,7 @@ impl Zab {
     }
 
     #[deprecated(note = "use `Zab::start` with `Settings::observer_masters`")]
+    #[doc(hidden)]
     pub fn with_observer_masters(
         config: Config,
         members: (&Membership, Option<Membership>),
@@ -458,6 +469,7 @@ impl Zab {
     }
 
     #[deprecated(note = "use `Zab::step`")]
+    #[doc(hidden)]
     pub fn handle(&mut self, now: Instant, input: Input) {
         let input = rename! { input, Input => NewInput:
             Connected { link, peer },
@@ -481,57 +493,68 @@ impl Zab {
     }
 
     #[deprecated(note = "use `Zab::poll`")]
+    #[doc(hidden)]
     pub fn poll_output(&mut self) -> Option<Output> {
         core::iter::from_fn(|| self.poll()).find_map(Output::of)
     }
 
     #[deprecated(note = "use `io::Output::Members`")]
+    #[doc(hidden)]
     pub fn member_changes(&self) -> u64 {
         self.cx.store.configs().changes()
     }
 
     #[deprecated(note = "use `io::Input::ProposeMembers`")]
+    #[doc(hidden)]
     pub fn propose_members(&mut self, now: Instant, members: &Membership, payload: &[u8]) {
         let (members, payload) = (members.clone(), Bytes::from(payload));
         self.step(now, NewInput::ProposeMembers { members, payload });
     }
 
     #[deprecated(note = "use `Settings::reconfigurable`")]
+    #[doc(hidden)]
     pub fn allow_changes(&mut self) {
         self.cx.settings.reconfigurable = true;
     }
 
     #[deprecated(note = "use `Settings::observer_snapshots_max`")]
+    #[doc(hidden)]
     pub fn limit_observer_snapshots(&mut self, at_once: NonZeroUsize) {
         self.cx.settings.observer_snapshots_max = at_once;
     }
 
     #[deprecated(note = "use `io::Input::FeedObservers`")]
+    #[doc(hidden)]
     pub fn feed_observers(&mut self, now: Instant) {
         self.step(now, NewInput::FeedObservers);
     }
 
     #[deprecated(note = "use `io::Input::HurryObserver`")]
+    #[doc(hidden)]
     pub fn hurry_observer(&mut self, now: Instant, observer: ServerId) {
         self.step(now, NewInput::HurryObserver { observer });
     }
 
     #[deprecated(note = "use `io::Input::Accepted`")]
+    #[doc(hidden)]
     pub fn note_mark(&mut self, server: ServerId, mark: DiskMark) {
         self.cx.note_mark(server, mark);
     }
 
     #[deprecated(note = "use `io::Input::Installed`")]
+    #[doc(hidden)]
     pub fn expect_members(&mut self, members: Option<Membership>) {
         self.expected_members = members;
     }
 
     #[deprecated(note = "use `io::Input::LogSpace`")]
+    #[doc(hidden)]
     pub fn set_log_space_short(&mut self, is_short: bool) {
         self.cx.store.is_space_short = is_short;
     }
 
     #[deprecated(note = "use `io::Input::FirstMembers`")]
+    #[doc(hidden)]
     pub fn set_first_members(&mut self, members: Option<Membership>) {
         self.cx.first_members = members;
     }

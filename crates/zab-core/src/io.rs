@@ -18,6 +18,7 @@ pub use crate::message::Message;
 pub enum Input {
     /// [`Handshake::mark`], before [`Input::Connected`].
     #[deprecated(note = "use `Input::Accepted`")]
+    #[doc(hidden)]
     DiskMarked {
         /// The other server.
         server: ServerId,
@@ -33,6 +34,7 @@ pub enum Input {
     },
     /// [`Handshake::reads_heartbeats`], directly after [`Input::Connected`].
     #[deprecated(note = "use `Input::Accepted`")]
+    #[doc(hidden)]
     ReadsHeartbeats {
         /// The link.
         link: LinkId,
@@ -166,6 +168,7 @@ pub enum Input {
     },
     /// [`Handshake::outline`], if the caller found no [conflict](Outline::conflict_with) with it.
     #[deprecated(note = "use `Input::Accepted`")]
+    #[doc(hidden)]
     LearnerHistory {
         /// The link.
         link: LinkId,

@@ -11,6 +11,7 @@ use zk_types::{Membership, ServerId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[deprecated(note = "use `Store::open_listed`")]
+#[doc(hidden)]
 pub enum Copies {
     /// Nowhere: the server is standalone.
     Nowhere,
@@ -36,6 +37,7 @@ impl Copies {
 impl Links {
     /// Does nothing.
     #[deprecated(note = "the list now comes as an effect, like any other input of the protocol")]
+    #[doc(hidden)]
     pub fn update_first_members(&mut self, _: &mut Zab) {}
 }
 
@@ -45,6 +47,7 @@ impl Store {
     /// # Errors
     /// As [`Store::open_listed`].
     #[deprecated(note = "use `open_listed`, which also knows how new the configured members are")]
+    #[doc(hidden)]
     pub fn open<D: Disk>(
         (config, copies): (&WalConfig, Copies),
         policy: SnapshotPolicy,

@@ -9,14 +9,17 @@ use ops_core::finish::{self as new, NewServer, OldServer, Plan};
 
 /// The znode that ends the old ensemble's history while its version is even.
 #[deprecated(note = "use `ops_core::finish::CUTOVER_ZNODE`")]
+#[doc(hidden)]
 pub const MARK: &str = new::CUTOVER_ZNODE;
 
 /// The address of a server, and its answer.
 #[deprecated(note = "use `ops_core::finish::Answer`")]
+#[doc(hidden)]
 pub type Answer<T> = (String, T);
 
 /// The next step of `vivarium migrate finish`.
 #[deprecated(note = "use `ops_core::finish::Output`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
@@ -41,6 +44,7 @@ pub enum Step {
 
 /// A run of `vivarium migrate finish`.
 #[deprecated(note = "use `ops_core::finish::Finish`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Finish {
     plan: Plan,
@@ -80,6 +84,7 @@ impl Finish {
 
 /// A new server's progress in the migration.
 #[deprecated(note = "use `ops_core::finish::Stage`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stage {
@@ -178,6 +183,7 @@ impl fmt::Display for Stage {
 
 /// An old server and its clients.
 #[deprecated(note = "use `ops_core::finish::OldServer`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Old {

@@ -97,6 +97,7 @@ impl Replica {
     /// # Panics
     /// If outputs of the previous input are left.
     #[deprecated(note = "use `step`")]
+    #[doc(hidden)]
     pub fn handle(&mut self, now: Instant, wall: WallTime, input: Input<'_>) {
         self.assert_drained();
         self.step(now, wall, input.into());
@@ -104,42 +105,49 @@ impl Replica {
 
     /// Returns the next output.
     #[deprecated(note = "use `poll`")]
+    #[doc(hidden)]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.queues().outputs.pop_front()
     }
 
     /// Returns the next notice.
     #[deprecated(note = "use `io::Output::Notice`")]
+    #[doc(hidden)]
     pub fn poll_notice(&mut self) -> Option<Notice> {
         self.queues().pop_notice()
     }
 
     /// Returns a client's next Kerberos token.
     #[deprecated(note = "use `io::Output::ClientKerberos`")]
+    #[doc(hidden)]
     pub fn poll_kerberos(&mut self) -> Option<KerberosToken> {
         self.queues().client_tokens.pop_front()
     }
 
     /// Returns another server's next Kerberos token.
     #[deprecated(note = "use `io::Output::PeerKerberos`")]
+    #[doc(hidden)]
     pub fn poll_peer_kerberos(&mut self) -> Option<PeerKerberosToken> {
         self.queues().peer_tokens.pop_front()
     }
 
     /// Reports the subject of the certificate of a client that just connected.
     #[deprecated(note = "use `io::Input::ClientCertificate`")]
+    #[doc(hidden)]
     pub fn client_certified(&mut self, conn: ConnId, subject: &str) {
         self.dispatch(io::Input::ClientCertificate { conn, subject });
     }
 
     /// Reports that a client that just connected uses TLS.
     #[deprecated(note = "use `io::Input::ClientEncrypted`")]
+    #[doc(hidden)]
     pub fn client_encrypted(&mut self, conn: ConnId) {
         self.dispatch(io::Input::ClientEncrypted { conn });
     }
 
     /// Answers a client's Kerberos token. Outputs follow the next input.
     #[deprecated(note = "use `io::Input::ClientKerberos`")]
+    #[doc(hidden)]
     pub fn kerberos_answered(&mut self, conn: ConnId, answer: &KerberosAnswer) {
         let answer = answer.clone();
         self.dispatch(io::Input::ClientKerberos { conn, answer });
@@ -147,24 +155,28 @@ impl Replica {
 
     /// Answers another server's Kerberos token. Outputs follow the next input.
     #[deprecated(note = "use `io::Input::PeerKerberos`")]
+    #[doc(hidden)]
     pub fn peer_kerberos_answered(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
         self.dispatch(io::Input::PeerKerberos { link, answer });
     }
 
     /// Runs an operator's command. Outputs follow the next input.
     #[deprecated(note = "use `io::Input::Command`")]
+    #[doc(hidden)]
     pub fn command(&mut self, command: Command) {
         self.dispatch(io::Input::Command(command));
     }
 
     /// Proposes one batch of restore operations. Outputs follow the next input.
     #[deprecated(note = "use `io::Input::Restore`")]
+    #[doc(hidden)]
     pub fn restore(&mut self, steps: &[RestoreStep]) {
         self.dispatch(io::Input::Restore(steps.to_vec()));
     }
 
     /// Returns the outcome of the last batch of restore operations.
     #[deprecated(note = "use `io::Output::Restored`")]
+    #[doc(hidden)]
     pub fn restored(&self) -> Restored {
         match self.restoring {
             Restoring::Proposed(_) => Restored::UnderWay,
@@ -177,6 +189,7 @@ impl Replica {
     /// The version of the applied members if they are in force, and their client address for this
     /// server.
     #[deprecated(note = "use `io::Output::Listen`")]
+    #[doc(hidden)]
     pub fn place_for_clients(&self) -> (u64, Option<&ClientAddress>) {
         let in_force = self.zab.members().version();
         let is_in_force = |members: &&Membership| members.version() == in_force;
@@ -190,6 +203,7 @@ impl Replica {
     /// This server's peer address in the applied members if they are in force, and in each list
     /// that peers may use.
     #[deprecated(note = "use `io::Output::Listen`")]
+    #[doc(hidden)]
     pub fn places_for_servers(&self) -> (Option<&MemberAddress>, [Option<&MemberAddress>; 3]) {
         let stated = self.state.members().filter(|_| !self.zab.is_founding());
         let lists = [stated, Some(self.zab.members()), self.zab.pending_members()];
@@ -203,6 +217,7 @@ impl Replica {
 
     /// The address of another server, unless only the config file has one.
     #[deprecated(note = "use `io::Output::PeerDial`")]
+    #[doc(hidden)]
     pub fn address_of(&self, server: ServerId) -> Option<&MemberAddress> {
         if is_old_server(server) {
             return self.migrator.as_ref()?.address_of(server);
@@ -212,18 +227,21 @@ impl Replica {
 
     /// The accepted link on which another server sends its votes.
     #[deprecated(note = "use `DialAddress::fallback`")]
+    #[doc(hidden)]
     pub fn election_link_from(&self, server: ServerId) -> Option<LinkId> {
         self.links.election_link_from(server)
     }
 
     /// Whether the server should stop while this directory is full.
     #[deprecated(note = "use `io::Output::OutOfSpace`")]
+    #[doc(hidden)]
     pub fn is_stuck_without_space(&self, full: Directory) -> bool {
         self.must_stop_without_space(full)
     }
 
     /// Whether a new connection above a limit is waiting for another to end.
     #[deprecated(note = "use `io::Output::ClientsWaiting`")]
+    #[doc(hidden)]
     pub fn awaits_place(&self) -> bool {
         self.clients.has_waiting()
     }

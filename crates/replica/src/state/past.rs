@@ -114,6 +114,7 @@ impl Past {
     /// # Errors
     /// If there is no log, the two directories do not belong together, or the disk fails.
     #[deprecated(note = "use `Replayed::read`, which does not hold the log in memory")]
+    #[doc(hidden)]
     pub fn read<D: Disk>(
         disk: &mut D,
         config: &TreeConfig,

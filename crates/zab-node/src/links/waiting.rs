@@ -147,6 +147,7 @@ impl Links {
     /// Explains why this server does not serve, if a report is due. Call it only while the server
     /// does not serve.
     #[deprecated(note = "use `Links::take_due_report` and `Links::waiting`")]
+    #[doc(hidden)]
     pub fn report_waiting(
         &mut self,
         now: Instant,
