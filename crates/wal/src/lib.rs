@@ -6,6 +6,10 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+// Rustdoc shows the methods of `Wal` in the order of these modules: required ones first.
+mod start;
+mod wal;
+
 mod blocking_log;
 mod compat;
 mod defect;
@@ -20,7 +24,6 @@ mod segment_reader;
 mod settled;
 mod snapshot;
 mod vectored;
-mod wal;
 
 pub use blocking_log::{BlockingLog, LogError, Replay};
 pub use defect::Defect;

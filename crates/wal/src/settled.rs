@@ -10,6 +10,9 @@ use zk_types::{ServerId, SnapshotId, SnapshotMeta};
 pub struct Ticket(pub u64);
 
 /// The configuration of a log.
+///
+/// Only [`me`](Self::me) and [`repair`](Self::repair) are required. [`WalConfig::with_repair`]
+/// takes them, and has defaults for the rest.
 #[derive(Clone, Debug)]
 pub struct WalConfig {
     /// This server; the data of another server is refused.

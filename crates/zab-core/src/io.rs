@@ -13,6 +13,27 @@ use zk_types::{Bytes, Membership, Promise, Record, ServerId, SnapshotId, Snapsho
 pub use crate::message::Message;
 
 /// An event for [`crate::Zab::step`].
+///
+/// **Required**, with [`crate::Settings::recommended`]:
+///
+/// - Proposals and time: [`Propose`](Self::Propose), [`BatchEnd`](Self::BatchEnd),
+///   [`Timeout`](Self::Timeout).
+/// - Network: [`Connected`](Self::Connected), [`Accepted`](Self::Accepted),
+///   [`Disconnected`](Self::Disconnected), [`Message`](Self::Message),
+///   [`Notification`](Self::Notification).
+/// - Disk: [`Persisted`](Self::Persisted), [`SnapshotTaken`](Self::SnapshotTaken),
+///   [`SnapshotRead`](Self::SnapshotRead), [`Staged`](Self::Staged), [`Installed`](Self::Installed)
+///   (or [`InstallFailed`](Self::InstallFailed)).
+///
+/// **Optional:**
+///
+/// - Linearizable reads: [`Sync`](Self::Sync).
+/// - Your own messages: [`ToLeader`](Self::ToLeader), [`ToLearner`](Self::ToLearner).
+/// - Membership changes: [`ProposeMembers`](Self::ProposeMembers),
+///   [`VotersHinted`](Self::VotersHinted).
+/// - Slow links: [`Receiving`](Self::Receiving).
+///
+/// **Server only:** all others. Vivarium's server and `zab-node` use them.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Input {
@@ -251,6 +272,26 @@ pub enum Input {
 }
 
 /// An action from [`crate::Zab::poll`]. Carry them out in order.
+///
+/// **Required**, with [`crate::Settings::recommended`]:
+///
+/// - Application: [`DeliverBatch`](Self::DeliverBatch), [`Role`](Self::Role).
+/// - Network: [`Notify`](Self::Notify), [`Dial`](Self::Dial), [`Send`](Self::Send),
+///   [`Close`](Self::Close).
+/// - Log: [`AppendBatch`](Self::AppendBatch), [`Truncate`](Self::Truncate),
+///   [`WritePromise`](Self::WritePromise), [`WriteHistory`](Self::WriteHistory).
+/// - Snapshots: [`TakeSnapshot`](Self::TakeSnapshot), [`ReadSnapshot`](Self::ReadSnapshot),
+///   [`StageSnapshot`](Self::StageSnapshot), [`Install`](Self::Install).
+///
+/// **Optional:**
+///
+/// - With the optional [inputs](Input): [`SyncDone`](Self::SyncDone), [`App`](Self::App),
+///   [`Members`](Self::Members).
+/// - Without batches: [`Append`](Self::Append), [`Deliver`](Self::Deliver).
+/// - For operators: [`Note`](Self::Note), [`KeepReplacedFiles`](Self::KeepReplacedFiles).
+///
+/// **Server only:** [`SetAside`](Self::SetAside), which occurs only after a server-only input or
+/// [`History::begin_standalone`].
 #[derive(Clone, Debug)]
 #[must_use]
 #[non_exhaustive]

@@ -26,6 +26,16 @@ pub enum Ensemble {
 
 /// The settings of a server. Start from [`Settings::recommended`] and assign the fields that
 /// differ.
+///
+/// - **Required:** [`me`](Self::me), [`ensemble`](Self::ensemble), [`history`](Self::history),
+///   which are its arguments. If the log can name members, also
+///   [`snapshot_members`](Self::snapshot_members).
+/// - **Optional:** [`mark`](Self::mark), [`reconfigurable`](Self::reconfigurable),
+///   [`readmits_itself`](Self::readmits_itself), [`uses_batches`](Self::uses_batches),
+///   [`delivers_ahead_of_disk`](Self::delivers_ahead_of_disk), the timeouts and the size limits.
+/// - **Server only:** [`ran_standalone`](Self::ran_standalone),
+///   [`runs_standalone`](Self::runs_standalone), [`observer_masters`](Self::observer_masters),
+///   [`observer_snapshots_max`](Self::observer_snapshots_max), [`counter_max`](Self::counter_max).
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Settings {

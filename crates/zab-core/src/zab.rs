@@ -27,6 +27,12 @@ use zk_types::{Instant, Membership, ServerId, Standing, Zxid, mutant};
 const OUTBOX_CAPACITY_MAX: usize = 1_024;
 
 /// One server's part in the protocol: give the machine an input, then drain its outputs.
+///
+/// - **Required:** [`start`](Self::start), [`step`](Self::step), [`poll`](Self::poll),
+///   [`next_deadline`](Self::next_deadline), [`next_zxid`](Self::next_zxid),
+///   [`handshake`](Self::handshake).
+/// - **Optional:** [status and members](#optional-status-and-members).
+/// - **Server only:** the rest, which Vivarium's server and `zab-node` use.
 #[derive(Clone, Debug)]
 pub struct Zab {
     pub(crate) cx: Context,
@@ -70,6 +76,7 @@ impl RoleState {
     }
 }
 
+/// # Required: the event loop
 impl Zab {
     /// Processes one input. The caller drains [`Zab::poll`] before the next.
     ///
@@ -117,13 +124,17 @@ impl Zab {
         self.cx.outbox.pop_front()
     }
 
-    #[cold]
-    fn report_members(&mut self) -> Output {
-        let configs = self.cx.store.configs();
-        self.reported_changes = configs.changes();
-        Output::Members {
-            members: configs.members().clone(),
-            pending: configs.pending().cloned(),
+    /// When [`Input::Timeout`] is due.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.cx.timers.next()
+    }
+
+    /// The zxid that the next [`Input::Propose`] gets; `Some` only while this server leads and
+    /// serves, below the last counter of the epoch.
+    pub fn next_zxid(&self) -> Option<Zxid> {
+        match &self.role {
+            RoleState::Leading(leader) => leader.next_zxid(&self.cx),
+            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => None,
         }
     }
 
@@ -133,6 +144,95 @@ impl Zab {
             mark: self.cx.settings.mark,
             reads_heartbeats: true,
             outline: self.outline().map(|outline| outline.abridged()),
+        }
+    }
+}
+
+/// # Optional: status and members
+impl Zab {
+    /// Returns a view of the current state.
+    pub fn summary(&self) -> Summary {
+        let store = &self.cx.store;
+        let (phase, vote) = match &self.role {
+            RoleState::Looking(looking) => (Phase::Election, looking.vote()),
+            RoleState::Seeking(_) => (Phase::Election, None),
+            RoleState::Leading(leader) => (leader.phase(), Some(leader.vote())),
+            RoleState::Following(follower) => (follower.phase(), Some(follower.vote())),
+        };
+        let syncs = match &self.role {
+            RoleState::Leading(leader) => leader.pending_syncs(),
+            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => 0,
+        };
+        let learners = self.role.learners().into_iter();
+        let learners = learners.flat_map(|learners| learners.by_link.values());
+        let mut learners: Vec<_> = learners
+            .map(|learner| learner.summary(self.cx.votes(learner.server)))
+            .collect();
+        learners.sort_by_key(|learner| learner.server);
+        Summary {
+            syncs,
+            me: self.cx.me,
+            role: self.cx.role(),
+            phase,
+            standing: store.promise().standing,
+            accepted: store.promise().accepted,
+            current: store.current_epoch(),
+            last: store.log.last(),
+            last_chain: store.log.last_chain(),
+            durable: store.durable(),
+            settled: store.log_is_settled()
+                && !store.is_installing()
+                && store.pending_promise().is_none(),
+            committed: store.committed(),
+            delivered: store.delivered(),
+            window_start: store.log.start(),
+            window_bytes: store.log.bytes(),
+            round: self.cx.round,
+            vote,
+            learners,
+        }
+    }
+
+    /// The zxid of the last record that was logged or proposed, durable or not.
+    pub fn last_zxid(&self) -> Zxid {
+        match &self.role {
+            RoleState::Leading(leader) => leader.last_zxid(&self.cx),
+            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => {
+                self.cx.store.log.last()
+            }
+        }
+    }
+
+    /// The id and the nonces of this server's history.
+    pub fn history(&self) -> &History {
+        &self.cx.history
+    }
+
+    /// The members in force. Empty if only a quorum rule was configured.
+    pub fn members(&self) -> &Membership {
+        self.cx.store.configs().members()
+    }
+
+    /// The members that are proposed and not committed yet.
+    pub fn pending_members(&self) -> Option<&Membership> {
+        self.cx.store.configs().pending()
+    }
+
+    /// The current quorum rule.
+    pub fn quorum(&self) -> &QuorumRule {
+        self.cx.quorum()
+    }
+}
+
+/// # Server only: disk space, bootstrap and ping rounds
+impl Zab {
+    #[cold]
+    fn report_members(&mut self) -> Output {
+        let configs = self.cx.store.configs();
+        self.reported_changes = configs.changes();
+        Output::Members {
+            members: configs.members().clone(),
+            pending: configs.pending().cloned(),
         }
     }
 
@@ -154,35 +254,6 @@ impl Zab {
         self.cx.store.waits_for_space
     }
 
-    /// When [`Input::Timeout`] is due.
-    pub fn next_deadline(&self) -> Option<Instant> {
-        self.cx.timers.next()
-    }
-
-    /// The zxid that the next [`Input::Propose`] gets; `Some` only while this server leads and
-    /// serves, below the last counter of the epoch.
-    pub fn next_zxid(&self) -> Option<Zxid> {
-        match &self.role {
-            RoleState::Leading(leader) => leader.next_zxid(&self.cx),
-            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => None,
-        }
-    }
-
-    /// The zxid of the last record that was logged or proposed, durable or not.
-    pub fn last_zxid(&self) -> Zxid {
-        match &self.role {
-            RoleState::Leading(leader) => leader.last_zxid(&self.cx),
-            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => {
-                self.cx.store.log.last()
-            }
-        }
-    }
-
-    /// The id and the nonces of this server's history.
-    pub fn history(&self) -> &History {
-        &self.cx.history
-    }
-
     /// The list that a reconfiguration starts from: the members, or [`Input::FirstMembers`] while
     /// the log has none.
     pub fn members_to_change(&self) -> &Membership {
@@ -200,11 +271,6 @@ impl Zab {
         outline.committed = cx.store.committed();
     }
 
-    /// The members in force. Empty if only a quorum rule was configured.
-    pub fn members(&self) -> &Membership {
-        self.cx.store.configs().members()
-    }
-
     /// Whether the members come from the log, and not from the settings.
     pub fn has_logged_members(&self) -> bool {
         self.cx.store.configs().is_logged()
@@ -214,16 +280,6 @@ impl Zab {
     /// force are those of the configuration file, whatever the log says.
     pub fn is_founding(&self) -> bool {
         self.cx.store.configs().is_founding()
-    }
-
-    /// The members that are proposed and not committed yet.
-    pub fn pending_members(&self) -> Option<&Membership> {
-        self.cx.store.configs().pending()
-    }
-
-    /// The current quorum rule.
-    pub fn quorum(&self) -> &QuorumRule {
-        self.cx.quorum()
     }
 
     /// Whether this server leads and has recently received messages from a quorum.
@@ -270,49 +326,6 @@ impl Zab {
             ready.retain(|it| learners.by_link[&it.link].standing != Standing::Amnesiac);
         }
         ready
-    }
-
-    /// Returns a view of the current state.
-    pub fn summary(&self) -> Summary {
-        let store = &self.cx.store;
-        let (phase, vote) = match &self.role {
-            RoleState::Looking(looking) => (Phase::Election, looking.vote()),
-            RoleState::Seeking(_) => (Phase::Election, None),
-            RoleState::Leading(leader) => (leader.phase(), Some(leader.vote())),
-            RoleState::Following(follower) => (follower.phase(), Some(follower.vote())),
-        };
-        let syncs = match &self.role {
-            RoleState::Leading(leader) => leader.pending_syncs(),
-            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => 0,
-        };
-        let learners = self.role.learners().into_iter();
-        let learners = learners.flat_map(|learners| learners.by_link.values());
-        let mut learners: Vec<_> = learners
-            .map(|learner| learner.summary(self.cx.votes(learner.server)))
-            .collect();
-        learners.sort_by_key(|learner| learner.server);
-        Summary {
-            syncs,
-            me: self.cx.me,
-            role: self.cx.role(),
-            phase,
-            standing: store.promise().standing,
-            accepted: store.promise().accepted,
-            current: store.current_epoch(),
-            last: store.log.last(),
-            last_chain: store.log.last_chain(),
-            durable: store.durable(),
-            settled: store.log_is_settled()
-                && !store.is_installing()
-                && store.pending_promise().is_none(),
-            committed: store.committed(),
-            delivered: store.delivered(),
-            window_start: store.log.start(),
-            window_bytes: store.log.bytes(),
-            round: self.cx.round,
-            vote,
-            learners,
-        }
     }
 
     /// Performs role transitions until one returns [`Next::Stay`]. The old role's links are closed

@@ -15,22 +15,6 @@ const PREPARED: &str = "a transaction was prepared against the tree it is applie
 const UNKNOWN_CVERSION: i32 = -1;
 
 impl Tree {
-    /// Applies the next committed transaction. Calls `changed` for each change that may trigger
-    /// watches, in notification order.
-    ///
-    /// # Panics
-    /// When the zxid is not above [`Tree::last_zxid`], or the transaction does not fit the tree:
-    /// it was prepared against another history.
-    pub fn apply<'t>(
-        &mut self,
-        header: &TxnHeader,
-        txn: &'t Txn,
-        changed: &mut dyn FnMut(Change<'_>),
-    ) -> Applied<'t> {
-        self.advance(header.zxid);
-        self.apply_part(header, txn, changed)
-    }
-
     pub(crate) fn apply_part<'t>(
         &mut self,
         header: &TxnHeader,

@@ -3,6 +3,8 @@
 use alloc::sync::Arc;
 
 /// The tree's settings. All except the hash key must be equal on all servers of an ensemble.
+///
+/// Only [`hash_key`](Self::hash_key) is required. [`TreeConfig::new`] has defaults for the rest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeConfig {
     /// Key of the path index. Clients choose the paths, so the key must be unknown to them.

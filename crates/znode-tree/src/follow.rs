@@ -9,6 +9,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use zk_types::{SessionId, Txn, TxnHeader, WallTime};
 
+/// # Server only: following another ensemble
 impl Tree {
     /// Applies the next committed transaction of another ensemble, as [`Tree::apply`] does. The end
     /// of a session deletes all its ephemeral nodes, because some releases do not list them.

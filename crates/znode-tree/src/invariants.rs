@@ -9,6 +9,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use zk_types::{NodeKind, Violated, invariants};
 
+/// # Server only: checks for the simulator
 impl Tree {
     /// For the simulator. Takes linear time, and also holds between the steps of a transaction.
     #[doc(hidden)]

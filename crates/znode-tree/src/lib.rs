@@ -6,6 +6,11 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+// Rustdoc shows the methods of `Tree` in the order of these modules: required ones first.
+mod driving;
+mod read;
+mod tree;
+
 mod access;
 mod access_list;
 mod acl_table;
@@ -27,13 +32,11 @@ mod path_index;
 mod pending;
 mod prepare;
 mod progress;
-mod read;
 mod requester;
 mod restoration;
 mod slab;
 mod stored;
 mod survey;
-mod tree;
 mod usage;
 
 pub use access_list::AccessList;

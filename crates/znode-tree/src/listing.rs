@@ -100,6 +100,7 @@ const PAGE_BYTES: usize = 512 << 10;
 /// The size of a name's length prefix in a reply.
 const NAME_LENGTH_BYTES: usize = 4;
 
+/// # Server only: paged listings
 impl Tree {
     /// Lists about `names_max` children that are older than `before`, newest first. A page never
     /// splits the children that one transaction created. It is limited to 512 KiB, but holds at
@@ -173,6 +174,7 @@ impl Tree {
     }
 }
 
+/// # Server only: bulk and recursive listings
 impl Tree {
     /// The node's children with their data and metadata, in no particular order, and its own
     /// metadata.

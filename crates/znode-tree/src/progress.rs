@@ -45,6 +45,7 @@ impl Progress {
     }
 }
 
+/// # Server only: applying a transaction in steps
 impl Tree {
     /// Like [`Tree::apply`], but changes at most one node and its parent. Returns whether the
     /// transaction is complete. Until then, do not serve reads, prepare requests or begin a

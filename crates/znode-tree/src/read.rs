@@ -9,6 +9,7 @@ use alloc::string::String;
 use core::iter::FusedIterator;
 use zk_types::{Acl, Bytes, ErrorCode, Identity, Perms, SessionId, Stat};
 
+/// # Required: reads
 impl Tree {
     /// The node's metadata.
     ///
@@ -84,7 +85,10 @@ impl Tree {
             node.stat(),
         ))
     }
+}
 
+/// # Optional: further reads
+impl Tree {
     /// The number of descendants. Takes time proportional to the result, except for the root.
     ///
     /// # Errors

@@ -18,6 +18,7 @@ pub struct StoredNode<'t> {
     pub stat: StoredStat,
 }
 
+/// # Server only: exports
 impl Tree {
     /// Whether the tree has any TTL node.
     pub fn has_ttl_nodes(&self) -> bool {

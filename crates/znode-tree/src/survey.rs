@@ -87,6 +87,7 @@ impl Survey {
     }
 }
 
+/// # Server only: measuring subtrees
 impl Tree {
     /// Begins to measure the subtrees.
     pub fn begin_survey(&self) -> Survey {

@@ -25,6 +25,7 @@ pub enum FoundError<E> {
     Unusable(#[from] RecoveryError<E>),
 }
 
+/// # Server only: creating data directories (offline)
 impl Wal {
     /// Initializes empty directories for `identity.server`, with a snapshot as their only contents.
     /// A [`crate::SnapshotSink`] later receives `body`. Like [`Wal::refound`], this bootstraps an

@@ -70,6 +70,7 @@ impl Copies {
     }
 }
 
+/// # Server only: removing old files
 impl Wal {
     /// Whether [`Wal::release_old_files`] could have an effect.
     pub fn keeps_old_files(&self) -> bool {

@@ -13,25 +13,28 @@
 //!
 //! A file becomes valid or obsolete only through a manifest write.
 
+// Rustdoc shows the methods of `Wal` in the order of these modules: required ones first.
+mod driving;
+mod snapshots;
+
+mod old_files;
+mod retention;
+mod scrub;
+
 mod copies;
 mod dating;
 pub(crate) mod history;
 mod invariants;
 mod log_lane;
-mod old_files;
-mod retention;
 mod room;
-mod scrub;
 pub(crate) mod segments;
 pub(crate) mod set_aside;
-mod snapshots;
 mod work;
 
 use crate::format::names::Cause;
-use crate::format::{RecordId, as_u64, slots};
+use crate::format::{RecordId, as_u64};
 use crate::{
-    DiskOp, DiskTask, File, FreeSpace, Lane, Misuse, Settled, TaskId, Ticket, VectoredTask,
-    WalConfig,
+    DiskOp, DiskTask, File, Lane, Misuse, Settled, TaskId, Ticket, VectoredTask, WalConfig,
 };
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -46,12 +49,20 @@ pub use scrub::Scrubbed;
 use segments::{Next, Segments};
 use snapshots::Snapshots;
 use work::{AfterManifest, Background, Batch, InFlight, Work};
-use zk_types::{Chain, Promise, Record, SnapshotId, SnapshotMeta, Zxid, mutant};
+use zk_types::{Chain, Record, SnapshotId, SnapshotMeta, Zxid, mutant};
 
 /// The log, the promise and the snapshots of one server.
 ///
 /// After every call, drain [`Wal::poll_task`] and [`Wal::poll_settled`]. Queued requests are not
 /// issued before [`Wal::flush`].
+///
+/// - **Required:** [`recover`](Self::recover), [`try_append`](Self::try_append),
+///   [`flush`](Self::flush), [`poll_task`](Self::poll_task), [`try_on_done`](Self::try_on_done),
+///   [`poll_settled`](Self::poll_settled).
+/// - **Optional:** [replication](#optional-replication), [snapshots](#optional-snapshots), [repair
+///   by peers](#optional-repair-by-peers), [retention](#optional-retention) and
+///   [scrubbing](#optional-scrubbing).
+/// - **Server only:** the last groups, which Vivarium's server, its commands and `zab-node` use.
 #[derive(Clone, Debug)]
 pub struct Wal {
     config: WalConfig,
@@ -128,6 +139,7 @@ pub(crate) struct Opened {
     pub(crate) old_files: Option<Box<OldFiles>>,
 }
 
+/// # Server only: running standalone
 impl Wal {
     pub(crate) fn open(config: WalConfig, opened: Opened) -> Self {
         let tail = opened.history.tail();
@@ -174,22 +186,6 @@ impl Wal {
     fn begin(&mut self) {
         self.prepare_segment(0);
         self.remove_excess_copies(Cause::Replaced);
-    }
-
-    /// Queues a record for the next [`Wal::flush`]. Once it is durable, it settles as
-    /// [`Settled::Written`] with this ticket or a later append's.
-    ///
-    /// # Errors
-    /// When the record's zxid or chain does not continue the log, or its body has 4 GiB or more.
-    pub fn try_append(&mut self, ticket: Ticket, record: Record) -> Result<(), Misuse> {
-        let zxid = record.zxid;
-        if u32::try_from(record.body_length()).is_err() {
-            return Err(Misuse::TooLarge(zxid));
-        }
-        if self.tail.zxid.is_followed_by(zxid) && !record.continues(self.tail.chain) {
-            return Err(Misuse::OtherHistory(zxid));
-        }
-        self.queue_append(ticket, record, ChainCheck::Done)
     }
 
     /// As [`Wal::try_append`], for `zab-core`'s records. It has computed or checked every chain, so
@@ -243,19 +239,6 @@ impl Wal {
         Ok(())
     }
 
-    /// Queues the removal of all records after `to`. Settles as [`Settled::Written`] once they
-    /// cannot reappear.
-    ///
-    /// # Errors
-    /// When `to` is not in the log, or is before the end of a snapshot, even an unfinished one.
-    pub fn try_truncate(&mut self, ticket: Ticket, to: Zxid) -> Result<(), Misuse> {
-        let covered = self.snapshots.covered();
-        if to < covered && self.chain_at(to).is_some() {
-            return Err(Misuse::CoveredBySnapshot(covered));
-        }
-        self.queue_truncate(ticket, to)
-    }
-
     /// Queues a truncation without checking it against unfinished snapshots.
     pub(crate) fn queue_truncate(&mut self, ticket: Ticket, to: Zxid) -> Result<(), Misuse> {
         let chain = self.chain_at(to).ok_or(Misuse::NotInLog(to))?;
@@ -264,120 +247,9 @@ impl Wal {
         Ok(())
     }
 
-    /// Replaces the promise; settles as [`Settled::Written`] once both copies are durable.
-    pub fn write_promise(&mut self, ticket: Ticket, promise: Promise) {
-        self.queue.push_back(Work::Promise { ticket, promise });
-    }
-
-    /// Replaces the bytes that identify the log's history, at most 4,000. Settles as
-    /// [`Settled::Written`], in the order of all other writes.
-    ///
-    /// # Panics
-    /// A longer value panics when it is issued.
-    pub fn write_history(&mut self, ticket: Ticket, payload: Vec<u8>) {
-        self.uncopied_history.clone_from(&payload);
-        self.queue.push_back(Work::History { ticket, payload });
-    }
-
-    /// The value of [`Wal::write_history`] that recovery found; empty if there was none.
-    pub fn recovered_history(&self) -> &[u8] {
-        &self.recovered_history
-    }
-
     /// Later promises record that no other server relies on them; see [`Wal::claim`].
     pub fn run_standalone(&mut self) {
         self.is_standalone = true;
-    }
-
-    /// Ends a batch. Queued requests are issued now, or as soon as the write in flight is durable.
-    pub fn flush(&mut self) {
-        if !self.queue.is_empty() {
-            self.flush = Flush::Wanted;
-            self.replace_old_files();
-        }
-        self.issue_next();
-    }
-
-    /// The next task for the disk.
-    pub fn poll_task(&mut self) -> Option<DiskTask> {
-        self.poll_vectored().map(VectoredTask::into_task)
-    }
-
-    /// As [`Wal::poll_task`], without copying large records.
-    pub fn poll_vectored(&mut self) -> Option<VectoredTask> {
-        match &mut self.old_files {
-            None => self.tasks.pop_front(),
-            Some(old) => old.poll_task().map(Into::into),
-        }
-    }
-
-    /// Completes a task with the `bytes` that the disk returned. After a write, the caller may
-    /// instead pass the cleared write buffer for reuse.
-    ///
-    /// # Errors
-    /// When the task is unknown, or completes out of order in its lane.
-    pub fn try_on_done(&mut self, id: TaskId, bytes: Vec<u8>) -> Result<(), Misuse> {
-        match self.in_flight.take() {
-            other if id == FreeSpace::TASK => {
-                self.in_flight = other;
-                self.measure(&bytes);
-            }
-            other if self.old_files.is_some() => {
-                self.in_flight = other;
-                self.on_old_files_task(id, &bytes)?;
-            }
-            Some((expected, kind)) if expected == id => {
-                self.room.log_waits = false;
-                let reusable = self.buffer.capacity() + 1..=BUFFER_BYTES_MAX;
-                if bytes.is_empty() && reusable.contains(&bytes.capacity()) {
-                    self.buffer = bytes;
-                }
-                self.on_log_done(kind);
-            }
-            other => {
-                self.in_flight = other;
-                let tasks = &mut self.background;
-                let at = tasks.iter().position(|(expected, _)| *expected == id);
-                let at = at.ok_or(Misuse::UnknownTask(id))?;
-                let (_, kind) = &tasks[at];
-                let mut before = tasks.iter().take(at);
-                let may_overtake = matches!(kind, Background::Removed(_));
-                if !may_overtake && before.any(|(_, other)| other.directory() == kind.directory()) {
-                    return Err(Misuse::TaskOutOfOrder(id));
-                }
-                let (_, kind) = tasks.remove(at).expect("it was just found");
-                self.on_background_done(kind, bytes);
-            }
-        }
-        self.issue_next();
-        Ok(())
-    }
-
-    /// The next request that is settled.
-    pub fn poll_settled(&mut self) -> Option<Settled> {
-        self.settled.pop_front()
-    }
-
-    /// Whether a record is durable or in the batch being written, and not older than the newest
-    /// snapshot. A snapshot of it may then begin: the manifest that names it is written after that
-    /// batch.
-    pub fn has_issued(&self, zxid: Zxid) -> bool {
-        self.history.find(zxid).is_some()
-    }
-
-    /// Bytes of records after the newest snapshot, including queued ones.
-    pub fn log_bytes_since_snapshot(&self) -> u64 {
-        let queued: u64 = self.queue.iter().map(queued_bytes).sum();
-        self.history.tail().end - self.history.floor().end + queued
-    }
-
-    /// The bytes used in the log directory and in the snapshot directory.
-    pub fn directory_bytes(&self) -> (u64, u64) {
-        let small_files = 3 + u64::from(self.history_sequence > 0);
-        (
-            self.segments.all_bytes() + small_files * slots::FILE_BYTES,
-            self.snapshots.all_bytes() + slots::FILE_BYTES,
-        )
     }
 
     /// The chain hash at `zxid`, as it will be after all queued requests.

@@ -157,6 +157,9 @@ impl OldFiles {
     }
 }
 
+/// # Optional: repair by peers
+///
+/// With [`crate::Repair::Peers`], you must check [`Wal::poll_replacement`].
 impl Wal {
     /// Why recovery has left the files alone and returned an empty log, as long as they are
     /// unchanged. See [`crate::Repair::Peers`].

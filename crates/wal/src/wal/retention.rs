@@ -24,6 +24,7 @@ pub(super) struct Undo {
     is_purging: bool,
 }
 
+/// # Optional: retention
 impl Wal {
     /// Keeps older files than the newest `snapshots_kept` snapshots need; see
     /// [`Wal::set_undo_point`]. Call this right after a recovery with

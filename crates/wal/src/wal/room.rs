@@ -137,6 +137,7 @@ impl Budget {
     }
 }
 
+/// # Server only: full disks
 impl Wal {
     /// Frees disk space if it is short. Returns whether the caller should take a snapshot now, so
     /// that part of the log can be removed. `applied` is the last applied record, and `state_bytes`

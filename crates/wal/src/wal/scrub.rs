@@ -77,6 +77,7 @@ impl Scrub {
     }
 }
 
+/// # Optional: scrubbing
 impl Wal {
     /// Verifies the next [`crate::WalConfig::read_bytes`] of the snapshots and the log. One result
     /// of [`Wal::poll_scrubbed`] follows; until then, further calls do nothing. The caller sets the

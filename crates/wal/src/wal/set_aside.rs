@@ -23,6 +23,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::{Chain, SnapshotId, Zxid};
 
+/// # Server only: setting files aside
 impl Wal {
     /// Empties the log, in the order of appends, and keeps the promise. Settles as
     /// [`crate::Settled::Written`].

@@ -172,6 +172,7 @@ impl Snapshots {
     }
 }
 
+/// # Optional: snapshots
 impl Wal {
     /// Starts a snapshot of this server's own state.
     ///
@@ -292,7 +293,10 @@ impl Wal {
     pub fn snapshot_backlog_bytes(&self) -> u64 {
         self.snapshots.backlog_bytes
     }
+}
 
+/// # Optional: sending and receiving snapshots
+impl Wal {
     /// Stores part of a leader's snapshot. Offset 0 starts over. [`Wal::install`] reports gaps and
     /// corruption.
     pub fn stage(&mut self, id: SnapshotId, offset: u64, bytes: &[u8]) {

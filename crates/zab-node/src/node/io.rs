@@ -22,6 +22,14 @@ pub struct RequestId(pub u64);
 ///
 /// Any node accepts any request, and answers it exactly once: with the output named here, or with
 /// [`Output::Failed`].
+///
+/// - **Required:** [`Submit`](Self::Submit), [`Accepted`](Self::Accepted),
+///   [`Connected`](Self::Connected), [`Bytes`](Self::Bytes), [`Closed`](Self::Closed),
+///   [`DiskDone`](Self::DiskDone), [`Timeout`](Self::Timeout), [`BatchEnd`](Self::BatchEnd).
+/// - **Optional:** [`Read`](Self::Read), [`SubmitOnce`](Self::SubmitOnce),
+///   [`AddMember`](Self::AddMember), [`RemoveMember`](Self::RemoveMember),
+///   [`Snapshot`](Self::Snapshot), [`WallClock`](Self::WallClock), [`DiskFull`](Self::DiskFull),
+///   [`ShutDown`](Self::ShutDown).
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Input<'a, C> {
@@ -117,6 +125,13 @@ pub enum Input<'a, C> {
 }
 
 /// Everything that a node with replies `R` asks for. Carry outputs out in order.
+///
+/// - **Required:** [`Applied`](Self::Applied), [`Failed`](Self::Failed), [`Dial`](Self::Dial),
+///   [`Send`](Self::Send), [`Close`](Self::Close), [`Disk`](Self::Disk), [`Stop`](Self::Stop),
+///   [`Restart`](Self::Restart). If the members can change, also [`Members`](Self::Members).
+/// - **Optional:** [`Notice`](Self::Notice), and those that follow an optional input or setting:
+///   [`Readable`](Self::Readable), [`Reconfigured`](Self::Reconfigured),
+///   [`Changed`](Self::Changed), [`OutOfSpace`](Self::OutOfSpace), [`ShutDown`](Self::ShutDown).
 ///
 /// Ignore variants that you do not know: new ones only serve features that you have not enabled.
 #[derive(Clone, Debug)]

@@ -14,6 +14,9 @@ const TICKS_PER_TIMEOUT: u32 = 4;
 pub(super) const COMMAND_BYTES_MAX: usize = 256 << 20;
 
 /// The settings of a node. Start from [`Settings::new`] and assign the fields that differ.
+///
+/// Only its arguments are required: [`me`](Self::me), [`members`](Self::members),
+/// [`seed`](Self::seed).
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Settings {

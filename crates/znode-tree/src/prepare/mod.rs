@@ -28,31 +28,8 @@ use zk_types::{
 /// The maximum size of a node's data. It fits comfortably in one snapshot record.
 pub(crate) const DATA_BYTES_MAX: usize = 1 << 29;
 
+/// # Server only: TTL nodes for ClickHouse
 impl Tree {
-    /// Turns a request into the transaction `zxid`, checked against this tree and what is pending.
-    ///
-    /// The tree is not modified; the changes are added to `pending`. A rejected request adds none,
-    /// and leaves its zxid unused. `time` must be the time in the transaction's header.
-    ///
-    /// Check operations are valid only in a multi. Outside one they fail with `Unimplemented`.
-    ///
-    /// # Errors
-    /// The first failing check, in the order of `client-protocol.md` §4.1.
-    ///
-    /// # Panics
-    /// When `zxid` is not above everything applied and pending.
-    pub fn prepare(
-        &self,
-        pending: &mut Pending,
-        requester: &Requester<'_>,
-        zxid: Zxid,
-        time: WallTime,
-        op: &Op<'_>,
-    ) -> Result<Txn, Refusal> {
-        let ttl_nodes = self.config.extended_types;
-        self.prepare_with(pending, requester, zxid, time, op, ttl_nodes)
-    }
-
     /// As [`Tree::prepare`], but TTL nodes may be created whatever
     /// [`TreeConfig::extended_types`](crate::TreeConfig::extended_types) says.
     ///
@@ -72,7 +49,7 @@ impl Tree {
         self.prepare_with(pending, requester, zxid, time, op, true)
     }
 
-    fn prepare_with(
+    pub(crate) fn prepare_with(
         &self,
         pending: &mut Pending,
         requester: &Requester<'_>,
@@ -135,6 +112,7 @@ impl Tree {
     }
 }
 
+/// # Server only: permissions with pending changes
 impl Tree {
     /// Checks that the identities have one of `needed` on a node, including pending changes.
     ///

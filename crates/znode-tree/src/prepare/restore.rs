@@ -14,6 +14,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use zk_types::{Acl, Bytes, CreateTxn, ErrorCode, NodeKind, SessionId, Txn, WallTime, Zxid};
 
+/// # Server only: restoring a backup
 impl Tree {
     /// Turns restore steps into the transaction `zxid`. ACLs and quotas are not checked. Ephemeral
     /// nodes are left unchanged.

@@ -11,6 +11,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use zk_types::{NodeKind, SessionId, Txn, mutant};
 
+/// # Server only: closing a session in steps
 impl Tree {
     /// Does the work of closing a session in advance, for at most `nodes_max` ephemeral nodes.
     /// Returns whether all are collected.

@@ -17,6 +17,7 @@ use zk_types::{Acl, Perms};
 /// The parent of the markers. It exists only while there are any.
 pub(crate) const MARKERS: &str = "/zookeeper/restoring";
 
+/// # Server only: incomplete restores
 impl Tree {
     /// The paths of the subtrees whose restore is running, or was interrupted.
     pub fn incomplete_restores(&self) -> impl Iterator<Item = String> {

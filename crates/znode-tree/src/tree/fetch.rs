@@ -10,6 +10,7 @@ use core::hint::black_box;
 /// About the number of cache misses that a CPU can have outstanding.
 pub(crate) const BATCH: usize = 16;
 
+/// # Optional: prefetching
 impl Tree {
     /// Prefetches the nodes at paths that are about to be accessed. This helps when the tree is
     /// larger than the CPU caches. Invalid and missing paths are harmless.

@@ -1,9 +1,11 @@
 //! The tree itself: its nodes, path index and counters.
 
+// Rustdoc shows the methods of `Tree` in the order of these modules: required ones first.
+pub(crate) mod snapshot;
+
 pub(crate) mod fetch;
 pub(crate) mod quota;
 pub(crate) mod reap;
-pub(crate) mod snapshot;
 
 use crate::acl_table::{AclId, AclTable};
 use crate::change::{Change, ChangeKind};
@@ -23,7 +25,7 @@ use reap::Reapable;
 use siphasher::sip::SipHasher13;
 use smol_str::SmolStr;
 use snapshot::Snapshot;
-use zk_types::{Acl, Bytes, Perms, SessionId, WallTime, Zxid};
+use zk_types::{Bytes, SessionId, WallTime, Zxid};
 
 /// The znode that holds the ensemble's configuration.
 pub(crate) const CONFIG_PATH: &str = "/zookeeper/config";
@@ -39,6 +41,13 @@ pub(crate) struct SessionEphemerals {
 /// The replicated state machine: a tree of znodes.
 ///
 /// Reads take `&self`; a writer takes `&mut self` for the time of one transaction.
+///
+/// - **Required:** [`new`](Self::new), [`prepare`](Self::prepare), [`apply`](Self::apply),
+///   [`take_quotas_passed`](Self::take_quotas_passed), and the [reads](#required-reads).
+/// - **Optional:** [further reads](#optional-further-reads), [snapshots](#optional-snapshots),
+///   [quotas](#optional-quotas), [container and TTL nodes](#optional-container-and-ttl-nodes), and
+///   [counters](#optional-counters-the-digest-and-the-last-zxid).
+/// - **Server only:** the last groups, which Vivarium's server and its commands use.
 #[derive(Clone, Debug)]
 pub struct Tree {
     pub(crate) config: TreeConfig,
@@ -56,46 +65,8 @@ pub struct Tree {
     pub(crate) snapshot: Option<Snapshot>,
 }
 
+/// # Optional: counters, the digest and the last zxid
 impl Tree {
-    /// The tree before the first transaction.
-    ///
-    /// Source: `client-protocol.md` §6.2.
-    pub fn new(config: TreeConfig) -> Tree {
-        let mut tree = Tree::without_nodes(config);
-        let open = tree.acls.intern(&[Acl::world(Perms::ALL)]);
-        let config_acl = tree.acls.intern(&[Acl::world(Perms::READ)]);
-        tree.add_built_in("/", open);
-        tree.add_built_in("/zookeeper", open);
-        tree.add_built_in("/zookeeper/quota", open);
-        let config_node = tree.add_built_in(CONFIG_PATH, config_acl);
-        tree.nodes[config_node].aversion = -1;
-        // Three nodes share the open ACL, and `intern` counted only one reference.
-        tree.acls.retain(open);
-        tree.acls.retain(open);
-        tree
-    }
-
-    /// Sets the root's version and sequence counter to `count`, so that tests can reach their
-    /// overflow.
-    ///
-    /// # Panics
-    /// After the first transaction.
-    pub fn age_root(&mut self, count: i32) {
-        assert_eq!(self.last_zxid, Zxid::ZERO, "the tree is new");
-        let root = self.find("/").expect("the root cannot be deleted");
-        self.alter("/", root, |node| {
-            (node.version, node.cversion) = (count, count);
-        });
-    }
-
-    /// Changes the `mtime` of `/zookeeper` without a transaction, so that tests can make a server
-    /// diverge.
-    #[doc(hidden)]
-    pub fn corrupt(&mut self, mtime: WallTime) {
-        let index = self.find("/zookeeper").expect("the node cannot be deleted");
-        self.alter("/zookeeper", index, |node| node.mtime = mtime);
-    }
-
     /// How many nodes there are, the root included once.
     pub fn node_count(&self) -> usize {
         self.node_count
@@ -147,7 +118,10 @@ impl Tree {
         );
         self.last_zxid = zxid;
     }
+}
 
+/// # Server only: the configuration znode, and a test hook
+impl Tree {
     /// Sets `/zookeeper/config` to `text`, at startup or after a reconfiguration. Its version
     /// becomes −1 and its mzxid `zxid`. This is not a transaction, so the last zxid is unchanged.
     pub fn set_config(
@@ -173,6 +147,27 @@ impl Tree {
             acl,
         });
     }
+
+    /// Sets the root's version and sequence counter to `count`, so that tests can reach their
+    /// overflow.
+    ///
+    /// # Panics
+    /// After the first transaction.
+    pub fn age_root(&mut self, count: i32) {
+        assert_eq!(self.last_zxid, Zxid::ZERO, "the tree is new");
+        let root = self.find("/").expect("the root cannot be deleted");
+        self.alter("/", root, |node| {
+            (node.version, node.cversion) = (count, count);
+        });
+    }
+
+    /// Changes the `mtime` of `/zookeeper` without a transaction, so that tests can make a server
+    /// diverge.
+    #[doc(hidden)]
+    pub fn corrupt(&mut self, mtime: WallTime) {
+        let index = self.find("/zookeeper").expect("the node cannot be deleted");
+        self.alter("/zookeeper", index, |node| node.mtime = mtime);
+    }
 }
 
 impl Tree {
@@ -194,7 +189,7 @@ impl Tree {
         }
     }
 
-    fn add_built_in(&mut self, path: &str, acl: AclId) -> NodeIndex {
+    pub(crate) fn add_built_in(&mut self, path: &str, acl: AclId) -> NodeIndex {
         let parent = match split(path) {
             Some((parent, _)) => self.find(parent).expect("parents are added first"),
             None => NO_NODE,

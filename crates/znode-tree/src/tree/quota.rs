@@ -40,7 +40,7 @@ pub struct QuotaReport<'t> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quotas {
     active: BTreeMap<Box<str>, Usage>,
-    exceeded: Vec<QuotaPassed>,
+    pub(crate) exceeded: Vec<QuotaPassed>,
 }
 
 impl Quotas {
@@ -65,6 +65,7 @@ impl Quotas {
     }
 }
 
+/// # Optional: quotas
 impl Tree {
     /// Rejects a change that would exceed a hard limit, including `pending` usage. A quota without
     /// a `zookeeper_stats` node is not enforced.
@@ -100,12 +101,6 @@ impl Tree {
             count: usage.count,
             bytes: usage.bytes,
         })
-    }
-
-    /// The hard or soft limits that were exceeded since the last call. Call this after each
-    /// transaction, or the reports accumulate.
-    pub fn take_quotas_passed(&mut self) -> Vec<QuotaPassed> {
-        core::mem::take(&mut self.quotas.exceeded)
     }
 
     fn limits_of(&self, quota: &str) -> Limits {

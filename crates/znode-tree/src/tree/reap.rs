@@ -75,6 +75,7 @@ impl Reapable {
     }
 }
 
+/// # Optional: container and TTL nodes
 impl Tree {
     /// The paths of container and TTL nodes that are due at `now`, for `DeleteContainer`: first
     /// the containers that were used, then by when they became due.

@@ -7,6 +7,7 @@ use crate::wal::work::{Background, Staged, Work};
 use crate::{Misuse, Ticket};
 use zk_types::{SnapshotId, SnapshotMeta, Zxid};
 
+/// # Optional: replacing the log with your own snapshot
 impl Wal {
     /// Starts a snapshot that will be the base of the log. It is written with
     /// [`Wal::try_snapshot_chunk`], and ended with [`Wal::try_finish_base`].

@@ -57,6 +57,7 @@ pub(crate) struct Snapshot {
     ended: bool,
 }
 
+/// # Optional: snapshots
 impl Tree {
     /// Begins a snapshot of the current state. This copies no nodes, and writes may continue.
     ///

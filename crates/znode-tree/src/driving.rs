@@ -1,0 +1,73 @@
+//! The calls that drive a tree: create it, then prepare and apply each write.
+
+use crate::tree::CONFIG_PATH;
+use crate::{Applied, Change, Pending, QuotaPassed, Refusal, Requester, Tree, TreeConfig};
+use alloc::vec::Vec;
+use zk_types::{Acl, Op, Perms, Txn, TxnHeader, WallTime, Zxid};
+
+/// # Required: creation and writes
+impl Tree {
+    /// The tree before the first transaction.
+    ///
+    /// Source: `client-protocol.md` §6.2.
+    pub fn new(config: TreeConfig) -> Tree {
+        let mut tree = Tree::without_nodes(config);
+        let open = tree.acls.intern(&[Acl::world(Perms::ALL)]);
+        let config_acl = tree.acls.intern(&[Acl::world(Perms::READ)]);
+        tree.add_built_in("/", open);
+        tree.add_built_in("/zookeeper", open);
+        tree.add_built_in("/zookeeper/quota", open);
+        let config_node = tree.add_built_in(CONFIG_PATH, config_acl);
+        tree.nodes[config_node].aversion = -1;
+        // Three nodes share the open ACL, and `intern` counted only one reference.
+        tree.acls.retain(open);
+        tree.acls.retain(open);
+        tree
+    }
+
+    /// Turns a request into the transaction `zxid`, checked against this tree and what is pending.
+    ///
+    /// The tree is not modified; the changes are added to `pending`. A rejected request adds none,
+    /// and leaves its zxid unused. `time` must be the time in the transaction's header.
+    ///
+    /// Check operations are valid only in a multi. Outside one they fail with `Unimplemented`.
+    ///
+    /// # Errors
+    /// The first failing check, in the order of `client-protocol.md` §4.1.
+    ///
+    /// # Panics
+    /// When `zxid` is not above everything applied and pending.
+    pub fn prepare(
+        &self,
+        pending: &mut Pending,
+        requester: &Requester<'_>,
+        zxid: Zxid,
+        time: WallTime,
+        op: &Op<'_>,
+    ) -> Result<Txn, Refusal> {
+        let ttl_nodes = self.config.extended_types;
+        self.prepare_with(pending, requester, zxid, time, op, ttl_nodes)
+    }
+
+    /// Applies the next committed transaction. Calls `changed` for each change that may trigger
+    /// watches, in notification order.
+    ///
+    /// # Panics
+    /// When the zxid is not above [`Tree::last_zxid`], or the transaction does not fit the tree:
+    /// it was prepared against another history.
+    pub fn apply<'t>(
+        &mut self,
+        header: &TxnHeader,
+        txn: &'t Txn,
+        changed: &mut dyn FnMut(Change<'_>),
+    ) -> Applied<'t> {
+        self.advance(header.zxid);
+        self.apply_part(header, txn, changed)
+    }
+
+    /// The hard or soft limits that were exceeded since the last call. Call this after each
+    /// transaction, or the reports accumulate.
+    pub fn take_quotas_passed(&mut self) -> Vec<QuotaPassed> {
+        core::mem::take(&mut self.quotas.exceeded)
+    }
+}
