@@ -15,9 +15,10 @@ pub fn advice(need: &Need, unreachable: &[ServerId]) -> String {
     if matches!(need, Need::NotWhole { .. } | Need::Restart) {
         return cause;
     }
-    if unreachable.is_empty() || mutant!("unreachable-servers-not-named", false, true) {
+    if unreachable.is_empty() {
         return cause;
     }
+    mutant!("unreachable-servers-not-named", return cause);
     format!(
         "cannot reach {}; start any that is down, and check their addresses in this server's `server.N` lines. {}{}",
         servers(unreachable),

@@ -84,8 +84,10 @@ impl WatchHistory {
         if self.newer.bytes >= bytes_max / 2 {
             mem::swap(&mut self.older, &mut self.newer);
             if let Some(dropped) = self.newer.entries.last() {
-                self.complete_after =
-                    zk_types::mutant!("watch-gap-goes-unnoticed", dropped.zxid, Zxid::ZERO);
+                self.complete_after = dropped.zxid;
+                zk_types::mutant!("watch-gap-goes-unnoticed", {
+                    self.complete_after = Zxid::ZERO;
+                });
             }
             self.newer.clear();
         }

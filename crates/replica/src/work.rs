@@ -61,7 +61,8 @@ impl Meter {
     }
 
     pub(crate) fn is_spent(&self) -> bool {
-        zk_types::mutant!("turn-budget-ignored", self.spent >= self.budget, false)
+        zk_types::mutant!("turn-budget-ignored", return false);
+        self.spent >= self.budget
     }
 
     /// Whether the next turn should begin now, so that a steady load of small batches never has to

@@ -156,12 +156,9 @@ impl Clients {
     }
 
     fn admit(&mut self, now: Instant, wall: WallTime, conn: ConnId, ip: IpAddr, port: u16) {
-        let until = now
-            + zk_types::mutant!(
-                "handshake-timeout-doubled",
-                self.config.limits.greeting,
-                self.config.limits.greeting * 2
-            );
+        let timeout = self.config.limits.greeting;
+        zk_types::mutant!("handshake-timeout-doubled", timeout = timeout * 2);
+        let until = now + timeout;
         let frame_bytes_max = self.config.frame_bytes_max;
         let connection = Connection::new(conn, ip, port, wall, frame_bytes_max, until);
         self.connections.insert(connection);
@@ -183,12 +180,14 @@ impl Clients {
 
     fn is_at_limit(&self, ip: IpAddr) -> bool {
         let (per_ip, total) = self.connection_limits();
-        self.connections.count_from(ip) >= per_ip
-            || zk_types::mutant!(
-                "one-connection-too-many",
-                self.connections.len() >= total,
-                self.connections.len() > total
-            )
+        if self.connections.count_from(ip) >= per_ip {
+            return true;
+        }
+        zk_types::mutant!(
+            "one-connection-too-many",
+            return self.connections.len() > total
+        );
+        self.connections.len() >= total
     }
 
     /// An address may have as many connections waiting as it may have open. Each takes a

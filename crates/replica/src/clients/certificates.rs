@@ -22,11 +22,9 @@ impl Clients {
             id: subject.to_owned(),
         };
         let mut authenticated = vec![identity("x509")];
-        if zk_types::mutant!(
-            "every-certificate-is-super",
-            self.certificates.supers.contains(subject),
-            true
-        ) {
+        let is_super = self.certificates.supers.contains(subject);
+        zk_types::mutant!("every-certificate-is-super", is_super = true);
+        if is_super {
             authenticated.push(identity("super"));
         }
         // A subject that exceeds the size limit for identities is ignored.

@@ -54,7 +54,8 @@ impl Connections {
     pub(super) fn remove(&mut self, conn: ConnId) -> Option<Connection> {
         let connection = self.all.remove(conn)?;
         if let Some(count) = self.per_ip.get_mut(&connection.ip) {
-            *count -= zk_types::mutant!("closed-connections-stay-counted", 1, 0);
+            *count -= 1;
+            zk_types::mutant!("closed-connections-stay-counted", *count += 1);
             if *count == 0 {
                 self.per_ip.remove(&connection.ip);
             }

@@ -399,7 +399,8 @@ impl Clients {
         let Some(connection) = self.connections.get_mut(conn) else {
             return;
         };
-        let room = zk_types::mutant!("paused-pings-unnoticed", self.budget.paused_input(), 1);
+        let room = self.budget.paused_input();
+        zk_types::mutant!("paused-pings-unnoticed", room = 1);
         let reading = match connection.paused_input.len() < room {
             true => Reading::Resumed,
             false => Reading::Paused,

@@ -47,7 +47,7 @@ impl Clients {
             }
             KerberosAnswer::Proven(name) => {
                 let realm = self.kerberos.realm.as_deref();
-                let realm = zk_types::mutant!("kerberos-realm-unchecked", realm, None);
+                zk_types::mutant!("kerberos-realm-unchecked", realm = None);
                 let identities = self.authenticator.of_principal_in(name, realm);
                 // The Java client treats an empty token as another step, and a null token as the
                 // end.

@@ -231,11 +231,8 @@ impl Comparison {
 impl Round {
     fn has_mismatch(&self) -> bool {
         let digests = || self.answers.values().map(|answer| answer.digest);
-        mutant!(
-            "digests-always-agree",
-            digests().min() != digests().max(),
-            false
-        )
+        mutant!("digests-always-agree", return false);
+        digests().min() != digests().max()
     }
 
     fn answers_with(&self, digest: u64) -> impl Iterator<Item = (&ServerId, &Answer)> {
@@ -254,10 +251,9 @@ impl Round {
         let verified_at = verifications.max().unwrap_or_default();
         self.answers_with(digest)
             .filter_map(move |(server, answer)| {
-                let verified_at = mutant!(
+                mutant!(
                     "verified-snapshot-not-counted",
-                    verified_at,
-                    answer.origin.verified_at
+                    verified_at = answer.origin.verified_at
                 );
                 (!answer.origin.is_copied_after(verified_at)).then_some(*server)
             })
@@ -272,10 +268,10 @@ impl Round {
                     .get(&voter)
                     .is_some_and(|one| one.digest == *digest)
             };
-            let trees = mutant!(
+            let trees = self.independent(*digest).count();
+            mutant!(
                 "copy-verifies-its-source",
-                self.independent(*digest).count(),
-                self.answers_with(*digest).count()
+                trees = self.answers_with(*digest).count()
             );
             trees >= 2 || rule.voters().iter().all(agrees)
         });
@@ -294,11 +290,8 @@ impl Round {
                 .filter(|server| voters.contains(*server))
                 .collect();
             let is_majority = agreeing.len() > (rule.voters().len() / 2).max(1);
-            mutant!(
-                "minority-decides-digests",
-                is_majority && rule.is_quorum(agreeing),
-                true
-            )
+            mutant!("minority-decides-digests", return true);
+            is_majority && rule.is_quorum(agreeing)
         };
         self.answers
             .values()

@@ -82,8 +82,10 @@ impl Digests {
     }
 
     pub(crate) fn on_state_replaced(&mut self, applied: Zxid) {
+        let copied_at = Some(applied);
+        zk_types::mutant!("copied-tree-counts-at-once", copied_at = None);
         self.origin = Origin {
-            copied_at: zk_types::mutant!("copied-tree-counts-at-once", Some(applied), None),
+            copied_at,
             verified_at: Zxid::ZERO,
         };
     }

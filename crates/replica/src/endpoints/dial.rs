@@ -192,11 +192,8 @@ impl Dials {
         if let Some(attempt) = self.unanswered.remove(&link).filter(has_failed) {
             // A hint can add a first route for just one dial, which an index past the end would
             // skip.
-            let next = mutant!(
-                "failed-route-dialled-again",
-                (attempt.route + 1) % attempt.routes,
-                attempt.route
-            );
+            let next = (attempt.route + 1) % attempt.routes;
+            mutant!("failed-route-dialled-again", next = attempt.route);
             self.next.insert(attempt.target, next);
             self.silence.remove(&attempt.target);
         }

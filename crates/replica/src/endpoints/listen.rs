@@ -52,11 +52,8 @@ impl Listeners {
         self.configured = wanted.len();
         let configured = wanted.clone();
         let moves = |own: &Member| {
-            mutant!(
-                "peer-ports-never-move",
-                peer_ports(&configured, own),
-                Vec::new()
-            )
+            mutant!("peer-ports-never-move", return Vec::new());
+            peer_ports(&configured, own)
         };
         for (index, port) in settled.into_iter().flat_map(moves) {
             let moved = wanted[index].with_port(port);

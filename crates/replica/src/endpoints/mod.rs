@@ -381,11 +381,9 @@ impl Endpoints {
         let mut address = self.dials.choose(now, link, (to, port), routes);
         // Only votes go to the sender's IP address. Any host that can connect could claim to be the
         // leader, so a quorum link never uses the fallback.
-        if mutant!(
-            "votes-only-to-the-listed-address",
-            port == PeerPort::Election,
-            false
-        ) {
+        let may_fall_back = port == PeerPort::Election;
+        mutant!("votes-only-to-the-listed-address", may_fall_back = false);
+        if may_fall_back {
             let open = links.election_link_from(to);
             // A callback is for a new process, and tells it whether its name works.
             let last_seen = self

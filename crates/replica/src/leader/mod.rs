@@ -234,7 +234,8 @@ impl Leader {
         if term.reaper.next_deadline() <= now {
             let due = tree.expired_containers(term.reaper.cutoff(wall), term.reaper.limits());
             term.reaper.on_scanned(now, due.len());
-            for path in zk_types::mutant!("containers-stay", due, Vec::new()) {
+            zk_types::mutant!("containers-stay", due = Vec::new());
+            for path in due {
                 let reap = Submission::Reap { path };
                 self.effects.push_back(Effect::Submit(reap));
             }
@@ -337,7 +338,8 @@ impl Leader {
         let Some(term) = &mut self.term else {
             return;
         };
-        let done = zk_types::mutant!("applied-changes-stay-pending", header.zxid, Zxid::ZERO);
+        let done = header.zxid;
+        zk_types::mutant!("applied-changes-stay-pending", done = Zxid::ZERO);
         term.pending.settle(done);
         if let Txn::CloseSession { .. } = txn {
             term.lessor.forget(header.session);

@@ -38,7 +38,8 @@ impl Reaper {
     /// refresh their TTL znodes during the election, so this scan spares those that expired within
     /// the last interval.
     pub(super) fn scan_after_election(&mut self, now: Instant) {
-        self.next_scan = zk_types::mutant!("election-postpones-the-scan", now, self.next_scan);
+        zk_types::mutant!("election-postpones-the-scan", now = self.next_scan);
+        self.next_scan = now;
         self.grace = self.rules.interval;
     }
 

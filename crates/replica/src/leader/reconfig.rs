@@ -54,16 +54,23 @@ pub(super) fn validate(
             .check_permission(caller.pending, CONFIG_PATH, perms, caller.identities)
     };
     permit(Perms::READ | Perms::WRITE)?;
-    if mutant!("reconfig-during-another", ensemble.is_changing, false) {
+    let is_changing = ensemble.is_changing;
+    mutant!("reconfig-during-another", is_changing = false);
+    if is_changing {
         return Err(ErrorCode::ReconfigInProgress);
     }
     let version = rules.version_of(ensemble.members).cast_signed();
     let is_stale = request.config_version != -1 && request.config_version != version;
-    if mutant!("reconfig-with-a-stale-version", is_stale, false) {
+    mutant!("reconfig-with-a-stale-version", is_stale = false);
+    if is_stale {
         return Err(ErrorCode::BadVersion);
     }
     let next = validated_members(voters_min, ensemble, request)?;
-    permit(mutant!("reconfig-by-a-reader", Perms::WRITE, Perms::READ))?;
+    mutant!(
+        "reconfig-by-a-reader",
+        return permit(Perms::READ).map(|()| next)
+    );
+    permit(Perms::WRITE)?;
     Ok(next)
 }
 
@@ -90,7 +97,8 @@ pub(super) fn validated_members(
         return Err(ErrorCode::BadArguments);
     }
     let has_quorum = has_synced_quorum((ensemble.members, &next), ensemble.me, ensemble.learners);
-    if !mutant!("reconfig-without-a-quorum", has_quorum, true) {
+    mutant!("reconfig-without-a-quorum", has_quorum = true);
+    if !has_quorum {
         return Err(ErrorCode::NewConfigNoQuorum);
     }
     Ok(next)

@@ -79,7 +79,8 @@ impl Leader {
         self.counts.sessions_judged += 1;
         let term = self.term();
         let is_live = term.lessor.expiry().liveness(session) == Liveness::Live;
-        if mutant!("open-session-refused", !is_live, true) {
+        mutant!("open-session-refused", is_live = false);
+        if !is_live {
             return Verdict::Expired;
         }
         term.lessor
@@ -95,7 +96,8 @@ impl Leader {
         );
         if before != Some(to) {
             let logs_moves = term.logged_since.is_some() && !context.members.is_empty();
-            if mutant!("move-not-logged", logs_moves, false) {
+            mutant!("move-not-logged", logs_moves = false);
+            if logs_moves {
                 self.log_move(to, session, context);
             }
             if let Some(before) = before {

@@ -244,11 +244,12 @@ impl Leader {
         if self.submit_eviction(origin, request, &op, context) {
             return;
         }
-        if zk_types::mutant!(
+        let is_evicted = self.term().evicted.contains(&request.session);
+        zk_types::mutant!(
             "busy-leader-reports-expiry",
-            self.term().evicted.contains(&request.session),
-            self.term().proposed.len() > 2 && request.cxid > 0
-        ) {
+            is_evicted = self.term().proposed.len() > 2 && request.cxid > 0
+        );
+        if is_evicted {
             return self.refuse(origin, context, &Refusal::Error(ErrorCode::SessionExpired));
         }
         let session_check = match op {

@@ -69,7 +69,8 @@ impl Order {
     /// writes from its previous connection.
     pub(crate) fn on_session_resumed(&mut self, conn: ConnId, after: Zxid, view: &View<'_>) {
         let is_applied = after <= view.applied;
-        if mutant!("own-writes-not-awaited", is_applied, true) {
+        mutant!("own-writes-not-awaited", is_applied = true);
+        if is_applied {
             return;
         }
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
@@ -90,7 +91,8 @@ impl Order {
     pub(crate) fn deliver_deferred(&mut self, view: &mut View<'_>) {
         while let Some((after, _)) = self.outcomes.deferred.front() {
             let is_early = *after > view.applied;
-            if mutant!("refusal-before-its-state", is_early, false) {
+            mutant!("refusal-before-its-state", is_early = false);
+            if is_early {
                 return;
             }
             let (after, outcome) = self.outcomes.deferred.pop_front().expect("it is the front");
@@ -170,7 +172,8 @@ impl Order {
             }
             Deferred::Refusal(tag, _) => {
                 let is_abandoned = || self.outcomes.conn_of(*tag).is_none();
-                mutant!("refusal-by-a-deposed-leader", is_confirmed, true) || is_abandoned()
+                mutant!("refusal-by-a-deposed-leader", is_confirmed = true);
+                is_confirmed || is_abandoned()
             }
             Deferred::Rejoined(_) => is_confirmed,
             Deferred::Expired(_) => false,
@@ -216,7 +219,8 @@ impl Order {
         if has_moved || self.is_opening(conn) {
             return self.close(conn);
         }
-        let applied = zk_types::mutant!("refusal-without-a-zxid", view.applied, Zxid::ZERO);
+        let applied = view.applied;
+        zk_types::mutant!("refusal-without-a-zxid", applied = Zxid::ZERO);
         self.answer_write(conn, tag, view, |xid, _, out| match refusal {
             Refusal::Error(code) => reply::error(out, xid, applied, *code),
             Refusal::Multi(codes) => {

@@ -217,8 +217,9 @@ impl Order {
             // The index serves all connections, so this one is not charged.
             should_wait = !view.history.index_after(since, &mut cost.meter);
         }
-        let must_wait = mutant!("read-sees-half-a-transaction", view.is_applying, false)
-            || should_wait && pipeline.can_postpone_reads();
+        let is_applying = view.is_applying;
+        mutant!("read-sees-half-a-transaction", is_applying = false);
+        let must_wait = is_applying || should_wait && pipeline.can_postpone_reads();
         if must_wait {
             cost.postpone(conn, units);
         }

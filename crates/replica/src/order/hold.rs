@@ -176,11 +176,10 @@ impl Order {
         }
         let writes: Vec<_> = pipeline.writes().cloned().collect();
         let count = writes.len();
-        let writes = mutant!("resubmitted-twice", writes, [&writes[..]; 2].concat());
-        let writes: Vec<_> = mutant!(
+        mutant!("resubmitted-twice", writes = [&writes[..]; 2].concat());
+        mutant!(
             "resubmitted-out-of-order",
-            writes,
-            writes.into_iter().rev().collect()
+            writes = writes.into_iter().rev().collect()
         );
         let resubmit = |request| Effect::Resubmit(conn, request);
         self.effects.extend(writes.into_iter().map(resubmit));

@@ -57,7 +57,8 @@ impl Order {
         }
         // The marker does not confirm an earlier leader's replies, because that leader may already
         // have been deposed.
-        if mutant!("marker-confirms-a-refusal", self.is_holding(), false) {
+        mutant!("marker-confirms-a-refusal", return);
+        if self.is_holding() {
             self.drop_unconfirmed();
         }
     }

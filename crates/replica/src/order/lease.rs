@@ -60,7 +60,8 @@ impl Leasing {
     }
 
     fn is_enforced(&self) -> bool {
-        mutant!("answers-without-a-lease", self.is_required, false)
+        mutant!("answers-without-a-lease", return false);
+        self.is_required
     }
 
     /// Whether a connection's output may be sent now.

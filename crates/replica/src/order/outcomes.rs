@@ -84,7 +84,8 @@ impl Outcomes {
             .awaited
             .find_entry(hash(tag), |awaited| awaited.tag == tag);
         let (awaited, _) = found.ok()?.remove();
-        self.bytes -= zk_types::mutant!("answered-writes-stay-counted", awaited.bytes, 0);
+        self.bytes -= awaited.bytes;
+        zk_types::mutant!("answered-writes-stay-counted", self.bytes += awaited.bytes);
         self.abandoned -= usize::from(awaited.conn.is_none());
         awaited.conn
     }

@@ -38,7 +38,8 @@ impl Order {
     }
 
     pub(crate) fn ping_deadline(&self) -> Option<Instant> {
-        mutant!("pings-wait-for-the-disk", self.pings.check_at, None)
+        mutant!("pings-wait-for-the-disk", return None);
+        self.pings.check_at
     }
 
     /// The connections that may have a waiting ping, if it is time to check them.

@@ -177,12 +177,11 @@ impl Pipeline {
     /// Whether the connection waits for the next leader, so that nothing is read from it or sent to
     /// it.
     pub(super) fn is_held(&self) -> bool {
-        let is_held = self.held.is_some();
         mutant!(
             "ping-answered-while-holding",
-            is_held,
-            is_held && !self.queue.is_empty()
-        )
+            return self.held.is_some() && !self.queue.is_empty()
+        );
+        self.held.is_some()
     }
 
     pub(super) fn answered_at(&self) -> Instant {

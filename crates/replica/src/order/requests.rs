@@ -24,13 +24,9 @@ impl Order {
             rights,
             ..
         } = *request;
-        if zk_types::mutant!(
-            "frame-limit-omits-the-header",
-            body.len() + HEADER_BYTES,
-            body.len()
-        ) > self.config.frame_bytes_max
-            && header.opcode != OpCode::MultiRead.code()
-        {
+        let frame_bytes = body.len() + HEADER_BYTES;
+        zk_types::mutant!("frame-limit-omits-the-header", frame_bytes = body.len());
+        if frame_bytes > self.config.frame_bytes_max && header.opcode != OpCode::MultiRead.code() {
             return self.refuse_too_long(request, view);
         }
         if self.exceeds_large_request_limit(request) {
@@ -244,7 +240,8 @@ impl Order {
             && decoded
                 .as_ref()
                 .is_ok_and(|read| self.has_large_reply(read, request.identities, view));
-        if zk_types::mutant!("read-overtakes-writes", is_next, true) {
+        zk_types::mutant!("read-overtakes-writes", is_next = true);
+        if is_next {
             let op = OpCode::from_code(header.opcode).expect("it was decoded");
             let (session, identities) = (request.session, request.identities);
             if let Some(after) = self.read(conn, header, session, identities, decoded, view) {

@@ -150,7 +150,8 @@ impl Order {
             let bytes = pipeline.take_out();
             if !bytes.is_empty() && pipeline.held.is_none() {
                 self.pipelines.remove_buffered(bytes.len());
-                if mutant!("close-sends-withheld-output", is_covered, true) {
+                mutant!("close-sends-withheld-output", is_covered = true);
+                if is_covered {
                     let pipeline = self.pipelines.expect_mut(conn);
                     count_frames(
                         &bytes,

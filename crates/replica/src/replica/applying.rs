@@ -92,7 +92,8 @@ impl Replica {
     }
 
     pub(super) fn on_sync_committed(&mut self, tag: SyncTag) {
-        if mutant!("sync-overtakes-the-backlog", self.commits.is_empty(), true) {
+        mutant!("sync-overtakes-the-backlog", return self.on_sync_done(tag));
+        if self.commits.is_empty() {
             self.on_sync_done(tag);
         } else {
             self.commits.backlog.push_back(Commit::Sync(tag));

@@ -42,7 +42,8 @@ impl Replica {
             let mut reason = Reason::default();
             reason.name = waiting.need.name().into();
             reason.message = advice(&waiting.need, &waiting.unreachable);
-            let lacks_vote = mutant!("ready-without-a-vote", waiting.need == Need::Vote, false);
+            let lacks_vote = waiting.need == Need::Vote;
+            mutant!("ready-without-a-vote", lacks_vote = false);
             reason.is_ready = self.is_serving() && !lacks_vote;
             reason
         });

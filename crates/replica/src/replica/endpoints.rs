@@ -84,7 +84,8 @@ impl Replica {
     /// follow `/zookeeper/config`, would be sent to the old addresses.
     pub(super) fn propose_edited_addresses(&mut self) {
         let may_propose = self.zab.next_zxid().is_some() && self.zab.pending_members().is_none();
-        if mutant!("edited-addresses-never-logged", may_propose, false)
+        mutant!("edited-addresses-never-logged", may_propose = false);
+        if may_propose
             && self.links.take_address_change()
             && let Some(members) = self.endpoints.correction(&self.links)
         {

@@ -60,7 +60,8 @@ impl Replica {
     /// Forgets all routes after a change of role. An observer starts a new one.
     pub(super) fn reset_fence(&mut self) {
         self.fence = Fence::default();
-        if mutant!("former-master-not-fenced", self.has_observer_masters, false)
+        mutant!("former-master-not-fenced", return);
+        if self.has_observer_masters
             && matches!(self.role, Role::Following { .. })
             && !self.zab.quorum().voters().contains(self.config.me)
         {

@@ -95,11 +95,8 @@ impl Replica {
                 && let Some(timeout_ms) = self.clients.timeout_of(session)
             {
                 // The leader may have counted from any time since the report was sent.
-                let since = mutant!(
-                    "lease-counts-from-the-confirmation",
-                    report.sent_at,
-                    self.now
-                );
+                let since = report.sent_at;
+                mutant!("lease-counts-from-the-confirmation", since = self.now);
                 self.order.extend_lease(conn, since, timeout_ms);
             }
         }

@@ -78,7 +78,7 @@ impl Replica {
         listener.last_ping = now;
         // As in the session lease, a quarter of a tick allows for network delay and clock drift.
         let delay = timeout * 2 / 3 + self.config.tick / 4;
-        let delay = mutant!("sent-events-count-as-received", delay, Duration::ZERO);
+        mutant!("sent-events-count-as-received", delay = Duration::ZERO);
         let received = listeners
             .applied
             .partition_point(|(at, _)| *at + delay <= now);

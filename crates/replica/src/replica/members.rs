@@ -65,11 +65,8 @@ impl Replica {
     /// removed. Until then, such a membership may concern an earlier server with the same id.
     pub(super) fn end_joining(&mut self) {
         let has_caught_up = matches!(self.role, Role::Leading { .. } | Role::Following { .. });
-        if mutant!(
-            "removed-observer-serves",
-            has_caught_up && self.is_member(),
-            false
-        ) {
+        mutant!("removed-observer-serves", return);
+        if has_caught_up && self.is_member() {
             self.is_joining_observer = false;
         }
     }
@@ -196,8 +193,7 @@ pub(super) fn is_joining_observer(
         recovered.promise.standing,
         Standing::Fresh | Standing::Amnesiac
     );
+    mutant!("unlisted-observer-never-serves", return false);
     // A leader logs the membership before it synchronises a non-member.
-    let is_joining =
-        is_new || logged.peek().is_some() && logged.all(|members| members.get(me).is_none());
-    mutant!("unlisted-observer-never-serves", is_joining, false)
+    is_new || logged.peek().is_some() && logged.all(|members| members.get(me).is_none())
 }

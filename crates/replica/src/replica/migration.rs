@@ -228,14 +228,17 @@ impl Replica {
         let migrator = self.migrator.as_mut().expect("the server is migrating");
         // If only an observer had the data, no voter could be elected with it, and the cutover
         // could not be aborted.
-        if mutant!("cutover-kept-by-an-observer", is_observer, false) {
+        mutant!("cutover-kept-by-an-observer", is_observer = false);
+        if is_observer {
             if migrator.on_cutover_as_observer(self.now, version) {
                 self.on_role(Role::Looking);
             }
             return;
         }
         let accepted = migrator.on_cutover(header).max(promised);
-        if mutant!("cutover-keeps-old-members", self.members.is_empty(), false) {
+        let is_standalone = self.members.is_empty();
+        mutant!("cutover-keeps-old-members", is_standalone = false);
+        if is_standalone {
             self.state.forget_old_members();
         }
         self.state.bootstrap(self.now, accepted, CUTOVER_ZNODE);

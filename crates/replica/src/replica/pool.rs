@@ -101,7 +101,8 @@ impl Replica {
             self.order.clear_cache();
         }
         for shortage in [Shortage::Retained, Shortage::Total] {
-            if !mutant!("pool-is-not-enforced", self.has_shortage(shortage), false) {
+            mutant!("pool-is-not-enforced", continue);
+            if !self.has_shortage(shortage) {
                 continue;
             }
             let mut consumers = self.consumers(shortage, sender);

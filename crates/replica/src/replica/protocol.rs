@@ -122,11 +122,10 @@ impl Replica {
     /// Before the first write since a member's data began to run standalone, records that the data
     /// must be kept.
     pub(super) fn note_standalone_write(&mut self, payload: &Bytes) {
-        if mutant!(
-            "standalone-writes-set-aside",
-            self.zab.history().is_replaceable(),
-            false
-        ) && envelope::decode(payload).is_ok_and(|(_, _, txn)| is_client_write(&txn))
+        let is_replaceable = self.zab.history().is_replaceable();
+        mutant!("standalone-writes-set-aside", is_replaceable = false);
+        if is_replaceable
+            && envelope::decode(payload).is_ok_and(|(_, _, txn)| is_client_write(&txn))
         {
             self.zab.step(self.now, ZabInput::ClientWrite);
             while let Some(output) = self.zab.poll() {

@@ -81,11 +81,9 @@ impl State {
                 self.finish_transaction(header, txn);
                 return true;
             }
-            if zk_types::mutant!(
-                "transaction-applied-in-one-turn",
-                self.work >= budget,
-                false
-            ) {
+            let is_spent = self.work >= budget;
+            zk_types::mutant!("transaction-applied-in-one-turn", is_spent = false);
+            if is_spent {
                 return false;
             }
         }
@@ -199,8 +197,8 @@ fn event_of<'i>(
     config: &TreeConfig,
 ) -> WatchEvent {
     let is_world_readable = LazyCell::new(|| {
-        let all_may_read = change.acl.permits(config, Perms::READ, &[]);
-        zk_types::mutant!("anybody-is-told", all_may_read, true)
+        zk_types::mutant!("anybody-is-told", return true);
+        change.acl.permits(config, Perms::READ, &[])
     });
     let mut event = WatchEvent {
         frame: Vec::new(),

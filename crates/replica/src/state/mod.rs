@@ -166,9 +166,8 @@ impl State {
     /// Ends the watches of a connection that is closed. They are removed in steps, by
     /// [`State::remove_closed_watches`].
     pub(crate) fn drop_watches(&mut self, conn: ConnId) {
-        if zk_types::mutant!("watches-outlive-their-connection", true, false) {
-            self.watches.close_watcher(conn);
-        }
+        zk_types::mutant!("watches-outlive-their-connection", return);
+        self.watches.close_watcher(conn);
     }
 
     /// Prefetches the znodes of upcoming requests, if the tree is too large for the CPU caches.

@@ -199,9 +199,10 @@ impl SpanReplay {
     fn end(self, committed: Zxid, found: &mut Result<PastState, Vec<Reach>>) {
         if self.reach.is_some_and(|reach| reach.contains(self.moment)) {
             let last = self.state.tree.last_zxid();
+            mutant!("restore-point-hides-doubt", committed = last);
             *found = Ok(PastState {
                 state: self.state,
-                committed: mutant!("restore-point-hides-doubt", committed.min(last), last),
+                committed: committed.min(last),
                 last_in_time: self.last_in_time,
             });
         } else if let Err(ranges) = found {

@@ -287,13 +287,12 @@ impl Roster {
     }
 
     fn set_table(&mut self, table: Message) {
-        if mutant!(
+        mutant!(
             "first-member-table-kept",
-            false,
-            !self.table.rows.is_empty()
-        ) {
-            return;
-        }
+            if !self.table.rows.is_empty() {
+                return;
+            }
+        );
         for row in &table.rows {
             let port = row.status.as_ref().and_then(|status| status.client_port);
             self.ports.extend(port.map(|port| (row.id, port)));

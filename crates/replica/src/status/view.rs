@@ -55,11 +55,8 @@ impl Roster {
     }
 
     fn peer_row(&self, id: ServerId, leader: Option<ServerId>) -> Row {
-        let is_stale = mutant!(
-            "old-member-roles-shown",
-            self.leaderless_since.is_some(),
-            false
-        );
+        let is_stale = self.leaderless_since.is_some();
+        mutant!("old-member-roles-shown", is_stale = false);
         match self.table.row(id) {
             Some(row) if is_stale => Row {
                 role: MemberRole::Unknown,

@@ -108,11 +108,9 @@ impl Half {
             let prefix = format!("{}/", path.strip_suffix('/').unwrap_or(path));
             let is_new =
                 |number: &usize| self.path(*number).starts_with(&prefix) && below.insert(*number);
-            let entries = from(mutant!(
-                "watch-index-misses-descendants",
-                prefix.as_str(),
-                *path
-            ));
+            let start = prefix.as_str();
+            mutant!("watch-index-misses-descendants", start = *path);
+            let entries = from(start);
             found.extend(entries.take_while(is_new));
         }
     }

@@ -44,7 +44,8 @@ impl Bucket {
         }
         match self.tokens.checked_sub(tokens) {
             Some(left) => {
-                self.tokens = zk_types::mutant!("tokens-not-taken", left, self.tokens);
+                zk_types::mutant!("tokens-not-taken", left = self.tokens);
+                self.tokens = left;
                 true
             }
             None => false,

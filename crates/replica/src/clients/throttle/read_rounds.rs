@@ -30,7 +30,8 @@ impl ReadRounds {
     #[inline]
     pub(in crate::clients) fn needed_by(&self, frame: &[u8]) -> u64 {
         if self.is_enabled && may_be_stale(frame) {
-            mutant!("read-joins-an-earlier-round", self.begun + 1, self.begun)
+            mutant!("read-joins-an-earlier-round", return self.begun);
+            self.begun + 1
         } else {
             0
         }

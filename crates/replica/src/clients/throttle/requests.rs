@@ -67,8 +67,8 @@ impl ThrottleQueue {
     pub(in crate::clients) fn reset_wait_times(&mut self, now: Instant, done: u64) {
         let waiting = self.waiting.iter_mut();
         for throttled in waiting.skip_while(|throttled| throttled.round <= done) {
-            throttled.since =
-                zk_types::mutant!("read-round-counts-as-overload", now, throttled.since);
+            zk_types::mutant!("read-round-counts-as-overload", continue);
+            throttled.since = now;
         }
     }
 

@@ -59,7 +59,8 @@ impl ListCache {
 
     pub(super) fn get(&self, path: &str, stat: &Stat) -> Option<&[u8]> {
         let list = self.lists.get(path)?;
-        mutant!("cached-list-outlives-a-change", list.stat == *stat, true).then_some(&*list.names)
+        mutant!("cached-list-outlives-a-change", return Some(&list.names));
+        (list.stat == *stat).then_some(&*list.names)
     }
 
     /// Replaces the list of `path`. A full cache starts over, which costs each crowd one more

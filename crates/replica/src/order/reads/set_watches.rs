@@ -34,11 +34,8 @@ impl Reads<'_, '_> {
         for path in paths(&watches.data).filter(|path| one_shot.data.contains(path)) {
             let stat = self.tree.stat(path);
             let is_changed = stat.map(|stat| {
-                mutant!(
-                    "rearmed-data-watch-misses-changes",
-                    is_newer(stat.mzxid),
-                    false
-                )
+                mutant!("rearmed-data-watch-misses-changes", return false);
+                is_newer(stat.mzxid)
             });
             self.fire_or_set(Table::Data, path, is_changed, out);
         }
@@ -51,11 +48,8 @@ impl Reads<'_, '_> {
         for path in paths(&watches.child).filter(|path| one_shot.child.contains(path)) {
             let stat = self.tree.stat(path);
             let is_changed = stat.map(|stat| {
-                mutant!(
-                    "rearmed-child-watch-misses-changes",
-                    is_newer(stat.pzxid),
-                    false
-                )
+                mutant!("rearmed-child-watch-misses-changes", return false);
+                is_newer(stat.pzxid)
             });
             self.fire_or_set(Table::Child, path, is_changed, out);
         }
@@ -81,11 +75,12 @@ impl Reads<'_, '_> {
         if let Some(received) = bounds.received
             && !one_shot.data.contains(SetWatches::GAP_PATH)
         {
-            since = mutant!("received-events-replayed", since.max(received), since);
+            mutant!("received-events-replayed", received = since);
+            since = since.max(received);
         }
         // Earlier ACLs must not reveal names to a session that did not exist under them.
         let start = bounds.began.map_or(since, |began| since.max(began));
-        let start = mutant!("replay-precedes-the-session", start, since);
+        mutant!("replay-precedes-the-session", start = since);
         let hides_changes = self.history.count_after(start) < self.history.count_after(since);
         if self.history.has_gap_after(since) || hides_changes {
             self.watch_gap = Some(since);
@@ -103,8 +98,9 @@ impl Reads<'_, '_> {
         let skipped = mutant!("watch-replay-skips-a-change", 0, 1);
         let missed = self.history.find(start, &watched, &mut self.visited_nodes);
         for (zxid, Change { kind, path, acl }) in missed.skip(skipped) {
-            let may_read = || self.tree.permits(acl, Perms::READ, self.identities);
-            if !mutant!("watch-replay-ignores-acls", may_read(), true) {
+            let may_read = self.tree.permits(acl, Perms::READ, self.identities);
+            mutant!("watch-replay-ignores-acls", may_read = true);
+            if !may_read {
                 continue;
             }
             if kind != ChangeKind::ChildrenChanged {
