@@ -84,7 +84,6 @@ impl<E> Verdict<E> {
         // 1. A reconfiguration adds voters that the config file does not list.
         // 2. The log is lost, and so is the promise that says so.
         // 3. The server takes itself for the only voter, and leads without the data.
-        // Scenario: `a-promise-is-lost-after-the-log`.
         let has_lost_all = self.promised.is_none()
             && self.scanned.records.is_empty()
             && self.base.newest.is_none()

@@ -122,7 +122,7 @@ pub const TOPICS: &[Topic] = &[
             file_only(
                 "standaloneEnabled",
                 "true",
-                "`false` allows an ensemble with a single voter, which can grow if `reconfigEnabled=true`.",
+                "`false` allows an ensemble with a single voter, if it has an observer or `reconfigEnabled=true`. Otherwise a single server runs standalone.",
             ),
             file_only(
                 "reconfigEnabled",
@@ -347,7 +347,7 @@ pub const TOPICS: &[Topic] = &[
                 "preAllocSize",
                 Reads::Long,
                 "65536",
-                "Size of a transaction log file in KiB, from 64 to 4194304. The space is preallocated.",
+                "Maximum size of a transaction log file in KiB, from 64 to 4194304. The space is preallocated.",
             ),
             file_only(
                 "autopurge.snapRetainCount",
