@@ -473,7 +473,9 @@ impl Replica {
                 self.send_to_leader(message);
             }
             order::Effect::Resubmit(conn, request) => self.resubmit(conn, request),
-            order::Effect::Reopen(conn) => self.clients.reopen(self.now, conn),
+            order::Effect::Reopen(conn) => {
+                self.clients.reopen(self.now, conn, self.state.sessions())
+            }
             order::Effect::HoldEnded => self.audit_abandoned(),
             order::Effect::Refused(tag) => self.audit.on_refused(tag),
             order::Effect::Sync(tag) => self.sync(tag),
@@ -522,6 +524,9 @@ impl Replica {
             }
             clients::Effect::AwaitWrites(conn, after) => {
                 order.on_session_resumed(conn, after, &view);
+            }
+            clients::Effect::AwaitCreation(conn, after) => {
+                order.reopen_after(conn, after, &mut view);
             }
             clients::Effect::ConfirmExpiry(conn, after) => {
                 order.on_session_unknown(conn, after, &mut view);

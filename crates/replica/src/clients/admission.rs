@@ -87,6 +87,7 @@ impl Clients {
         port: u16,
     ) -> bool {
         self.counts.connected += 1;
+        self.delay_first_handshakes(now);
         if !self.is_at_limit(ip) || self.take_spare(now, conn, ip) {
             self.admit(now, wall, conn, ip, port);
             return true;

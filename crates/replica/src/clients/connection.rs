@@ -69,6 +69,8 @@ pub(super) enum Phase {
 pub(super) struct Opening {
     pub(super) session: SessionId,
     pub(super) timeout_ms: i32,
+    /// Whether the session keeps a timeout that this server does not know yet.
+    pub(super) lacks_timeout: bool,
     /// Whether the session is created, and not resumed.
     pub(super) is_new: bool,
     /// Whether the answer carries the read-only byte.

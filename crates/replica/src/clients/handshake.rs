@@ -26,6 +26,8 @@ pub(crate) struct HandshakeState<'k> {
     pub(crate) accepts_writes: bool,
     /// The shortest timeout that the lease can keep confirmed.
     pub(crate) timeout_min: core::time::Duration,
+    /// Whether the leader is Apache's, which adopts each timeout that is negotiated.
+    pub(crate) is_migrating: bool,
 }
 
 impl Clients {
@@ -71,13 +73,7 @@ impl Clients {
         if reads_only {
             self.accept_read_only(now, conn, &request, timeout_ms, state.sessions);
         } else if request.session != SessionId::NONE {
-            // Clients ask for their own timeout again, not for the one that they were granted. A
-            // later leader may know only the one that the session was created with.
-            let global_ms = state.sessions.timeout_ms(request.session);
-            let local_ms = self.locals.timeout_ms(request.session);
-            let created_ms = global_ms.or(local_ms).unwrap_or(0);
-            let timeout_ms = timeout_ms.max(confirmable_ms.min(created_ms));
-            self.resume_session(now, conn, &request, timeout_ms);
+            self.resume_session(now, conn, &request, timeout_ms, state);
         } else if state.accepts_writes {
             let session = self.ids.next(state.sessions);
             if timeout_ms < confirmable_ms && !core::mem::replace(&mut self.has_lengthened, true) {
@@ -90,6 +86,7 @@ impl Clients {
             let opening = Opening {
                 session,
                 timeout_ms: timeout_ms.max(confirmable_ms),
+                lacks_timeout: false,
                 is_new: true,
                 read_only: request.read_only.map(|_| false),
             };
@@ -106,11 +103,11 @@ impl Clients {
         }
     }
 
-    /// Repeats an unfinished handshake with the new leader.
-    pub(crate) fn reopen(&mut self, now: Instant, conn: ConnId) {
+    /// Repeats an unfinished handshake with a new leader, or after the session's creation.
+    pub(crate) fn reopen(&mut self, now: Instant, conn: ConnId, sessions: &Sessions) {
         match self.opening_of(conn) {
             Some(opening) if opening.is_new => self.open_session(now, conn, opening),
-            Some(opening) => self.revalidate(now, conn, opening),
+            Some(opening) => self.revalidate(now, conn, opening, sessions),
             None => {}
         }
     }
@@ -137,6 +134,9 @@ impl Clients {
                     && !self.locals.knows(session) =>
             {
                 self.reject_session(conn, opening.read_only);
+            }
+            Verdict::Valid if opening.lacks_timeout => {
+                self.effects.push_back(Effect::AwaitCreation(conn, after));
             }
             Verdict::Valid => {
                 // Two clients may have resumed the session at once.
@@ -214,6 +214,7 @@ impl Clients {
         conn: ConnId,
         request: &ConnectRequest<'_>,
         timeout_ms: i32,
+        state: &HandshakeState<'_>,
     ) {
         let session = request.session;
         let read_only = request.read_only.map(|_| false);
@@ -228,17 +229,46 @@ impl Clients {
             self.close(before);
         }
         self.counts.resumed += 1;
+        // In an ensemble, a session keeps the timeout with which it was created. Otherwise:
+        // 1. The limit is raised, and the holder of a lock resumes with a longer timeout.
+        // 2. Its server freezes, and a new leader knows only the timeout in the log.
+        // 3. The session expires, while the client still relies on the longer one.
+        let lacks_timeout = self.has_peers && !state.is_migrating;
+        mutant!("resumed-timeout-is-negotiated", lacks_timeout = false);
         let opening = Opening {
             session,
             timeout_ms,
+            lacks_timeout,
             is_new: false,
             read_only,
         };
-        self.revalidate(now, conn, opening);
+        self.revalidate(now, conn, opening, state.sessions);
     }
 
-    fn revalidate(&mut self, now: Instant, conn: ConnId, opening: Opening) {
-        let (session, timeout_ms) = (opening.session, opening.timeout_ms);
+    fn revalidate(
+        &mut self,
+        now: Instant,
+        conn: ConnId,
+        mut opening: Opening,
+        sessions: &Sessions,
+    ) {
+        let session = opening.session;
+        let created_ms = sessions
+            .timeout_ms(session)
+            .or(self.locals.timeout_ms(session));
+        if let Some(created_ms) = created_ms.filter(|_| opening.lacks_timeout) {
+            (opening.timeout_ms, opening.lacks_timeout) = (created_ms, false);
+        }
+        // The leader keeps the longest timeout that it hears of, so a guess must be the shortest.
+        let timeout_ms = if opening.lacks_timeout {
+            negotiate(
+                0,
+                self.config.session_timeout_min,
+                self.config.session_timeout_max,
+            )
+        } else {
+            opening.timeout_ms
+        };
         self.connections.set_phase(conn, Phase::Opening(opening));
         let scope = self.rights_of(session).scope();
         // The client relies on its old timeout until the reply states a new one.
@@ -278,6 +308,11 @@ impl Clients {
                 session
             }
         };
+        let created_ms = self
+            .locals
+            .timeout_ms(session)
+            .or(readers.timeout_ms(session));
+        let timeout_ms = created_ms.unwrap_or(timeout_ms);
         readers.open(session, timeout_ms, now);
         if let Some(before) = self.connections.of_session(session) {
             self.close(before);
@@ -285,6 +320,7 @@ impl Clients {
         let opening = Opening {
             session,
             timeout_ms,
+            lacks_timeout: false,
             is_new: request.session == SessionId::NONE,
             read_only: Some(true),
         };

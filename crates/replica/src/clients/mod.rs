@@ -83,6 +83,7 @@ pub(crate) struct Clients {
     nonces: ChaCha8Rng,
     service: Service,
     delay_handshakes_until: Option<Instant>,
+    awaits_first_client: bool,
     /// Local sessions: no other server knows them.
     locals: LocalTable,
     /// The active global sessions that have not been reported to the leader yet.
@@ -118,6 +119,8 @@ pub(crate) enum Effect {
     ResumeSession(ConnId, SessionId, i32, Scope),
     /// Delay a connection's reads until this zxid is applied.
     AwaitWrites(ConnId, Zxid),
+    /// Repeat the connection's handshake once this zxid is applied.
+    AwaitCreation(ConnId, Zxid),
     /// Report the session as expired, once this zxid is applied and the leader is confirmed.
     ConfirmExpiry(ConnId, Zxid),
     /// Send this successful connect response, which grants this timeout in milliseconds.
@@ -165,6 +168,7 @@ impl Clients {
             nonces: random.nonces,
             service: Service::Closed,
             delay_handshakes_until: None,
+            awaits_first_client: true,
             locals: LocalTable::new(config.tick, now),
             touches: Touches::new(),
             has_lengthened: false,

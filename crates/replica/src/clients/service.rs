@@ -17,8 +17,8 @@ use zk_types::Instant;
 /// The minimum time without a leader before read-only mode begins.
 const READ_ONLY_DELAY_MIN: Duration = Duration::from_secs(2);
 
-/// How long handshakes wait after the server lost its leader. Most elections take a tenth of that.
-/// A client that is closed at once tries every server, and then pauses for up to a second.
+/// How long handshakes wait after the server started, or lost its leader. Most elections take a tenth
+/// of that. A client that is closed at once tries every server, and then pauses for up to a second.
 const HANDSHAKE_DELAY: Duration = Duration::from_millis(500);
 
 /// The clients that a server serves.
@@ -58,6 +58,7 @@ impl Clients {
     pub(crate) fn on_role(&mut self, now: Instant, role: Role) {
         self.read_rounds.abandon();
         if self.mode() == Mode::Open {
+            self.awaits_first_client = false;
             self.delay_handshakes_until = Some(zk_types::mutant!(
                 "handshakes-do-not-wait",
                 now + HANDSHAKE_DELAY,
@@ -77,10 +78,17 @@ impl Clients {
         self.next_touch_report = now + self.config.tick / 2;
     }
 
+    /// The delay of a starting server begins with its first client, because recovery may outlast it.
+    pub(super) fn delay_first_handshakes(&mut self, now: Instant) {
+        if core::mem::take(&mut self.awaits_first_client) && self.mode() == Mode::Closed {
+            self.delay_handshakes_until = Some(now + HANDSHAKE_DELAY);
+        }
+    }
+
     /// Rejects all clients, because this server is not a member of the ensemble.
     pub(crate) fn stop_serving(&mut self) {
         self.service = Service::Closed;
-        self.delay_handshakes_until = None;
+        (self.delay_handshakes_until, self.awaits_first_client) = (None, false);
         zk_types::mutant!("removed-server-keeps-its-touches", return);
         // Only a later leader would be told, and would take this activity for new.
         self.touches.take();

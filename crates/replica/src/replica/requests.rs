@@ -174,6 +174,7 @@ impl Replica {
             Some(Frame::Handshake) if frame == &ENSEMBLE_QUERY[4..] => self.on_ensemble_query(conn),
             Some(Frame::Handshake) => {
                 let state = HandshakeState {
+                    is_migrating: self.is_zab_paused,
                     applied: self.state.visible(),
                     sessions: self.state.sessions(),
                     timeout_min: self.session_timeout_min().unwrap_or_default(),

@@ -173,3 +173,53 @@ pub(crate) fn a_server_that_has_just_started_measures_its_lease_before_it_grants
     let granted_ms = u32::from_be_bytes(response[8..12].try_into().unwrap());
     assert_eq!(u128::from(granted_ms), 7 * TICK.as_millis());
 }
+
+#[test]
+pub(crate) fn a_resumed_session_keeps_its_timeout_also_at_a_server_that_lags() {
+    for (asked_ms, lags) in [(1, false), (60_000, false), (1, true), (60_000_u32, true)] {
+        let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
+            (config.session_timeout_min, config.session_timeout_max) = (TIMEOUT / 2, TIMEOUT * 9);
+        });
+        let (leader, follower) = (ensemble.leader(), (ensemble.leader() + 1) % 3);
+        let asking = |session, password: &[u8], timeout_ms: u32| {
+            let mut request = connect_request(session, password);
+            request[16..20].copy_from_slice(&timeout_ms.to_be_bytes());
+            request
+        };
+        ensemble.apply_behind_disk(follower);
+        ensemble.set_hung(lags.then_some(follower));
+        let request = asking(zk_types::SessionId::NONE, &[0; 16], 4_000);
+        let (conn, created) = ensemble.handshake(leader, &request);
+        let client = Client::from_response(conn, &created).unwrap();
+        assert_ne!(
+            ensemble
+                .replica(follower)
+                .sessions()
+                .contains(client.session),
+            lags
+        );
+        let request = asking(client.session, &client.password, asked_ms);
+        let (conn, mut resumed) = ensemble.handshake(follower, &request);
+        ensemble.set_hung(None);
+        ensemble.advance(TICK);
+        resumed.extend(ensemble.sent(follower, conn));
+        assert_eq!(resumed, created);
+        ensemble.advance(TIMEOUT * 3 / 4);
+        assert!(is_live(&mut ensemble, &client));
+        ensemble.advance(TIMEOUT);
+        assert!(!is_live(&mut ensemble, &client));
+    }
+}
+
+#[test]
+fn a_server_that_is_starting_holds_its_first_client() {
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    let follower = (ensemble.leader() + 1) % 3;
+    ensemble.stop_server(follower);
+    ensemble.launch_server(follower);
+    let request = connect_request(zk_types::SessionId::NONE, &[0; 16]);
+    let (conn, mut response) = ensemble.handshake(follower, &request);
+    ensemble.advance(TICK);
+    response.extend(ensemble.sent(follower, conn));
+    assert!(Client::from_response(conn, &response).is_some());
+}

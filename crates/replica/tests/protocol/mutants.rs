@@ -9,6 +9,10 @@ use std::panic::catch_unwind;
 
 const KILLERS: &[(&str, fn())] = &[
     (
+        "resumed-timeout-is-negotiated",
+        leases::a_resumed_session_keeps_its_timeout_also_at_a_server_that_lags,
+    ),
+    (
         "timeout-granted-unmeasured",
         leases::a_server_that_has_just_started_measures_its_lease_before_it_grants_a_timeout,
     ),

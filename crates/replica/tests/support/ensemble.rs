@@ -52,6 +52,7 @@ struct Server {
     principal: String,
     has_masters: bool,
     holds_connections: bool,
+    applies_ahead: bool,
     memory_limit: Option<u64>,
     migrate_from: Vec<(String, u16)>,
     /// The members, with roles if there are observers.
@@ -165,6 +166,7 @@ impl Ensemble {
             principal: format!("zkquorum/host{index}@R"),
             has_masters: false,
             holds_connections: true,
+            applies_ahead: true,
             memory_limit: None,
             migrate_from: Vec::new(),
             members: with_observers.clone(),
@@ -292,6 +294,7 @@ impl Ensemble {
         settings.members = server.members.clone();
         settings.observer_masters = server.has_masters;
         settings.holds_connections = server.holds_connections;
+        settings.applies_ahead_of_disk = server.applies_ahead;
         settings.memory_limit = server.memory_limit;
         settings.migrate_from = server.migrate_from.clone();
         let started = Replica::start(settings, &mut server.disk, now, wall(now));
@@ -316,6 +319,14 @@ impl Ensemble {
     /// next start on.
     pub(crate) fn switch_off_holding(&mut self, index: usize) {
         self.servers[index].holds_connections = false;
+    }
+
+    /// Restarts a server, which then applies only what its own disk has.
+    pub(crate) fn apply_behind_disk(&mut self, index: usize) {
+        self.servers[index].applies_ahead = false;
+        self.stop_server(index);
+        self.start_server(index);
+        self.wait_until_all_serve();
     }
 
     /// A server's memory limit, from its next start on.

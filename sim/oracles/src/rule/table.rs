@@ -475,7 +475,7 @@ rules! {
             "a client is never served by a server that is behind it"
             "every reply";
         SessionTimeout E9 History "session timeout"
-            "a session gets the requested timeout, clamped to the limits; only delays between servers lengthen it, and only when it is created"
+            "a session gets the requested timeout, clamped to the limits; only delays between servers lengthen it; in an ensemble, it never changes"
             "every new session; misbehaving clients request any value";
         SessionPassword E10 History "session password"
             "resuming a session requires its password"

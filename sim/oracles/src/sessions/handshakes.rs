@@ -60,11 +60,12 @@ fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
 
 /// A session gets the requested timeout, clamped to the limits, and can be resumed only with its
 /// password. With `has_delays` between the servers, a new session may get more, and keep that when
-/// it is resumed.
+/// it is resumed. With `keeps_timeouts`, a resumed session gets exactly its first timeout.
 pub(crate) fn check_grants(
     taps: &[Tap],
     bounds_ms: &RangeInclusive<i32>,
     has_delays: bool,
+    keeps_timeouts: bool,
 ) -> Result<(), Violation> {
     let created = handshakes(taps).filter(|it| it.session == 0);
     let created_ms: SortedMap<i64, i32> = created
@@ -87,14 +88,14 @@ pub(crate) fn check_grants(
             .requested_ms
             .clamp(*bounds_ms.start(), *bounds_ms.end());
         Rule::SessionTimeout.checked();
-        let longest_ms = match handshake.session {
-            0 if has_delays => *bounds_ms.end(),
-            resumed => created_ms
-                .get(&resumed)
-                .filter(|_| resumed != 0)
-                .map_or(expected_ms, |ms| expected_ms.max(*ms)),
+        let is_right = match (handshake.session, created_ms.get(&session)) {
+            (0, _) if has_delays => (expected_ms..=*bounds_ms.end()).contains(&timeout_ms),
+            (0, _) => timeout_ms == expected_ms,
+            (_, Some(ms)) => timeout_ms == *ms || !keeps_timeouts && timeout_ms == expected_ms,
+            // An Apache server has created it.
+            (_, None) => bounds_ms.contains(&timeout_ms),
         };
-        if !(expected_ms..=longest_ms).contains(&timeout_ms) {
+        if !is_right {
             let seen = format!(
                 "{name} granted {timeout_ms} ms to a client that asked for {}",
                 handshake.requested_ms
