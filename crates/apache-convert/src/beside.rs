@@ -4,7 +4,7 @@
 use crate::directory::ApacheFiles;
 use crate::new_directory::{create_directory, create_file, sync_directory, sync_with_parents};
 use crate::{MoveError, owner};
-use shell_core::apache_data::{RECORD, has_changed, line, our_files, ours};
+use shell_core::apache_data::{RECORD, SEEN, has_changed, line, our_files, ours};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -108,6 +108,8 @@ fn write_record(data_dir: &Path, source: &Source) -> Result<(), MoveError> {
     let path = ours(data_dir).join(RECORD);
     // An interrupted import may have left it.
     let _ = fs::remove_file(&path);
+    // It would describe the data before this import.
+    let _ = fs::remove_file(ours(data_dir).join(SEEN));
     let written = create_file(&path).and_then(|mut file| {
         file.write_all(source.0.as_bytes())?;
         file.sync_all()

@@ -4,7 +4,7 @@ use super::MoveError;
 use super::new_directory::{NewDirectory, create_directory, create_file, sync_directory};
 use crate::arguments::ExportArguments;
 use apache_files::{Compression, FileName, OPEN_ACCESS, SnapshotWriter};
-use replica::StoredState;
+use replica::{ReadStateError, StoredState};
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
@@ -35,6 +35,9 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     let directories = DataDirectories::open_read_only(&arguments.from, log_dir)?;
     let mut disk = ReadOnly(FileDisk::new(directories));
     let state = StoredState::read(&mut disk, TreeConfig::new(rand::random()));
+    if matches!(state, Err(ReadStateError::Empty)) {
+        return Err(MoveError::LogElsewhere(log_dir.clone()));
+    }
     let mut state = state.map_err(|source| MoveError::Ours {
         path: arguments.from.clone(),
         source: source.with_paths(&|file| disk.0.display(file)),

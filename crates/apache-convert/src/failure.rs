@@ -63,8 +63,8 @@ pub enum MoveError {
     NotEmpty(PathBuf),
     /// An import beside Apache's data would replace a server's data.
     #[error(
-        "{0} already holds Vivarium's data, and nothing was changed; to replace it with Apache's, move it out of \
-         each data directory to a safe place, and import again"
+        "{0} already holds Vivarium's data, and nothing was changed; to replace it with Apache's, stop all \
+         servers, move vivarium-1 out of dataDir and dataLogDir on every server, and import again"
     )]
     HasData(PathBuf),
     /// There is this sign that Apache still runs.
@@ -87,6 +87,9 @@ pub enum MoveError {
         /// The cause.
         source: ReadStateError<DiskError>,
     },
+    /// The Vivarium server's log is not in this directory.
+    #[error("{0} has no transaction log; pass the server's dataLogDir with --log-dir")]
+    LogElsewhere(PathBuf),
 }
 
 /// Why an Apache ZooKeeper file cannot be used.
@@ -152,6 +155,7 @@ impl MoveError {
             MoveError::File { .. }
             | MoveError::Unusable { .. }
             | MoveError::Found(_)
+            | MoveError::LogElsewhere(_)
             | MoveError::Ours { .. } => 10,
         }
     }

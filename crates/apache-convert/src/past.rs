@@ -1,5 +1,6 @@
 //! Reads a stopped server's history, from which the tree at an earlier zxid or time can be rebuilt.
 
+use crate::MoveError;
 use replica::{Moment, Past, ReadStateError, Replayed};
 use std::path::Path;
 use vivarium_log::Log;
@@ -46,10 +47,7 @@ fn read<T>(
     let mut disk = FileDisk::new(directories.map_err(|error| explain(&error))?);
     let past = read(&mut disk, &TreeConfig::new(rand::random()));
     let past = past.map_err(|error| match error {
-        ReadStateError::Empty => format!(
-            "{} has no transaction log; pass the server's dataLogDir with --log-dir",
-            log_dir.display()
-        ),
+        ReadStateError::Empty => MoveError::LogElsewhere(log_dir.to_path_buf()).to_string(),
         ReadStateError::Unusable(_) | _ => error.with_paths(&|file| disk.display(file)).to_string(),
     })?;
     for finding in damage(&past) {

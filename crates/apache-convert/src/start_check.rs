@@ -3,9 +3,9 @@
 use crate::directory::{ApacheFiles, VERSION_2, is_same_directory};
 use crate::shell_quote;
 use apache_files::LogReader;
-use shell_core::apache_data::{self, Refusal};
+use shell_core::apache_data::{self, RENAMED, Refusal, ours};
 use std::fs;
-use std::path::{self, Path};
+use std::path::{self, Path, PathBuf};
 use zk_types::Zxid;
 
 /// Why a server must not start, and what to do.
@@ -16,7 +16,7 @@ pub struct StartRefusal(String);
 /// Checks a server's `dataDir` and `dataLogDir`. `config` is its config file, if it has one.
 ///
 /// # Errors
-/// If they have Apache's data, and it was not imported or has changed since.
+/// If they have Apache's data, and it was not imported or Apache has run since.
 pub fn check_start(
     [data_dir, log_dir]: [&Path; 2],
     config: Option<&Path>,
@@ -29,7 +29,12 @@ pub fn check_start(
         true => vec![data_dir],
         false => vec![data_dir, log_dir],
     };
-    let (command, rename) = (import_command(&directories, config), renaming(&directories));
+    let command = import_command(&directories, config);
+    let in_each = |commands: &dyn Fn(&Path) -> Vec<String>| {
+        let all: Vec<_> = directories.iter().flat_map(|it| commands(it)).collect();
+        all.join(" && ")
+    };
+    let rename = in_each(&|it| replacing(&it.join(VERSION_2), &it.join(RENAMED)));
     Err(StartRefusal(match refusal {
         Refusal::NotImported(_) if has_peers => format!(
             "{refusal}; stop all Apache servers, and import only the voter with the highest zxid, which this message \
@@ -40,11 +45,20 @@ pub fn check_start(
         Refusal::NotImported(_) => {
             format!("{refusal}; stop Apache, run `{command}`, and start this server again")
         }
-        Refusal::Changed(_) => format!(
-            "{refusal}. To go on with Apache's data, move vivarium-1 out of the data directories{}, and run \
-             `{command}`. To go on with Vivarium's, run `{rename}`",
-            if has_peers { " of all servers" } else { "" }
-        ),
+        Refusal::Changed { place, .. } => {
+            let reset = in_each(&|it| resetting(it, place));
+            let keep = in_each(&|it| setting_aside(&[it.join(VERSION_2), it.join(RENAMED)]));
+            let import = match has_peers {
+                true => format!(
+                    "stop all servers, and move vivarium-1 aside on all of them (here: `{reset}`); the next start \
+                     then says which one to import"
+                ),
+                false => format!("run `{reset}`, and then `{command}`"),
+            };
+            format!(
+                "{refusal}. To go on with Apache's data, {import}. To keep Vivarium's data instead, run `{keep}`"
+            )
+        }
     }))
 }
 
@@ -65,14 +79,36 @@ fn import_command(directories: &[&Path], config: Option<&Path>) -> String {
     )
 }
 
-fn renaming(directories: &[&Path]) -> String {
-    let paths = directories.iter().map(|it| it.join(VERSION_2));
-    let rename = |path: &Path| format!("mv {0} {0}.apache", quoted(path));
-    let commands: Vec<_> = paths
-        .filter(|it| it.exists())
-        .map(|it| rename(&it))
-        .collect();
-    commands.join(" && ")
+/// The commands that return a directory to its state before an import, with the files in `place`.
+fn resetting(directory: &Path, place: &str) -> Vec<String> {
+    let mut commands = setting_aside(&[ours(directory)]);
+    // The operator may have renamed Apache's files in only one of the two directories.
+    let places = [place, VERSION_2, RENAMED].map(|name| directory.join(name));
+    if let Some(newest) = places.iter().find(|it| it.exists()) {
+        commands.extend(replacing(newest, &directory.join(VERSION_2)));
+    }
+    commands
+}
+
+/// Frees the new name first, because `mv` would move one directory into the other.
+fn replacing(from: &Path, to: &Path) -> Vec<String> {
+    if from == to || !from.exists() {
+        return Vec::new();
+    }
+    let mut commands = setting_aside(&[to.to_path_buf()]);
+    commands.push(format!("mv {} {}", quoted(from), quoted(to)));
+    commands
+}
+
+/// The commands that give these directories unused names, at which no server looks.
+fn setting_aside(paths: &[PathBuf]) -> Vec<String> {
+    let command = |path: &PathBuf| {
+        let name = |number| PathBuf::from(format!("{}.old-{number}", path.display()));
+        let free = (1..u32::MAX).map(name).find(|it| !it.exists())?;
+        Some(format!("mv {} {}", quoted(path), quoted(&free)))
+    };
+    let existing = paths.iter().filter(|it| it.exists());
+    existing.filter_map(command).collect()
 }
 
 /// The last transaction that can be read. The newest log may be empty after a crash.

@@ -1,12 +1,31 @@
 //! Keeps a server from starting beside Apache's data if its own lacks writes that are there.
 //! `vivarium import` shares this module; it is no stable API.
 
+mod progress;
+#[cfg(test)]
+mod tests;
+
+use crate::clock::Clock;
+use crate::durable;
 use apache_files::FileName;
-use std::fs;
+use progress::{OwnLast, Progress, Seen};
+use std::fs::{self, Permissions};
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use wal_fs::DataDirectories;
+use wal::Wal;
+use wal_fs::{DataDirectories, FileDisk};
 use xxhash_rust::xxh3::xxh3_64;
+use zk_types::Zxid;
+
+const IN_USE: &str = "version-2";
+/// The name of Apache's directory on the servers that were not imported.
+pub const RENAMED: &str = "version-2.apache";
+/// Where Apache's files may be. The last is the result of a second `mv` to the same name.
+const PLACES: [&str; 3] = [IN_USE, RENAMED, "version-2.apache/version-2"];
+
+/// The file in `dataDir/vivarium-1` that says how far Apache had come.
+pub const SEEN: &str = "apache-seen";
 
 /// The file in `dataDir/vivarium-1` that lists what an import has read; see `docs/formats/log.md`.
 pub const RECORD: &str = "imported-from";
@@ -17,36 +36,126 @@ pub enum Refusal {
     /// Apache's directory.
     #[error("{0} contains Apache ZooKeeper data that was not imported")]
     NotImported(PathBuf),
-    /// One of Apache's files.
+    /// Apache has run again.
     #[error(
-        "{0} has changed since the import, so Apache ZooKeeper may have writes that this server lacks"
+        "{path} has changed since the import or this server's last run, so Apache ZooKeeper may have writes that \
+         this server lacks"
     )]
-    Changed(PathBuf),
+    Changed {
+        /// One of Apache's files, or their directory.
+        path: PathBuf,
+        /// That directory, relative to `dataDir` and `dataLogDir`.
+        place: &'static str,
+    },
 }
 
-/// Checks a server's `dataDir` and `dataLogDir`.
+/// Checks a server's `dataDir` and `dataLogDir` before they are locked, and writes nothing.
 ///
 /// # Errors
-/// If they have Apache's data, and it was not imported or has changed since.
+/// If they have Apache's data, and it was not imported or Apache has run since.
 pub fn check(directories: [&Path; 2]) -> Result<(), Refusal> {
-    let mut files: Vec<PathBuf> = directories
-        .into_iter()
-        .flat_map(|directory| entries(&directory.join("version-2")))
-        .filter(|path| FileName::parse(&name_of(path)).is_some())
-        .collect();
-    let Some(found) = files.first().and_then(|path| path.parent()) else {
-        return Ok(());
+    let own = || {
+        let opened = DataDirectories::open_read_only(directories[0], directories[1]);
+        OwnLast::read(&mut FileDisk::new(opened.ok()?))
     };
-    if directories.iter().all(|it| our_files(it).is_empty()) {
-        return Err(Refusal::NotImported(found.to_path_buf()));
+    judge(directories, Clock::start().wall().0, own).map(drop)
+}
+
+/// As [`check`], for the server that has claimed the disk. Records what it has accepted.
+pub(crate) fn admit(directories: &DataDirectories, disk: &mut FileDisk) -> Result<(), Refusal> {
+    let (configured, now) = (directories.configured(), Clock::start().wall().0);
+    if let Some(seen) = judge(configured, now, || OwnLast::read(disk))?
+        && directories.check_paths().is_ok()
+    {
+        // A full disk must not stop the start. The next one compares the last transactions.
+        let _ = record(configured[0], seen);
     }
-    let Ok(record) = fs::read_to_string(ours(directories[0]).join(RECORD)) else {
-        return Ok(());
+    Ok(())
+}
+
+fn record(data_dir: &Path, seen: Seen) -> io::Result<()> {
+    let (path, mode) = (ours(data_dir).join(SEEN), Permissions::from_mode(0o640));
+    durable::replace(&path, seen.text().as_bytes(), &mode)
+}
+
+/// Returns what to record, if anything. `own` is slow, and is needed only without a record.
+fn judge(
+    directories: [&Path; 2],
+    now: i64,
+    own: impl FnOnce() -> Option<OwnLast>,
+) -> Result<Option<Seen>, Refusal> {
+    let found = PLACES.map(|place| Progress::read(directories, place));
+    let names = directories.map(our_files).concat();
+    // Recovery refuses an unfinished import, with better advice.
+    if found.iter().all(|it| it.files.is_empty()) || names.iter().any(|it| it == Wal::IMPORT_MARKER)
+    {
+        return Ok(None);
+    }
+    let is_readable = found.iter().all(|it| it.is_readable);
+    let accept = |seen| is_readable.then(|| found.iter().fold(seen, Seen::with));
+    let [in_use, ..] = &found;
+    if names.is_empty() {
+        return match directory_of(in_use) {
+            Some(directory) => Err(Refusal::NotImported(directory)),
+            None => Ok(accept(Seen::nothing(now))),
+        };
+    }
+    let read = |name| fs::read_to_string(ours(directories[0]).join(name)).ok();
+    let imported = read(RECORD);
+    // Not for renamed files: with 0.1.5, renaming was the way to choose Vivarium's data.
+    if let Some(path) = imported.as_ref().and_then(|it| written_since(it, in_use)) {
+        let place = in_use.place;
+        return Err(Refusal::Changed { path, place });
+    }
+    if let Some(seen) = read(SEEN).and_then(|text| Seen::parse(&text)) {
+        refuse_newest(found.iter().filter(|it| seen.is_behind(it)))?;
+        return Ok(accept(seen).filter(|it| *it != seen));
+    }
+    let imported = imported.unwrap_or_default();
+    let is_unknown = |it: &&Progress| {
+        it.last.is_some() && it.files.iter().any(|it| has_changed(&imported, &it.1))
     };
-    files.sort();
-    files.dedup();
-    let changed = files.into_iter().find(|path| has_changed(&record, path));
-    changed.map(Refusal::Changed).map_or(Ok(()), Err)
+    let unknown: Vec<_> = found.iter().filter(is_unknown).collect();
+    if !unknown.is_empty() {
+        let Some(own) = own() else {
+            return Ok(None);
+        };
+        refuse_newest(unknown.into_iter().filter(|it| own.is_behind(it)))?;
+    }
+    Ok(accept(Seen::nothing(now)))
+}
+
+fn refuse_newest<'a>(ahead: impl Iterator<Item = &'a Progress>) -> Result<(), Refusal> {
+    let ahead = ahead.filter_map(|it| Some((it.last, it.zxid, it.place, directory_of(it)?)));
+    match ahead.max() {
+        Some((.., place, path)) => Err(Refusal::Changed { path, place }),
+        None => Ok(()),
+    }
+}
+
+fn directory_of(found: &Progress) -> Option<PathBuf> {
+    Some(found.files.last()?.1.parent()?.to_path_buf())
+}
+
+/// A file that Apache has written since an import listed them. An older file may come from a
+/// backup, and a shorter one from an unfinished copy.
+fn written_since(record: &str, found: &Progress) -> Option<PathBuf> {
+    let listed = record.lines().filter_map(|line| {
+        let mut fields = line.split(' ');
+        let name = fields.next()?;
+        let (FileName::Log(zxid) | FileName::Snapshot(zxid, _)) = FileName::parse(name)?;
+        Some((name, zxid, fields.next()?.parse().ok()?))
+    });
+    let listed: Vec<(&str, Zxid, u64)> = listed.collect();
+    let written = found.files.iter().find(|(zxid, path)| {
+        match listed.iter().find(|(name, ..)| path.ends_with(name)) {
+            Some((.., length)) => {
+                fs::metadata(path).is_ok_and(|it| it.len() >= *length) && has_changed(record, path)
+            }
+            None => listed.iter().all(|(_, known, _)| known < zxid),
+        }
+    });
+    written.map(|(_, path)| path.clone())
 }
 
 /// Whether a file is new or different. One that is gone or unreadable is no change: an operator may
@@ -77,10 +186,12 @@ pub fn ours(directory: &Path) -> PathBuf {
     directory.join(DataDirectories::SUBDIRECTORY)
 }
 
-/// The names in `vivarium-1`, apart from the lock.
+/// The names in `vivarium-1`, apart from those that a start creates before any data.
 pub fn our_files(directory: &Path) -> Vec<String> {
     let names = entries(&ours(directory)).map(|path| name_of(&path));
-    names.filter(|name| name != "lock").collect()
+    names
+        .filter(|name| name != "lock" && !name.starts_with(SEEN))
+        .collect()
 }
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {

@@ -1,13 +1,14 @@
 //! Server startup: binds the ports, and recovers the replica (the server's state machine) from
 //! disk.
 
+use crate::apache_data::{self, Refusal};
 use crate::clock::Clock;
 use crate::event::ServerEvent;
 use crate::failure::SpawnError;
 use crate::io::Listener;
 use crate::ports::{Accepts, BindError, BoundPort, PORT_AGAIN, Port};
 use crate::settings::{PeerListen, ServerSettings};
-use crate::{address_history, apache_data, descriptors};
+use crate::{address_history, descriptors};
 use recording::{RecordTo, Recorded, Recorder};
 use replica::{Config, PeerPort, Replica, Settings, StartError};
 use std::io;
@@ -170,12 +171,20 @@ pub(crate) fn mix_in_randomness(config: &mut Config) {
 }
 
 pub(crate) fn claim_disk(directories: &DataDirectories) -> io::Result<FileDisk> {
-    apache_data::check(directories.configured()).map_err(|refusal| {
-        io::Error::other(format!(
-            "{refusal}; convert that data with `vivarium import`, or rename version-2 to go on without it"
-        ))
+    let mut disk = FileDisk::exclusive(directories.clone()).map_err(io::Error::other)?;
+    apache_data::admit(directories, &mut disk).map_err(|refusal| {
+        let advice = match refusal {
+            Refusal::NotImported(_) => {
+                "convert that data with `vivarium import`, or rename version-2 to version-2.apache to go on without it"
+            }
+            Refusal::Changed { .. } => {
+                "to go on with Apache's data, move vivarium-1 out of the data directories of all servers, and import \
+                 again; to keep Vivarium's, move version-2 and version-2.apache out of them"
+            }
+        };
+        io::Error::other(format!("{refusal}; {advice}"))
     })?;
-    FileDisk::exclusive(directories.clone()).map_err(io::Error::other)
+    Ok(disk)
 }
 
 pub(crate) fn recover_replica(

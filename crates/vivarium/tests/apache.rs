@@ -327,6 +327,9 @@ fn the_command_in_the_refusal_imports_beside_apache_s_data() {
     assert_eq!(shell_ok(&server.address(), &["get", "/app"]), "newest\n");
     server.stop();
 
+    let export = ["export", text(&old), "--to", text(&logs)];
+    assert!(expect_exit(10, &export).contains("--log-dir"));
+
     fs::write(logs.join("version-2/log.68"), "").unwrap();
     assert!(expect_exit(3, &["serve", &file]).contains("has changed since the import"));
 }
@@ -367,4 +370,48 @@ fn import_and_export_work_below_a_directory_that_cannot_be_listed() {
     expect_exit(0, &["export", text(&new), "--to", text(&back)]);
     set_mode(0o700);
     assert!(back.join("version-2").is_dir());
+}
+
+#[test]
+fn either_choice_works_as_printed_after_apache_has_run_again() {
+    for (has_record, keeps_ours) in [(true, true), (false, true), (false, false)] {
+        let home = TestDir::new();
+        let (old, data, file) = (apache_data(&home), home.data(), home.standalone(""));
+        // Like a follower, this server has Apache's data and no list of Apache's files.
+        expect_exit(0, &["import", text(&old), "--to", text(&data)]);
+        fs::rename(old.join("version-2"), data.join("version-2.apache")).unwrap();
+        let ask = |command: &[&str]| {
+            let mut server = Process::serve(&file);
+            let answer = shell_ok(&server.address(), command);
+            server.stop();
+            answer
+        };
+        ask(&["set", "/app", "trial"]);
+        if !has_record {
+            fs::remove_file(data.join("vivarium-1/apache-seen")).unwrap();
+        }
+        let header = TxnHeader {
+            session: SESSION,
+            cxid: 2,
+            zxid: Zxid(0x68),
+            time: WallTime(if has_record { 3_000 } else { 1 << 50 }),
+        };
+        let mut log = LogWriter::new();
+        log.append(&header, &set("later", 7), None);
+        fs::write(data.join("version-2.apache/log.68"), log.take()).unwrap();
+        fs::create_dir(data.join("version-2")).unwrap();
+
+        let refusal = expect_exit(3, &["serve", &file]);
+        let printed: Vec<&str> = refusal.split('`').skip(1).step_by(2).collect();
+        let moves = printed[if keeps_ours { 2 } else { 0 }];
+        let moved = std::process::Command::new("sh")
+            .args(["-c", moves])
+            .status();
+        assert!(moved.unwrap().success(), "{refusal}");
+        if !keeps_ours {
+            expect_exit(0, &printed[1].split(' ').skip(1).collect::<Vec<_>>());
+        }
+        let expected = if keeps_ours { "trial\n" } else { "later\n" };
+        assert_eq!(ask(&["get", "/app"]), expected);
+    }
 }

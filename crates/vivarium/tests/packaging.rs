@@ -28,6 +28,30 @@ pub(crate) fn script(
 }
 
 #[test]
+fn a_printed_command_finds_its_config_file_in_a_new_container() {
+    for command in ["import", "init", "refound"] {
+        let home = TestDir::new();
+        let path = |name: &str| home.path().join(name).display().to_string();
+        let [conf, volume, mounts] = ["conf", "bitnami", "mounts"].map(path);
+        fs::write(&mounts, format!("disk {volume} ext4\n")).unwrap();
+        let variables = [
+            ("ZOO_CONF_DIR", &*conf),
+            ("BITNAMI_VOLUME_DIR", &volume),
+            ("VIVARIUM_MOUNTS", &mounts),
+            ("VIVARIUM", "echo"),
+        ];
+        let printed = ["vivarium", command, "zoo.cfg"];
+        let (_, ran, error) = script("container/entrypoint.sh", &printed, &variables);
+        assert_eq!(ran.trim(), format!("{command} {conf}/zoo.cfg"), "{error}");
+        assert!(
+            fs::read_to_string(path("conf/zoo.cfg"))
+                .unwrap()
+                .contains(&volume)
+        );
+    }
+}
+
+#[test]
 fn zk_server_starts_shows_and_stops_a_server() {
     let home = TestDir::new();
     let [port] = free_ports();

@@ -83,3 +83,28 @@ fn an_unusable_file_of_secrets_stops_the_start() {
         assert!(!error.contains("not-for-logs"), "{error}");
     }
 }
+
+#[test]
+fn a_secret_is_accepted_with_and_without_its_comment() {
+    for (before, rest, accepts, warns) in [
+        (SECRET, " \t# old # one", true, true),
+        (SECRET, "# old", true, true),
+        (SECRET, "#more", false, false),
+        ("short", " # not-for-logs", false, true),
+    ] {
+        let (home, line) = (TestDir::new(), format!("{before}{rest}"));
+        let file = config(&home, Some(&format!("# May\n{line}")), "");
+        let loaded = zoo_cfg::load(&[file], &[]).unwrap();
+        let (secrets, id) = (loaded.session_secrets, zk_types::SessionId(7));
+        let password = |text: &str| {
+            let secret = SessionSecret::new(text.as_bytes())?;
+            Some(SessionSecrets::new(vec![secret])?.issue(id))
+        };
+        assert_eq!(Some(secrets.issue(id)), password(&line));
+        let is_accepted = password(before).is_some_and(|it| secrets.accepts(id, &it));
+        assert_eq!(is_accepted, accepts, "{line}");
+        let said = format!("{:?}", loaded.warnings);
+        assert_eq!(said.contains("line 2: the comment"), warns, "{said}");
+        assert!(!said.contains("not-for-logs"), "{said}");
+    }
+}

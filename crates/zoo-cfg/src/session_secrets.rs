@@ -26,13 +26,25 @@ pub(crate) fn session_secrets(
         )));
     }
     let text = text(file, read)?;
-    let lines = text.lines().map(trim).zip(1..);
-    let secrets = lines
-        .filter(|(line, _)| !line.is_empty() && !line.starts_with('#'))
-        .map(|(line, number): (&str, usize)| {
-            secret(line).map_err(|why| config_error(format!("{file} line {number}: {why}")))
-        })
-        .collect::<Result<Vec<_>, _>>()?;
+    let lines = text.lines().map(trim).zip(1_usize..);
+    let mut secrets = Vec::new();
+    for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
+        let at = format!("{file} line {number}");
+        secrets.push(secret(line).map_err(|why| config_error(format!("{at}: {why}")))?);
+        // Sessions may have their passwords from the line with its comment, or without it.
+        if let Some(before) = before_comment(line) {
+            let shorter = SessionSecret::new(before.as_bytes());
+            let outcome = match shorter {
+                Some(_) => "is accepted too",
+                None => "is too short to be accepted",
+            };
+            warnings.push(Warning::actionable(format!(
+                "{at}: the comment is part of the secret, and the text before it {outcome}; editing the comment \
+                 ends the sessions that this line has issued, so rotate to a new secret, and give comments their own lines"
+            )));
+            secrets.extend(shorter);
+        }
+    }
     let issues_own = secrets.first().is_some_and(|first| !first.is_apache());
     // A client gets its password here and moves to an Apache server, which does not accept it and
     // tells the client that its session has expired.
@@ -53,6 +65,18 @@ pub(crate) fn session_secrets(
             "{file}, which {KEY} names, has no secret (lines that start with # are comments); {REMEDY}"
         ))
     })
+}
+
+/// A `#` with no white space beside it is an ordinary character of a generated secret.
+fn before_comment(line: &str) -> Option<&str> {
+    let splits = || {
+        line.match_indices('#')
+            .map(|(at, _)| (&line[..at], &line[at + 1..]))
+    };
+    let (before, _) = splits()
+        .find(|(before, _)| before.ends_with(char::is_whitespace))
+        .or_else(|| splits().find(|(_, after)| after.starts_with(char::is_whitespace)))?;
+    Some(trim(before))
 }
 
 fn secret(line: &str) -> Result<SessionSecret, String> {

@@ -343,20 +343,40 @@ may_source() {
     return 1
 }
 
-serve() {
-    local verbosity=() level=${ZOO_LOG_LEVEL-} script
-    case $(upper "$level") in
-    TRACE | DEBUG | ALL) verbosity=(--verbose) ;;
-    WARN | ERROR | FATAL | OFF) verbosity=(--quiet) ;;
-    esac
-    # As in zkServer.sh, these scripts may set flags, such as the JAAS file. They may use unset variables.
+# As in zkServer.sh, these scripts may set flags, such as the JAAS file. They may use unset variables.
+read_flags() {
+    local script
     set +euf
     for script in zookeeper-env.sh java.env; do
         # shellcheck source=/dev/null
         if may_source "$conf/$script"; then . "$conf/$script"; fi
     done
     export SERVER_JVMFLAGS JVMFLAGS
+}
+
+serve() {
+    local verbosity=() level=${ZOO_LOG_LEVEL-}
+    case $(upper "$level") in
+    TRACE | DEBUG | ALL) verbosity=(--verbose) ;;
+    WARN | ERROR | FATAL | OFF) verbosity=(--quiet) ;;
+    esac
+    read_flags
     exec "$program" serve "$file" "${verbosity[@]}"
+}
+
+# Whether this is a command that reads the server's config file. With --to, import needs an empty directory instead.
+reads_config() { matches "$*" '(^|[ /])vivarium( -[^ ]+)* (import|init|refound) ' && ! matches "$*" ' --to[ =]'; }
+
+# Runs such a command with the server's settings. The server's messages call the config file zoo.cfg.
+run_with_config() {
+    local word words=()
+    for word; do
+        if [[ $word = zoo.cfg && ! -e $word ]]; then word=$file; fi
+        words+=("$word")
+    done
+    if [ "$1" = vivarium ]; then words[0]=$program; fi
+    read_flags
+    exec "${words[@]}"
 }
 
 read_variable_files
@@ -396,8 +416,9 @@ file=${named:-${ZOOCFG:-zoo.cfg}}
 case $file in */*) ;; *) file=$conf/$file ;; esac
 
 # A wrapper that calls the entry point itself may set further variables first. Bitnami's image sets up only for run.sh.
-if [[ $action = run ]] && [[ $* = *entrypoint.sh* || $* = */run.sh* || ($volume != /data && $* != *zkServer.sh*) ]]; then
-    exec "$@"
+if [[ $action = run ]]; then
+    if [[ $* = *entrypoint.sh* || $* = */run.sh* ]]; then exec "$@"; fi
+    if [[ $volume != /data && $* != *zkServer.sh* ]] && ! reads_config "$@"; then exec "$@"; fi
 fi
 check_unknown_variables
 check_security_variables
@@ -415,5 +436,5 @@ if [[ $action = serve || $* = *'zkServer.sh '*start* || $* = *' serve '* ]]; the
 fi
 case $action in
 serve) serve ;;
-run) exec "$@" ;;
+run) if reads_config "$@"; then run_with_config "$@"; else exec "$@"; fi ;;
 esac

@@ -1,0 +1,122 @@
+use super::*;
+use apache_files::LogWriter;
+use zk_types::{SessionId, Txn, TxnHeader, WallTime};
+
+const EPOCH: u64 = 1 << 32;
+
+/// A server with a `dataLogDir`.
+struct Server(tempfile::TempDir);
+
+impl Server {
+    /// It first started at time 200, empty, beside Apache's renamed data.
+    fn moved() -> Server {
+        let server = Server(tempfile::tempdir().unwrap());
+        server.log(RENAMED, EPOCH + 5, 100);
+        server.write("data/version-2.apache/currentEpoch", b"1");
+        server.write("data/vivarium-1/lock", b"");
+        assert!(server.starts(OwnLast::Nothing));
+        server.write("log/vivarium-1/identity", b"");
+        server
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, bytes: &[u8]) {
+        fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
+        fs::write(self.path(name), bytes).unwrap();
+    }
+
+    fn log(&self, place: &str, zxid: u64, time: i64) {
+        let header = TxnHeader {
+            session: SessionId(1),
+            cxid: 1,
+            zxid: Zxid(zxid),
+            time: WallTime(time),
+        };
+        let mut log = LogWriter::new();
+        log.append(&header, &Txn::CreateSession { timeout_ms: 1 }, None);
+        self.write(&format!("log/{place}/log.{zxid:x}"), &log.take());
+    }
+
+    fn starts(&self, own: OwnLast) -> bool {
+        let (data, log) = (self.path("data"), self.path("log"));
+        let outcome = judge([&data, &log], 200, || Some(own));
+        if let Ok(Some(seen)) = outcome {
+            record(&data, seen).unwrap();
+        }
+        outcome.is_ok()
+    }
+}
+
+#[test]
+fn only_a_new_run_of_apache_stops_a_start() {
+    for place in PLACES {
+        for (what, zxid, time, starts) in [
+            ("a copy", EPOCH + 5, 100, true),
+            ("a purged log from a backup", EPOCH + 1, 50, true),
+            ("a log that was kept elsewhere", EPOCH + 9, 150, true),
+            ("a write in the same epoch", EPOCH + 9, 300, false),
+            ("a run with a slow clock", 2 * EPOCH + 1, 150, false),
+            ("a run on an empty directory", 1, 300, false),
+        ] {
+            let (server, own) = (Server::moved(), OwnLast::LoggedAt(900));
+            fs::remove_dir_all(server.path("log/version-2.apache")).unwrap();
+            assert!(server.starts(own));
+            server.log(place, zxid, time);
+            let twice = [server.starts(own), server.starts(own)];
+            assert_eq!(twice, [starts; 2], "{what} in {place}");
+        }
+    }
+}
+
+#[test]
+fn a_run_that_logged_nothing_stops_a_start_until_the_server_is_wiped() {
+    for name in ["currentEpoch", "snapshot.100000009.gz"] {
+        let server = Server::moved();
+        server.write(&format!("data/{RENAMED}/{name}"), b"2");
+        assert!(!server.starts(OwnLast::LoggedAt(900)));
+        fs::remove_dir_all(server.path("log/vivarium-1")).unwrap();
+        assert!(server.starts(OwnLast::Nothing));
+    }
+}
+
+#[test]
+fn without_a_valid_record_the_later_transaction_decides_once() {
+    let server = Server::moved();
+    let text = fs::read_to_string(server.path("data/vivarium-1/apache-seen")).unwrap();
+    let fields = "1 100000005 100 200";
+    let hash = xxh3_64(fields.as_bytes());
+    assert_eq!(text, format!("{fields} {hash:016x}\n"));
+    for torn in ["", &text[..18]] {
+        server.write("data/vivarium-1/apache-seen", torn.as_bytes());
+        assert!(!server.starts(OwnLast::LoggedAt(99)));
+        assert!(server.starts(OwnLast::LoggedAt(100)));
+        assert!(server.starts(OwnLast::LoggedAt(99)));
+    }
+}
+
+#[test]
+fn files_that_cannot_be_read_are_neither_refused_nor_recorded() {
+    let server = Server::moved();
+    let seen = server.path("data/vivarium-1/apache-seen");
+    fs::remove_file(&seen).unwrap();
+    // Even root cannot read a directory.
+    fs::create_dir(server.path("log/version-2.apache/log.100000006")).unwrap();
+    assert!(server.starts(OwnLast::LoggedAt(900)) && !seen.exists());
+}
+
+#[test]
+fn an_import_of_0_1_5_keeps_its_protection_and_its_operator_s_choice() {
+    let (server, own) = (Server::moved(), OwnLast::LoggedAt(900));
+    fs::remove_file(server.path("data/vivarium-1/apache-seen")).unwrap();
+    let listed = b"snapshot.2 4\nlog.3 0 2d06800538d394c2\n";
+    server.write("data/vivarium-1/imported-from", listed);
+    server.write("log/version-2/log.3", b"");
+    server.write("data/version-2/snapshot.2", b"ha");
+    server.log(IN_USE, 1, 10);
+    assert!(server.starts(own));
+    server.write("log/version-2/log.3", b"more");
+    assert!(!server.starts(own));
+}
