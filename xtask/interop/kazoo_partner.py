@@ -87,6 +87,9 @@ def main() -> None:
     patience = {"max_tries": -1, "delay": 0.05, "max_delay": 0.5}
     zk = KazooClient(hosts=hosts, timeout=10, command_retry=patience, connection_retry=patience)
     zk.start()
+    counter = zk.Counter("/shared/text")
+    for _ in range(20):
+        counter += 1
     party = zk.Party("/shared/group", NAME)
     party.join()
     election = zk.Election("/shared/election", NAME)

@@ -14,7 +14,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{self, Instant};
-use vivarium_client::recipes::{Delivery, Election, Group, Lock, Queue};
+use vivarium_client::recipes::{Counter, Delivery, Election, Group, Lock, Queue};
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Error, ErrorCode};
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
@@ -66,9 +66,7 @@ async fn main() -> Outcome<()> {
 async fn run_workload(client: &Client, duration: Duration, partners: &mut [Child]) -> Outcome<()> {
     let group = Group::new(client, "/shared/group");
     let _membership = group.join(NAME, NAME.as_bytes()).await?;
-    while group.members().await?.len() <= partners.len() {
-        check_alive(partners)?;
-    }
+    count_until_all_join(client, &group, partners).await?;
     let lock = Lock::new(client, "/shared/lock").named(NAME);
     let kazoo_lock = Lock::new(client, "/shared/kazoo-lock").named(NAME);
     let election = Election::new(client, "/shared/election").named(NAME);
@@ -124,6 +122,28 @@ async fn run_workload(client: &Client, duration: Duration, partners: &mut [Child
         check(status.success(), "a partner ends well", &status.to_string());
     }
     check_results(client, &queue, &put).await
+}
+
+/// Each partner adds 20 before it joins. No server dies yet, because their additions may count twice
+/// after a lost reply.
+async fn count_until_all_join(
+    client: &Client,
+    group: &Group,
+    partners: &mut [Child],
+) -> Outcome<()> {
+    let text = Counter::new(client, "/shared/text");
+    let long = Counter::atomic_long(client, "/shared/long");
+    let mut expected = 20 * i64::try_from(partners.len())?;
+    while group.members().await?.len() <= partners.len() {
+        check_alive(partners)?;
+        text.add(1).await?;
+        long.add(1).await?;
+        expected += 2;
+    }
+    let sum = text.get().await? + long.get().await?;
+    let seen = format!("{sum} of {expected}");
+    check(sum == expected, "counters count every addition", &seen);
+    Ok(())
 }
 
 /// Checks that no program recorded a violation, and that no item was lost.

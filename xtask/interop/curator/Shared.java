@@ -3,6 +3,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.framework.recipes.atomic.DistributedAtomicLong;
 import org.apache.curator.framework.recipes.leader.LeaderSelector;
 import org.apache.curator.framework.recipes.leader.LeaderSelectorListenerAdapter;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
@@ -29,6 +30,10 @@ final class Shared {
                 .retryPolicy(new RetryNTimes(1_000, 50))
                 .build();
         client.start();
+        DistributedAtomicLong counter = new DistributedAtomicLong(client, "/shared/long", new RetryNTimes(1_000, 1));
+        for (int added = 0; added < 20; added++) {
+            counter.increment();
+        }
         GroupMember member = new GroupMember(client, "/shared/group", NAME, bytes(NAME));
         member.start();
         InterProcessMutex lock = new InterProcessMutex(client, "/shared/lock");
