@@ -36,4 +36,5 @@ pub mod internal {
     pub use crate::queue::{Named, Queue};
     pub use crate::rng::Rng;
     pub use proptest::arbitrary::any;
+    pub use proptest::test_runner::Config;
 }

@@ -12,10 +12,12 @@ use self::inputs::{Inputs, Strategies, Test, Values};
 use self::search::Search;
 use proptest::strategy::{NewTree, Strategy, ValueTree};
 use proptest::test_runner::{
-    Config, Reason, TestCaseResult, TestError, TestRunner, contextualize_config, noop_result_cache,
+    Config, Reason, TestCaseError, TestCaseResult, TestError, TestRunner, contextualize_config,
+    noop_result_cache,
 };
 use std::cell::RefCell;
 use std::fmt;
+use std::io::{self, Write as _};
 use std::rc::Rc;
 
 /// Proptest's default, four runs per case, is too few for a property with a handful of cases.
@@ -34,7 +36,7 @@ pub struct Source {
 /// The body of [`proptest!`](crate::proptest!).
 #[track_caller]
 pub fn check<S: Strategies>(
-    config: &Config,
+    config: Config,
     source: &Source,
     strategies: &S,
     body: impl Fn(Values<S>) -> TestCaseResult,
@@ -47,8 +49,8 @@ pub fn check<S: Strategies>(
 }
 
 #[track_caller]
-fn run(config: &Config, source: &Source, cases: &Cases<'_>) {
-    let mut config = contextualize_config(config.clone());
+fn run(config: Config, source: &Source, cases: &Cases<'_>) {
+    let mut config = contextualize_config(config);
     (config.source_file, config.test_name) = (Some(source.file), source.test);
     if source.test.is_none() {
         proptest::sugar::force_no_fork(&mut config);
@@ -59,8 +61,15 @@ fn run(config: &Config, source: &Source, cases: &Cases<'_>) {
     // The same arguments run with fewer and fewer faults, so a cached result would be wrong.
     config.result_cache = noop_result_cache;
     let replay = regressions::Replay::prepare(&mut config, source.package, source.file);
+    let forks = config.fork();
     let result = TestRunner::new(config).run(cases, |case| {
-        case.search.borrow_mut().run(case.is_shrinking)
+        let result = case.search.borrow_mut().run(case.is_shrinking);
+        if let (true, false, Err(TestCaseError::Fail(report))) = (forks, case.is_shrinking, &result)
+        {
+            // A smaller case may crash this process, and the test harness would hold output back.
+            let _ = writeln!(io::stderr(), "Before shrinking: {report}");
+        }
+        result
     });
     match result {
         Ok(()) => {}

@@ -28,7 +28,7 @@ macro_rules! proptest {
     };
     (@parse ($config:expr, $test:expr, [$($capture:tt)?] $body:expr) [$($done:tt)*]) => {
         $crate::internal::check(
-            &$config,
+            $crate::internal::Config::clone(&$config),
             &$crate::internal::Source {
                 package: ::core::option_env!("CARGO_MANIFEST_DIR").unwrap_or("."),
                 file: ::core::file!(),
