@@ -74,7 +74,8 @@ pub enum ReadOnlyServers {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unreachable {
     /// Treat the session as expired once no server has answered, or closed a handshake, for four
-    /// thirds of its timeout. So it outlasts a lost quorum, as with recent Java clients.
+    /// thirds of its timeout. So it outlasts a lost quorum, as with recent Java clients. With
+    /// [`ReadOnlyServers::Accepted`] it does not, because only a new session can read meanwhile.
     GiveUp,
     /// Retry forever, as older Java clients do. A session can survive an outage of the whole
     /// ensemble.

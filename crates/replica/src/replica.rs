@@ -337,6 +337,7 @@ impl Replica {
     }
 
     fn on_batch_end(&mut self) {
+        self.clients.delay_first_handshakes(self.now);
         while let Some((conn, bytes)) = self.clients.admit_waiting(self.now, self.wall) {
             self.order.on_connected(conn);
             self.on_client_bytes(conn, &bytes);

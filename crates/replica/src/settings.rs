@@ -108,6 +108,11 @@ pub struct Settings {
     /// on too.
     #[serde(default)]
     pub holds_connections: bool,
+    /// Whether a starting server holds handshakes. It is off only to replay the recordings and
+    /// scenarios of earlier releases.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub holds_first_clients: bool,
     /// Whether the server exchanges its status and load with the other members. True by default,
     /// and false in recordings of earlier releases.
     #[serde(default)]
@@ -188,6 +193,7 @@ impl From<Config> for Settings {
             failover_timeout: Some(Duration::from_secs(1)),
             applies_ahead_of_disk: true,
             holds_connections: true,
+            holds_first_clients: true,
             shares_status: true,
             legacy_error_codes: false,
             has_spare_connections: false,

@@ -126,6 +126,9 @@ pub struct Settings {
     pub read_only: ReadOnly,
     /// Which servers keep client connections open during an election.
     pub holding: Rollout,
+    /// Whether a starting server holds handshakes.
+    #[serde(default)]
+    pub holds_first_clients: bool,
     /// One bit for each server that shares its status. The others act like an earlier release.
     pub status_sharing: u16,
     /// Whether an operator runs `top` and evicts sessions.

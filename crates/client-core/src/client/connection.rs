@@ -157,7 +157,9 @@ impl Client {
             .expect("a connection or an attempt is in progress");
         if let Phase::Up { last_received, .. } = self.phase {
             self.session.last_contact = Some(last_received);
-        } else if let (Phase::Handshaking { .. }, Loss::Closed) = (self.phase, loss) {
+        } else if let (Phase::Handshaking { .. }, Loss::Closed) = (self.phase, loss)
+            && self.config.read_only_servers == ReadOnlyServers::Refused
+        {
             // A server without a quorum closes handshakes, and then no session expires. A frozen
             // one does not count, although its kernel accepts connections.
             self.session.last_contact = self.session.last_contact.and(Some(now));

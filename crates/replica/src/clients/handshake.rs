@@ -388,6 +388,17 @@ impl Clients {
         (!opening.is_new).then_some(opening.session)
     }
 
+    /// Closes the handshakes that await a session's creation. They would later take the session
+    /// back from the server to which its client has moved on.
+    pub(crate) fn close_resuming(&mut self, session: SessionId) {
+        let conns = self.connections.iter_unordered().map(|it| it.conn);
+        let mut conns: Vec<_> = conns
+            .filter(|it| self.resuming(*it) == Some(session))
+            .collect();
+        conns.sort_unstable();
+        self.effects.extend(conns.into_iter().map(Effect::Close));
+    }
+
     fn opening_of(&self, conn: ConnId) -> Option<Opening> {
         match self.connections.get(conn)?.phase {
             Phase::Opening(opening) => Some(opening),

@@ -83,7 +83,7 @@ pub(crate) struct Clients {
     nonces: ChaCha8Rng,
     service: Service,
     delay_handshakes_until: Option<Instant>,
-    awaits_first_client: bool,
+    is_starting: bool,
     /// Local sessions: no other server knows them.
     locals: LocalTable,
     /// The active global sessions that have not been reported to the leader yet.
@@ -168,7 +168,7 @@ impl Clients {
             nonces: random.nonces,
             service: Service::Closed,
             delay_handshakes_until: None,
-            awaits_first_client: true,
+            is_starting: settings.holds_first_clients,
             locals: LocalTable::new(config.tick, now),
             touches: Touches::new(),
             has_lengthened: false,

@@ -58,7 +58,6 @@ impl Clients {
     pub(crate) fn on_role(&mut self, now: Instant, role: Role) {
         self.read_rounds.abandon();
         if self.mode() == Mode::Open {
-            self.awaits_first_client = false;
             self.delay_handshakes_until = Some(zk_types::mutant!(
                 "handshakes-do-not-wait",
                 now + HANDSHAKE_DELAY,
@@ -78,9 +77,9 @@ impl Clients {
         self.next_touch_report = now + self.config.tick / 2;
     }
 
-    /// The delay of a starting server begins with its first client, because recovery may outlast it.
-    pub(super) fn delay_first_handshakes(&mut self, now: Instant) {
-        if core::mem::take(&mut self.awaits_first_client) && self.mode() == Mode::Closed {
+    /// The delay of a starting server begins with its first batch, because recovery may outlast it.
+    pub(crate) fn delay_first_handshakes(&mut self, now: Instant) {
+        if core::mem::take(&mut self.is_starting) && self.mode() == Mode::Closed {
             self.delay_handshakes_until = Some(now + HANDSHAKE_DELAY);
         }
     }
@@ -88,7 +87,7 @@ impl Clients {
     /// Rejects all clients, because this server is not a member of the ensemble.
     pub(crate) fn stop_serving(&mut self) {
         self.service = Service::Closed;
-        (self.delay_handshakes_until, self.awaits_first_client) = (None, false);
+        self.delay_handshakes_until = None;
         zk_types::mutant!("removed-server-keeps-its-touches", return);
         // Only a later leader would be told, and would take this activity for new.
         self.touches.take();

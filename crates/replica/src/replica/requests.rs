@@ -259,6 +259,9 @@ impl Replica {
                 order.on_rejoined(tag, logged_since, after, &mut view);
             }
             FromLeader::Moved { session } => {
+                if !self.state.sessions().contains(session) {
+                    self.clients.close_resuming(session);
+                }
                 if let Some(conn) = self.clients.of_session(session) {
                     self.order.close(conn);
                 }

@@ -355,6 +355,8 @@ fn a_server_without_a_quorum_rejects_clients() {
     let conn = server.connect_raw();
     let sent = server.send(conn, &connect_request(zk_types::SessionId::NONE, &[0; 16]));
     assert_eq!(sent, []);
+    assert!(!server.is_closed(conn), "it has only just started");
+    server.advance(std::time::Duration::from_millis(500));
     assert!(server.is_closed(conn));
 }
 

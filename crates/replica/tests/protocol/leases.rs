@@ -223,3 +223,17 @@ fn a_server_that_is_starting_holds_its_first_client() {
     response.extend(ensemble.sent(follower, conn));
     assert!(Client::from_response(conn, &response).is_some());
 }
+
+#[test]
+pub(crate) fn a_server_that_never_catches_up_shortens_no_timeout() {
+    let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
+        config.session_timeout_min = 2 * TICK;
+    });
+    let (leader, follower) = (ensemble.leader(), (ensemble.leader() + 1) % 3);
+    ensemble.apply_behind_disk(follower);
+    ensemble.set_hung(Some(follower));
+    let client = connect(&mut ensemble, leader);
+    ensemble.handshake(follower, &connect_request(client.session, &client.password));
+    ensemble.advance(TIMEOUT * 7 / 8);
+    assert!(is_live(&mut ensemble, &client));
+}

@@ -9,6 +9,10 @@ use std::panic::catch_unwind;
 
 const KILLERS: &[(&str, fn())] = &[
     (
+        "resumed-session-is-shortened",
+        leases::a_server_that_never_catches_up_shortens_no_timeout,
+    ),
+    (
         "resumed-timeout-is-negotiated",
         leases::a_resumed_session_keeps_its_timeout_also_at_a_server_that_lags,
     ),

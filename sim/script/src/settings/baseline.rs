@@ -50,6 +50,7 @@ impl Default for Settings {
             locality: Locality::Global,
             read_only: ReadOnly::Off,
             holding: super::Rollout::Nowhere,
+            holds_first_clients: false,
             status_sharing: 0,
             has_console: false,
             linearizable_reads: false,

@@ -179,6 +179,7 @@ impl Settings {
             locality: clients::locality(seed, servers),
             read_only: clients::read_only(seed, servers),
             holding: clients::holding(seed),
+            holds_first_clients: true,
             status_sharing: ensemble::status_sharing(seed),
             has_console: clients::has_console(seed, profile),
             linearizable_reads: clients::linearizable_reads(seed, servers),

@@ -31,6 +31,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         failover_timeout: rng.percent(70).then_some(tick / 2),
         applies_ahead: rng.percent(70),
         holding: Rollout::Everywhere,
+        holds_first_clients: true,
         digests: Rollout::Everywhere,
         status_sharing: u16::MAX,
         linearizable_reads: clients::linearizable_reads(seed, servers),

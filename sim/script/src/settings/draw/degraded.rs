@@ -33,6 +33,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         failover_timeout: rng.percent(70).then_some(SECOND),
         applies_ahead: true,
         holding: Rollout::Everywhere,
+        holds_first_clients: true,
         digests: Rollout::Everywhere,
         status_sharing: u16::MAX,
         locality: rng.pick(&[Locality::Global, Locality::Global, Locality::UntilEphemeral]),

@@ -51,6 +51,7 @@ pub(super) fn settings(seed: u64) -> Settings {
         sizes: lite.sizes,
         session_timeout: (tick * if is_fault_free { 12 } else { 4 }, tick * 20),
         holding: lite.holding,
+        holds_first_clients: true,
         status_sharing: lite.status_sharing,
         linearizable_reads: lite.linearizable_reads,
         digests: lite.digests,

@@ -33,6 +33,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         failover_timeout: rng.percent(50).then_some(SECOND),
         applies_ahead: rng.percent(50),
         holding: rollout,
+        holds_first_clients: true,
         digests: rollout,
         segment_bytes: 8 << 10,
         ..Settings::default()
