@@ -10,7 +10,6 @@ use zab_core::{DiskMark, Message, Notification};
 
 /// One frame of a peer port.
 #[deprecated(note = "use `PeerFrame`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
     /// A handshake, first from the side that dialled.

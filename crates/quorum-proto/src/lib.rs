@@ -13,6 +13,7 @@ mod handshake;
 mod shared;
 
 #[expect(deprecated, reason = "the released paths stay")]
+#[doc(hidden)]
 pub use compat::{Frame, encode_greeting, encode_hello, encode_message, encode_notification};
 pub use decoder::{DecodeError, Decoder};
 pub use frame::PeerFrame;

@@ -14,7 +14,6 @@ use zk_types::{Instant, WallTime};
 /// A recorded input or output.
 #[derive(Debug)]
 #[deprecated(note = "use `Event`")]
-#[doc(hidden)]
 pub enum Lent<'a> {
     /// An input, and when it came.
     Input(Instant, WallTime, Input<'a>),

@@ -14,6 +14,7 @@ mod secrets;
 mod session_passwords;
 
 #[expect(deprecated, reason = "released names stay")]
+#[doc(hidden)]
 pub use compat::{Lent, lend};
 pub use entry::{Ending, Kind, Seen};
 pub use events::{Event, beginning_of, for_each_event, restart};

@@ -2,7 +2,7 @@
 //! `replica/compat.rs`.
 #![expect(deprecated, reason = "this module defines the deprecated API")]
 
-pub mod finish;
+pub(crate) mod finish;
 
 use crate::addresses::DialAddress;
 use crate::api::{ConnId, Reading, Unproven};
@@ -19,7 +19,6 @@ use zk_types::{ErrorCode, ServerId, Zxid};
 
 /// The inputs of a server.
 #[deprecated(note = "use `io::Input`")]
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Input<'a> {
     /// A client connected.
@@ -97,7 +96,6 @@ pub enum Input<'a> {
 #[derive(Clone, Debug)]
 #[must_use]
 #[deprecated(note = "use `io::Output`")]
-#[doc(hidden)]
 pub enum Output {
     /// Send to a client.
     ClientSend {
@@ -155,7 +153,6 @@ pub enum Output {
 /// A message for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "use `Notice`")]
-#[doc(hidden)]
 pub enum Event {
     /// The role changed.
     Role(zab_core::Role),
@@ -193,7 +190,6 @@ pub enum Event {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[deprecated(note = "use `io::Output::Restored`")]
-#[doc(hidden)]
 pub enum Restored {
     /// The steps are proposed.
     UnderWay,

@@ -46,8 +46,8 @@ pub use audit_entry::{AuditEntry, AuditResult};
 pub use auth;
 pub use auth::PeerKerberosAnswer;
 pub use command::Command;
-pub use compat::finish;
 #[expect(deprecated, reason = "released names stay")]
+#[doc(hidden)]
 pub use compat::{Event, Input, Output, Restored};
 pub use kerberos::{KerberosAnswer, KerberosToken};
 pub use limits::{ConnectLimits, LargeRequestLimits, Limits, RandomDrops, WhenStale};
@@ -70,3 +70,10 @@ pub use state::{
 pub use zab_node::links::{Need, PeerKerberosToken, PeerPort, Waiting, accepted_link};
 pub use zk_types::{ClientAddress, PeerRole, ServerLine, ServerLineError};
 pub use znode_tree::{Limit, Measure, QuotaPassed, Restoration, RestoreCounts, RestoreStep};
+
+/// Superseded by `ops_core::finish`.
+pub mod finish {
+    #[expect(deprecated, reason = "released names stay")]
+    #[doc(hidden)]
+    pub use crate::compat::finish::{Answer, Finish, MARK, Old, Stage, Step};
+}

@@ -475,7 +475,7 @@ impl Replica {
             }
             order::Effect::Resubmit(conn, request) => self.resubmit(conn, request),
             order::Effect::Reopen(conn) => {
-                self.clients.reopen(self.now, conn, self.state.sessions())
+                self.clients.reopen(self.now, conn, self.state.sessions());
             }
             order::Effect::HoldEnded => self.audit_abandoned(),
             order::Effect::Refused(tag) => self.audit.on_refused(tag),

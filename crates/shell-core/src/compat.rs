@@ -25,7 +25,6 @@ use zk_types::ServerId;
 
 /// One server to run.
 #[deprecated(note = "use `ServerSettings`")]
-#[doc(hidden)]
 pub struct ServerOptions {
     /// The replica's configuration. A [`replica::Facts::client_port`] of 0 becomes the real port.
     pub config: replica::Config,
@@ -61,7 +60,6 @@ impl ServerOptions {
 /// Another server's address. The name is resolved for each dial.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "the replica dials the addresses in its member list")]
-#[doc(hidden)]
 pub struct PeerAddress {
     /// Name or address, without brackets.
     pub host: String,
@@ -122,7 +120,6 @@ pub type NoticeSink = Box<dyn FnMut(Notice) + Send>;
 /// Something an operator may want to know.
 #[derive(Debug)]
 #[deprecated(note = "use `ServerEvent`")]
-#[doc(hidden)]
 pub enum Notice {
     /// An event from the replica.
     Event(Event),
@@ -151,7 +148,6 @@ pub enum Notice {
 #[derive(Debug)]
 #[non_exhaustive]
 #[deprecated(note = "use `ServerEvent`")]
-#[doc(hidden)]
 pub enum Report {
     /// An event that already existed in the first release.
     Notice(Notice),

@@ -34,6 +34,7 @@ pub use buffered::{BufferedSocket, Socket};
 pub use clock::Clock;
 pub use closing::Closing;
 #[expect(deprecated, reason = "released names stay")]
+#[doc(hidden)]
 pub use compat::{
     Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerOptions, bind, recover,
 };

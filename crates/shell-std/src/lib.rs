@@ -25,6 +25,7 @@ pub use shell_core::{
     ServerLoop, ServerSettings, SocketId, SpawnError, Unsent, count_descriptors, serves,
 };
 #[expect(deprecated, reason = "released names stay")]
+#[doc(hidden)]
 pub use shell_core::{
     Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerOptions, bind, recover,
 };

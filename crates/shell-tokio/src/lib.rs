@@ -14,6 +14,7 @@ pub use shell_core::{
     PeerListen, RecordTo, ServerEvent, ServerFailure, ServerSettings, SpawnError, serves,
 };
 #[expect(deprecated, reason = "released names stay")]
+#[doc(hidden)]
 pub use shell_core::{Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerOptions};
 pub use tls;
 pub use wal_fs::{DataDirectories, DirectoryError, DiskError, FileDisk, WhenMissing};

@@ -36,7 +36,6 @@ impl Client {
 
 /// Some of the fields of [`ConnectSettings`].
 #[deprecated(note = "use `ConnectSettings`")]
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ConnectOptions {
     /// See [`ConnectSettings::session_timeout`].
@@ -91,7 +90,6 @@ impl From<ConnectOptions> for ConnectSettings {
 
 /// Why `Client::connect` failed.
 #[deprecated(note = "use `OpenError`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConnectError {
     /// The connection string is malformed.

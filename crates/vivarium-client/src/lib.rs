@@ -36,6 +36,7 @@ pub use client_core::{
     ReadOnlyServers, SavedSession, Unreachable, WatchedEvent, WatcherType,
 };
 #[expect(deprecated, reason = "released names keep their paths")]
+#[doc(hidden)]
 pub use compat::{ConnectError, ConnectOptions};
 pub use driver::Session;
 pub use error::{Error, MultiError, OpenError};

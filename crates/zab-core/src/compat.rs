@@ -26,7 +26,6 @@ use zk_types::{
 
 /// The predecessor of [`Settings`], where everything is documented.
 #[deprecated(note = "use `zab_core::Settings`")]
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Config {
     pub me: ServerId,
@@ -44,7 +43,6 @@ pub struct Config {
 
 /// The predecessor of [`io::Input`], where everything is documented.
 #[deprecated(note = "use `zab_core::io::Input`")]
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Input {
     Connected {
@@ -98,7 +96,6 @@ pub enum Input {
 
 /// The predecessor of [`io::Output`], where everything is documented.
 #[deprecated(note = "use `zab_core::io::Output`")]
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 #[must_use]
 pub enum Output {
@@ -161,7 +158,6 @@ pub enum Output {
 
 /// The predecessor of [`io::Note`], where everything is documented.
 #[deprecated(note = "use `zab_core::io::Note`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
     Elected {
@@ -189,7 +185,6 @@ pub enum Note {
 
 /// The predecessor of [`io::Message`], where everything is documented.
 #[deprecated(note = "use `zab_core::io::Message`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     FollowerInfo {

@@ -40,6 +40,7 @@ mod zab;
 
 pub use batch::Batch;
 #[expect(deprecated, reason = "the released paths stay")]
+#[doc(hidden)]
 pub use compat::{Config, Input, Message, Note, Output};
 pub use config_record::ConfigRecord;
 pub use handshake::Handshake;

@@ -11,7 +11,6 @@ use zk_types::{Membership, ServerId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[deprecated(note = "use `Store::open_listed`")]
-#[doc(hidden)]
 pub enum Copies {
     /// Nowhere: the server is standalone.
     Nowhere,

@@ -17,6 +17,7 @@ mod start;
 mod undo;
 
 #[expect(deprecated, reason = "released names stay")]
+#[doc(hidden)]
 pub use crate::compat::Copies;
 pub use installing::Loader;
 pub use snapshots::{SnapshotPolicy, SnapshotSource};

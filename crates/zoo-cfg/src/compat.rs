@@ -9,7 +9,6 @@ use zk_types::{Membership, ServerId};
 /// The config file of a server in an ensemble.
 #[derive(Clone, Debug)]
 #[deprecated(note = "a server from `running::server_settings` writes its config files")]
-#[doc(hidden)]
 pub struct DynamicConfig {
     file: PathBuf,
     me: ServerId,

@@ -41,6 +41,7 @@ pub use admin_port::{AdminPort, SuperCertificate};
 pub use audit::{AuditFormat, AuditSettings};
 pub use client_login::{client_login, lacks_section};
 #[expect(deprecated, reason = "released names stay")]
+#[doc(hidden)]
 pub use compat::DynamicConfig;
 pub use encryption::{ClientTls, EncryptionSettings, PeerTls, PortTls};
 pub use files::read_password;

@@ -19,7 +19,6 @@ pub type Answer<T> = (String, T);
 
 /// The next step of `vivarium migrate finish`.
 #[deprecated(note = "use `ops_core::finish::Output`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
@@ -44,7 +43,6 @@ pub enum Step {
 
 /// A run of `vivarium migrate finish`.
 #[deprecated(note = "use `ops_core::finish::Finish`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Finish {
     plan: Plan,
@@ -84,7 +82,6 @@ impl Finish {
 
 /// A new server's progress in the migration.
 #[deprecated(note = "use `ops_core::finish::Stage`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stage {
@@ -183,7 +180,6 @@ impl fmt::Display for Stage {
 
 /// An old server and its clients.
 #[deprecated(note = "use `ops_core::finish::OldServer`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Old {
