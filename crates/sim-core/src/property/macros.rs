@@ -107,7 +107,7 @@ mod tests {
         for (limit, runs_max, end) in [
             (u32::MAX, 999, "n = 7\n"),
             (3, 4, "stopped"),
-            (0, 1, "stopped"),
+            (0, 1, "not shrunk"),
         ] {
             let (mut config, runs) = (Config::default(), Cell::new(0));
             (config.failure_persistence, config.max_shrink_iters) = (None, limit);

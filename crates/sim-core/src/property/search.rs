@@ -124,6 +124,7 @@ impl<'a> Search<'a> {
                 "\nInput: {inputs}\nIt passed when it was run again, so it was not shrunk. Something other than the \
                  seed decides the run, such as a HashMap, the real time or an earlier case."
             ),
+            (Phase::Repetition, _) => write!(text, "\nInput, not shrunk: {inputs}"),
             _ => write!(
                 text,
                 "\nInput: {inputs}\nShrinking stopped at `max_shrink_iters` or `max_shrink_time`."

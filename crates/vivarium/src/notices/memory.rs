@@ -4,10 +4,6 @@ use super::messages::UNDESCRIBED;
 use replica::MemoryPressure;
 use vivarium_log::Level;
 
-#[expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "deprecated kinds are never reported"
-)]
 pub(super) fn message(pressure: MemoryPressure) -> (Level, String) {
     let text = match pressure {
         MemoryPressure::High {
