@@ -215,8 +215,8 @@ pub enum RecoveryError<E> {
     /// Log and snapshots do not belong together.
     #[error(
         "{found} shows that the log does not belong to the snapshots: one directory is another server's \
-         or an old copy, or the server has run without this log; mount the disks that belong together, \
-         or, if the other servers have the data, {GIVE_UP}"
+         or an old copy, or the server has run without this log; mount the disks that belong together; \
+         {LIST_VOTERS}; if that does not help and they have the data, {GIVE_UP}"
     )]
     OtherLog {
         /// The `log-identity` file.
@@ -241,7 +241,7 @@ pub enum RecoveryError<E> {
     /// The data belongs to another server.
     #[error(
         "the data belongs to server {found}, and this is server {me}: mount this server's own disk, or \
-         correct the server ID; if the other servers have the data, {GIVE_UP} instead; to restart the whole \
+         correct the server ID; if the other servers have the data and are listed, {GIVE_UP} instead; to restart the whole \
          ensemble from the directories as they are now, run `refound` on each server"
     )]
     OtherServer {
@@ -263,7 +263,7 @@ pub enum RecoveryError<E> {
     /// The snapshot is intact, but the state machine rejects its contents.
     #[error(
         "{file} has a correct checksum, and its contents are invalid: {reason}; start the version of the \
-         program that wrote it, or, if the other servers have the data, {GIVE_UP}"
+         program that wrote it, or, if the other servers have the data and are listed, {GIVE_UP}"
     )]
     StateRefused {
         /// The file.
