@@ -317,7 +317,11 @@ impl Outline {
     /// 3. The copy has the most recent log, and wins the election.
     fn is_ahead_of_leader(&self, other: &Outline) -> bool {
         mutant!("fork-deposes-the-leader", return false);
-        other.is_leading && self.committed.epoch() > other.last().epoch()
+        // The stored commit point lags after idle epochs. If even the oldest epoch in a handshake is
+        // later than the leader's, no nonce is left to compare.
+        let oldest = self.epochs.first().map_or(Zxid::ZERO, |end| end.last);
+        mutant!("idle-fork-deposes-the-leader", oldest = Zxid::ZERO);
+        other.is_leading && self.committed.max(oldest).epoch() > other.last().epoch()
     }
 
     fn end_of(&self, epoch: Epoch) -> Option<&EpochEnd> {
