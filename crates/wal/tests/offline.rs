@@ -233,6 +233,46 @@ fn a_segment_is_read_up_to_its_first_invalid_frame() {
     assert_eq!(read(first), Err(NoSegment::Version(2)));
 }
 
+/// A disk whose process is killed after a number of operations.
+struct Killed<'a>(&'a mut MemoryDisk, u32);
+
+impl Disk for Killed<'_> {
+    type Error = &'static str;
+
+    fn list(&mut self) -> Result<Vec<(File, u64)>, &'static str> {
+        Ok(self.0.list().unwrap())
+    }
+
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, &'static str> {
+        self.1 = self.1.checked_sub(1).ok_or("killed")?;
+        self.0.run(op).map_err(|_| "failed")
+    }
+}
+
+#[test]
+fn an_interrupted_refound_gives_no_vote_back_and_can_be_repeated() {
+    let (me, (_, mut lost)) = (IDENTITY.server, server(&[]));
+    let file = File {
+        directory: Directory::Log,
+        name: "promise".into(),
+    };
+    lost.run(&DiskOp::Remove { file }).unwrap();
+    for operations in 0.. {
+        let mut disk = lost.clone();
+        let outcome = Wal::refound_with_losses(&mut Killed(&mut disk, operations), me);
+        let config = WalConfig::with_repair(me, Repair::Peers);
+        let (_, found) = Wal::recover(config, &mut disk.clone(), 0, &mut Unread).unwrap();
+        assert_ne!(found.promise.standing, Standing::Member, "{operations}");
+        Wal::refound_with_losses(&mut disk, me).unwrap();
+        let (_, found) = recover(&mut disk);
+        assert_eq!(found.promise.standing, Standing::Fresh);
+        assert_eq!(found.records, records());
+        if outcome.is_ok() {
+            break;
+        }
+    }
+}
+
 fn found(disk: &mut MemoryDisk, accepted: u32) -> Result<(), FoundError<MemoryDiskError>> {
     let mut body = ["state", "", " 5."].map(Vec::from).into_iter();
     Wal::found(

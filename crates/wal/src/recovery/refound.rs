@@ -126,14 +126,15 @@ fn later_promise(epoch: Epoch, standing: Standing) -> Promise {
     Promise { accepted, standing }
 }
 
-/// Replaces the lost promise of a standalone server, on which no peer relies. Returns the new one
-/// and its sequence number.
+/// Returns the new promise and its sequence number. `standing` may include a vote only if no peer
+/// relies on the lost promise.
 pub(super) fn replace_lost_promise<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
     last_epoch: Epoch,
+    standing: Standing,
 ) -> Result<(u64, Promise), RecoveryError<D::Error>> {
-    let promise = later_promise(last_epoch, Standing::Member);
+    let promise = later_promise(last_epoch, standing);
     let kind = promise::kind(storage_id);
     access.run_all(&kind.replace(&names::promise(), 1, &promise::encode(promise)))?;
     Ok((1, promise))
@@ -160,7 +161,11 @@ fn recover_intact<D: Disk>(
         if verdict.mismatch.is_some() || verdict.lost_records(&access).is_some() {
             return Err(verdict.refusal(&mut access).into());
         }
-        return Ok(open_whole(access, &config, verdict)?);
+        // A lost promise is replaced without a vote. Otherwise:
+        // 1. A has a part of the leader's log, and loses the promise that says so.
+        // 2. `refound` is killed before its deciding write.
+        // 3. A meets its old ensemble, and votes as if it remembered.
+        return Ok(open_whole(access, &config, verdict, Standing::Amnesiac)?);
     }
     let may_vote = promised.is_some_and(|(_, it)| is_intact(it.standing));
     if may_vote || verdict.mismatch.is_some() {
@@ -170,7 +175,7 @@ fn recover_intact<D: Disk>(
     if !may_vote || verdict.defect(&access).is_some() {
         return Err(RefoundError::NotWhole);
     }
-    let (opened, recovered) = open_whole(access, &config, verdict)?;
+    let (opened, recovered) = open_whole(access, &config, verdict, Standing::Amnesiac)?;
     // Probably a server on a new disk. The ensemble's data is then on the other servers, whose
     // directories the operator is about to empty.
     if recovered.is_empty() {
