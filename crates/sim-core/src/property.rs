@@ -33,6 +33,14 @@ pub struct Source {
     pub test: Option<&'static str>,
 }
 
+/// Lets the expressions that build a property's strategies use `?`.
+#[track_caller]
+pub fn set_up(config: Config, property: impl FnOnce(Config) -> TestCaseResult) {
+    if let Err(why) = property(config) {
+        panic!("cannot build the strategies. {why}");
+    }
+}
+
 /// The body of [`proptest!`](crate::proptest!).
 #[track_caller]
 pub fn check<S: Strategies>(

@@ -27,19 +27,22 @@ macro_rules! proptest {
         }
     };
     (@parse ($config:expr, $test:expr, [$($capture:tt)?] $body:expr) [$($done:tt)*]) => {
-        $crate::internal::check(
-            $crate::internal::Config::clone(&$config),
-            &$crate::internal::Source {
-                package: ::core::option_env!("CARGO_MANIFEST_DIR").unwrap_or("."),
-                file: ::core::file!(),
-                test: $test,
-            },
-            &$crate::proptest!(@strategies $($done)*),
-            $($capture)? |$crate::proptest!(@patterns $($done)*)| {
-                let (): () = $body;
-                ::core::result::Result::Ok(())
-            },
-        )
+        $crate::internal::set_up($crate::internal::Config::clone(&$config), |config| {
+            $crate::internal::check(
+                config,
+                &$crate::internal::Source {
+                    package: ::core::option_env!("CARGO_MANIFEST_DIR").unwrap_or("."),
+                    file: ::core::file!(),
+                    test: $test,
+                },
+                &$crate::proptest!(@strategies $($done)*),
+                $($capture)? |$crate::proptest!(@patterns $($done)*)| {
+                    let (): () = $body;
+                    ::core::result::Result::Ok(())
+                },
+            );
+            ::core::result::Result::Ok(())
+        })
     };
     (@parse $head:tt [$($done:tt)*] $pattern:pat in $strategy:expr $(, $($rest:tt)*)?) => {
         $crate::proptest!(@parse $head [$($done)* ($pattern, $strategy)] $($($rest)*)?)
@@ -100,6 +103,16 @@ mod tests {
         let (names, own) = (["a".to_owned()], "a".to_owned());
         let (index, config) = ((0..1_usize).boxed(), &Config::with_cases(2));
         crate::proptest!(config, move |(name in index.prop_map(|it| &names[it]))| assert_eq!(*name, own));
+    }
+
+    #[test]
+    fn a_strategy_may_use_the_question_mark() {
+        let below =
+            |end: &str| crate::proptest!(|(count in 0..end.parse::<u8>()?)| assert!(count < 7));
+        below("7");
+        let report = catch_unwind(|| below("seven")).unwrap_err();
+        let report = report.downcast::<String>().unwrap();
+        assert!(report.contains("invalid digit"), "{report}");
     }
 
     #[test]
