@@ -2,6 +2,7 @@
 
 mod connection;
 mod incoming;
+mod probe;
 mod renewal;
 mod requests;
 mod sasl;
@@ -54,6 +55,7 @@ pub struct Client {
     sasl_exchange: Option<SaslExchange>,
     following: Following,
     renewal: Renewal,
+    probe: probe::Probe,
     outputs: VecDeque<Output>,
 }
 
@@ -122,6 +124,7 @@ impl Client {
             sasl_exchange: None,
             following: Following::No,
             renewal: Renewal::default(),
+            probe: probe::Probe::default(),
             outputs: VecDeque::new(),
         };
         // Panic now, and not in the first handshake, if the timeout is out of range.

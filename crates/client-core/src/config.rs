@@ -76,6 +76,9 @@ pub enum Unreachable {
     /// Treat the session as expired once no server has answered, or closed a handshake, for four
     /// thirds of its timeout. So it outlasts a lost quorum, as with recent Java clients. With
     /// [`ReadOnlyServers::Accepted`] it does not, because only a new session can read meanwhile.
+    ///
+    /// Closed handshakes do not count while the servers serve others, as after they have lost
+    /// their data. To find that out, the client asks for the unused session `0x1` once per timeout.
     GiveUp,
     /// Retry forever, as older Java clients do. A session can survive an outage of the whole
     /// ensemble.

@@ -2,7 +2,7 @@
 //! termination.
 
 use super::renewal::LastSync;
-use super::{Client, Closing};
+use super::{Client, Closing, probe};
 use crate::ClientError;
 use crate::api::{ConnectionState, End, Loss, Output};
 use crate::config::ReadOnlyServers;
@@ -25,14 +25,18 @@ impl Client {
         self.phase = Phase::Handshaking { server, since: now };
         self.decoder = FrameDecoder::for_replies(self.config.reply_bytes_max());
         let mut frame = Vec::new();
-        ConnectRequest {
+        let mut request = ConnectRequest {
             last_zxid_seen: self.session.last_zxid_seen,
             timeout_ms: self.timeout_ms(),
             session: self.session.to_resume(),
             password: Some(&self.session.password),
             read_only: Some(self.config.read_only_servers == ReadOnlyServers::Accepted),
+        };
+        if self.is_probing() {
+            request = probe::request(request.timeout_ms);
+            self.probe.was_answered = false;
         }
-        .encode(&mut frame);
+        request.encode(&mut frame);
         self.outputs.push_back(Output::Send(frame));
     }
 
@@ -43,6 +47,10 @@ impl Client {
         frame: &[u8],
     ) -> Result<(), Loss> {
         let response = ConnectResponse::decode(frame).map_err(|_| Loss::Protocol)?;
+        if self.is_probing() {
+            self.probe.was_answered = true;
+            return Err(Loss::Closed);
+        }
         let requested_id = self.session.to_resume();
         let refused = response.is_refusal()
             || (requested_id != SessionId::NONE && response.session != requested_id);
@@ -155,10 +163,15 @@ impl Client {
         let server = self
             .server()
             .expect("a connection or an attempt is in progress");
+        if matches!(self.phase, Phase::Up { .. }) || self.is_probing() {
+            self.probe.due = Some(now + self.session.timeout);
+        }
         if let Phase::Up { last_received, .. } = self.phase {
             self.session.last_contact = Some(last_received);
+            self.probe.was_answered = false;
         } else if let (Phase::Handshaking { .. }, Loss::Closed) = (self.phase, loss)
             && self.config.read_only_servers == ReadOnlyServers::Refused
+            && !self.probe.was_answered
         {
             // A server without a quorum closes handshakes, and then no session expires. A frozen
             // one does not count, although its kernel accepts connections.

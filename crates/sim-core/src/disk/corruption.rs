@@ -83,7 +83,7 @@ impl SimDisk {
         is_there("promise") && is_there("identity")
     }
 
-    /// Flips a bit in both copies in a metadata file. It also drops a repaired copy that a failed
+    /// Corrupts both copies in a metadata file. It also drops a repaired copy that a failed
     /// start left in the page cache.
     pub fn lose_copies(&mut self, name: &str) {
         let file = metadata_file(name);
@@ -91,9 +91,11 @@ impl SimDisk {
             let inode = self.inodes.get_mut(number).expect("a name has an inode");
             inode.pending.clear();
         }
-        for offset in [8, 4096 + 8] {
-            self.flip_bit(&file, offset, 0);
-        }
+        // This bit of the version is always clear. Flipping it would undo an earlier loss.
+        self.change(&file, |bytes| {
+            let versions = bytes.iter_mut().skip(8).step_by(4096);
+            versions.for_each(|byte| *byte |= 1);
+        });
     }
 
     /// Whether a metadata file durably holds two equal copies.

@@ -363,3 +363,13 @@ fn a_promise_counts_once_there_is_an_identity() {
     .unwrap();
     assert!(disk.has_promise());
 }
+
+#[test]
+fn copies_that_are_lost_twice_stay_lost() {
+    let mut disk = with_durable("promise", &[0; 8192]);
+    for _ in 0..2 {
+        disk.lose_copies("promise");
+        let bytes = read(&mut disk, "promise");
+        assert!(bytes.chunks(4096).all(|copy| copy != [0; 4096]));
+    }
+}
