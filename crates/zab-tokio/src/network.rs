@@ -4,6 +4,7 @@ use crate::link::{self, LinkEvent, Report, SocketEnd};
 use crate::notice::{Notify, Throttled};
 use crate::stream::{Stream, Transport};
 use crate::{Notice, StartError};
+use rustix::process::{Resource, getrlimit};
 use socket2::SockRef;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
@@ -22,7 +23,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// members out.
 const HANDSHAKES_MAX: usize = 64;
 /// The node closes links that do not identify themselves, but not while it is busy.
-const CONNECTIONS_MAX: usize = 1_024;
+const CONNECTIONS_MAX: u64 = 1_024;
 /// DNS lookups cannot be cancelled, and occupy the runtime's blocking threads.
 const LOOKUPS_MAX: usize = 16;
 /// An accept error such as a lack of file descriptors would otherwise recur at once.
@@ -103,6 +104,9 @@ impl Network {
     ) {
         let (mut tasks, mut accepted) = (JoinSet::new(), 0);
         let mut handshakes = VecDeque::<oneshot::Sender<()>>::new();
+        // The other half is for the application and the log, which fails if it can open no file.
+        let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        let connections_max = CONNECTIONS_MAX.min(descriptors / 2);
         let mut pause = Box::pin(sleep(Duration::ZERO));
         loop {
             let accept = async {
@@ -115,7 +119,7 @@ impl Network {
                     None => break,
                 },
                 Some(_) = tasks.join_next() => {}
-                (port, result) = accept, if tasks.len() < CONNECTIONS_MAX => match result {
+                (port, result) = accept, if (tasks.len() as u64) < connections_max => match result {
                     Ok((tcp, from)) => {
                         handshakes.retain(|pending| !pending.is_closed());
                         if handshakes.len() >= HANDSHAKES_MAX {
