@@ -55,7 +55,8 @@ impl Clients {
             return self.close(conn);
         }
         let is_ahead = request.last_zxid_seen > state.applied;
-        if mutant!("client-ahead-served", is_ahead, false) {
+        mutant!("client-ahead-served", is_ahead = false);
+        if is_ahead {
             let (seen, applied) = (request.last_zxid_seen, state.applied);
             self.report_unserved(conn, Unserved::Ahead { seen, applied });
             return self.close(conn);
@@ -64,11 +65,8 @@ impl Clients {
             self.config.session_timeout_min,
             self.config.session_timeout_max,
         );
-        let timeout_ms = mutant!(
-            "timeout-without-bounds",
-            negotiate(request.timeout_ms, min, max),
-            request.timeout_ms
-        );
+        let timeout_ms = negotiate(request.timeout_ms, min, max);
+        mutant!("timeout-without-bounds", timeout_ms = request.timeout_ms);
         let confirmable_ms = negotiate(0, state.timeout_min.clamp(min, max.max(min)), max);
         if reads_only {
             self.accept_read_only(now, conn, &request, timeout_ms, state.sessions);
@@ -221,7 +219,8 @@ impl Clients {
         let password_matches = self
             .secrets
             .accepts(session, request.password.unwrap_or_default());
-        if !mutant!("password-not-checked", password_matches, true) {
+        mutant!("password-not-checked", password_matches = true);
+        if !password_matches {
             return self.reject_session(conn, read_only);
         }
         // The old connection's requests have been forwarded to the leader by now, or are lost.

@@ -30,12 +30,13 @@ impl Leader {
                 &Refusal::Error(ErrorCode::MarshallingError),
             );
         };
-        if let [RestoreStep::ContinueAfter(backup)] = steps[..]
-            && let Some(last) = last_epoch_to_skip(backup, context)
-            && mutant!("restore-reuses-zxids", true, false)
-        {
-            // The sender loses its leader, and repeats the batch in the new epoch.
-            return self.effects.push_back(Effect::SkipEpochs(last));
+        if let [RestoreStep::ContinueAfter(backup)] = steps[..] {
+            let skipped = last_epoch_to_skip(backup, context);
+            mutant!("restore-reuses-zxids", skipped = None);
+            if let Some(last) = skipped {
+                // The sender loses its leader, and repeats the batch in the new epoch.
+                return self.effects.push_back(Effect::SkipEpochs(last));
+            }
         }
         let moment = (context.next, context.wall);
         let pending = &mut self.term.as_mut().expect("only a leader proposes").pending;
