@@ -17,7 +17,9 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const RELEASES: [&str; 5] = ["04d516c", "7a031db", "9446534", "a51200a", "7f4588a"];
+const RELEASES: [&str; 6] = [
+    "04d516c", "7a031db", "9446534", "a51200a", "7f4588a", "e091ef6",
+];
 
 const SERVERS: usize = 3;
 const CLIENTS: usize = 30;
