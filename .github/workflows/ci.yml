@@ -30,6 +30,17 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
+  docs:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo doc --workspace --no-deps --keep-going
+        env:
+          RUSTDOCFLAGS: --deny warnings
+
   long:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
@@ -50,7 +61,7 @@ jobs:
           fetch-depth: 0
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-semver-checks@0.51.0
-      - run: cargo semver-checks --baseline-rev 7f4588a --release-type minor
+      - run: cargo semver-checks --baseline-rev e091ef6 --release-type minor
 
   deny:
     if: github.event_name == 'schedule'

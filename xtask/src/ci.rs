@@ -1,14 +1,14 @@
 //! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation
 //! testing, and faults on real servers.
 
-use crate::{platform, read_options, test, tidy, workbench};
-use anyhow::Result;
+use crate::{platform, read_options, test, workbench};
+use anyhow::{Context, Result};
 use lexopt::Parser;
 use std::process::ExitCode;
+use xtask::program;
 
 const HELP: &str = "\
-Run what CI runs: clippy, all tests, `tidy --quick`, the libraries' documentation,
-and a build of the protocol crates without the standard library.
+Run what CI runs: all tests, and `tidy --lints`, which includes formatting and clippy.
 
 Usage: cargo xtask ci [--long]
 
@@ -34,11 +34,6 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     }
     platform::require_unix("`ci`", platform::PORTABLE_TESTS)?;
     let mut failed = Vec::new();
-    let depth = if is_long {
-        tidy::Depth::All
-    } else {
-        tidy::Depth::Ci
-    };
     for subcommand in LONG_COMMANDS.iter().filter(|_| is_long) {
         let command = format!("cargo xtask {}", subcommand.join(" "));
         println!("ci: {command}");
@@ -47,5 +42,15 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
             failed.push(command);
         }
     }
-    test::run_all(test::SEEDS, failed, || tidy::check(depth))
+    // The tests and their build leave cores idle at times, and a low priority fills just those gaps.
+    let mut tidy = program("nice");
+    tidy.args(["-n", "19"]).arg(std::env::current_exe()?);
+    tidy.arg("tidy").args((!is_long).then_some("--lints"));
+    let mut tidy = tidy.spawn().context("cannot start `nice`")?;
+    test::run_all(test::SEEDS, || {
+        if !tidy.wait()?.success() {
+            failed.push("cargo xtask tidy".to_owned());
+        }
+        Ok(failed)
+    })
 }

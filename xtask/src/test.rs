@@ -7,7 +7,6 @@ use lexopt::{Parser, ValueExt};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::thread;
 use std::time::Instant;
 use xtask::{Search, build_simulator, cargo, program, shared_build, shown};
 
@@ -84,14 +83,14 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
         platform::require_unix("testing all crates", platform::PORTABLE_TESTS)?;
     }
     if selection == Selection::default() {
-        run_all(&seeds, Vec::new(), || Ok(true))
+        run_all(&seeds, || Ok(Vec::new()))
     } else {
         run_part(&selection)
     }
 }
 
 fn run_part(selection: &Selection) -> Result<ExitCode> {
-    let (counts, all_passed) = cargo_test(selection, || {})?;
+    let (counts, all_passed) = cargo_test(selection)?;
     if counts == Counts::default() {
         ensure!(all_passed, "cargo failed before a test had a result");
         match &selection.name {
@@ -103,29 +102,16 @@ fn run_part(selection: &Selection) -> Result<ExitCode> {
     Ok(ExitCode::from(u8::from(!all_passed)))
 }
 
-/// Runs the tests, then the simulation seeds. `tidy` runs concurrently once the tests are built,
-/// because they leave CPU time unused. `failed` lists earlier commands to include in the summary as
-/// failures.
+/// Runs the tests, then the simulation seeds. `others` waits for any other commands, and lists
+/// those that have failed, for the summary.
 pub(crate) fn run_all(
     seeds: &str,
-    mut failed: Vec<String>,
-    tidy: impl Fn() -> Result<bool> + Sync,
+    others: impl FnOnce() -> Result<Vec<String>>,
 ) -> Result<ExitCode> {
     let started = Instant::now();
-    let (mut counts, is_tidy) = thread::scope(|scope| {
-        let mut checks = None;
-        let counts = run_tests_and_seeds(seeds, || checks = Some(scope.spawn(&tidy)))?;
-        let is_tidy = match checks {
-            Some(checks) => checks.join().expect("the checks do not panic")?,
-            // Not every test was built.
-            None => tidy()?,
-        };
-        anyhow::Ok((counts, is_tidy))
-    })?;
+    let (counts, failed) = (run_tests_and_seeds(seeds), others()?);
+    let mut counts = counts?;
     println!("test: done after {} s", started.elapsed().as_secs());
-    if !is_tidy {
-        failed.push("cargo xtask tidy".to_owned());
-    }
     for command in failed {
         println!("test: also failed: {command}");
         counts.failed += 1;
@@ -138,10 +124,10 @@ pub(crate) fn run_all(
     })
 }
 
-/// The seeds together count as one test. Calls `on_built` before the first test runs.
-fn run_tests_and_seeds(seeds: &str, on_built: impl FnOnce()) -> Result<Counts> {
+/// The seeds together count as one test.
+fn run_tests_and_seeds(seeds: &str) -> Result<Counts> {
     println!("test: running all tests and doctests");
-    let (mut counts, all_ran) = cargo_test(&Selection::default(), on_built)?;
+    let (mut counts, all_ran) = cargo_test(&Selection::default())?;
     if !all_ran && counts.failed == 0 {
         println!("test: cargo failed before it ran every test");
         counts.failed = 1;
@@ -167,8 +153,8 @@ fn simulate(seeds: &str) -> Result<bool> {
 }
 
 /// Runs `cargo test` and sums its results. Also returns whether cargo succeeded, because a build
-/// failure produces no counts. Calls `on_built` once cargo has released its build lock.
-fn cargo_test(selection: &Selection, on_built: impl FnOnce()) -> Result<(Counts, bool)> {
+/// failure produces no counts.
+fn cargo_test(selection: &Selection) -> Result<(Counts, bool)> {
     let mut command = selection.command();
     if selection.packages.is_empty() && selection.targets.is_empty() {
         // Cargo then builds all binaries before it runs the first test.
@@ -186,15 +172,9 @@ fn cargo_test(selection: &Selection, on_built: impl FnOnce()) -> Result<(Counts,
     };
     with_progress(state, || {
         let mut counts = Counts::default();
-        let mut on_built = Some(on_built);
         for line in BufReader::new(stdout).lines() {
             let line = line?;
-            if line.starts_with("running ")
-                && let Some(on_built) = on_built.take()
-            {
-                is_built.store(true, Relaxed);
-                on_built();
-            }
+            is_built.fetch_or(line.starts_with("running "), Relaxed);
             if let Some(more) = parse_counts(&line) {
                 counts.passed += more.passed;
                 counts.failed += more.failed;

@@ -22,9 +22,10 @@ Check formatting, dependencies between crates, links, packaging, lints and docs,
 that the protocol crates build without the standard library, and that the code
 compiles for macOS, Windows and WebAssembly.
 
-Usage: cargo xtask tidy [--quick]
+Usage: cargo xtask tidy [--quick | --lints]
 
-  --quick   Skip the checks that compile code.";
+  --quick   Skip the checks that compile code.
+  --lints   Of those, run only clippy and the build without the standard library.";
 
 /// The sans-IO crates, which may not use clocks, sockets, files or threads.
 const PURE: [&str; 18] = [
@@ -50,11 +51,11 @@ const PURE: [&str; 18] = [
 
 /// Which rules are checked.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Depth {
+enum Depth {
     /// Those that need no compiler.
     Quick,
-    /// Also the lints, and the two rules that users of the libraries would notice first.
-    Ci,
+    /// Also clippy, and the build without the standard library.
+    Lints,
     All,
 }
 
@@ -82,10 +83,12 @@ type Check = fn(&mut Findings) -> Result<()>;
 pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     let mut depth = Depth::All;
     let should_run = read_options(args, HELP, |name, _| {
-        if name == "quick" {
-            depth = Depth::Quick;
+        match name {
+            "quick" => depth = Depth::Quick,
+            "lints" => depth = Depth::Lints,
+            _ => return Ok(false),
         }
-        Ok(name == "quick")
+        Ok(true)
     })?;
     if should_run {
         platform::require_unix("`tidy`", platform::PORTABLE_TESTS)?;
@@ -98,7 +101,7 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
 }
 
 /// Runs every check, even after a failure, and returns whether all passed.
-pub(crate) fn check(depth: Depth) -> Result<bool> {
+fn check(depth: Depth) -> Result<bool> {
     let quick: [(&str, Check); 8] = [
         ("formatting", tools::check_formatting),
         ("dependencies and layers", dependencies::check),
@@ -109,16 +112,11 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
         ("links between documents", links::check),
         ("tests named in documents", claims::check),
     ];
-    let no_std: (&str, Check) = ("pure crates build for 32 bits without std", no_std::check);
-    let clippy: (&str, Check) = ("clippy", tools::check_clippy);
-    let ci: [(&str, Check); 3] = [
-        clippy,
-        no_std,
-        ("documentation", tools::check_published_documentation),
+    let lints: [(&str, Check); 2] = [
+        ("clippy", tools::check_clippy),
+        ("pure crates build for 32 bits without std", no_std::check),
     ];
-    let slow: [(&str, Check); 6] = [
-        clippy,
-        no_std,
+    let slow: [(&str, Check); 4] = [
         ("macOS, Windows and WebAssembly", platforms::check),
         ("a shell builds without TLS", tools::check_without_tls),
         ("packages", tools::check_packages),
@@ -126,8 +124,8 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
     ];
     let checks: Vec<(&str, Check)> = match depth {
         Depth::Quick => quick.into(),
-        Depth::Ci => quick.into_iter().chain(ci).collect(),
-        Depth::All => quick.into_iter().chain(slow).collect(),
+        Depth::Lints => [&quick[..], &lints].concat(),
+        Depth::All => [&quick[..], &lints, &slow].concat(),
     };
     let mut findings = Findings::default();
     for (name, check) in checks {

@@ -3,7 +3,7 @@
 
 use super::{Findings, PURE};
 use anyhow::Result;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use xtask::{cargo, output};
 
 /// Allowed libraries; all build without std. Without std, `time` cannot read the clock.
@@ -191,8 +191,8 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
             .iter()
             .find(|(of, _)| *of == name)
             .map_or(&[][..], |(_, all)| all);
-        for dependency in direct_dependencies(name)? {
-            if members.contains(&dependency) {
+        for dependency in &members[name] {
+            if members.contains_key(dependency) {
                 if !allowed.contains(&dependency.as_str()) {
                     findings.error(format!(
                         "{name} depends on {dependency}: dependencies point one way, \
@@ -201,13 +201,13 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                     ));
                 }
             } else if !ALLOWED_LIBRARIES.contains(&dependency.as_str()) {
-                findings.error(banned_message(name, &dependency));
+                findings.error(banned_message(name, dependency));
             }
         }
     }
     let is_tool = |name: &&String| TOOLS.contains(&name.as_str());
-    for name in members.iter().filter(|name| !is_tool(name)) {
-        for dependency in direct_dependencies(name)?.iter().filter(is_tool) {
+    for (name, dependencies) in members.iter().filter(|(name, _)| !is_tool(name)) {
+        for dependency in dependencies.iter().filter(is_tool) {
             findings.error(format!(
                 "{name} depends on {dependency}, which is a tool, not a library"
             ));
@@ -249,42 +249,17 @@ fn banned_message(name: &str, dependency: &str) -> String {
     }
 }
 
-/// The names of the packages of this workspace.
-fn members() -> Result<BTreeSet<String>> {
-    let printed = output(cargo().args([
-        "tree",
-        "--quiet",
-        "--workspace",
-        "--depth",
-        "0",
-        "--prefix",
-        "none",
-        "--format",
-        "{p}",
-    ]))?;
-    Ok(names(&printed))
-}
-
-/// The direct dependencies of a package, those of its tests left out.
-fn direct_dependencies(package: &str) -> Result<BTreeSet<String>> {
-    let printed = output(cargo().args([
-        "tree",
-        "--quiet",
-        "--package",
-        package,
-        "--edges",
-        "normal,build",
-        "--depth",
-        "1",
-        "--prefix",
-        "none",
-        "--all-features",
-        "--format",
-        "{p}",
-    ]))?;
-    let mut all = names(&printed);
-    all.remove(package);
-    Ok(all)
+/// The packages of this workspace with their direct dependencies, those of their tests left out.
+fn members() -> Result<BTreeMap<String, BTreeSet<String>>> {
+    let mut tree = cargo();
+    tree.args(["tree", "--quiet", "--workspace", "--all-features"]);
+    tree.args(["--edges=normal,build", "--depth=1"]);
+    let printed = output(tree.args(["--no-dedupe", "--prefix=none"]))?;
+    let members = printed.split("\n\n").filter_map(|member| {
+        let (first, dependencies) = member.split_once('\n').unwrap_or((member, ""));
+        Some((names(first).pop_first()?, names(dependencies)))
+    });
+    Ok(members.collect())
 }
 
 fn names(printed: &str) -> BTreeSet<String> {
@@ -307,6 +282,14 @@ fn listed(names: &[&str]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_member_has_its_own_direct_dependencies() {
+        let members = members().unwrap();
+        assert!(members["wal"].contains("zk-types") && members["wal-fs"].contains("rustix"));
+        assert!(!members["wal"].contains("proptest") && !members.contains_key("rustix"));
+        assert!(members["shared-features"].is_empty());
+    }
 
     #[test]
     fn a_refusal_names_the_reason_and_the_replacement() {

@@ -72,18 +72,9 @@ pub(super) fn check_packages(findings: &mut Findings) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn check_published_documentation(findings: &mut Findings) -> Result<()> {
-    document(&UNPUBLISHED, findings)
-}
-
 pub(super) fn check_documentation(findings: &mut Findings) -> Result<()> {
-    document(&[], findings)
-}
-
-fn document(excluded: &[&str], findings: &mut Findings) -> Result<()> {
     let mut command = cargo();
     command.args(["doc", "--quiet", "--workspace", "--no-deps", "--keep-going"]);
-    command.args(excluded.iter().flat_map(|name| ["--exclude", name]));
     if run(command.env("RUSTDOCFLAGS", "--deny warnings")).is_err() {
         findings.error("cargo doc is not clean");
     }
