@@ -183,7 +183,7 @@ pub(crate) const VERDICT_TASK: TaskId = TaskId(1 << 61);
 /// - If you carry out the read, the answer is empty. The log then uses ordinary reads to check its
 ///   metadata, the files that it missed, and the names that it is about to write. So it overwrites
 ///   no file that has returned, but only a restart notices a segment or a snapshot that was
-///   repaired in place.
+///   repaired in place. A file that cannot be read looks missing, so stop if access is denied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskTask {
     /// The lane.

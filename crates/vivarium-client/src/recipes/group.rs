@@ -59,7 +59,7 @@ impl Group {
 
     /// Makes this session a member. If an earlier session still has the name, such as that of the
     /// same program before a crash, this waits until that session has expired. If this session
-    /// has it, the data is replaced, and the member stays until both have left.
+    /// has it, the data is replaced, and if one of the two leaves, the other joins again.
     ///
     /// # Errors
     /// When the name has a slash, the session ends, or a request is refused.

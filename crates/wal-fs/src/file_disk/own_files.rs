@@ -41,7 +41,7 @@ impl OwnFile {
     }
 
     /// Only an open file is sure to keep its inode number: sshfs forgets it, and overlayfs may
-    /// change it at the first write.
+    /// change it at the first write. So a replacement of equal length passes for a closed file.
     fn matches(&self, inode: u64, length: u64) -> bool {
         self.inode == inode || self.handle.is_none() && self.closed_length == Some(length)
     }
