@@ -7,6 +7,7 @@
 
 mod cluster;
 mod commands;
+mod descriptors;
 mod directories;
 mod encoding;
 mod lifecycle;
