@@ -83,6 +83,23 @@ fn a_skipped_action_fails_the_scenario_unless_its_line_allows_that() {
 }
 
 #[test]
+fn a_request_between_two_sessions_begins_the_next_one() {
+    let outcome = play(
+        "knob think_time = 1000000
+         at 2s: c1 close
+         at 2.1s: c1 get / if possible
+         at 2.2s: c1 create /a \"1\" ephemeral
+         at 3.5s: c1 close
+         at 3.6s: c1 get /a",
+    );
+    assert_eq!(outcome.surprise, None);
+    assert_shown(&outcome, "skipped line 5");
+    assert_shown(&outcome, "-> created /a");
+    // So the session that was closed was still the owner.
+    assert_shown(&outcome, "c1 get /a -> error: ");
+}
+
+#[test]
 fn a_fault_that_takes_effect_later_is_not_skipped() {
     let outcome = play(
         "at 1.5s: crash s1 process back 1s

@@ -72,7 +72,7 @@ impl Named for Event {
                 let event = match event {
                     ClientEvent::Timer => 0,
                     ClientEvent::HealthCheck => 1,
-                    ClientEvent::NewSession => 2,
+                    ClientEvent::NewSession { .. } => 2,
                     ClientEvent::Resume => 3,
                     ClientEvent::TakeLock => 9,
                 };
@@ -105,7 +105,10 @@ pub(crate) enum ClientEvent {
     /// The client's next step in checking that it is served.
     HealthCheck,
     /// The client opens a new session, since the last session is over.
-    NewSession,
+    NewSession {
+        /// The generation that it replaces.
+        after: u64,
+    },
     Resume,
     /// The bystander's next lock is due.
     TakeLock,

@@ -90,7 +90,7 @@ impl Workload {
         if limit.is_some_and(|limit| leaked > limit / 8) {
             for client in self.clients.iter().filter(|it| it.leaked_watch_bytes > 0) {
                 env.queue
-                    .after(1, Event::Client(client.index, ClientEvent::NewSession));
+                    .after(1, Event::Client(client.index, client.new_session()));
             }
         }
     }

@@ -356,12 +356,13 @@ impl SimClient {
                 }
                 Ok(())
             }
-            ClientEvent::NewSession if self.paused => {
-                let event = Event::Client(self.index, ClientEvent::NewSession);
+            ClientEvent::NewSession { after } if after != self.generation => Ok(()),
+            ClientEvent::NewSession { .. } if self.paused => {
+                let event = Event::Client(self.index, event);
                 cx.queue.after(cx.settings.think_time, event);
                 Ok(())
             }
-            ClientEvent::NewSession => self.begin_new_session(taps, cx),
+            ClientEvent::NewSession { .. } => self.begin_new_session(taps, cx),
             ClientEvent::TakeLock => self.take_lock(taps, cx),
             ClientEvent::Resume => {
                 self.paused = false;
@@ -472,6 +473,12 @@ impl SimClient {
         self.handle(Input::Request { ticket, request }, taps, cx)?;
         self.roam(ticket, taps, cx)?;
         Ok(ticket)
+    }
+
+    /// The event that replaces the current session.
+    pub(crate) fn new_session(&self) -> ClientEvent {
+        let after = self.generation;
+        ClientEvent::NewSession { after }
     }
 
     fn begin_new_session(

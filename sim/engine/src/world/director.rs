@@ -161,6 +161,14 @@ impl World {
         ask: &Ask,
         line: &Line,
     ) -> Result<(), Violation> {
+        // The pause between two sessions is random, so a scenario cannot plan around it.
+        if self.env.playback.is_some()
+            && !line.is_optional
+            && let Some(client) = self.workload.clients.get_mut(client)
+            && !client.has_session()
+        {
+            client.on_event(client.new_session(), &mut self.env.taps, context!(self))?;
+        }
         let op = self.op_now(client, ask.clone());
         let refusal = self.refusal_of(&op);
         if let Some(playback) = &mut self.env.playback {

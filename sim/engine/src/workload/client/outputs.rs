@@ -2,7 +2,7 @@
 //! decoded traffic (its [`Tap`], whose frame 1 is the handshake reply). The numbers 40 to 44 tag
 //! kinds of event in the trace hash.
 
-use super::{ClientEvent, SimClient};
+use super::SimClient;
 use crate::host::Context;
 use client_core::{ClientError, ConnectionState, End, Loss, Output, Response, Ticket};
 use sim_core::internal::{Domain, Micros, Port, Side};
@@ -296,7 +296,7 @@ impl SimClient {
                     recipe.on_session_end();
                 }
                 let key = (self.entity(), self.generation);
-                self.schedule_after_pause(Domain::Reconnect, key, ClientEvent::NewSession, cx);
+                self.schedule_after_pause(Domain::Reconnect, key, self.new_session(), cx);
                 if end != End::Expired || !cx.settings.is_fault_free() {
                     return Ok(());
                 }
