@@ -145,7 +145,8 @@ fn campaign(
             println!("--- {found}");
         }
     }
-    if tally.is_err() || health.is_err() || histories.is_err() {
+    let is_same = tally.as_ref().is_ok_and(|it| it.found.is_empty());
+    if !is_same || health.is_err() || histories.is_err() {
         println!(
             "differential: the logs of Apache's side are in {}",
             pair.keep_logs()?.display()

@@ -26,7 +26,7 @@ struct Rule {
     allows: fn(&Mismatch<'_>) -> bool,
 }
 
-const RULES: [Rule; 9] = [
+const RULES: [Rule; 10] = [
     Rule {
         name: "internal-operations",
         allows: is_internal_operation,
@@ -62,6 +62,10 @@ const RULES: [Rule; 9] = [
     Rule {
         name: "unsent-when-it-closed",
         allows: is_unsent_when_it_closed,
+    },
+    Rule {
+        name: "a-session-keeps-its-timeout",
+        allows: is_kept_timeout,
     },
 ];
 
@@ -217,6 +221,26 @@ fn is_unsent_when_it_closed(mismatch: &Mismatch<'_>) -> bool {
     mismatch.ours.len() > mismatch.apache.len() && sent.eq(mismatch.apache)
 }
 
+/// Apache negotiates again when a session resumes. Our ensemble must repeat Apache's first answer.
+fn is_kept_timeout(mismatch: &Mismatch<'_>) -> bool {
+    let [_, transcript] = mismatch.transcripts;
+    let with_first_timeout = |line: &String| {
+        let (session, timeout) = granted(line)?;
+        let mut grants = transcript.iter().filter_map(|line| granted(&line.text));
+        let (_, first) = grants.find(|(name, _)| *name == session)?;
+        Some(line.replace(timeout, first))
+    };
+    let apache = mismatch.apache.iter();
+    let expected = apache.map(|line| with_first_timeout(line).unwrap_or_else(|| line.clone()));
+    mismatch.script.servers > 1 && expected.eq(mismatch.ours.iter().cloned())
+}
+
+/// The session's name and its `timeout=N`, if the line answers a handshake.
+fn granted(line: &str) -> Option<(&str, &str)> {
+    let mut words = line.split_once("connected session ")?.1.split(' ');
+    words.next().zip(words.next())
+}
+
 /// Whether `conn` resumed a session that another connection resumed later.
 fn was_intermediate_owner(script: &Script, conn: char) -> bool {
     let resumed_session = |step: &Step, resumer: &dyn Fn(char) -> bool| {
@@ -311,6 +335,28 @@ mod tests {
         assert!(!allows(&all[1..], &all), "Vivarium must send it");
         assert!(!allows(&[all[0], all[2]], &all[2..]), "it stays open");
         assert!(!allows(&all, &all[1..2]), "more is missing");
+    }
+
+    #[test]
+    fn only_an_ensemble_keeps_a_timeout_and_only_the_first() {
+        let reply = |session, timeout| format!("c connected session {session} timeout={timeout}");
+        let apache = [reply('a', 10), reply('b', 20), reply('b', 30)];
+        let transcript = apache
+            .each_ref()
+            .map(|it| Line::parse(&format!("1 {it}")).unwrap());
+        let allows = |servers, timeout| {
+            is_kept_timeout(&Mismatch {
+                script: &Script::parse(&format!("profile default\nservers {servers}")).unwrap(),
+                at: 1,
+                step: None,
+                ours: &[reply('b', timeout)],
+                apache: &apache[2..],
+                transcripts: [&[], &transcript],
+            })
+        };
+        assert!(allows(3, 20));
+        assert!(!allows(3, 10), "it is another session's");
+        assert!(!allows(1, 20));
     }
 
     #[test]
