@@ -4,23 +4,20 @@
 
 mod crowd;
 mod health_check;
+mod machine;
 mod outputs;
 mod placement;
 mod roaming;
 
 use self::health_check::{HEALTH_CHECK_ROUNDS, HealthCheck};
+use self::machine::machine;
 use super::Known;
 use crate::event::ClientEvent;
 use crate::event::Event;
 use crate::host::Context;
 use crate::workload::recipe_client::RecipeClient;
 use crate::{panics, workload};
-use client_core::{
-    Auth, Client, ClientConfig, ClientError, ClientRequest, Input, ReadOnlyServers, Response,
-    Roster, Ticket, Unreachable,
-};
-use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::SeedableRng;
+use client_core::{Client, ClientError, ClientRequest, Input, Response, Roster, Ticket};
 use sim_core::internal::{
     ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
 };
@@ -32,11 +29,9 @@ use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::names::client_name;
-use sim_script::policy::SASL_USERS;
 use sim_script::script::Ask;
-use sim_script::settings::{MemberLists, ReadOnly, Settings};
+use sim_script::settings::Settings;
 use sim_trace::trace::ClientState;
-use std::time::Duration;
 use zk_types::{Instant, SessionId};
 
 /// How many times faster a client sends when it is behind its schedule.
@@ -542,61 +537,4 @@ impl SimClient {
     fn entity(&self) -> u64 {
         u64::try_from(self.index).expect("few clients")
     }
-}
-
-fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) -> Client {
-    let entity = u64::try_from(index).expect("few clients");
-    let key = (entity, generation);
-    let (low, high) = settings.session_timeout;
-    let timeout = match settings.placement(index) {
-        Some(placement) => placement.timeout,
-        None => noise.range_or(Domain::Timeout, key, low, high, high),
-    };
-    let config = ClientConfig {
-        session_timeout: Duration::from_micros(timeout),
-        backoff_min: Duration::from_micros(settings.tick / 10),
-        backoff_max: Duration::from_micros(settings.tick * 2),
-        // Other runs also send requests that are too long for the server.
-        frame_bytes_max: if settings.has_load() {
-            settings.frame_bytes_max
-        } else {
-            zk_proto::FRAME_BYTES_MAX_DEFAULT
-        },
-        auths: credentials(index, settings),
-        chroot: zk_types::ZnodePath::parse(settings.chroot(index)).ok(),
-        read_only_servers: match settings.read_only {
-            ReadOnly::Off => ReadOnlyServers::Refused,
-            ReadOnly::On => ReadOnlyServers::Accepted,
-        },
-        // A client that keeps trying may reconnect after its session has expired.
-        unreachable: match index % 2 {
-            0 => Unreachable::GiveUp,
-            _ => Unreachable::KeepTrying,
-        },
-        ..ClientConfig::new(settings.servers)
-    };
-    let benign = generation << 8 | entity;
-    let rng = ChaCha8Rng::from_seed(noise.key(Domain::Client, key, benign));
-    let client = Client::new(config, rng);
-    match settings.member_lists {
-        MemberLists::Ignored => client,
-        MemberLists::Followed => client.following_members(),
-    }
-}
-
-/// Different clients use different schemes.
-fn credentials(index: usize, settings: &Settings) -> Vec<Auth> {
-    let policy = settings.policy();
-    let mut choices = Vec::new();
-    if policy.required.digest || (settings.has_logins && !settings.requires_auth) {
-        choices.push(Auth {
-            scheme: "digest".to_owned(),
-            auth: b"client:password".to_vec(),
-        });
-    }
-    if policy.required.sasl || (settings.has_logins && !settings.requires_auth && policy.has_sasl) {
-        let (user, password) = SASL_USERS[index / 2 % 2];
-        choices.push(Auth::sasl(user, password));
-    }
-    choices.into_iter().cycle().skip(index).take(1).collect()
 }
