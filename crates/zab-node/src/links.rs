@@ -14,6 +14,7 @@ mod handshake;
 mod hints;
 mod history;
 mod invariants;
+mod link;
 mod member_lists;
 mod mesh;
 mod need;
@@ -40,6 +41,7 @@ use authentication::Authentication;
 use core::time::Duration;
 use data_size::DataSizes;
 use hints::{Exchange, Hint};
+use link::{Link, LinkState, Purpose};
 use member_lists::MemberLists;
 use mesh::MeshPeer;
 use processes::Processes;
@@ -48,7 +50,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 use waiting::Wait;
 use zab_core::io::{Input as ZabInput, Message};
-use zab_core::{DiskMark, HistoryId, LinkId, Outline, Settings};
+use zab_core::{DiskMark, LinkId, Outline, Settings};
 use zk_types::{Bytes, Instant, Membership, PeerRole, Record, ServerId, VectoredBytes};
 
 /// The largest frame between servers, sized for closing a session with very many ephemeral nodes.
@@ -111,100 +113,6 @@ pub struct Links {
     data_sizes: DataSizes,
     address_checks: AddressChecks,
     effects: VecDeque<Effect>,
-}
-
-#[derive(Clone)]
-struct Link {
-    purpose: Purpose,
-    state: LinkState,
-    exchange: Exchange,
-    /// The id that the dialling side stated in its handshake.
-    history_id: Option<HistoryId>,
-    /// Whether a message of the protocol has arrived.
-    has_message: bool,
-    /// Whether the learner on this link understands [`Message::Proposals`].
-    reads_batches: bool,
-    /// See [`Links::on_configured_dial`].
-    is_configured: bool,
-    decoder: Decoder,
-    out: VectoredBytes,
-}
-
-#[derive(Clone, Copy)]
-enum Purpose {
-    ElectionOut {
-        to: ServerId,
-    },
-    /// A link to an observer's election port, which only offers the members.
-    Announcement {
-        to: ServerId,
-    },
-    /// A link to an election port, which only asks which process listens there.
-    Callback {
-        to: ServerId,
-    },
-    /// A callback that asks for the size of the data.
-    Inquiry {
-        to: ServerId,
-    },
-    /// A callback that asks whether a voter can be reached at this port.
-    AddressCheck {
-        to: ServerId,
-        port: PeerPort,
-    },
-    ElectionIn {
-        from: Option<ServerId>,
-    },
-    QuorumOut {
-        to: ServerId,
-        protocol: LinkId,
-    },
-    QuorumIn {
-        from: Option<ServerId>,
-        protocol: LinkId,
-    },
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum LinkState {
-    Dialling,
-    Up { since: Instant },
-}
-
-impl Link {
-    /// The server that dialled this link, once it is admitted.
-    fn sender(&self) -> Option<ServerId> {
-        let (Purpose::ElectionIn { from } | Purpose::QuorumIn { from, .. }) = self.purpose else {
-            return None;
-        };
-        from
-    }
-
-    /// The server that this one dialled.
-    fn recipient(&self) -> Option<ServerId> {
-        match self.purpose {
-            Purpose::ElectionOut { to }
-            | Purpose::QuorumOut { to, .. }
-            | Purpose::Announcement { to }
-            | Purpose::Callback { to }
-            | Purpose::Inquiry { to }
-            | Purpose::AddressCheck { to, .. } => Some(to),
-            Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => None,
-        }
-    }
-
-    /// Whether an accepted link lacks its handshake.
-    fn awaits_handshake(&self) -> bool {
-        match self.purpose {
-            Purpose::ElectionIn { from } | Purpose::QuorumIn { from, .. } => from.is_none(),
-            Purpose::ElectionOut { .. }
-            | Purpose::QuorumOut { .. }
-            | Purpose::Announcement { .. }
-            | Purpose::Callback { .. }
-            | Purpose::Inquiry { .. }
-            | Purpose::AddressCheck { .. } => false,
-        }
-    }
 }
 
 impl Links {

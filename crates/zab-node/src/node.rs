@@ -16,6 +16,7 @@ mod requests;
 mod senders;
 mod settings;
 mod stale;
+mod starting;
 mod state;
 
 pub use encoding::StateDigest;
@@ -26,22 +27,19 @@ pub use settings::{Settings, StartError};
 
 use crate::links::{self, Links, Need, Routes, Waiting};
 use crate::shell_mistakes::{OwedInput, ShellMistake};
-use crate::store::{self, SnapshotPolicy, Store};
+use crate::store::{self, Store};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use auth::PeerAuthRules;
 use backlog::Backlog;
 use core::time::Duration;
 use dialling::Dials;
 use proposals::{Proposal, Submission, Term};
-use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng, SeedableRng};
 use requests::{Requests, Retry};
 use state::{State, StateLoader};
-use wal::{Disk, FreeSpace, TaskId};
+use wal::{FreeSpace, TaskId};
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
-use zab_core::{Ensemble, HistoryId, Role, Summary, Zab};
-use zk_types::{Instant, Membership, RecordBody, ServerId, Zxid};
+use zab_core::{HistoryId, Role, Summary, Zab};
+use zk_types::{Instant, Membership, ServerId, Zxid};
 
 /// One node of a cluster that replicates the state machine `M`. It does no I/O.
 ///
@@ -90,132 +88,6 @@ enum Work {
 }
 
 impl<M: StateMachine> Node<M> {
-    /// Recovers from `disk`, which may be empty, and starts. Outputs are waiting.
-    ///
-    /// If its files are not whole, a node with other voters starts empty and without a vote, and
-    /// sets them aside once there is a leader. A sole voter refuses to start. Neither changes its
-    /// files meanwhile.
-    ///
-    /// # Errors
-    /// When a setting is invalid, the disk fails, or it holds data that this node must not start
-    /// from.
-    pub fn start<D: Disk>(
-        settings: Settings,
-        disk: &mut D,
-        now: Instant,
-    ) -> Result<Self, StartError<D::Error>> {
-        Node::start_after(0, settings, disk, now)
-    }
-
-    /// Replaces this node after [`Output::Restart`] by one that has recovered from `disk`. Events
-    /// of earlier links are ignored.
-    ///
-    /// # Errors
-    /// Those of [`Node::start`].
-    ///
-    /// # Panics
-    /// If the node has not stopped.
-    pub fn start_again<D: Disk>(
-        &mut self,
-        disk: &mut D,
-        now: Instant,
-    ) -> Result<(), StartError<D::Error>> {
-        assert!(self.is_stopped, "a node starts again after it has stopped");
-        let mut settings = self.settings.clone();
-        settings.seed = ChaCha8Rng::from_rng(&mut ChaCha8Rng::from_seed(settings.seed)).get_seed();
-        let dialled_count = self.links.close_all();
-        self.drain_links();
-        let mut next = Node::start_after(dialled_count, settings, disk, now)?;
-        self.outputs.retain(|it| !matches!(it, Output::Stop(_)));
-        self.outputs.append(&mut next.outputs);
-        next.outputs = core::mem::take(&mut self.outputs);
-        next.wall_clock = self.wall_clock;
-        *self = next;
-        Ok(())
-    }
-
-    fn start_after<D: Disk>(
-        dialled_count: u64,
-        settings: Settings,
-        disk: &mut D,
-        now: Instant,
-    ) -> Result<Self, StartError<D::Error>> {
-        let listed = settings.validate().map_err(StartError::Settings)?;
-        let mut protocol = settings.protocol(listed.clone());
-        let mut rng = ChaCha8Rng::from_seed(settings.seed);
-        let mut policy = SnapshotPolicy::new(&protocol);
-        (policy.records, policy.jitter) = (settings.snapshot_commands, rng.next_u32());
-        (policy.entries_per_record, policy.scrub_interval) = (1, settings.scrub_interval);
-        let mut loader = StateLoader::<M>::default();
-        let log = (&settings.wal(), &listed);
-        let (store, mut recovered) =
-            Store::open_listed(log, policy, disk, rng.next_u64(), &mut loader)?;
-        store.start().apply(&mut protocol, &mut recovered.promise);
-        let state = loader.loaded.take().unwrap_or_default();
-
-        let former = store.former_members(&listed);
-        if let Some(former) = former {
-            protocol.ensemble = Ensemble::Members(former.clone());
-        }
-        let members = state.members.as_ref().or(former).unwrap_or(&listed);
-        let auth = (PeerAuthRules::default(), ChaCha8Rng::from_rng(&mut rng));
-        let mut links = Links::new(&protocol, recovered.identity.storage_id, members, auth, now);
-        links.number_after(dialled_count);
-        protocol.history = Some(store.recovered_history());
-        protocol.snapshot_members.clone_from(&state.members);
-        let logs_commands =
-            (recovered.records.iter()).any(|it| matches!(it.body, RecordBody::Txn(_)));
-        let history = zab_core::Recovered {
-            promise: recovered.promise,
-            base: recovered.base,
-            records: recovered.records,
-            committed: recovered.committed,
-        };
-        let findings = recovered.findings.into_iter().map(Notice::Recovery);
-        let findings = findings.chain(store.wal().defect().cloned().map(Notice::NotWhole));
-        let findings = findings.chain(settings.failover_warning(&protocol));
-        // The log and the id keep senders apart even if the caller reuses a seed.
-        let position = history
-            .records
-            .last()
-            .map(|record| record.zxid)
-            .unwrap_or(store.applied());
-        let sender = rng.next_u64() ^ position.0 ^ settings.me.0.rotate_right(8);
-        let zab = Zab::start(protocol, history, rng, now);
-        let logged = zab.pending_members().unwrap_or(zab.members());
-        let mut node = Node {
-            routes: Routes::new(settings.me, &listed, &[], &[logged]),
-            dials: Dials::default(),
-            settings,
-            last_batch: Some(now),
-            now,
-            zab,
-            role: Role::Looking,
-            store,
-            links,
-            hinted_voters: None,
-            state,
-            complete_at: None,
-            backlog: Backlog::default(),
-            loader,
-            requests: Requests::new(sender),
-            term: Term::default(),
-            wall_clock: None,
-            shutdown: None,
-            restart_by: None,
-            batch_end: OwedInput::default(),
-            has_reported_disk_done: false,
-            work: VecDeque::new(),
-            outputs: findings.map(Output::Notice).collect(),
-            is_stopped: false,
-        };
-        node.update_routes();
-        node.drain_zab();
-        node.step(now, Input::BatchEnd);
-        node.judge_recovered_state(logs_commands);
-        Ok(node)
-    }
-
     /// Handles one input. `now` is the time on a monotonic clock.
     ///
     /// # Panics

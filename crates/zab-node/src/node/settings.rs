@@ -32,7 +32,7 @@ pub struct Settings {
     /// address on every node. If no address here is in the log, the cluster is a copy or has moved
     /// as a whole, and these addresses replace the log's.
     pub members: BTreeMap<ServerId, MemberAddress>,
-    /// Random bytes, drawn anew for each start. They vary the timers, and identify the process, its
+    /// Random bytes, fresh for each start. They vary the timers, and identify the process, its
     /// data and a new cluster. Clusters or copies with equal seeds cannot tell each other apart.
     pub seed: [u8; 32],
     /// Lets a majority of nodes with this setting bootstrap a new cluster; otherwise all members
