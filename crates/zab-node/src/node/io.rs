@@ -129,13 +129,13 @@ pub enum Input<'a, C> {
     /// The caller has given up on a request. Ignored if it is unknown or answered. The request
     /// still gets exactly one answer:
     ///
-    /// - A read, or a command that has not left this node, fails at once with
-    ///   [`RequestError::Cancelled`], and never takes effect. A command leaves, also to the node's
-    ///   own log, as soon as there is a leader and an input other than `Submit`, `SubmitOnce` or
-    ///   `Cancel`.
+    /// - A command that has not left this node fails at once with [`RequestError::Cancelled`], and
+    ///   never takes effect. A command leaves, also to the node's own log, as soon as there is a
+    ///   leader and an input other than `Submit`, `SubmitOnce` or `Cancel`.
     /// - A command that has left, or a membership change, is never sent again, but **may still take
     ///   effect**. It gets its usual answer, or [`RequestError::OutcomeUnknown`] once the node
     ///   loses its leader or would have to send it again. Without a leader, that is at once.
+    /// - A read gets its usual answer.
     ///
     /// Other commands keep their order, and are still applied exactly once. But if the node catches
     /// up from a snapshot, those submitted before a cancelled one that had left may fail with

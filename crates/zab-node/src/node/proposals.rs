@@ -206,10 +206,7 @@ impl<M: StateMachine> Node<M> {
         }
         // This node has decoded its own commands when they were submitted.
         let is_checked = from == self.settings.me && encoding == Encoding::Tokens;
-        // A lenient decoder could make a command of the placeholder for a cancelled one.
-        let is_placeholder = encoding == Encoding::Cbor && command.is_empty();
-        let is_valid =
-            is_checked || !is_placeholder && encoding.decode::<M::Command>(command).is_ok();
+        let is_valid = is_checked || encoding.decode::<M::Command>(command).is_ok();
         // An earlier leader may have logged a command with a sequence, so only the log can refuse
         // it.
         if !is_valid && sequence.is_none() {

@@ -19,6 +19,10 @@ use zab_core::SyncTag;
 use zab_core::io::Input as ZabInput;
 use zk_types::{Bytes, Instant, mutant};
 
+/// Takes the place of a command that must not be applied, so that the leader logs a refusal. It is
+/// invalid CBOR, and a command type that ignores errors still leaves the second byte unread.
+const NO_COMMAND: &[u8] = &[0xff, 0xff];
+
 /// The requests under way at this node. Tags are not reused while the process runs.
 #[derive(Default)]
 pub(super) struct Requests {
@@ -33,6 +37,10 @@ pub(super) struct Requests {
     /// them can be cancelled without a trace.
     unsent: VecDeque<Retried>,
     next_number: u64,
+    /// The numbers of the commands in `retried` below `indexed_below`. Only a cancellation extends
+    /// the index, so that other commands do not pay for it.
+    numbers: BTreeMap<RequestId, u64>,
+    indexed_below: u64,
     /// See [`Sequence::sender`].
     sender: u64,
     /// The size of all commands under way.
@@ -97,6 +105,7 @@ impl Requests {
             Some(sequence) if sequence.sender != self.sender => return None,
             Some(sequence) => {
                 let retried = self.retried.remove(&sequence.number)?;
+                self.numbers.remove(&retried.id);
                 (retried.id, retried.body.len())
             }
         };
@@ -262,10 +271,10 @@ impl<M: StateMachine> Node<M> {
             }
         );
         // Only now is the format certain. The command may be in the log already, so only the log
-        // can refuse it: the leader logs a refusal for empty CBOR.
+        // can refuse it.
         let (encoding, body) = command
             .and_then(|command| Self::in_format(self.format(), command.body.clone()))
-            .unwrap_or_else(|| (Encoding::Cbor, Vec::new().into()));
+            .unwrap_or_else(|| (Encoding::Cbor, NO_COMMAND.into()));
         self.send_to_leader(
             RETRIED_TAG,
             Proposal::Command(Some(sequence), encoding, body),
@@ -344,10 +353,30 @@ impl<M: StateMachine> Node<M> {
 
     fn fail_command(&mut self, command: &Retried, error: RequestError) {
         self.requests.bytes -= command.body.len();
+        self.requests.numbers.remove(&command.id);
         self.fail(command.id, error);
     }
 
     pub(super) fn fail(&mut self, id: RequestId, error: RequestError) {
         self.outputs.push_back(Output::Failed { id, error });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde::{Deserialize, Deserializer, Serialize};
+
+    #[test]
+    fn no_command_type_accepts_the_placeholder() {
+        #[derive(Serialize, Deserialize)]
+        struct Lenient(#[serde(deserialize_with = "or_none")] Option<u64>);
+        #[expect(clippy::unnecessary_wraps, reason = "serde calls it")]
+        fn or_none<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+            Ok(Option::deserialize(from).unwrap_or(None))
+        }
+        assert!(Encoding::Cbor.decode::<Lenient>(&[]).is_ok());
+        assert!(Encoding::Cbor.decode::<Lenient>(NO_COMMAND).is_err());
+        assert!(Encoding::Cbor.decode::<()>(NO_COMMAND).is_err());
     }
 }

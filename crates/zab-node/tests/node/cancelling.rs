@@ -99,17 +99,41 @@ fn what_has_left_takes_room_until_its_true_outcome_is_known() {
 }
 
 #[test]
-fn a_read_ends_at_once_and_other_ids_are_ignored() {
-    let (mut network, [_, node, _]) = Network::serving(|_| ());
+fn a_read_keeps_its_room_and_other_ids_are_ignored() {
+    let (mut network, [_, node, _]) = Network::serving(|it| it.requests_max = 1);
     network.submit_once(node, 1);
     network.run_for(10);
-    for id in [RequestId(2), RequestId(3)] {
-        network.give(node, Input::Read { id });
-    }
+    network.give(node, Input::Read { id: RequestId(2) });
     for id in [1, 2, 2, 7] {
         network.cancel(node, id);
     }
+    network.give(node, Input::Read { id: RequestId(3) });
     network.run_for(10);
     let answers: Vec<_> = network.answers.into_values().collect();
-    assert_eq!(answers, [Ok(()), Err(Cancelled), Ok(())]);
+    assert_eq!(answers, [Ok(()), Ok(()), Err(Busy)]);
+}
+
+#[test]
+fn the_id_of_an_answered_command_may_be_used_again() {
+    let (mut network, [_, node, _]) = Network::serving(|_| ());
+    network.submit_once(node, 1);
+    network.submit_once(node, 2);
+    network.cancel(node, 1);
+    network.run_for(10);
+    for id in [2, 1] {
+        network.answers.clear();
+        network.cancel(node, id);
+        let (request, command) = (RequestId(id), 3);
+        network.give(
+            node,
+            Input::Submit {
+                id: request,
+                command,
+            },
+        );
+        network.cancel(node, id);
+        network.run_for(10);
+        assert_eq!(network.answers[&id], Err(Cancelled));
+    }
+    assert_eq!(network.state(node), [2]);
 }

@@ -1,28 +1,46 @@
 //! Stops the requests whose callers have given up. See [`crate::Input::Cancel`].
 
-use super::{Pending, remove};
+use super::{Pending, Requests};
 use crate::node::entry::Sequence;
 use crate::node::proposals::{Proposal, Submission};
 use crate::node::{Node, RequestError, RequestId, StateMachine, Work};
 use alloc::vec::Vec;
 use zk_types::mutant;
 
+impl Requests {
+    /// A search would take quadratic time when all callers time out at once, and stop the heartbeats.
+    fn number_of(&mut self, id: RequestId) -> Option<u64> {
+        let new = self.retried.range(self.indexed_below..);
+        self.numbers
+            .extend(new.map(|(number, it)| (it.id, *number)));
+        self.indexed_below = self.next_number;
+        self.numbers.get(&id).copied()
+    }
+}
+
 impl<M: StateMachine> Node<M> {
+    /// A read has no effect to prevent. It keeps its room until the leader has answered, or else
+    /// callers that time out and try again could pile up any amount of reads there.
     pub(in crate::node) fn cancel(&mut self, id: RequestId) {
+        if let Some(number) = self.requests.number_of(id) {
+            return self.cancel_retried(number);
+        }
         let requests = &mut self.requests;
+        // Only the latest proposals can still be in `work`.
+        let mut latest = requests
+            .forwarded
+            .iter()
+            .enumerate()
+            .rev()
+            .take(self.work.len());
         if let Some(index) = requests.unsent.iter().position(|it| it.id == id) {
             let command = requests.unsent.remove(index).expect("it was just found");
             self.fail_command(&command, RequestError::Cancelled);
-        } else if let Some((&number, _)) = requests.retried.iter().find(|(_, it)| it.id == id) {
-            self.cancel_retried(number);
-        } else if let Some((&tag, _)) = requests.reads.iter().find(|(_, it)| **it == id) {
-            requests.reads.remove(&tag);
-            self.fail(id, RequestError::Cancelled);
-        } else if let Some(&(tag, _)) = requests.forwarded.iter().find(|(_, it)| it.id == id)
+        } else if let Some((index, &(tag, _))) = latest.find(|(_, (_, it))| it.id == id)
             && self.take_back(|submission| submission.tag == tag)
         {
-            let Pending { bytes, .. } =
-                remove(&mut self.requests.forwarded, tag).expect("it waits");
+            let (_, Pending { bytes, .. }) =
+                self.requests.forwarded.remove(index).expect("it waits");
             self.requests.bytes -= bytes;
             self.fail(id, RequestError::Cancelled);
         }
@@ -61,6 +79,7 @@ impl<M: StateMachine> Node<M> {
         let later = requests.retried.split_off(&gap).into_values();
         requests.retried.extend((gap..).zip(later));
         requests.next_number -= 1;
+        requests.indexed_below = gap;
         for work in &mut self.work {
             if let Work::Propose(submission) = work
                 && submission.from == self.settings.me
