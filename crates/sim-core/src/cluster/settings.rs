@@ -35,14 +35,27 @@ pub(super) fn scale_down(settings: &mut Settings, rng: &mut Rng) {
 pub(super) fn customise(settings: &mut Settings, change: impl FnOnce(&mut Settings)) {
     let defaults = Settings::new(settings.me, [], settings.seed);
     let (peer, catch_up) = (settings.peer_timeout, settings.catch_up_timeout);
+    // No test sets these values, so they show what it has left alone.
+    let mark = Duration::from_nanos(1);
+    (settings.peer_timeout, settings.catch_up_timeout) = (peer + mark, catch_up + mark);
     change(settings);
-    let has_room =
-        settings.catch_up_timeout == catch_up || settings.catch_up_timeout >= defaults.peer_timeout;
-    if settings.peer_timeout == peer && settings.failover_timeout >= Some(peer) && has_room {
-        settings.peer_timeout = defaults.peer_timeout;
+    let keeps_catch_up = settings.catch_up_timeout == catch_up + mark;
+    if settings.peer_timeout == peer + mark {
+        let has_room = keeps_catch_up || settings.catch_up_timeout >= defaults.peer_timeout;
+        let must_grow = settings.failover_timeout >= Some(peer) && has_room;
+        settings.peer_timeout = if must_grow {
+            defaults.peer_timeout
+        } else {
+            peer
+        };
     }
-    if settings.catch_up_timeout == catch_up && settings.peer_timeout > peer {
-        settings.catch_up_timeout = defaults.catch_up_timeout;
+    if keeps_catch_up {
+        let must_grow = settings.peer_timeout > peer;
+        settings.catch_up_timeout = if must_grow {
+            defaults.catch_up_timeout
+        } else {
+            catch_up
+        };
     }
     if settings.command_bytes_max <= COMMAND_BYTES_MAX {
         settings.command_bytes_max =

@@ -54,6 +54,20 @@ fn a_failover_timeout_that_suits_the_defaults_takes_effect() {
 }
 
 #[test]
+fn a_timeout_that_the_test_sets_stays_even_if_the_seed_had_that_value() {
+    for seed in 0..3 {
+        let cluster = build(seed, |it| {
+            (it.peer_timeout, it.catch_up_timeout) = (ms(500), ms(1_000));
+        });
+        assert_eq!(cluster.hosts[0].settings.catch_up_timeout, ms(1_000));
+        let cluster = build(seed, |it| {
+            (it.peer_timeout, it.failover_timeout) = (ms(300), Some(ms(400)));
+        });
+        assert_eq!(cluster.hosts[0].settings.peer_timeout, ms(300));
+    }
+}
+
+#[test]
 fn a_command_of_the_largest_size_fits_beside_the_number_of_its_request() {
     // `Buy` takes no bytes.
     let mut cluster = build(1, |it| it.command_bytes_max = 0);
