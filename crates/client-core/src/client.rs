@@ -105,7 +105,7 @@ impl Client {
             replay: Replay::default(),
             known_to,
             last_received: None,
-            may_own_nodes: config.session.is_some(),
+            may_own_nodes: false,
             lease: SessionLease::default(),
         };
         let client = Client {

@@ -64,6 +64,9 @@ impl Client {
         self.session.timeout = Duration::from_millis(timeout_ms);
         self.session.id = response.session;
         self.session.password = response.password.to_vec();
+        // Not before the handshake. Otherwise a client that the program has given up opening would
+        // keep dialling, and close the saved session after another client has resumed it.
+        self.session.may_own_nodes |= self.config.session.is_some();
         self.session.lease.on_connection();
         if state == ConnectionState::Connected {
             self.session.known_to = KnownTo::Quorum;

@@ -68,3 +68,25 @@ fn closing_takes_at_most_one_timeout_without_a_server() {
         assert_eq!(harness.now, Instant::ZERO + TIMEOUT);
     }
 }
+
+#[test]
+fn a_saved_session_is_closed_only_once_it_has_been_resumed() {
+    let saved = || ClientConfig {
+        session: Some(SavedSession {
+            id: Harness::connected(config()).client.session_id(),
+            password: alloc::vec![1, 2],
+        }),
+        ..config()
+    };
+    let mut harness = Harness::new(saved());
+    harness.connect();
+    harness.step(Input::Close);
+    assert_eq!(harness.client.state(), ConnectionState::Over(End::Closed));
+
+    let mut harness = Harness::connected(saved());
+    harness.step(Input::Closed);
+    harness.step(Input::Close);
+    harness.connect();
+    let sent = sent(&harness.accept());
+    assert_eq!(sent[0].request(), Request::Write(Op::CloseSession));
+}
