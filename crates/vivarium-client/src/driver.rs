@@ -161,7 +161,7 @@ impl Driver {
     /// Readers on this thread get their turn before the next batch of events. One that passes them
     /// on through tokio's channels needs many turns for a burst, and gets them for a moment.
     async fn yield_to_readers(&mut self, fed: usize) {
-        let (mut slice, mut before) = (Slice::default(), usize::MAX);
+        let (mut slice, mut before, mut idle) = (Slice::default(), usize::MAX, 0);
         loop {
             self.runtime.yield_now().await;
             if fed < BURST_MIN {
@@ -169,7 +169,9 @@ impl Driver {
             }
             let feeds = (self.listeners.values()).chain(self.events.iter().map(|(_, feed)| feed));
             let unread: usize = feeds.map(Feed::unread).sum();
-            if unread == 0 || unread >= mem::replace(&mut before, unread) || slice.is_used_up() {
+            let has_read = unread < mem::replace(&mut before, unread);
+            idle = if has_read { 0 } else { idle + 1 };
+            if unread == 0 || idle == self.runtime.yields_per_round() || slice.is_used_up() {
                 return;
             }
         }

@@ -85,6 +85,8 @@ async fn odd_instances_are_read_and_unreadable_ones_hide_nothing() {
     assert!(matches!(&texts[..], [it] if it.id == "a" && it.service_type == "DYNAMIC"));
     let wrong_type = services.instances::<bool>("s").await;
     assert!(matches!(wrong_type, Err(ValueError::Json { .. })));
+    let wrong_type = services.instances_but::<bool>("s", &[]).await;
+    assert!(matches!(wrong_type, Err(ValueError::Json { .. })));
 }
 
 #[tokio::test]

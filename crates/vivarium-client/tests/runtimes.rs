@@ -1,11 +1,15 @@
 //! A session that is used from other threads and runtimes than its own.
 
+use futures::StreamExt;
 use std::cell::OnceCell;
 use std::sync::mpsc;
 use std::thread;
+use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use vivarium_client::recipes::Lock;
-use vivarium_client::{BlockingClient, Client, ConnectSettings, ConnectionState, End};
+use vivarium_client::{
+    Acl, AddWatchMode, BlockingClient, Client, ConnectSettings, ConnectionState, End,
+};
 use vivarium_server::Ensemble;
 
 fn runtime() -> Runtime {
@@ -59,5 +63,46 @@ fn a_blocking_client_closes_its_session_wherever_it_is_dropped() {
         let taken = zk.wait(lock.acquire_within(zk.session().timeout / 2));
         let _guard = taken.unwrap().expect("the last session was closed");
         thread::spawn(move || place(zk)).join().unwrap();
+    }
+}
+
+#[test]
+fn a_reader_that_blocks_its_worker_does_not_stop_the_session() {
+    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let servers = ensemble.connect_string();
+    let runtime = Builder::new_multi_thread()
+        .worker_threads(2)
+        .enable_all()
+        .build()
+        .unwrap();
+    let (writer, client) = (
+        open(&servers),
+        Client::open(&servers, ConnectSettings::default()),
+    );
+    let client = runtime.block_on(client).unwrap();
+    writer
+        .wait(writer.ensure_path("/other", &Acl::open()))
+        .unwrap();
+    let [mut watch, mut other] = ["/", "/other"].map(|path| {
+        runtime
+            .block_on(client.add_watch(path, AddWatchMode::Persistent))
+            .unwrap()
+    });
+    let ((blocks, is_blocking), (goes_on, has_gone_on)) = (mpsc::channel(), mpsc::channel());
+    runtime.spawn(async move {
+        while watch.next().await.is_some() {
+            blocks.send(()).unwrap();
+            has_gone_on
+                .recv_timeout(Duration::from_secs(30))
+                .expect("the session goes on");
+        }
+    });
+    for _ in 0..20 {
+        writer.wait(writer.set_data("/", b"", None)).unwrap();
+        is_blocking.recv().unwrap();
+        // A request of `client` would wake its driver from outside.
+        writer.wait(writer.set_data("/other", b"", None)).unwrap();
+        runtime.block_on(other.next()).unwrap();
+        goes_on.send(()).unwrap();
     }
 }

@@ -89,17 +89,14 @@ impl Discovery {
         service: &str,
     ) -> Result<Vec<Instance<P>>, ValueError> {
         let cache = self.watch_service(service).await?;
-        match instances(&cache, &child(&self.path, service)) {
-            (instances, Some(mismatch)) if instances.is_empty() => Err(mismatch),
-            (instances, _) => Ok(instances),
-        }
+        instances(&cache, &child(&self.path, service))
     }
 
     /// Waits until a service's instances differ from `known`, and returns them. Those that cannot
     /// be read are left out.
     ///
     /// # Errors
-    /// As [`CachedTree::open`].
+    /// As [`Discovery::instances`].
     pub async fn instances_but<P: DeserializeOwned + PartialEq>(
         &self,
         service: &str,
@@ -107,7 +104,7 @@ impl Discovery {
     ) -> Result<Vec<Instance<P>>, ValueError> {
         let mut cache = self.watch_service(service).await?;
         loop {
-            let (instances, _) = instances(&cache, &child(&self.path, service));
+            let instances = instances(&cache, &child(&self.path, service))?;
             if instances != known {
                 return Ok(instances);
             }
@@ -159,7 +156,7 @@ impl Discovery {
 fn instances<P: DeserializeOwned>(
     cache: &CachedTree,
     service: &str,
-) -> (Vec<Instance<P>>, Option<ValueError>) {
+) -> Result<Vec<Instance<P>>, ValueError> {
     let (mut instances, mut mismatch) = (Vec::new(), None);
     for (path, node) in cache.nodes() {
         // Every field has a default, so any object would pass for an instance.
@@ -172,7 +169,10 @@ fn instances<P: DeserializeOwned>(
             }
         }
     }
-    (instances, mismatch)
+    match mismatch {
+        Some(mismatch) if instances.is_empty() => Err(mismatch),
+        _ => Ok(instances),
+    }
 }
 
 fn to_json<P: Serialize>(path: &str, instance: &Instance<P>) -> Result<Vec<u8>, ValueError> {

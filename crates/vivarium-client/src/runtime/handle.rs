@@ -11,6 +11,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use tokio::runtime::RuntimeFlavor;
 use tokio::task::unconstrained;
 
 thread_local! {
@@ -24,6 +25,11 @@ pub(crate) fn checkpoint() {
         let scoped = current.borrow().as_ref().filter(|it| !it.is_tokio).cloned();
         scoped.map(|runtime| runtime.now())
     });
+}
+
+fn has_workers() -> bool {
+    let current = tokio::runtime::Handle::try_current();
+    current.is_ok_and(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread)
 }
 
 #[derive(Clone)]
@@ -76,13 +82,24 @@ impl Handle {
         }
     }
 
-    /// Lets the other tasks run. On tokio, a task that wakes itself would overtake those that have
-    /// used up their budget.
+    /// Lets the other tasks run. On tokio, a task that wakes itself overtakes those that have used
+    /// up their budget. It must still do so among several workers, because only then can another
+    /// worker take it over from a task that blocks.
     pub(crate) async fn yield_now(&self) {
-        if self.is_tokio {
+        if self.is_tokio && !has_workers() {
             tokio::task::yield_now().await;
         } else {
             super::yield_now().await;
+        }
+    }
+
+    /// After this many calls of [`Handle::yield_now`], every task that was ready has had a turn.
+    pub(crate) fn yields_per_round(&self) -> u32 {
+        // Tokio wakes the tasks that have used up their budget every 61 turns.
+        if self.is_tokio && has_workers() {
+            64
+        } else {
+            1
         }
     }
 
