@@ -8,6 +8,7 @@ mod constraints;
 mod decrypt;
 mod error;
 mod expiry;
+mod files;
 #[doc(hidden)]
 pub mod fuzzing;
 mod hosts;

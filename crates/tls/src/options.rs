@@ -2,7 +2,7 @@
 
 use crate::expiry::Expiry;
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The settings of a port or a client: certificate, trust and checks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,7 +133,12 @@ impl Store {
 /// Shows no password.
 impl fmt::Debug for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Store { path, kind, .. } = self;
+        let Store {
+            path,
+            key_path: _,
+            kind,
+            password: _,
+        } = self;
         write!(f, "Store({}, {kind:?})", path.display())
     }
 }
@@ -286,27 +291,6 @@ const UNSUPPORTED_SETTINGS: &[(&str, &str)] = &[
         "Java classes cannot be loaded; set keyStore.location and trustStore.location",
     ),
 ];
-
-/// Reads a password file without the line end.
-pub(crate) fn read_password(path: &Path) -> std::io::Result<String> {
-    let no_text = |_| std::io::Error::new(std::io::ErrorKind::InvalidData, "it is not a text file");
-    let text = String::from_utf8(as_utf8(std::fs::read(path)?)).map_err(no_text)?;
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
-}
-
-/// Strips a byte-order mark and converts UTF-16 to UTF-8. No binary store begins with such a mark.
-pub(crate) fn as_utf8(bytes: Vec<u8>) -> Vec<u8> {
-    let units = |text: &[u8], unit: fn([u8; 2]) -> u16| {
-        let pairs = text.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        String::from_utf16_lossy(&pairs.collect::<Vec<_>>()).into_bytes()
-    };
-    match &bytes[..] {
-        [0xef, 0xbb, 0xbf, text @ ..] => text.to_vec(),
-        [0xff, 0xfe, text @ ..] => units(text, u16::from_le_bytes),
-        [0xfe, 0xff, text @ ..] => units(text, u16::from_be_bytes),
-        _ => bytes,
-    }
-}
 
 #[cfg(test)]
 mod tests {

@@ -7,7 +7,7 @@
 
 use crate::asn1::{DerReader, GENERALIZED_TIME, INTEGER, SEQUENCE, UTC_TIME};
 use crate::certificate::{Certificate, DIRECTORY, extensions};
-use crate::options::as_utf8;
+use crate::files::as_utf8;
 use crate::pem;
 use crate::subject::canonical;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,11 +3,11 @@
 use crate::asn1::DerReader;
 use crate::certificate::Certificate;
 use crate::error::TlsError;
-use crate::options::{Password, Store, StoreKind, as_utf8, read_password};
+use crate::files::{self, STORE_MIB_MAX, as_utf8, read_password};
+use crate::options::{Password, Store, StoreKind};
 use crate::subject::canonical;
 use crate::{decrypt, jks, pem, pkcs12};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs1KeyDer, PrivateSec1KeyDer};
-use std::fs;
 use std::path::Path;
 
 /// A private key with its certificate chain, leaf first.
@@ -38,7 +38,8 @@ impl StoreContents {
         };
         let mut bytes = Vec::new();
         for path in store.key_path.iter().chain([&store.path]) {
-            bytes.extend(as_utf8(fs::read(path).map_err(unreadable(path))?));
+            let file = files::read(path, STORE_MIB_MAX).map_err(unreadable(path))?;
+            bytes.extend(as_utf8(file));
         }
         Ok(StoreContents {
             kind: store.kind(),

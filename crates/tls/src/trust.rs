@@ -3,6 +3,7 @@
 
 use crate::certificate::{Certificate, Purpose};
 use crate::error::TlsError;
+use crate::files::{self, REVOCATIONS_MIB_MAX};
 use crate::hosts::{Resolver, matches_host};
 use crate::names::HostNames;
 use crate::options::{ClientAuth, TlsOptions};
@@ -54,7 +55,7 @@ impl PeerVerifier {
         };
         let revoked = match &options.revocation_lists {
             Some(path) => {
-                let file = std::fs::read(path).map_err(unreadable(path))?;
+                let file = files::read(path, REVOCATIONS_MIB_MAX).map_err(unreadable(path))?;
                 Revoked::parse(file).map_err(unusable(path))?
             }
             None => Revoked::default(),

@@ -2,12 +2,11 @@
 
 use crate::tls_flags::TlsFlags;
 use std::env;
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 use vivarium_client::tls::TlsOptions;
 use vivarium_client::{Auth, ConnectSettings, ReadOnlyServers, Tls};
-use zoo_cfg::{Property, decode, parse_properties, read_password};
+use zoo_cfg::{Property, decode, parse_properties, read_file, read_password};
 use zoo_cfg::{client_login, lacks_section};
 
 /// How a command connects to an ensemble.
@@ -186,6 +185,7 @@ fn last_value<'a>(properties: &'a [(String, String)], wanted: &str) -> Option<&'
 }
 
 fn read(file: &str) -> Result<String, String> {
-    let bytes = fs::read(file).map_err(|error| format!("{file} cannot be read: {error}"))?;
+    let bytes =
+        read_file(file.as_ref()).map_err(|error| format!("{file} cannot be read: {error}"))?;
     decode(&bytes).ok_or_else(|| format!("{file} is not UTF-8 text; save it as UTF-8"))
 }

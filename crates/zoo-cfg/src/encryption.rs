@@ -162,23 +162,43 @@ impl EncryptionSettings {
     ///
     /// # Errors
     /// When a store cannot be used, or the address is not known.
+    #[deny(
+        unused_variables,
+        reason = "a setting that is parsed must be passed on"
+    )]
     pub fn load<E: From<tls::TlsError>>(
         &self,
         resolve: impl Fn(Option<&str>, u16) -> Result<SocketAddr, E>,
     ) -> Result<Encryption, E> {
+        let EncryptionSettings {
+            clients,
+            peers,
+            // These are settings of the replica.
+            certificates: _,
+        } = self;
         let mut encryption = Encryption::default();
-        if let Some(clients) = &self.clients {
-            let mut loaded = ClientEncryption::new(clients.options.clone())?;
-            loaded.client_port = clients.client_port;
-            if let Some((host, port)) = &clients.secure_port {
+        if let Some(ClientTls {
+            options,
+            client_port,
+            secure_port,
+        }) = clients
+        {
+            let mut loaded = ClientEncryption::new(options.clone())?;
+            loaded.client_port = *client_port;
+            if let Some((host, port)) = secure_port {
                 loaded.secure_port = Some(resolve(host.as_deref(), *port)?);
             }
             encryption.clients = Some(loaded);
         }
-        if let Some(peers) = &self.peers {
-            let mut loaded = PeerEncryption::new(peers.options.clone())?;
-            loaded.dials = peers.dials;
-            loaded.accepts = peers.accepts;
+        if let Some(PeerTls {
+            options,
+            dials,
+            accepts,
+        }) = peers
+        {
+            let mut loaded = PeerEncryption::new(options.clone())?;
+            loaded.dials = *dials;
+            loaded.accepts = *accepts;
             encryption.peers = Some(loaded);
         }
         Ok(encryption)

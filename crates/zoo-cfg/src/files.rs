@@ -8,16 +8,26 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-const FILE_MIB_MAX: u64 = 1;
+pub(crate) const CONFIG_MIB_MAX: u64 = 1;
 
-/// Reads a whole file of settings. The limit keeps a wrong name, such as that of a log or a device,
-/// from filling the memory.
-pub(crate) fn read_file(path: &Path) -> io::Result<Vec<u8>> {
-    let (bytes_max, mut bytes) = (FILE_MIB_MAX << 20, Vec::new());
+/// A list of users grows with the deployment.
+const FILE_MIB_MAX: u64 = 32;
+
+/// Reads a whole file of settings or secrets.
+///
+/// # Errors
+/// If the file cannot be read, or is larger than 32 MiB.
+pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+    read_at_most(path, FILE_MIB_MAX)
+}
+
+/// The limit keeps a wrong name, such as that of a log or a device, from filling the memory.
+pub(crate) fn read_at_most(path: &Path, mib_max: u64) -> io::Result<Vec<u8>> {
+    let (bytes_max, mut bytes) = (mib_max << 20, Vec::new());
     let mut file = File::open(path)?.take(bytes_max + 1);
     if file.read_to_end(&mut bytes)? as u64 > bytes_max {
         let why = format!(
-            "it is larger than {FILE_MIB_MAX} MiB, the limit for a file of settings; check that it is the right file"
+            "it is larger than {mib_max} MiB, the limit for such a file; check that it is the right file"
         );
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
     }

@@ -45,7 +45,7 @@ pub use client_login::{client_login, lacks_section};
 #[doc(hidden)]
 pub use compat::DynamicConfig;
 pub use encryption::{ClientTls, EncryptionSettings, PeerTls, PortTls};
-pub use files::read_password;
+pub use files::{read_file, read_password};
 pub use kerberos::KerberosSettings;
 pub use keys::{Class, KEYS, Key, KeyGroup, Origin, Reads, TOPICS, Topic, find_key};
 pub use metrics_port::MetricsPort;

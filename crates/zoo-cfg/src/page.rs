@@ -35,7 +35,7 @@ Use the same file on every server, write each server's ID (0 or higher) to `myid
 - An unknown key is ignored with a warning that suggests the closest match.
 - The server refuses to start rather than ignore a security setting: one that is misspelt, one that is set where it is not
   read (such as `-Dzookeeper.sslQuorum=true`), or a switch that is neither true nor false.
-- The file may have at most 1 MiB. So may `myid`, the dynamic config file, and the files of JAAS, users and session secrets.
+- The file may have at most 1 MiB and 5,000 different keys. The files that it names, and `myid`, may have 32 MiB, and revocation lists 256 MiB.
 
 ";
 

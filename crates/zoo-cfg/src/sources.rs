@@ -1,7 +1,7 @@
 //! Where settings come from: the command line, the environment, and the files of the machine.
 
 use crate::failover::failover_timeout;
-use crate::files::read_file;
+use crate::files::{CONFIG_MIB_MAX, read_at_most, read_file};
 use crate::library;
 use crate::linearizable::linearizable_reads;
 use crate::listed_secure_port::adopt_listed_secure_port;
@@ -298,25 +298,31 @@ fn properties(arguments: &[String]) -> Result<(String, Vec<Property>), LoadError
         return Ok(("the arguments".to_owned(), properties.collect()));
     }
     let path = PathBuf::from(arguments.first().expect("clap wants at least one"));
-    let bytes = read_file(&path).map_err(|source| LoadError::Unreadable(path.clone(), source))?;
+    let bytes = read_at_most(&path, CONFIG_MIB_MAX)
+        .map_err(|source| LoadError::Unreadable(path.clone(), source))?;
     let properties =
         parse_properties(&bytes).map_err(|source| LoadError::Properties(path.clone(), source))?;
     let name = path.display().to_string();
-    if properties.len() > CHECKED_LINES_MAX
-        && !properties.iter().any(|it| trim(&it.key) == "dataDir")
-    {
-        let why = format!(
-            "none of its {} lines sets dataDir; check that this is the config file",
-            properties.len()
-        );
-        return Err(LoadError::Config(name, ConfigError::Rule(why)));
+    match why_no_config(&properties) {
+        Some(why) => {
+            let why = format!("{why}; check that this is the config file");
+            Err(LoadError::Config(name, ConfigError::Rule(why)))
+        }
+        None => Ok((name, properties)),
     }
-    Ok((name, properties))
 }
 
-/// A longer file without `dataDir` is refused at once. Looking for a misspelt key in each line of
-/// some other file would take minutes.
-const CHECKED_LINES_MAX: usize = 200;
+/// Recognises some other file at once. Looking for a misspelt key in each line would take minutes.
+fn why_no_config(properties: &[Property]) -> Option<String> {
+    const LINES_MAX_WITHOUT_DATA_DIR: usize = 200;
+    const KEYS_MAX: usize = 5_000;
+    let keys: BTreeSet<&str> = properties.iter().map(|it| trim(&it.key)).collect();
+    let lines = properties.len();
+    if lines > LINES_MAX_WITHOUT_DATA_DIR && !keys.contains("dataDir") {
+        return Some(format!("none of its {lines} lines sets dataDir"));
+    }
+    (keys.len() > KEYS_MAX).then(|| format!("it has more than {KEYS_MAX} different keys"))
+}
 
 /// The `-D` arguments of the environment, and then of the command line: the last value counts.
 fn defines(given: &[String]) -> Result<(Vec<Define>, Vec<Warning>), LoadError> {
@@ -502,9 +508,12 @@ mod tests {
         let basic = "dataDir=/d\nclientPort=0\n";
         let padded = |length: usize| format!("{basic}{}", "#".repeat(length - basic.len()));
         assert!(load_text(&padded(1 << 20), "").is_ok());
-        let large = padded((1 << 20) + 1);
+        let error = load_text(&padded((1 << 20) + 1), "").unwrap_err();
+        assert!(error.contains("larger than 1 MiB"), "{error}");
+        let users = format!("bob:pw\n{}", "#".repeat(2 << 20));
+        assert!(load_text(&format!("{basic}sasl.usersFile=FILE"), &users).is_ok());
+        let large = "#".repeat((32 << 20) + 1);
         for config in [
-            large.as_str(),
             "dynamicConfigFile=FILE",
             "java.security.auth.login.config=FILE",
             "sasl.usersFile=FILE",
@@ -512,18 +521,25 @@ mod tests {
             "dataDir=HOME\ninitLimit=5\nsyncLimit=5\nserver.1=a:1:2\nserver.2=b:1:2",
         ] {
             let error = load_text(&format!("{basic}{config}"), &large).unwrap_err();
-            assert!(error.contains("larger than 1 MiB"), "{error}");
+            assert!(error.contains("larger than 32 MiB"), "{error}");
         }
     }
 
     #[test]
-    fn a_long_file_is_refused_unchecked_only_if_it_lacks_a_data_directory() {
+    fn a_long_file_is_refused_unchecked_if_it_lacks_a_data_directory() {
         let lines = "/app/items/item\n".repeat(300);
         let error = load_text(&lines, "").unwrap_err();
         assert!(error.contains("none of its 300 lines"), "{error}");
         assert!(load_text(&format!("{lines}dataDir=/d\nclientPort=0"), "").is_ok());
         let error = load_text("datadir=/d\nclientPort=0", "").unwrap_err();
         assert!(error.contains("did you mean `dataDir`"), "{error}");
+    }
+
+    #[test]
+    fn a_file_with_thousands_of_keys_is_refused_unchecked() {
+        let keys: Vec<String> = (0..5_000).map(|at| format!("key{at}=1")).collect();
+        let error = load_text(&format!("dataDir=/d\n{}", keys.join("\n")), "").unwrap_err();
+        assert!(error.contains("more than 5000 different keys"), "{error}");
     }
 
     #[test]

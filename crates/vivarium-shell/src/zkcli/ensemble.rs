@@ -5,10 +5,9 @@ use crate::zkcli::commands::Call;
 use crate::zkcli::failure::Failure;
 use crate::zkcli::watches::keep_watch;
 use serde_json::json;
-use std::fs;
 use vivarium_client::{Client, Node};
 use zk_types::{Membership, is_wildcard_host};
-use zoo_cfg::{parse_properties, syntax_hint};
+use zoo_cfg::{parse_properties, read_file, syntax_hint};
 
 pub(crate) async fn config(client: &Client, call: &Call) -> Result<Answer, Failure> {
     let Node { data, stat } = if call.has("w") {
@@ -60,7 +59,7 @@ pub(crate) async fn reconfig(client: &Client, call: &Call) -> Result<Answer, Fai
 
 /// The entries of a members file, separated by commas.
 fn members_file(path: &str) -> Result<String, Failure> {
-    let bytes = fs::read(path).map_err(|error| format!("cannot be read: {error}"));
+    let bytes = read_file(path.as_ref()).map_err(|error| format!("cannot be read: {error}"));
     let members = bytes.and_then(|bytes| members_of(&bytes));
     members.map_err(|why| Failure::Sentence(format!("{path}: {why}")))
 }
