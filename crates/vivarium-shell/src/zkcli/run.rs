@@ -172,8 +172,13 @@ async fn add_auth(client: &Client, call: &Call) -> Result<Answer, Failure> {
         .add_auth(call.argument(0), call.argument(1).as_bytes())
         .await;
     // Rejected credentials end the session, which only the next request reveals.
-    client.who_am_i().await?;
-    Ok(Answer::done())
+    match client.who_am_i().await {
+        Ok(_) => Ok(Answer::done()),
+        Err(error) if error.code().is_none() => Err(Failure::Sentence(
+            "addauth: the connection has ended, probably because the server rejected the credentials or their scheme".to_owned(),
+        )),
+        Err(error) => Err(error.into()),
+    }
 }
 
 async fn who_am_i(client: &Client) -> Result<Answer, Failure> {

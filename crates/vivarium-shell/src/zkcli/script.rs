@@ -10,6 +10,8 @@ pub(super) struct Script<R> {
     /// The number of the last line that was read.
     number: usize,
     follows_return: bool,
+    /// Whether a line has ended with LF or CRLF. From then on, a CR without an LF is data.
+    has_line_feeds: bool,
 }
 
 /// A line without its line end.
@@ -45,6 +47,7 @@ impl<R: BufRead> Script<R> {
             encoding,
             number: 0,
             follows_return: false,
+            has_line_feeds: false,
         })
     }
 
@@ -83,12 +86,21 @@ impl<R: BufRead> Script<R> {
             let start = line.len() - width;
             let unit = self.encoding.unit(&line[start..]);
             let follows_return = mem::replace(&mut self.follows_return, unit == RETURN);
-            if unit == LINE_FEED && follows_return {
+            self.has_line_feeds |= unit == LINE_FEED;
+            if unit == LINE_FEED && follows_return && start == 0 {
+                // The CR has already ended the line.
                 line.clear();
-            } else if unit == LINE_FEED || unit == RETURN {
-                line.truncate(start);
+            } else if unit == LINE_FEED || unit == RETURN && !self.has_line_feeds {
+                line.truncate(if follows_return && start > 0 {
+                    start - width
+                } else {
+                    start
+                });
                 return Ok(Some(line));
             }
+        }
+        if self.follows_return {
+            line.truncate(line.len().saturating_sub(width));
         }
         Ok((!line.is_empty()).then_some(line))
     }
@@ -174,6 +186,18 @@ mod tests {
                         prop_assert_eq!(read(&bytes), [text(&line), text(""), text("ls /")]);
                     }
                 }
+            }
+        }
+    }
+
+    #[test]
+    fn a_carriage_return_is_data_once_a_line_feed_has_ended_a_line() {
+        for end in ["\n", "\r\n"] {
+            for bytes in encodings(&format!("ls /{end}set /a \"b\rdelete /c\"{end}ls /\r")) {
+                assert_eq!(
+                    read(&bytes),
+                    [text("ls /"), text("set /a \"b\rdelete /c\""), text("ls /")]
+                );
             }
         }
     }
