@@ -68,6 +68,9 @@ pub struct Settings {
     /// changes, with [`crate::io::Output::Listen`].
     #[serde(default)]
     pub listen: Vec<ListenAddress>,
+    /// The backlog with which the shell listens (`clientPortListenBacklog`), for `conf`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listen_backlog: Option<i32>,
     /// The port that an observer tries at servers whose quorum ports it cannot reach
     /// (`observerMasterPort`).
     #[serde(default)]
@@ -186,6 +189,7 @@ impl From<Config> for Settings {
             observer_masters: false,
             observer_snapshots_max: observer_snapshots_default(),
             listen: Vec::new(),
+            listen_backlog: None,
             observer_port: None,
             address_history: Vec::new(),
             watch_history_bytes: watch_history_default(),

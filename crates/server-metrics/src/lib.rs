@@ -68,6 +68,7 @@ pub struct Report {
     undo_since: Option<Instant>,
     availability: status::Availability,
     client_ports: ClientPorts,
+    listen_backlog: Option<i32>,
 }
 
 /// Counts of elections and synchronisations, with times in milliseconds.
@@ -107,12 +108,19 @@ impl Report {
             undo_since: None,
             availability: status::Availability::default(),
             client_ports: ClientPorts::default(),
+            listen_backlog: None,
         }
     }
 
     /// Adds what `conf` needs to report the client ports; see [`ClientPorts::new`].
     #[must_use]
-    pub fn with_client_ports(mut self, secure: Option<u16>, own: Option<&Member>) -> Self {
+    pub fn with_client_ports(
+        mut self,
+        secure: Option<u16>,
+        own: Option<&Member>,
+        backlog: Option<i32>,
+    ) -> Self {
+        self.listen_backlog = backlog;
         self.client_ports = ClientPorts::new(secure, own);
         self
     }

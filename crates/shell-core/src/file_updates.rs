@@ -43,14 +43,33 @@ impl FileJob {
 
 /// The writer of a program that has set none, and starts with the members `listed`. Only that list
 /// counts as stored, in any version. A false success would hide that the server can start a second
-/// ensemble after a lost disk.
-pub(crate) fn without_files(listed: Membership) -> FileWriter {
+/// ensemble after a lost disk. The same holds for `is_new`, if the server `has_run` before.
+pub(crate) fn without_files(listed: Membership, has_run: bool) -> FileWriter {
     Arc::new(move |update| {
         if let FileUpdate::Members { members, .. } = update
             && !members.iter().eq(listed.iter())
         {
             return Err(io::Error::other("the server has no `file_writer`"));
         }
+        if has_run && matches!(update, FileUpdate::RemoveInitialize) {
+            return Err(io::Error::other(
+                "the server has no `file_writer`, and `is_new` is still set after its first start, \
+                 so a majority that loses its disks would start an empty ensemble",
+            ));
+        }
         Ok(())
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_a_writer_a_server_is_new_only_at_its_first_start() {
+        let clear =
+            |has_run| without_files(Membership::default(), has_run)(&FileUpdate::RemoveInitialize);
+        assert!(clear(false).is_ok());
+        assert!(clear(true).unwrap_err().to_string().contains("`is_new`"));
+    }
 }

@@ -137,8 +137,13 @@ impl ServerSettings {
     /// Makes a server without a writer tell its replica that nothing stores the members.
     pub(crate) fn fill_file_writer(&mut self) {
         let members = self.listed_members();
+        // Every start as a member writes an address history.
+        let has_run = self
+            .stored_history
+            .as_ref()
+            .is_some_and(|it| !it.is_empty());
         self.file_writer
-            .get_or_insert_with(|| without_files(members));
+            .get_or_insert_with(|| without_files(members, has_run));
     }
 
     /// The members that the replica starts with.

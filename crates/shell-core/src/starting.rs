@@ -59,6 +59,7 @@ impl ServerSettings {
             more.map(|(which, address)| Port::unbound(which, address).accepting(peer_ports_accept)),
         );
         self.replica.listen = all.iter().map(Port::listen_address).collect();
+        self.replica.listen_backlog = Some(self.backlog);
         Ok(Ports {
             client_address,
             all,

@@ -317,6 +317,7 @@ fn the_reported_ports_follow_a_reconfiguration() {
             format!("clientPort={client}"),
             format!("secureClientPort={secure}"),
             format!("quorumPort={quorum}"),
+            "clientPortListenBacklog=77".to_owned(),
             format!("electionPort={election}"),
         ];
         assert_conf_has(client, &lines);

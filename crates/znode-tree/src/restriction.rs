@@ -113,7 +113,8 @@ impl fmt::Display for Restriction {
                  authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
             ),
             Restriction::X509Scheme => f.write_str(
-                "the ACL scheme `x509` is disabled; enable TLS for clients with secureClientPort",
+                "the ACL scheme `x509` is disabled; enable TLS for clients with secureClientPort, or set \
+                 authProvider.1=org.apache.zookeeper.server.auth.X509AuthenticationProvider",
             ),
             Restriction::UnknownScheme => f.write_str(
                 "the ACL has an unknown scheme; use world, auth, ip, digest, sasl or x509, because \

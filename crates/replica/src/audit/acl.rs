@@ -39,6 +39,9 @@ pub(super) fn format_acl(
             ("auth", _) => text.push_str("auth:"),
             ("digest", Some(_)) => text.extend(["digest:", digest.user_of(id)]),
             ("sasl", Some((user, _))) => text.extend(["sasl:", user, ":", HIDDEN]),
+            ("x509", Some((name, _))) if is_name(scheme, name, is_stored) => {
+                text.extend(["x509:", name, ":", HIDDEN]);
+            }
             _ if is_name(scheme, id, is_stored) => text.extend([scheme, ":", id]),
             ("world" | "ip" | "digest" | "x509", _) => text.extend([scheme, ":", HIDDEN]),
             _ => text.extend([HIDDEN, ":", HIDDEN]),
@@ -61,10 +64,7 @@ fn is_name(scheme: &str, id: &str, is_stored: bool) -> bool {
             is_stored || address.parse::<IpAddr>().is_ok() && bits.parse::<u8>().is_ok()
         }
         "sasl" => true,
-        // A subject may have colons, but `user:password` has one before any `=`.
-        "x509" => id
-            .split_once('=')
-            .is_some_and(|(attribute, _)| !attribute.contains(':')),
+        "x509" => id.contains('=') && !id.contains(':'),
         _ => false,
     }
 }

@@ -1,6 +1,7 @@
 //! Auth packets, SASL, and enforced authentication. Source: `client-protocol.md` §8.5, §8.7 and
 //! §8.8.
 
+use super::connection::TOO_MANY_IDENTITIES;
 use super::{Clients, Effect};
 use crate::api::{ConnId, Unproven};
 use crate::io::Output;
@@ -57,7 +58,7 @@ impl Clients {
                 .any(|identity| identity.scheme == "x509");
         let is_offered = scheme == Some("digest") && self.config.auth.digest.is_some();
         let reason_if_refused = match outcome {
-            Proof::Proven(_) => Some(RefusalReason::Identities),
+            Proof::Proven(_) => Some(TOO_MANY_IDENTITIES),
             Proof::Nothing if !is_offered => Some(RefusalReason::AuthScheme),
             Proof::Nothing | Proof::Ensemble(_) => None,
         };
@@ -130,7 +131,7 @@ impl Clients {
                     reply::sasl(&mut reply, xid, Zxid::ZERO, Some(&token));
                     AfterAnswer::KeepOpen
                 } else {
-                    self.report_refusal(conn, RefusalReason::Identities);
+                    self.report_refusal(conn, TOO_MANY_IDENTITIES);
                     refuse(&mut reply, ErrorCode::AuthFailed)
                 }
             }

@@ -3,6 +3,7 @@
 use super::identities::sort_as_apache;
 use super::load::Traffic;
 use crate::api::{ConnId, Reading};
+use crate::notice::RefusalReason;
 use crate::request::QueueSize;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -12,10 +13,15 @@ use zk_proto::{FrameDecoder, Xid};
 use zk_types::{Identity, Instant, SessionId, WallTime};
 
 /// The most identities on one connection. Every forwarded request carries the whole list.
-pub(crate) const IDENTITIES_MAX: usize = 64;
+const IDENTITIES_MAX: usize = 64;
 
 /// The limit on their total size.
-pub(crate) const IDENTITY_BYTES_MAX: usize = 64 << 10;
+const IDENTITY_BYTES_MAX: usize = 64 << 10;
+
+pub(super) const TOO_MANY_IDENTITIES: RefusalReason = RefusalReason::Identities {
+    count: IDENTITIES_MAX,
+    bytes: IDENTITY_BYTES_MAX,
+};
 
 /// An identity besides its scheme and id.
 const IDENTITY_OVERHEAD_BYTES: usize = 64;

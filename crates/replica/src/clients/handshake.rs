@@ -305,13 +305,19 @@ impl Clients {
         };
         let session = match request.session {
             SessionId::NONE => self.ids.next(sessions),
-            _ if may_live_elsewhere => return self.close(conn),
+            _ if may_live_elsewhere => {
+                self.report_refusal(conn, RefusalReason::SessionNeedsQuorum);
+                return self.close(conn);
+            }
             session => {
                 let password_matches = self
                     .secrets
                     .accepts(session, request.password.unwrap_or_default());
                 let is_known = is_local || readers.contains(session);
                 if !password_matches || !is_known {
+                    if !password_matches {
+                        self.report_refusal(conn, RefusalReason::SessionPassword);
+                    }
                     return self.reject_session(conn, Some(true));
                 }
                 session

@@ -3,6 +3,7 @@
 //!
 //! Source: `operations.md` §10.2.
 
+use super::connection::TOO_MANY_IDENTITIES;
 use super::{Clients, Effect};
 use crate::api::{ConnId, Unproven};
 use crate::kerberos::{KerberosAnswer, KerberosToken};
@@ -39,6 +40,7 @@ impl Clients {
             return;
         };
         let (mut reply, mut after) = (Vec::new(), AfterAnswer::KeepOpen);
+        let mut is_over_limit = false;
         let is_accepted = match answer {
             KerberosAnswer::Token(token) => {
                 connection.kerberos = Some(xid);
@@ -53,7 +55,9 @@ impl Clients {
                 // end.
                 reply::sasl(&mut reply, xid, Zxid::ZERO, None);
                 identities.is_some_and(|identities| {
-                    connection.add_identities(identities, &mut self.identity_memory)
+                    is_over_limit =
+                        !connection.add_identities(identities, &mut self.identity_memory);
+                    !is_over_limit
                 })
             }
             KerberosAnswer::Refused => false,
@@ -68,6 +72,9 @@ impl Clients {
             } else {
                 reply::sasl(&mut reply, xid, Zxid::ZERO, None);
             }
+        }
+        if is_over_limit {
+            self.report_refusal(conn, TOO_MANY_IDENTITIES);
         }
         let (op, bytes) = (OpCode::Sasl, 0);
         let header = RequestHeader {

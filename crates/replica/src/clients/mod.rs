@@ -22,7 +22,6 @@ mod sessions;
 mod spare;
 mod throttle;
 
-pub(crate) use connection::{IDENTITIES_MAX, IDENTITY_BYTES_MAX};
 pub(crate) use frames::{Frame, Stream};
 pub(crate) use handshake::HandshakeState;
 

@@ -39,12 +39,19 @@ pub enum RefusalReason {
     SessionPassword,
     /// The server is in read-only mode.
     ReadOnly,
+    /// The server is in read-only mode, and the session to resume may be live on other servers.
+    SessionNeedsQuorum,
     /// A client would accept read-only service, which is disabled.
     ReadOnlyDisabled,
     /// The scheme of a client's credentials is unknown or disabled.
     AuthScheme,
-    /// A connection has too many identities.
-    Identities,
+    /// A connection would have more identities than this, or more bytes of them.
+    Identities {
+        /// The limit on their number.
+        count: usize,
+        /// The limit on their total size.
+        bytes: usize,
+    },
     /// This four-letter word is not whitelisted.
     FourLetterWord(&'static str),
     /// The Apache leader of a migration cannot be sent this operation.
@@ -115,6 +122,10 @@ impl fmt::Display for RefusalReason {
                 "this server has no quorum, so it serves only reads, and only to clients that \
                  accept read-only mode (readonlymode.enabled); restore the quorum",
             ),
+            RefusalReason::SessionNeedsQuorum => f.write_str(
+                "this server has no quorum, and read-only mode cannot resume a session that other \
+                 servers may know; restore the quorum, or open a new session",
+            ),
             RefusalReason::ReadOnlyDisabled => f.write_str(
                 "this server is not in a quorum; set readonlymode.enabled=true to serve read-only \
                  clients without one",
@@ -124,11 +135,10 @@ impl fmt::Display for RefusalReason {
                  DigestAuthenticationProvider.enabled, `x509` a client certificate, and `ensemble` \
                  its authProvider; SASL does not use `addauth`",
             ),
-            RefusalReason::Identities => write!(
+            RefusalReason::Identities { count, bytes } => write!(
                 f,
-                "a connection has at most {} identities, of {} KiB in total; use more connections",
-                crate::clients::IDENTITIES_MAX,
-                crate::clients::IDENTITY_BYTES_MAX >> 10
+                "a connection has at most {count} identities, of {} KiB in total; use more connections",
+                bytes >> 10
             ),
             RefusalReason::FourLetterWord(word) => write!(
                 f,

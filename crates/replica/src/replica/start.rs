@@ -265,6 +265,7 @@ impl Starting {
                     .find(|port| port.role == crate::PortRole::SecureClient)
                     .map(|port| port.address.port()),
                 settings.members.get(me),
+                settings.listen_backlog,
             ),
             digests: Digests::new(me, config.tick, settings.compares_digests),
             roster: Roster::new(me, now),

@@ -1,6 +1,7 @@
 //! Authentication of clients by Kerberos, with a shell that accepts every ticket. Source:
 //! `operations.md` §10.2.
 
+use crate::refusals::assert_explained;
 use crate::support::*;
 use replica::auth::{AfterFailure, AuthRules, PrincipalShape, SaslRules};
 use replica::io::Input;
@@ -87,6 +88,18 @@ fn a_principal_of_another_realm_keeps_its_realm() {
     let who = server.ask(&mut client, &Request::WhoAmI);
     let who = format!("{:?}", who[0].response());
     assert!(who.contains("\"alice@ELSEWHERE.ORG\""), "{who}");
+}
+
+#[test]
+fn a_principal_above_the_limit_on_identities_is_explained() {
+    let mut server = server();
+    let mut client = server.connect();
+    let long = KerberosAnswer::Proven(format!("{}@EXAMPLE.ORG", "a".repeat(64 << 10)));
+    assert_eq!(
+        ask(&mut server, &mut client, TICKET, &long)[0].err(),
+        AUTH_FAILED
+    );
+    assert_explained(&mut server.notices, "of 64 KiB in total");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Migration from a running Apache ensemble (`migrate.from`). Source: `operations.md` §12,
 //! `client-protocol.md` §3.3.
 
+use crate::refusals::assert_explained;
 use crate::support::*;
 use apache_peer::{Kind, Packet};
 use ops_core::finish::CUTOVER_ZNODE;
@@ -176,6 +177,7 @@ fn a_3_4_leader_gets_only_opcodes_that_it_supports() {
     let received = migrating.ask(&mut client, &requests);
     let codes: Vec<i32> = received.iter().map(Received::err).collect();
     assert_eq!(codes, [0, ErrorCode::Unimplemented.code(), 0]);
+    assert_explained(&mut migrating.server.notices, "migrate.from");
 }
 
 #[test]

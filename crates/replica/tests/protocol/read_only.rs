@@ -284,6 +284,18 @@ fn refusals_without_a_quorum_name_read_only_mode() {
     survivor.handshake(read_only_request());
     assert_named(&mut survivor, "set readonlymode.enabled=true");
     let mut survivor = Survivor::new(ReadOnlyMode::On);
+    let (earlier, password) = survivor.earlier_session.clone();
+    for (session, text) in [
+        (earlier, "cannot resume a session"),
+        (SessionId(77), "password is wrong"),
+    ] {
+        survivor.handshake(ConnectRequest {
+            session,
+            password: Some(&password),
+            ..read_only_request()
+        });
+        assert_named(&mut survivor, text);
+    }
     survivor.handshake(ConnectRequest {
         read_only: Some(false),
         ..read_only_request()

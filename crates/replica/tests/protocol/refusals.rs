@@ -1,7 +1,8 @@
 //! The notices that name the setting or limit behind a refusal.
 
 use crate::support::*;
-use replica::{Config, FourLetterWords, LocalSessions, Notice, ReconfigRules};
+use replica::io::Input;
+use replica::{Config, FourLetterWords, LocalSessions, Notice, ReconfigRules, Settings};
 use std::time::Duration;
 use zk_proto::{AuthPacket, Reconfig, Request};
 use zk_types::{KeeperOp, Op};
@@ -82,6 +83,46 @@ fn a_hard_quota_is_named_with_the_limit_that_refuses() {
     assert_explained(&mut server.notices, line);
     server.assert_code(&mut client, &create("/team/a", b"", 0), NODE_EXISTS);
     assert_eq!(explanations(&mut server.notices), [""; 0]);
+}
+
+#[test]
+fn the_limit_on_the_rate_of_new_quotas_is_named() {
+    let (mut server, mut client) = start(|_| {});
+    let children: Vec<String> = (0..5_000).map(|at| format!("/many/{at}")).collect();
+    let paths = ["/many", "/zookeeper/quota/many"]
+        .into_iter()
+        .chain(children.iter().map(String::as_str));
+    send(
+        &mut server,
+        &mut client,
+        &multi(paths.map(|path| create(path, b"", 0)).collect()),
+    );
+    let limits = "/zookeeper/quota/many/zookeeper_limits";
+    let toggles = (0..1_000).flat_map(|_| [create(limits, b"", 0), delete(limits)]);
+    send(&mut server, &mut client, &multi(toggles.collect()));
+    assert_explained(&mut server.notices, "a new quota counts its subtree");
+}
+
+#[test]
+fn an_overload_by_writes_that_wait_for_the_disk_is_named() {
+    let mut settings = Settings::from(Config {
+        frame_bytes_max: 8_192,
+        connections_per_ip_max: 0,
+        ..config()
+    });
+    settings.memory_limit = Some(512 << 10);
+    let mut server = Standalone::start_on(MemoryDisk::default(), settings);
+    let clients: Vec<Client> = (0..400).map(|_| server.connect()).collect();
+    for mut client in clients {
+        let bytes = client.encode(&set("/", &[0; 180], -1));
+        server.deliver(client.conn, &bytes);
+        server.input(Input::BatchEnd);
+    }
+    server.run();
+    assert_explained(
+        &mut server.notices,
+        "the writes in progress take too much memory",
+    );
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub(super) fn configuration(report: &Report, server: &Server<'_>) -> String {
         text,
         "clientPort={}\nsecureClientPort={}\ndataDir={}\ndataDirSize={data_bytes}\n\
          dataLogDir={}\ndataLogSize={log_bytes}\ntickTime={}\nmaxClientCnxns={}\n\
-         minSessionTimeout={}\nmaxSessionTimeout={}\nclientPortListenBacklog=-1\nserverId={}\n",
+         minSessionTimeout={}\nmaxSessionTimeout={}\nclientPortListenBacklog={}\nserverId={}\n",
         plain.map_or(-1, i32::from),
         report.client_ports.secure.map_or(-1, i32::from),
         facts.data_dir,
@@ -33,6 +33,7 @@ pub(super) fn configuration(report: &Report, server: &Server<'_>) -> String {
         config.connections_per_ip_max,
         config.session_timeout_min.as_millis(),
         config.session_timeout_max.as_millis(),
+        report.listen_backlog.unwrap_or(-1),
         server_id,
     );
     if !server.is_standalone() {

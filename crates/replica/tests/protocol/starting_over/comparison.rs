@@ -77,7 +77,7 @@ pub(super) fn visit(ensemble: &mut Ensemble, caller: Caller) {
 fn ask_words(ensemble: &mut Ensemble, shown: &mut Shown) {
     for word in ["conf", "dump", "hash", "isro", "wchs", "wchc", "wchp"] {
         let answer = ensemble.four_letters(SUBJECT, word.as_bytes());
-        // A start allocates log files anew, and draws the hash key that orders the watches.
+        // A start allocates new log files, and picks a random hash key, which orders the watches.
         let lines = answer.lines().filter(|it| !it.starts_with("dataLogSize="));
         let mut lines: Vec<&str> = lines.collect();
         lines.sort_unstable();
