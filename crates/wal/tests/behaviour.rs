@@ -631,7 +631,7 @@ fn zeroing_writes(ops: &[DiskOp]) -> usize {
 }
 
 #[test]
-fn truncated_frames_are_zeroed_when_the_log_rolls() {
+pub(crate) fn truncated_frames_are_zeroed_when_the_log_rolls() {
     for cuts in [0, 1] {
         let mut log = ManualLog::new();
         log.append(1, 0);

@@ -14,6 +14,7 @@ mod disk_contract;
 mod disks;
 mod file_reuse;
 mod hostile;
+mod log_end;
 mod lost_files;
 mod misuse;
 #[cfg(mutants)]

@@ -1,7 +1,10 @@
 //! Checks that the tests detect those mutants (deliberate bugs) of the log that the simulator
 //! rarely reaches.
 
-use crate::{corruption, crash, not_whole, retention, scrub, standalone, unreadable, volume};
+use crate::{
+    behaviour, corruption, crash, log_end, not_whole, retention, scrub, standalone, unreadable,
+    volume,
+};
 use std::panic::catch_unwind;
 
 /// Fails unless each of the mutants makes one of the checks panic.
@@ -87,6 +90,22 @@ fn mutants_of_snapshots_and_space_are_found() {
             volume::a_crash_on_a_full_volume_leaves_the_snapshot_that_the_manifest_names,
             volume::total_writes_may_far_exceed_the_capacity,
             volume::volumes_for_log_and_snapshots_may_both_be_small,
+        ],
+    );
+}
+
+#[test]
+fn mutants_of_the_end_of_the_log_are_found() {
+    assert_killed(
+        &[
+            "dead-rest-survives-roll",
+            "manifest-durable-point-ignored",
+            "start-does-not-cut",
+        ],
+        &[
+            behaviour::truncated_frames_are_zeroed_when_the_log_rolls,
+            log_end::the_manifest_reveals_that_the_last_durable_records_were_zeroed,
+            log_end::a_record_behind_a_torn_one_stays_discarded_when_that_is_written_again,
         ],
     );
 }
