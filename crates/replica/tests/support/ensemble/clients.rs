@@ -14,14 +14,19 @@ impl Ensemble {
         Client::from_response(conn, &answer)
     }
 
-    /// Opens a connection, sends `bytes`, and returns the response, which may be empty.
-    pub(crate) fn handshake(&mut self, index: usize, bytes: &[u8]) -> (ConnId, Vec<u8>) {
+    fn connect_and_send(&mut self, index: usize, bytes: &[u8]) -> ConnId {
         self.next_conn += 1;
         let conn = ConnId(self.next_conn);
         self.servers[index].open.insert(conn);
         let ip = IpAddr::from([127, 0, 0, 1]);
         self.input(index, Input::ClientConnected { conn, ip, port: 9 });
         self.send(index, conn, bytes);
+        conn
+    }
+
+    /// Opens a connection, sends `bytes`, and returns the response, which may be empty.
+    pub(crate) fn handshake(&mut self, index: usize, bytes: &[u8]) -> (ConnId, Vec<u8>) {
+        let conn = self.connect_and_send(index, bytes);
         self.run();
         let answer = self.sent(index, conn);
         let bytes = answer.len();
@@ -72,12 +77,7 @@ impl Ensemble {
     }
 
     pub(crate) fn four_letters(&mut self, index: usize, bytes: &[u8]) -> String {
-        self.next_conn += 1;
-        let conn = ConnId(self.next_conn);
-        self.servers[index].open.insert(conn);
-        let ip = IpAddr::from([127, 0, 0, 1]);
-        self.input(index, Input::ClientConnected { conn, ip, port: 9 });
-        self.send(index, conn, bytes);
+        let conn = self.connect_and_send(index, bytes);
         let sent = self.servers[index].sent.remove(&conn).unwrap_or_default();
         String::from_utf8(sent).expect("text")
     }
