@@ -200,6 +200,9 @@ impl Expiry {
 
     /// Marks the sessions whose deadline has passed as closing, and returns them by deadline and
     /// id.
+    ///
+    /// Propose their closes in this leader's term only: a successor may have heard from them. After
+    /// a pause, first pass on the activity that has arrived meanwhile.
     pub fn expire(&mut self, now: Instant) -> Vec<SessionId> {
         let mut expired = Vec::new();
         while let Some((&bucket, _)) = self.buckets.first_key_value() {
@@ -266,7 +269,7 @@ impl Expiry {
         let since_origin = now.as_micros().saturating_sub(self.origin.as_micros());
         let whole = since_origin.saturating_add(timeout_micros) / self.tick_micros;
         mutant!("expiry-early-by-a-tick", return whole);
-        whole + 1
+        whole.saturating_add(1)
     }
 
     fn instant_of(&self, bucket: u64) -> Instant {

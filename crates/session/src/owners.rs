@@ -17,6 +17,10 @@ pub struct Owners {
 }
 
 /// Why a request of a session is refused.
+///
+/// A close may never commit, and a deposed leader's tables are stale. So send a refusal only once
+/// all earlier proposals have committed under a confirmed leader. Otherwise a client could give up
+/// a session that still holds its locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Another server is the owner.

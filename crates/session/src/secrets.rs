@@ -52,6 +52,9 @@ impl fmt::Debug for SessionSecret {
 
 /// The secrets of a server. The first issues passwords, and all are accepted, so that servers can
 /// change to a new secret one at a time. The default is [`SessionSecret::APACHE`] alone.
+///
+/// Every server must accept the secret that any other issues with, also after a restart. Otherwise
+/// a client that reconnects loses its session.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct SessionSecrets(Vec<SessionSecret>);

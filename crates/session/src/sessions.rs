@@ -6,6 +6,9 @@ use zk_types::SessionId;
 /// Open sessions with their timeouts. Equal on all servers at the same zxid, and part of each
 /// snapshot.
 ///
+/// A server's table may be behind. A session that is missing from it may have just been opened, so
+/// catch up with the leader before telling a client that its session has expired.
+///
 /// Source: `zab.md` §15.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sessions {

@@ -3,6 +3,7 @@
 
 mod counts;
 mod deadlines;
+mod extremes;
 mod lease;
 mod lessee;
 mod lessor;

@@ -362,3 +362,34 @@ fn messages_survive_serialisation() {
     }
     assert_answers_until(&voters, 1, 3_500);
 }
+
+/// `Voters` also asserts that no session expires twice, or while its client trusts it.
+#[test]
+fn a_member_that_has_loaded_a_snapshot_answers_and_expires_its_sessions() {
+    // The first is the leader, which does not know that it is deposed.
+    for behind in [0, 1] {
+        let mut voters = voters(3);
+        let kept = voters.open(20_000);
+        voters.run_until(1_000);
+        voters.cut(behind);
+        voters.elect(2);
+        voters.join(1 - behind);
+        voters.run_until(12_000);
+        assert!(voters.sessions[SESSION].expired_ms.is_some());
+        let added = voters.open(6_000);
+
+        voters.load_snapshot(behind);
+        voters.join(behind);
+        for session in [SESSION, kept, added] {
+            voters.touch(behind, session);
+        }
+        voters.run_until(13_500);
+        let answers = [SESSION, kept, added].map(|session| voters.may_answer(behind, session));
+        assert_eq!(answers, [false, true, true]);
+
+        voters.elect(behind);
+        voters.join(2);
+        voters.run_until(40_000);
+        assert!(voters.sessions.iter().all(|it| it.expired_ms.is_some()));
+    }
+}

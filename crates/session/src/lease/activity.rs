@@ -3,6 +3,7 @@
 
 use super::Terms;
 use alloc::collections::BTreeMap;
+use core::time::Duration;
 use serde::{Deserialize, Deserializer, Serialize};
 use zk_types::{Epoch, Instant, ServerId, SessionId};
 
@@ -11,6 +12,11 @@ pub(super) type LeaderTime = i64;
 
 pub(super) fn leader_time(now: Instant) -> LeaderTime {
     now.as_micros().cast_signed()
+}
+
+/// A duration in microseconds. It saturates at 73,000 years, so that it can be added to a time.
+pub(super) fn leader_span(duration: Duration) -> LeaderTime {
+    leader_time(Instant::ZERO + duration.min(Duration::from_micros(1 << 61)))
 }
 
 /// A leader's knowledge of session activity, or its latest changes. The default is no table.

@@ -119,9 +119,9 @@ impl Lease {
     /// reach another server. Safety does not depend on it, except for clients without a read
     /// timeout.
     pub fn close_at(&self, opened_at: Instant, timeout: Duration) -> Instant {
-        let wait = timeout * 2 / 3;
+        let wait = timeout.saturating_mul(2) / 3;
         mutant!("held-for-too-long", wait = timeout);
-        self.confirmed_at.max(opened_at) + wait.max(timeout / 3 + self.tick)
+        self.confirmed_at.max(opened_at) + wait.max(self.tick.saturating_add(timeout / 3))
     }
 
     /// When a server without a leader closes every connection at the latest.

@@ -3,7 +3,7 @@
 mod deadlines;
 
 use super::Terms;
-use super::activity::{ActivityTable, LeaderTime, leader_time};
+use super::activity::{ActivityTable, LeaderTime, leader_span, leader_time};
 use super::latency::Latency;
 use crate::{Expiry, Liveness, Sessions, Touches};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -49,7 +49,11 @@ impl<R> Lessor<R> {
     /// Begins a term, with a grace of one `tick`. Every session gets its full timeout.
     ///
     /// By `now`, a quorum must have stopped answering the rounds of earlier leaders.
+    ///
+    /// # Panics
+    /// When `tick` is shorter than 4 microseconds.
     pub fn new(epoch: Epoch, tick: Duration, sessions: &Sessions, now: Instant) -> Self {
+        assert!(tick.as_micros() >= 4, "the tick is at least 4 microseconds");
         // Finer rounding makes up for most of the grace.
         Lessor::with(
             epoch,
@@ -62,6 +66,9 @@ impl<R> Lessor<R> {
 
     /// Begins a term of a server without peers, which needs neither rounds nor a grace. It
     /// continues the timeouts of its own `earlier` table.
+    ///
+    /// # Panics
+    /// When `tick` is shorter than a microsecond.
     pub fn standalone(
         epoch: Epoch,
         tick: Duration,
@@ -231,7 +238,7 @@ impl<R> Lessor<R> {
         self.discount_gap(now);
         // An earlier leader's grace is passed on until a successor's full timeouts would cover it.
         let grace = self.table.terms.unwrap_or_default().grace();
-        if leader_time(began) - self.term_start > leader_time(Instant::ZERO + grace) {
+        if leader_time(began) - self.term_start > leader_span(grace) {
             self.table.terms = Some(self.terms);
         }
         self.round_time.record(began, now);
@@ -240,7 +247,7 @@ impl<R> Lessor<R> {
 
     fn discount_gap(&mut self, until: Instant) {
         let gap_max = self.terms.grace() + self.round_time.usual().unwrap_or_default();
-        if leader_time(until) - self.table.as_of > leader_time(Instant::ZERO + gap_max) {
+        if leader_time(until) - self.table.as_of > leader_span(gap_max) {
             self.discount_outage(until);
         }
     }

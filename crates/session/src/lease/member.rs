@@ -10,6 +10,13 @@ use zk_types::{Epoch, Instant, ServerId, SessionId};
 
 /// One voter's part in the lease. It needs a consensus protocol beside it, which elects the leader
 /// and replicates the opening and closing of sessions. `examples/locks` shows its use.
+///
+/// # After loading a snapshot
+/// A member keeps its own copy of the open sessions, and a snapshot bypasses it. So whenever you
+/// load one, at a restart or from the leader, call [`close`](Member::close) for each session that
+/// was open and is not in the snapshot, and [`open`](Member::open) for each session in it. Do this
+/// before [`join`](Member::join). A member never answers a session that it does not know, and as
+/// leader never expires it.
 #[derive(Clone, Debug)]
 pub struct Member {
     me: ServerId,
@@ -57,7 +64,8 @@ enum Body {
 }
 
 impl Member {
-    /// The member `me` of `voters`, which reports twice per `tick`.
+    /// The member `me` of `voters`, which reports twice per `tick`. To lead, it needs a tick of at
+    /// least 4 microseconds.
     pub fn new(me: ServerId, voters: impl IntoIterator<Item = ServerId>, tick: Duration) -> Member {
         Member {
             me,
@@ -81,6 +89,9 @@ impl Member {
     /// Call it again whenever the link to the leader is new: on one link, messages must arrive in
     /// order and without gaps, and none may be left over from an earlier link. A member that has
     /// restarted may lead only a new epoch.
+    ///
+    /// # Panics
+    /// When this member is the leader, and its tick is shorter than 4 microseconds.
     pub fn join(&mut self, epoch: Epoch, leader: ServerId, now: Instant) {
         if self.term.replace((epoch, leader)) != Some((epoch, leader)) {
             if let Some(table) = self.leading.take().and_then(|it| it.lessor.into_table()) {
@@ -101,7 +112,8 @@ impl Member {
         (self.is_table_current, self.next_report) = (false, now);
     }
 
-    /// Applies the committed opening of a session.
+    /// Applies the committed opening of a session, or adds one
+    /// [from a snapshot](Member#after-loading-a-snapshot).
     pub fn open(&mut self, session: SessionId, timeout_ms: i32, now: Instant) {
         self.sessions.open(session, timeout_ms);
         if let Some(leading) = &mut self.leading {

@@ -4,7 +4,7 @@
 //! passes on only when its session expires, so a lock with two holders would fail that check.
 
 use session::lease::{Member, Message};
-use session::{Epoch, Instant, ServerId, SessionId};
+use session::{Epoch, Instant, ServerId, SessionId, Sessions};
 use std::time::Duration;
 
 pub(crate) const STEP_MS: u64 = 50;
@@ -133,6 +133,31 @@ impl Voters {
             true => self.elect(host),
             false => self.join(host),
         }
+    }
+
+    /// The member skips the rest of the log, and takes the steps that [`Member`] documents.
+    pub(crate) fn load_snapshot(&mut self, host: usize) {
+        let [before, loaded] = [self.hosts[host].applied, self.log.len()].map(|end| {
+            let mut sessions = Sessions::new();
+            for command in &self.log[..end] {
+                match *command {
+                    Command::Open(session) => {
+                        let timeout_ms = self.sessions[session].timeout_ms;
+                        sessions.open(id(session), timeout_ms.try_into().unwrap())
+                    }
+                    Command::Close(session) => sessions.close(id(session)),
+                };
+            }
+            sessions
+        });
+        let (now, it) = (self.clock(host), &mut self.hosts[host]);
+        for (session, _) in before.iter().filter(|(id, _)| !loaded.contains(*id)) {
+            it.member.close(session);
+        }
+        for (session, timeout_ms) in loaded.iter() {
+            it.member.open(session, timeout_ms, now);
+        }
+        it.applied = self.log.len();
     }
 
     pub(crate) fn cut(&mut self, host: usize) {

@@ -1,7 +1,7 @@
 //! Derives each session's deadline from the activity table.
 
 use super::Lessor;
-use crate::lease::activity::{Activity, leader_time};
+use crate::lease::activity::{Activity, leader_span, leader_time};
 use crate::{Expiry, Liveness};
 use alloc::vec::Vec;
 use zk_types::{Instant, ServerId, SessionId, Violated, invariants, mutant};
@@ -105,7 +105,7 @@ impl<R> Lessor<R> {
     }
 
     fn grace_micros(&self) -> i64 {
-        leader_time(Instant::ZERO + self.terms.grace())
+        leader_span(self.terms.grace())
     }
 
     /// Updates a deadline after the session's entry in the table has changed.
