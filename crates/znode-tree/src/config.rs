@@ -7,7 +7,8 @@ use alloc::sync::Arc;
 /// Only [`hash_key`](Self::hash_key) is required. [`TreeConfig::new`] has defaults for the rest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeConfig {
-    /// Key of the path index. Clients choose the paths, so the key must be unknown to them.
+    /// Key of the path index. Clients choose the paths, so the key must be unknown to them:
+    /// choose it at random at each start. It affects no transaction, snapshot or digest.
     pub hash_key: [u64; 2],
     /// Whether nodes with a time to live may be created (`extendedTypesEnabled`).
     pub extended_types: bool,

@@ -30,10 +30,17 @@ impl Tree {
     /// The tree is not modified; the changes are added to `pending`. A rejected request adds none,
     /// and leaves its zxid unused. `time` must be the time in the transaction's header.
     ///
+    /// The caller checks the session, and passes the result in [`Requester::session_check`].
+    /// `CreateSession`, `CloseSession` and `DeleteContainer` ignore it, and need no permission.
+    /// Never accept `DeleteContainer` from a client.
+    ///
     /// Check operations are valid only in a multi. Outside one they fail with `Unimplemented`.
+    /// Pending writes count towards a quota, but a change to the quota itself takes effect only
+    /// once it is applied.
     ///
     /// # Errors
-    /// The first failing check, in the order of `client-protocol.md` §4.1.
+    /// The first failing check, in the order of `client-protocol.md` §4.1. With replication, do not
+    /// send it at once: see [`Refusal`].
     ///
     /// # Panics
     /// When `zxid` is not above everything applied and pending.

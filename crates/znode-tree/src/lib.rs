@@ -37,6 +37,8 @@ mod restoration;
 mod restriction;
 mod slab;
 mod stored;
+#[cfg(feature = "proptest")]
+pub mod strategies;
 mod survey;
 mod usage;
 

@@ -29,7 +29,8 @@ use zk_types::{NodeKind, SessionId, Stat, WallTime, Zxid};
 /// the tree plus these changes.
 ///
 /// A leader starts with an empty one, calls [`Pending::settle`] after each applied transaction, and
-/// drops it when it steps down.
+/// drops it when it steps down. A prepared transaction cannot be withdrawn, because later ones may
+/// depend on it: a leader that cannot propose one must step down.
 #[derive(Clone, Debug, Default)]
 pub struct Pending {
     /// The sequence number of each node's newest note, keyed by the hash of its path.
@@ -208,6 +209,10 @@ impl Pending {
     }
 
     /// Forgets the changes of all transactions up to `upto`, which the tree now holds.
+    ///
+    /// A late call only delays freeing their memory, because `prepare` settles what the tree has
+    /// applied. An early call makes `prepare` miss the changes, and produce transactions that do
+    /// not fit the tree.
     pub fn settle(&mut self, upto: Zxid) {
         while let Some((number, note)) = self.notes.pop_first(upto) {
             match note {
@@ -303,6 +308,13 @@ impl Pending {
     /// The last transaction that left a note.
     pub(crate) fn last_zxid(&self) -> Zxid {
         self.notes.list.back().map_or(Zxid::ZERO, |(zxid, _)| *zxid)
+    }
+
+    pub(crate) fn has_changes_upto(&self, upto: Zxid) -> bool {
+        self.notes
+            .list
+            .front()
+            .is_some_and(|(zxid, _)| *zxid <= upto)
     }
 
     /// The pending state of a node: `None` when nothing is pending, `Some(None)` when deleted.

@@ -11,6 +11,10 @@ use core::iter::FusedIterator;
 use zk_types::{Acl, Bytes, ErrorCode, Identity, Perms, SessionId, Stat};
 
 /// # Required: reads
+///
+/// A read sees this server's tree, which may be behind, even on a server that believes it leads.
+/// For a linearizable read, first wait as for a [`Refusal`](crate::Refusal), and apply what has
+/// committed by then.
 impl Tree {
     /// The node's metadata.
     ///

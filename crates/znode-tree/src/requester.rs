@@ -18,17 +18,21 @@ pub enum EphemeralRight {
 pub struct Requester<'a> {
     /// The session; the owner of ephemeral nodes it creates.
     pub session: SessionId,
-    /// The connection's identities when the request was decoded.
+    /// The connection's identities when the request was decoded. The caller authenticates them. One
+    /// with the scheme `super` passes every permission check.
     pub identities: &'a [Identity],
     /// The session table's check result. An error is returned at the point where ZooKeeper checks
     /// the session, so that earlier checks take precedence.
+    ///
+    /// The tree knows of a close only while it is pending. Without this check, a closed session can
+    /// write, and its new ephemeral nodes are never deleted.
     pub session_check: Result<(), ErrorCode>,
     /// Whether the session may own ephemeral nodes.
     pub ephemerals: EphemeralRight,
 }
 
 impl<'a> Requester<'a> {
-    /// A live global session with the given identities.
+    /// A global session with the given identities, which the caller has found to be live.
     pub fn new(session: SessionId, identities: &'a [Identity]) -> Self {
         Requester {
             session,
@@ -40,6 +44,12 @@ impl<'a> Requester<'a> {
 }
 
 /// Why a request was rejected.
+///
+/// A refusal is a read. It may rest on a pending write that never commits, or on the tree of a
+/// deposed leader, so a client could get `NodeExists` for a node that never existed. Send it only
+/// once all earlier proposals have committed, and a quorum has confirmed the leader since the
+/// request arrived. In `zab-core`, `Input::Sync` waits for both. If the leader steps down first,
+/// drop the refusal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The reply's header carries this code and there is no body.

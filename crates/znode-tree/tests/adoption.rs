@@ -1,6 +1,5 @@
 //! Importing Apache's fuzzy snapshots and logs.
 
-use crate::model::requests::op;
 use crate::support::*;
 use proptest::prelude::*;
 
@@ -9,6 +8,7 @@ use zk_types::{
     Acl, CreateCall, CreateOp, CreateTxn, NodeKind, Op, SessionId, StoredStat, Txn, TxnHeader,
     WallTime, Zxid,
 };
+use znode_tree::strategies::op;
 use znode_tree::{Adoption, Before, Misfit, Requester, Tree, TreeConfig};
 
 /// Whether an operation is one of Apache's.

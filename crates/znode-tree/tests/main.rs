@@ -4,6 +4,7 @@
 mod adoption;
 mod check_order;
 mod embedding;
+mod extremes;
 #[path = "../examples/in_memory.rs"]
 mod in_memory;
 mod lifetimes;
@@ -16,6 +17,7 @@ mod quotas;
 mod reports;
 mod restoration;
 mod semantics;
+mod strategies;
 mod support;
 
 use support::WriteOutcome;

@@ -7,18 +7,16 @@
     reason = "a module of a test is reached from that test, and is plain rather than strict"
 )]
 mod reference;
-#[allow(
-    unreachable_pub,
-    reason = "a module of a test is reached from that test"
-)]
-pub(crate) mod requests;
 
 use crate::support::*;
 use proptest::prelude::*;
 use reference::{Model, RequestContext};
-use requests::{USER, op};
 use zk_types::{ErrorCode, Identity, Op, SessionId, Txn, TxnHeader, WallTime, Zxid};
+use znode_tree::strategies::op;
 use znode_tree::{ReapLimits, Requester, Tree, TreeConfig};
+
+/// The digest identity that the ACLs of [`op`] name.
+const USER: &str = "u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ=";
 
 #[derive(Clone, Debug)]
 enum Step {

@@ -221,3 +221,43 @@ fn creating_a_stats_node_returns_the_stat_of_the_written_data() {
     assert_eq!(reply.stat().data_length, 0);
     assert_eq!(stats(&server), "count=1,bytes=5");
 }
+
+#[test]
+fn a_quota_begins_changes_and_ends_only_when_that_is_applied() {
+    let (mut server, me) = (enforcing(), Requester::new(ME, &[]));
+    let exceeded = Err(Refusal::Error(ErrorCode::QuotaExceeded));
+    server.make("/q");
+    server.make("/zookeeper/quota/q");
+    server.make(STATS);
+    let limit = |count| format!("countHardLimit={count}");
+    server
+        .prepare(&me, &create_with(LIMITS, &limit(1)))
+        .unwrap();
+    server.prepare(&me, &create("/q/a", PERSISTENT)).unwrap();
+    server.apply_all();
+    for (change, path) in [
+        (set(LIMITS, &limit(3), -1), "/q/b"),
+        (delete(LIMITS, -1), "/q/c"),
+    ] {
+        server.prepare(&me, &change).unwrap();
+        assert_eq!(server.prepare(&me, &create(path, PERSISTENT)), exceeded);
+        server.apply_all();
+        server.make(path);
+    }
+}
+
+#[test]
+fn an_applied_write_counts_once_even_before_it_is_settled() {
+    let (mut server, me) = (enforcing(), Requester::new(ME, &[]));
+    server.make("/q");
+    server.make("/q/a");
+    activate(&mut server, "countHardLimit=2");
+    for op in [delete("/q/a", -1), create("/q/b", PERSISTENT)] {
+        server.prepare(&me, &op).unwrap();
+    }
+    let (header, txn) = server.queue.remove(0);
+    server.tree.apply(&header, &txn, &mut |_| {});
+    let (zxid, op) = (zk_types::Zxid(server.next), create("/q/c", PERSISTENT));
+    let prepared = (server.tree).prepare(&mut server.pending, &me, zxid, header.time, &op);
+    assert_eq!(prepared, Err(Refusal::Error(ErrorCode::QuotaExceeded)));
+}

@@ -502,3 +502,16 @@ fn only_the_super_user_creates_markers_of_a_restore() {
     }
     server.make("/zookeeper/restoring2");
 }
+
+#[test]
+fn only_the_caller_can_refuse_a_session_whose_close_is_applied() {
+    let (mut server, lock) = (Server::new(), create("/lock", EPHEMERAL));
+    server
+        .prepare(&Requester::new(ME, &[]), &Op::CloseSession)
+        .unwrap();
+    server.rejects(&lock, ErrorCode::SessionExpired);
+    server.apply_all();
+    server.rejects_as(&expired_session(ME), &lock, ErrorCode::SessionExpired);
+    server.write(&lock).unwrap();
+    assert_eq!(server.stat("/lock").ephemeral_owner, ME);
+}

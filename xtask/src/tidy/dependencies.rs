@@ -30,6 +30,10 @@ const ALLOWED_LIBRARIES: [&str; 20] = [
     "xxhash-rust",
 ];
 
+/// Libraries that need std, and that one pure crate each may use behind a feature.
+/// [`FORBIDDEN_TRANSITIVE`] checks that the feature is off.
+const OPTIONAL_LIBRARIES: [(&str, &str); 1] = [("znode-tree", "proptest")];
+
 /// The workspace crates that each pure crate may use. A wire crate may use a domain crate, never
 /// the reverse.
 const LAYERS: [(&str, &[&str]); 18] = [
@@ -149,8 +153,10 @@ const BANNED_LIBRARIES: [(&str, &str, &str); 15] = [
     ),
 ];
 
-/// Dependencies that a crate must not have, even indirectly.
-const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 9] = [
+/// Dependencies that a crate must not have with its default features, even indirectly.
+const FORBIDDEN_TRANSITIVE: [(&str, &[&str]); 11] = [
+    ("znode-tree", &["proptest"]),
+    ("vivarium", &["proptest"]),
     // The oracles must not share the server's bugs, and must also work on real servers.
     ("sim-model", &["replica"]),
     ("sim-oracles", &["replica"]),
@@ -179,8 +185,7 @@ const TOOLS: [&str; 10] = [
 
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
     for (name, forbidden) in FORBIDDEN_TRANSITIVE {
-        let tree = ["tree", "--quiet", "--edges", "normal", "--prefix", "none"];
-        let all = names(&output(cargo().args(tree).args(["--package", name]))?);
+        let all = default_dependencies(name)?;
         for found in forbidden.iter().filter(|other| all.contains(**other)) {
             findings.error(format!("{name} must not depend on {found}"));
         }
@@ -200,7 +205,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                         listed(allowed)
                     ));
                 }
-            } else if !ALLOWED_LIBRARIES.contains(&dependency.as_str()) {
+            } else if !is_allowed_library(name, dependency) {
                 findings.error(banned_message(name, dependency));
             }
         }
@@ -214,6 +219,18 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
         }
     }
     check_shared_features(findings)
+}
+
+fn is_allowed_library(name: &str, library: &str) -> bool {
+    ALLOWED_LIBRARIES.contains(&library) || OPTIONAL_LIBRARIES.contains(&(name, library))
+}
+
+/// The direct and indirect dependencies of a package with its default features.
+fn default_dependencies(name: &str) -> Result<BTreeSet<String>> {
+    let tree = ["tree", "--quiet", "--edges", "normal", "--prefix", "none"];
+    Ok(names(&output(
+        cargo().args(tree).args(["--package", name]),
+    )?))
 }
 
 /// Otherwise `cargo xtask test --package` would compile a dependency a second time.
@@ -288,7 +305,23 @@ mod tests {
         let members = members().unwrap();
         assert!(members["wal"].contains("zk-types") && members["wal-fs"].contains("rustix"));
         assert!(!members["wal"].contains("proptest") && !members.contains_key("rustix"));
-        assert!(members["shared-features"].is_empty());
+        assert!(members["shared-features"].iter().eq(["znode-tree"]));
+        assert!(members["znode-tree"].contains("proptest"));
+    }
+
+    #[test]
+    fn only_the_tree_may_use_proptest_and_only_behind_a_feature() {
+        let users = PURE
+            .into_iter()
+            .filter(|name| is_allowed_library(name, "proptest"));
+        assert!(users.eq(["znode-tree"]));
+        assert!(!is_allowed_library("znode-tree", "rand"));
+        for (name, library) in OPTIONAL_LIBRARIES {
+            let mut rules = FORBIDDEN_TRANSITIVE.iter();
+            assert!(rules.any(|(of, all)| *of == name && all.contains(&library)));
+            let by_default = default_dependencies(name).unwrap();
+            assert!(by_default.contains("zk-types") && !by_default.contains(library));
+        }
     }
 
     #[test]

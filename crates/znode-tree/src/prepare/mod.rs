@@ -96,6 +96,11 @@ impl Tree {
             zxid > self.last_zxid && zxid > pending.last_zxid(),
             "zxids ascend"
         );
+        // A change that is both applied and pending would count twice towards a quota or the memory
+        // limit, so a write could exceed it.
+        if pending.has_changes_upto(self.last_zxid) {
+            pending.settle(self.last_zxid);
+        }
         *pending.restriction_mut() = None;
         Preparation {
             tree: self,

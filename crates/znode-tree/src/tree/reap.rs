@@ -80,6 +80,9 @@ impl Tree {
     /// The paths of container and TTL nodes that are due at `now`, for `DeleteContainer`: first
     /// the containers that were used, then by when they became due.
     ///
+    /// Nothing else deletes these nodes, so the leader calls this regularly. It prepares each
+    /// `DeleteContainer` like any write, and ignores a refusal: the node is in use again.
+    ///
     /// The time is proportional to the number of returned paths. Source: `client-protocol.md` §6.7
     /// and §6.8.
     pub fn expired_containers(&self, now: WallTime, limits: ReapLimits) -> Vec<Box<str>> {

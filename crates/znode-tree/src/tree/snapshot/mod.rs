@@ -61,6 +61,10 @@ pub(crate) struct Snapshot {
 impl Tree {
     /// Begins a snapshot of the current state. This copies no nodes, and writes may continue.
     ///
+    /// It holds neither the sessions nor the [`TreeConfig`](crate::TreeConfig). Copy your session
+    /// table before the next transaction, and store it with the snapshot. An ephemeral node whose
+    /// session is missing from the table is never deleted.
+    ///
     /// # Panics
     /// When a snapshot is under way already.
     pub fn begin_snapshot(&mut self) {
@@ -106,19 +110,20 @@ impl Tree {
         self.snapshot.is_some()
     }
 
-    /// The next bytes of the snapshot, which exceed `bytes_max` by at most one node. `None` ends
-    /// the snapshot.
+    /// The next bytes of the snapshot, which exceed `bytes_max` by at most one node. With
+    /// `usize::MAX`, one chunk holds all the rest. `None` ends the snapshot.
     ///
     /// # Panics
     /// When no snapshot is under way.
     pub fn snapshot_chunk(&mut self, bytes_max: usize) -> Option<Vec<u8>> {
+        let tree_bytes = usize::try_from(self.snapshot_bytes_max()).unwrap_or(0);
         let snapshot = self.snapshot.as_mut().expect("a snapshot is under way");
         if snapshot.ended {
             self.snapshot = None;
             return None;
         }
         let mut chunk = core::mem::take(&mut snapshot.head);
-        chunk.reserve(bytes_max + NODE_BYTES);
+        chunk.reserve(bytes_max.min(tree_bytes).saturating_add(NODE_BYTES));
         while snapshot.cursor < snapshot.end {
             if chunk.len() >= bytes_max && !chunk.is_empty() {
                 return Some(chunk);
