@@ -47,4 +47,11 @@ pub enum Misuse {
     /// The record's body is longer than a frame can state.
     #[error("record {0} has 4 GiB or more; split it into smaller records")]
     TooLarge(Zxid),
+    /// The open snapshot was begun as a base, and the log does not hold its last record.
+    #[error("the open snapshot is a base, which is not in the log; end it with try_finish_base")]
+    BaseOpen,
+    /// The snapshot names more than [`zk_types::EpochSegments::LENGTH_MAX`] epochs, so recovery
+    /// could not read it.
+    #[error("the snapshot names {0} epochs, which is too many; leave out the oldest ones")]
+    TooManyEpochs(usize),
 }

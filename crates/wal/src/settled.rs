@@ -6,6 +6,9 @@ use alloc::vec::Vec;
 use zk_types::{ServerId, SnapshotId, SnapshotMeta};
 
 /// Identifies a request. The caller chooses it, and gets it back in a [`Settled`].
+///
+/// Tickets may repeat. But one [`Settled::Written`] can stand for several appends, so only distinct
+/// tickets tell how far the log is durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
@@ -76,8 +79,8 @@ impl WalConfig {
 /// The completion of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Settled {
-    /// An append, a truncation or a promise is durable, and with it all earlier requests of its
-    /// kind.
+    /// An append, a truncation, a promise or a history is durable, and with it all that was queued
+    /// earlier. Of the appends in one write, only the last is reported.
     Written(Ticket),
     /// A snapshot of this server's own state is complete, durable, and the newest one.
     SnapshotTaken {
@@ -98,6 +101,6 @@ pub enum Settled {
     Staged,
     /// A staged snapshot is verified, durable, and the base of the log.
     Installed(Ticket),
-    /// A staged snapshot did not match its ID or metadata. Nothing changed.
+    /// A staged snapshot did not match its ID or metadata. The log is unchanged.
     InstallFailed(Ticket),
 }

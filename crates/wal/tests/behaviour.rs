@@ -268,7 +268,7 @@ fn a_promise_settles_when_both_copies_are_durable() {
             directory: Directory::Log,
             name: "promise".into(),
         };
-        let mut bytes = disk.contents(&file).unwrap().to_vec();
+        let mut bytes = disk.contents(&file).unwrap();
         bytes[slot + 20] ^= 1;
         disk.replace(&file, bytes);
         assert_eq!(recover(&config(), &mut disk).1.promise, member(4));
@@ -497,7 +497,8 @@ fn a_snapshot_reuses_an_obsolete_file_and_truncates_it() {
             harness.append(Epoch(1), txn(60, 1));
         }
         harness.run_all();
-        let length = |harness: &Harness, file: &File| harness.disk.contents(file).map(<[u8]>::len);
+        let length =
+            |harness: &Harness, file: &File| harness.disk.contents(file).map(|it| it.len());
         let before = length(&harness, &recycled_snapshot());
         harness.snapshot_durably();
         let (id, _) = harness.wal.newest_snapshot().unwrap();

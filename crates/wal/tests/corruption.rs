@@ -56,7 +56,7 @@ fn metadata_file(name: &str) -> File {
 }
 
 fn flipped(disk: &MemDisk, file: &File, at: usize) -> MemDisk {
-    let mut bytes = disk.contents(file).unwrap().to_vec();
+    let mut bytes = disk.contents(file).unwrap();
     bytes[at] ^= 1 << (at % 8);
     let mut disk = disk.clone();
     disk.replace(file, bytes);
@@ -104,7 +104,7 @@ fn with_records_around_a_snapshot(before: usize, after: usize) -> Harness {
 /// Simulates a misdirected write: moves the sector at `from` to the end of the file, and leaves
 /// zeros.
 fn misdirected(disk: &MemDisk, file: &File, from: usize, sector: usize) -> Option<MemDisk> {
-    let mut bytes = disk.contents(file).unwrap().to_vec();
+    let mut bytes = disk.contents(file).unwrap();
     let to = (bytes.len() / sector - 1) * sector;
     let is_free = bytes[to..].iter().all(|&byte| byte == 0);
     if !is_free || from >= to {
@@ -164,7 +164,7 @@ pub(crate) fn a_copy_of_the_base_record_before_its_place_is_damage() {
             let Some(old) = without_base.contents(&file) else {
                 continue;
             };
-            let mut bytes = harness.disk.contents(&file).unwrap().to_vec();
+            let mut bytes = harness.disk.contents(&file).unwrap();
             let mut changed = (0..old.len()).filter(|at| old[*at] != bytes[*at]);
             let (Some(first), Some(end)) = (changed.next(), changed.next_back()) else {
                 continue;
@@ -215,7 +215,7 @@ pub(crate) fn a_misdirected_base_record_does_not_make_the_last_record_look_torn(
                 continue;
             };
             let frame = first / 8 * 8..(end + 1).next_multiple_of(8);
-            let mut bytes = harness.disk.contents(&file).unwrap().to_vec();
+            let mut bytes = harness.disk.contents(&file).unwrap();
             let to = bytes.len() - frame.len();
             let is_free = bytes[to..].iter().all(|&byte| byte == 0);
             // The last record may have begun a new segment.
@@ -422,7 +422,7 @@ fn with_prefix_zeroed(earlier: &Harness, harness: &Harness) -> MemDisk {
     let log = |harness: &Harness| log_files(&harness.disk)[0].clone();
     let bytes = earlier.disk.contents(&log(earlier)).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
-    let mut bytes = harness.disk.contents(&log(harness)).unwrap().to_vec();
+    let mut bytes = harness.disk.contents(&log(harness)).unwrap();
     bytes[..end].fill(0);
     let mut disk = harness.disk.clone();
     disk.replace(&log(harness), bytes);
@@ -545,11 +545,7 @@ pub(crate) fn a_lost_promise_makes_the_server_amnesiac_across_restarts() {
 #[test]
 pub(crate) fn a_promise_older_than_the_log_counts_as_lost() {
     let mut harness = durable_log(0);
-    let promise = harness
-        .disk
-        .contents(&metadata_file("promise"))
-        .unwrap()
-        .to_vec();
+    let promise = harness.disk.contents(&metadata_file("promise")).unwrap();
     harness.promise(4);
     harness.append_durably(Epoch(4), RecordBody::Marker);
     harness.disk.replace(&metadata_file("promise"), promise);

@@ -1,45 +1,61 @@
 //! Runs random workloads, and checks recovery from crashes between disk operations.
 
 use crate::support::disk::Crash;
-use crate::support::harness::{Harness, recover, summary};
+use crate::support::harness::{Harness, config, recover, summary};
 use crate::support::model::txn;
+use wal::{Repair, WalConfig};
 use zk_types::Epoch;
 
-/// The seeds to run. `WAL_SEEDS` overrides their number.
+/// The seeds to run. `WAL_SEEDS` overrides them with a count, or a range such as `100..200`.
 fn seeds(usual: u64) -> std::ops::Range<u64> {
-    let asked = std::env::var("WAL_SEEDS")
-        .ok()
-        .and_then(|text| text.parse().ok());
-    0..asked.unwrap_or(usual)
+    let Ok(text) = std::env::var("WAL_SEEDS") else {
+        return 0..usual;
+    };
+    let (start, end) = text.split_once("..").unwrap_or(("0", &text));
+    start.parse().unwrap()..end.parse().unwrap()
 }
 
-/// Runs four rounds of random requests, each ended by a crash. Returns the number of crashes
-/// checked.
-pub(crate) fn run_with_crashes(seed: u64) -> u64 {
-    let mut harness = Harness::new(seed);
-    harness.crash_every = 3;
+/// Runs four rounds of random calls, each ended by a crash. Also checks crashes after one in
+/// `crash_every` disk operations.
+pub(crate) fn run_with_crashes(seed: u64, crash_every: usize) {
+    let config = WalConfig {
+        repair: [Repair::Peers, Repair::Nobody][seed as usize % 2],
+        ..config()
+    };
+    let mut harness = Harness::with_config(seed, config);
+    harness.crash_every = crash_every;
+    harness.repeats_tickets = harness.rng.chance(2);
     for _ in 0..4 {
-        for _ in 0..10 + harness.rng.below(20) {
+        let pace = harness.rng.pick(&[4, 12, 40]);
+        for _ in 0..10 + harness.rng.below(30) {
             harness.random_request();
-            for _ in 0..harness.rng.below(12) {
+            for _ in 0..harness.rng.below(pace) {
                 harness.run_one();
             }
         }
-        if harness.rng.chance(3) {
-            harness.run_all();
+        if harness.rng.chance(2) {
+            harness.settle_all();
         }
-        let how = [Crash::PowerLost, Crash::ProcessKilled, Crash::Torn][harness.rng.below(3)];
-        harness.restart(how);
+        harness.random_restart();
     }
-    harness.crashes
+}
+
+fn run_seeds(usual: u64, crash_every: usize) {
+    let fails = |seed: &u64| {
+        let failed = std::panic::catch_unwind(|| run_with_crashes(*seed, crash_every)).is_err();
+        failed.then(|| println!("seed {seed} failed")).is_some()
+    };
+    assert_eq!(seeds(usual).filter(fails).count(), 0, "failed seeds");
 }
 
 #[test]
 pub(crate) fn recovery_finds_every_settled_write_and_invents_none() {
-    for seed in seeds(5) {
-        let result = std::panic::catch_unwind(|| run_with_crashes(seed));
-        assert!(result.is_ok(), "seed {seed}");
-    }
+    run_seeds(5, 3);
+}
+
+#[test]
+fn a_call_at_any_moment_works_or_is_rejected_without_effect() {
+    run_seeds(100, 100);
 }
 
 #[test]

@@ -59,7 +59,7 @@ fn a_snapshot_longer_than_one_read_is_found_whole() {
         .unwrap();
     harness.wal.try_snapshot_chunk(&vec![7; 3 << 20]).unwrap();
     harness.wal.try_finish_snapshot().unwrap();
-    harness.run_all();
+    crate::scrub::run(&mut harness.wal, &mut harness.disk);
     let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
     assert_eq!(recovered.base.map(|(_, meta)| meta), meta);
 }

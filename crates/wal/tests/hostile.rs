@@ -44,7 +44,7 @@ fn fault() -> impl Strategy<Value = Fault> {
 fn inject(disk: &mut MemDisk, at: usize, fault: &Fault) {
     let files = disk.files();
     let file = &files[at % files.len()];
-    let mut bytes = disk.contents(file).unwrap().to_vec();
+    let mut bytes = disk.contents(file).unwrap();
     match fault {
         Fault::Replaced(other) => bytes = other.clone(),
         Fault::Overwritten(at, other) => {
@@ -53,7 +53,7 @@ fn inject(disk: &mut MemDisk, at: usize, fault: &Fault) {
             bytes[at..end].copy_from_slice(&other[..end - at]);
         }
         Fault::Swapped(other) => {
-            bytes = disk.contents(&files[other % files.len()]).unwrap().to_vec();
+            bytes = disk.contents(&files[other % files.len()]).unwrap();
         }
         Fault::CutTo(length) => bytes.truncate(*length),
         Fault::Lost => {

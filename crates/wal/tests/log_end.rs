@@ -18,7 +18,10 @@ fn first_change(before: &MemDisk, after: &MemDisk) -> (File, usize) {
     let segments = before.files().into_iter();
     let mut segments = segments.filter(|file| file.name.starts_with("log."));
     let change = segments.find_map(|file| {
-        let mut bytes = before.contents(&file)?.iter().zip(after.contents(&file)?);
+        let mut bytes = before
+            .contents(&file)?
+            .into_iter()
+            .zip(after.contents(&file)?);
         let offset = bytes.position(|(old, new)| old != new)?;
         Some((file, offset))
     });
@@ -33,7 +36,7 @@ pub(crate) fn a_record_behind_a_torn_one_stays_discarded_when_that_is_written_ag
     harness.append(Epoch(1), txn(30, 2));
     harness.run_all();
     let (file, offset) = first_change(&before, &harness.disk);
-    let mut bytes = harness.disk.contents(&file).unwrap().to_vec();
+    let mut bytes = harness.disk.contents(&file).unwrap();
     bytes[offset] ^= 1;
     harness.disk.replace(&file, bytes);
     let (wal, recovered, _) = recover(&harness.config, &mut harness.disk);
@@ -54,9 +57,7 @@ pub(crate) fn the_manifest_reveals_that_the_last_durable_records_were_zeroed() {
     // A snapshot makes the log write a manifest.
     harness.take_snapshot(base);
     harness.run_all();
-    harness
-        .disk
-        .replace(&file, before.contents(&file).unwrap().to_vec());
+    harness.disk.replace(&file, before.contents(&file).unwrap());
     let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
     assert_eq!(recovered.promise.standing, Standing::Amnesiac);
 }

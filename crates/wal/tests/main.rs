@@ -8,9 +8,11 @@
 
 mod behaviour;
 mod bootstrap;
+mod call_orders;
 mod corruption;
 mod crash;
 mod disk_contract;
+mod disk_faults;
 mod disks;
 mod file_reuse;
 mod hostile;

@@ -61,7 +61,7 @@ fn mutants_of_recovery_are_found() {
     );
     assert_killed(
         &["stale-incarnation-accepted"],
-        &[|| (0..40).for_each(|seed| _ = crash::run_with_crashes(seed))],
+        &[|| (0..40).for_each(|seed| crash::run_with_crashes(seed, 3))],
     );
 }
 

@@ -52,7 +52,7 @@ fn run(wal: &mut Wal, disk: &mut MemDisk, mut before: impl FnMut(&MemDisk, &Disk
 }
 
 fn contents(disk: &MemDisk) -> Vec<(File, Vec<u8>)> {
-    let read = |file: File| (file.clone(), disk.contents(&file).unwrap().to_vec());
+    let read = |file: File| (file.clone(), disk.contents(&file).unwrap());
     disk.files().into_iter().map(read).collect()
 }
 
@@ -81,7 +81,7 @@ fn mistakes() -> Vec<(MemDisk, &'static str)> {
         disk.replace(file, bytes.to_vec());
         disk
     };
-    let outdated = |name| replaced(&in_log(name), earlier.contents(&in_log(name)).unwrap());
+    let outdated = |name| replaced(&in_log(name), &earlier.contents(&in_log(name)).unwrap());
     let (middle, link) = (
         middle_segment(&whole),
         File {
@@ -116,7 +116,7 @@ fn mistakes() -> Vec<(MemDisk, &'static str)> {
             "identity",
         ),
         (
-            replaced(&link, other.contents(&link).unwrap()),
+            replaced(&link, &other.contents(&link).unwrap()),
             "log-identity",
         ),
     ]
@@ -343,7 +343,7 @@ fn a_copy_has_all_records_once_the_missing_file_is_added() {
         "{prefix}"
     );
     let mut copy = without_prefix(&disk, &prefix);
-    copy.replace(&middle, whole.contents(&middle).unwrap().to_vec());
+    copy.replace(&middle, whole.contents(&middle).unwrap());
     assert_eq!(last(&recover(&alone(), &mut copy).1), expected);
 }
 
@@ -371,6 +371,7 @@ pub(crate) fn a_log_that_was_set_aside_does_not_open_alone_without_its_promise()
 fn snapshots_name_their_history_if_the_whole_log_is_lost() {
     let mut harness = Harness::without_crash_checks(1);
     harness.begin_epoch();
+    harness.run_all();
     for history in [b"an earlier one", HISTORY] {
         harness
             .wal

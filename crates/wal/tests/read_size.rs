@@ -23,7 +23,7 @@ fn damaged(seed: u64) -> (WalConfig, MemDisk) {
         .collect();
     if !logs.is_empty() && !harness.rng.chance(4) {
         let file = &logs[harness.rng.below(logs.len())];
-        let mut bytes = disk.contents(file).unwrap().to_vec();
+        let mut bytes = disk.contents(file).unwrap();
         for _ in 0..1 + harness.rng.below(3) {
             let place = harness.rng.below(bytes.len());
             bytes[place] = harness.rng.next() as u8;

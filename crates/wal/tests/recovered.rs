@@ -35,7 +35,7 @@ fn try_recover(config: &WalConfig, disk: &mut MemDisk) -> Result<(), RecoveryErr
 }
 
 fn flip_bits(disk: &mut MemDisk, file: &File, offsets: &[usize]) {
-    let mut bytes = disk.contents(file).unwrap().to_vec();
+    let mut bytes = disk.contents(file).unwrap();
     for offset in offsets {
         bytes[*offset] ^= 1;
     }
@@ -160,7 +160,7 @@ fn a_leftover_obsolete_segment_is_not_damage() {
                 continue;
             }
             let mut disk = harness.disk.clone();
-            disk.replace(&file, before.contents(&file).unwrap().to_vec());
+            disk.replace(&file, before.contents(&file).unwrap());
             let (_, recovered, _) = recover(&harness.config, &mut disk);
             assert!(harness.model.last().matches(&recovered), "{file:?}, {last}");
             assert!(recovered.findings.is_empty(), "{:?}", recovered.findings);
@@ -227,7 +227,7 @@ fn every_voter_state_is_stored_with_the_promise() {
 
 /// A copy of `disk` in which the first copy in a small file is reverted to `before`.
 fn with_old_first_copy(disk: &MemDisk, before: &MemDisk, file: &File) -> MemDisk {
-    let mut bytes = disk.contents(file).unwrap().to_vec();
+    let mut bytes = disk.contents(file).unwrap();
     bytes[..4096].copy_from_slice(&before.contents(file).unwrap()[..4096]);
     let mut mixed = disk.clone();
     mixed.replace(file, bytes);
@@ -320,7 +320,7 @@ fn rolled(newest: Newest) -> (Harness, File) {
 
 /// Zeroes everything after the segment's header.
 fn tear(harness: &mut Harness, segment: &File) {
-    let mut bytes = harness.disk.contents(segment).unwrap().to_vec();
+    let mut bytes = harness.disk.contents(segment).unwrap();
     bytes[64..].fill(0);
     harness.disk.replace(segment, bytes);
 }
@@ -502,7 +502,7 @@ fn a_missing_or_mismatched_log_is_rejected() {
     )
     .unwrap();
     let mut swapped = harness.disk.clone();
-    swapped.replace(&found, other_disk.contents(&found).unwrap().to_vec());
+    swapped.replace(&found, other_disk.contents(&found).unwrap());
     let other = RecoveryError::OtherLog {
         found: found.clone(),
     };

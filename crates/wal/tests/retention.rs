@@ -3,7 +3,7 @@
 use crate::support::disk::Crash;
 use crate::support::harness::Harness;
 use crate::support::model::txn;
-use wal::WalConfig;
+use wal::{Lane, WalConfig};
 use zk_types::{Epoch, Zxid};
 
 /// A log that keeps everything, with six snapshots. Returns their zxids.
@@ -102,6 +102,7 @@ pub(crate) fn the_log_stays_until_the_manifest_lists_the_next_snapshot() {
             harness.run_one();
         }
         harness.crash_every = 1;
+        harness.slow_lane = Some(Lane::Log);
         harness.wal.purge(1);
         settle(&mut harness);
         assert_eq!(harness.wal.oldest_state(), harness.model.last().tail().0);

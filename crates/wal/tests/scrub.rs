@@ -55,7 +55,7 @@ fn scrub_pass(wal: &mut Wal, disk: &mut MemDisk, applied: Zxid) -> Vec<File> {
 }
 
 fn flip(disk: &mut MemDisk, file: &File, offset: usize) {
-    let mut bytes = disk.contents(file).unwrap().to_vec();
+    let mut bytes = disk.contents(file).unwrap();
     bytes[offset] ^= 1;
     disk.replace(file, bytes);
 }

@@ -21,10 +21,7 @@ pub(crate) fn without_prefix(disk: &MemDisk, prefix: &str) -> MemDisk {
     for file in disk.files() {
         if let Some(name) = file.name.strip_prefix(prefix) {
             let (directory, name) = (file.directory, name.to_owned());
-            kept.replace(
-                &File { directory, name },
-                disk.contents(&file).unwrap().to_vec(),
-            );
+            kept.replace(&File { directory, name }, disk.contents(&file).unwrap());
         }
     }
     kept

@@ -100,7 +100,7 @@ impl<D: Disk> BlockingLog<D> {
             self.wal.flush();
         }
         let begun = match is_install {
-            true => self.wal.open_local(meta.clone()),
+            true => self.wal.open_base(meta.clone()),
             false => self.wal.try_begin_snapshot(meta.clone()),
         };
         begun.expect(CONTRACT);

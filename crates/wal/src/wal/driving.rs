@@ -10,7 +10,8 @@ use zk_types::{Promise, Record, Zxid};
 /// # Required: appends and disk tasks
 impl Wal {
     /// Queues a record for the next [`Wal::flush`]. Once it is durable, it settles as
-    /// [`Settled::Written`] with this ticket or a later append's.
+    /// [`Settled::Written`] with this ticket or a later append's. For the first record of an epoch,
+    /// see [`Wal::write_promise`].
     ///
     /// # Errors
     /// When the record's zxid or chain does not continue the log, or its body has 4 GiB or more.
@@ -43,7 +44,8 @@ impl Wal {
     /// instead pass the cleared write buffer for reuse.
     ///
     /// # Errors
-    /// When the task is unknown, or completes out of order in its lane.
+    /// When the task is unknown, or completes out of order in its lane. The order is not checked
+    /// between a [`Wal::defect`] and its [replacement](Wal::poll_replacement).
     pub fn try_on_done(&mut self, id: TaskId, bytes: Vec<u8>) -> Result<(), Misuse> {
         match self.in_flight.take() {
             other if id == FreeSpace::TASK => {
@@ -90,6 +92,11 @@ impl Wal {
 /// # Optional: replication
 impl Wal {
     /// Replaces the promise; settles as [`Settled::Written`] once both copies are durable.
+    ///
+    /// A replicated log needs a promise for each epoch, queued before its first record or snapshot.
+    /// With [`crate::Repair::Peers`], the stored epoch is never below that of the last record: the
+    /// log raises it where necessary. With [`crate::Repair::Nobody`], recovery does, and reports
+    /// [`crate::Finding::PromiseLost`] if an earlier promise was written.
     pub fn write_promise(&mut self, ticket: Ticket, promise: Promise) {
         self.queue.push_back(Work::Promise { ticket, promise });
     }
@@ -98,7 +105,8 @@ impl Wal {
     /// cannot reappear.
     ///
     /// # Errors
-    /// When `to` is not in the log, or is before the end of a snapshot, even an unfinished one.
+    /// When `to` is not in the log, or is before the end of the newest snapshot, even an unfinished
+    /// one.
     pub fn try_truncate(&mut self, ticket: Ticket, to: Zxid) -> Result<(), Misuse> {
         let covered = self.snapshots.covered();
         if to < covered && self.chain_at(to).is_some() {
@@ -133,11 +141,14 @@ impl Wal {
         }
     }
 
-    /// Whether a record is durable or in the batch being written, and not older than the newest
-    /// snapshot. A snapshot of it may then begin: the manifest that names it is written after that
-    /// batch.
+    /// Whether a record is durable or in the batch being written, is not older than the last
+    /// finished snapshot, and stays after the queued truncations. A snapshot of it may then begin,
+    /// unless an install is pending: the manifest that names it is written after that batch.
     pub fn has_issued(&self, zxid: Zxid) -> bool {
+        // Even if the record is appended again, the manifest could be written in between.
         self.history.find(zxid).is_some()
+            && zxid >= self.snapshots.finished
+            && self.queued_cuts().all(|to| to >= zxid)
     }
 
     /// Bytes of records after the newest snapshot, including queued ones.

@@ -2,7 +2,7 @@
 
 use super::Wal;
 use super::segments::Next;
-use super::work::{AfterManifest, Background, InFlight};
+use super::work::{AfterManifest, Background};
 use zk_types::{Violated, invariants};
 
 impl Wal {
@@ -50,17 +50,13 @@ impl Wal {
                 Background::SnapshotBytes(more) | Background::StagedBytes(more) => bytes += more,
                 Background::Removed(_) => removals += 1,
                 Background::Segment(id) => next = Some(Next::Preparing(*id)),
-                Background::SnapshotComplete { .. } | Background::StagedComplete(_) => {
+                Background::SnapshotComplete { .. } | Background::StagedComplete => {
                     is_completing = true;
                 }
                 Background::Read(_) | Background::Scrub(_) => {}
             }
         }
-        let in_flight = match &self.in_flight {
-            Some((_, InFlight::Manifest(after))) => &after[..],
-            Some(_) | None => &[],
-        };
-        for step in in_flight.iter().chain(&self.after_next_manifest) {
+        for step in self.after_manifests() {
             if let AfterManifest::SegmentListed(id) = step {
                 next = Some(Next::AwaitingManifest(*id));
             }

@@ -10,10 +10,10 @@ use crate::format::frame::{self, Seed};
 use crate::format::manifest::{self, Manifest};
 use crate::format::segment::{HEADER_BYTES, SegmentHeader};
 use crate::format::{RecordId, as_u64, history, names, promise};
-use crate::{Directory, DiskOp, Lane, Settled, Ticket};
+use crate::{Directory, DiskOp, Lane, Repair, Settled, Ticket};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use zk_types::{Chain, Promise, SnapshotId, SnapshotMeta, VectoredBytes, Zxid, mutant};
+use zk_types::{Chain, Epoch, Promise, SnapshotId, SnapshotMeta, VectoredBytes, Zxid, mutant};
 
 /// Whether the front of the queue was issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ impl Wal {
             let issued = match work {
                 Work::Append(batch) => self.issue_append(batch),
                 Work::Truncate { ticket, to, chain } => self.issue_truncate(ticket, to, chain),
-                Work::Promise { ticket, promise } => self.issue_promise(ticket, promise),
+                Work::Promise { ticket, promise } => self.issue_promise(Some(ticket), promise),
                 Work::History { ticket, payload } => self.issue_history(ticket, &payload),
                 Work::Install {
                     ticket,
@@ -84,11 +84,12 @@ impl Wal {
     pub(super) fn on_log_done(&mut self, step: InFlight) {
         match step {
             InFlight::Append { ticket, .. }
-            | InFlight::Promise(ticket)
+            | InFlight::Promise(Some(ticket))
             | InFlight::History(ticket)
             | InFlight::SetAside(ticket) => {
                 self.settled.push_back(Settled::Written(ticket));
             }
+            InFlight::Promise(None) => {}
             InFlight::OldFiles => unreachable!("its tasks are reported separately"),
             InFlight::Truncate { ticket, new_spares } => {
                 self.segments.spares.extend(new_spares);
@@ -138,7 +139,6 @@ impl Wal {
         let tail = self.history.tail();
         let mut ops = Vec::new();
         let mut fitting = batch.fitting(self.segments.room(tail.end));
-        // The current segment is full, so roll over to the preallocated one.
         if fitting == 0 {
             let (_, first) = batch.records.first().expect("a batch holds a record");
             let needed = as_u64(HEADER_BYTES + frame::frame_bytes(first.body_length()));
@@ -147,6 +147,14 @@ impl Wal {
                 self.prepare_segment(needed);
                 return Issued::Waiting;
             }
+        }
+        let (_, last) = batch.records.last().expect("a batch holds a record");
+        if let Some(raised) = self.raised(self.promise, last.zxid.epoch()) {
+            self.queue.push_front(Work::Append(batch));
+            return self.issue_promise(None, raised);
+        }
+        // The current segment is full, so roll over to the preallocated one.
+        if fitting == 0 {
             ops.extend(self.segments.zero_stale_frames(tail.end));
             let id = self
                 .segments
@@ -287,7 +295,20 @@ impl Wal {
         Issued::Yes
     }
 
-    fn issue_promise(&mut self, ticket: Ticket, promise: Promise) -> Issued {
+    /// The promise to store instead of this one, if the log is to hold `epoch`. With peers, recovery
+    /// takes a promise that is older than the log for a lost one, and gives up every settled record.
+    fn raised(&self, promise: Promise, epoch: Epoch) -> Option<Promise> {
+        let is_outlived = promise.accepted < epoch && self.config.repair == Repair::Peers;
+        is_outlived.then_some(Promise {
+            accepted: epoch,
+            ..promise
+        })
+    }
+
+    fn issue_promise(&mut self, ticket: Option<Ticket>, promise: Promise) -> Issued {
+        let epoch = self.history.tail().zxid.epoch();
+        let promise = self.raised(promise, epoch).unwrap_or(promise);
+        self.promise = promise;
         self.promise_sequence += 1;
         let kind = promise::kind(self.storage_id);
         let payload = if self.is_standalone {
@@ -308,14 +329,15 @@ impl Wal {
         meta: SnapshotMeta,
         staged: Staged,
     ) -> Issued {
-        if staged == Staged::Syncing {
+        let raised = self.raised(self.promise, id.zxid.epoch());
+        if staged == Staged::Syncing || raised.is_some() {
             self.queue.push_front(Work::Install {
                 ticket,
                 id,
                 meta,
                 staged,
             });
-            return Issued::Waiting;
+            return raised.map_or(Issued::Waiting, |it| self.issue_promise(None, it));
         }
         let prefix = self.prefix_for_install();
         let mut ops = prefix

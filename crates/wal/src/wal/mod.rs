@@ -49,12 +49,14 @@ pub use scrub::Scrubbed;
 use segments::{Next, Segments};
 use snapshots::Snapshots;
 use work::{AfterManifest, Background, Batch, InFlight, Work};
-use zk_types::{Chain, Record, SnapshotId, SnapshotMeta, Zxid, mutant};
+use zk_types::{Chain, Promise, Record, SnapshotId, SnapshotMeta, Zxid, mutant};
 
 /// The log, the promise and the snapshots of one server.
 ///
-/// After every call, drain [`Wal::poll_task`] and [`Wal::poll_settled`]. Queued requests are not
-/// issued before [`Wal::flush`].
+/// After every call, drain [`Wal::poll_task`] and [`Wal::poll_settled`]. Appends, truncations,
+/// promises, histories and installs are *queued*: they wait for [`Wal::flush`], and become durable
+/// in the order of their calls. Each call is checked against the log as it will be after them, so
+/// it need not wait for an earlier one to settle, unless its documentation says so.
 ///
 /// - **Required:** [`recover`](Self::recover), [`try_append`](Self::try_append),
 ///   [`flush`](Self::flush), [`poll_task`](Self::poll_task), [`try_on_done`](Self::try_on_done),
@@ -77,6 +79,8 @@ pub struct Wal {
     /// Steps to run after the next manifest write. A write is due whenever this is not empty.
     after_next_manifest: Vec<AfterManifest>,
     manifest_sequence: u64,
+    /// The promise that was recovered, or issued last.
+    promise: Promise,
     promise_sequence: u64,
     history_sequence: u64,
     recovered_history: Vec<u8>,
@@ -125,6 +129,7 @@ enum ChainCheck {
 pub(crate) struct Opened {
     pub(crate) storage_id: u64,
     pub(crate) manifest_sequence: u64,
+    pub(crate) promise: Promise,
     pub(crate) promise_sequence: u64,
     pub(crate) history_sequence: u64,
     pub(crate) recovered_history: Vec<u8>,
@@ -155,6 +160,7 @@ impl Wal {
             background: VecDeque::new(),
             after_next_manifest: Vec::new(),
             manifest_sequence: opened.manifest_sequence,
+            promise: opened.promise,
             promise_sequence: opened.promise_sequence,
             history_sequence: opened.history_sequence,
             uncopied_history: opened.recovered_history.clone(),
@@ -252,6 +258,16 @@ impl Wal {
         self.is_standalone = true;
     }
 
+    /// The last record that each queued truncation keeps.
+    fn queued_cuts(&self) -> impl Iterator<Item = Zxid> {
+        self.queue.iter().filter_map(|work| {
+            let Work::Truncate { to, .. } = work else {
+                return None;
+            };
+            Some(*to)
+        })
+    }
+
     /// The chain hash at `zxid`, as it will be after all queued requests.
     pub(crate) fn chain_at(&self, zxid: Zxid) -> Option<Chain> {
         for work in self.queue.iter().rev() {
@@ -265,13 +281,9 @@ impl Wal {
                     }
                 }
                 Work::Truncate { to, .. } if zxid > *to => return None,
-                Work::Install { id, .. } if zxid < id.zxid => return None,
-                Work::Install { id, meta, .. } if zxid == id.zxid => return Some(meta.chain),
+                Work::Install { meta, .. } => return (zxid == meta.zxid).then_some(meta.chain),
                 Work::SetAside { .. } => return (zxid == Zxid::ZERO).then(Chain::default),
-                Work::Truncate { .. }
-                | Work::Promise { .. }
-                | Work::History { .. }
-                | Work::Install { .. } => {}
+                Work::Truncate { .. } | Work::Promise { .. } | Work::History { .. } => {}
             }
         }
         self.history.find(zxid).map(|entry| entry.chain)
@@ -342,7 +354,7 @@ impl Wal {
             | Background::SnapshotBytes(_)
             | Background::StagedBytes(_) => {}
             Background::Removed(_) | Background::Segment(_) => self.measure(&bytes),
-            Background::StagedComplete(_) | Background::SnapshotComplete { .. } => {
+            Background::StagedComplete | Background::SnapshotComplete { .. } => {
                 self.snapshots.on_renamed();
                 self.measure(&bytes);
             }
@@ -364,7 +376,7 @@ impl Wal {
                 id,
                 meta,
             } => self.on_snapshot_complete(install_count, id, meta),
-            Background::StagedComplete(ticket) => self.on_staged_durable(ticket),
+            Background::StagedComplete => self.on_staged_durable(),
             Background::Read(ticket) => self.settled.push_back(Settled::Read { ticket, bytes }),
             Background::Scrub(_) => self.on_scrub_read(&bytes),
         }

@@ -163,6 +163,9 @@ impl OldFiles {
 impl Wal {
     /// Why recovery has left the files alone and returned an empty log, as long as they are
     /// unchanged. See [`crate::Repair::Peers`].
+    ///
+    /// The first [`Wal::flush`] of a queued request, or [`Wal::stage`], begins to replace them. A
+    /// snapshot does not, and settles only after that.
     pub fn defect(&self) -> Option<&Defect> {
         let old = self.old_files.as_ref()?;
         (old.stage != Stage::Renaming).then_some(&old.defect)

@@ -52,6 +52,9 @@ impl Wal {
 
     /// Removes all but the newest `snapshots_kept` snapshots, the log before the oldest remaining
     /// one, and the spares. The newest snapshot always stays. Undo reaches no further back then.
+    ///
+    /// The spares go only in [`Wal::make_room`]: call that after each input, until
+    /// [`Wal::is_purging`] is false.
     pub fn purge(&mut self, snapshots_kept: u32) {
         let kept = snapshots_kept.clamp(1, WalConfig::SNAPSHOTS_KEPT_MAX);
         self.undo.is_purging = true;

@@ -223,14 +223,18 @@ impl Wal {
 
     /// Whether a pending or in-flight manifest drops snapshots.
     pub(super) fn drops_snapshots(&self) -> bool {
+        self.after_manifests().any(|after| {
+            matches!(after, AfterManifest::SnapshotsDropped(dropped) if !dropped.is_empty())
+        })
+    }
+
+    /// The steps that follow the manifest in flight, and the next one.
+    pub(super) fn after_manifests(&self) -> impl Iterator<Item = &AfterManifest> {
         let in_flight = match &self.in_flight {
             Some((_, InFlight::Manifest(after))) => after.as_slice(),
             Some(_) | None => &[],
         };
-        let mut after = in_flight.iter().chain(&self.after_next_manifest);
-        after.any(|after| {
-            matches!(after, AfterManifest::SnapshotsDropped(dropped) if !dropped.is_empty())
-        })
+        in_flight.iter().chain(&self.after_next_manifest)
     }
 
     /// Whether the log after the newest snapshot, with its queued records, is larger than the space

@@ -84,7 +84,8 @@ impl Wal {
     /// pace.
     ///
     /// Records after `applied` are left to a later pass, because no snapshot could replace them
-    /// yet.
+    /// yet. Pass a record that no truncation will remove, or the scrub may report the records that
+    /// replace it as corruption. After [`Scrubbed::Corrupt`], take a snapshot.
     pub fn scrub(&mut self, applied: Zxid) {
         if self.scrub.is_reading || self.scrub.result.is_some() {
             return;
@@ -198,7 +199,10 @@ impl Wal {
             .live
             .get(at + 1)
             .map_or(durable, |next| next.previous);
-        let last = last.min(durable).min(applied);
+        // `applied` may be ahead of the disk, where records still wait for their truncation.
+        let last = self
+            .queued_cuts()
+            .fold(last.min(durable).min(applied), Zxid::min);
         let resumed = self.scrub.corrupt_segments.get(&generation).copied();
         let start = resumed.unwrap_or(Position {
             offset: 0,

@@ -62,7 +62,8 @@ impl Wal {
     }
 
     /// Makes the next [`Wal::install`] set the old files aside, as [`Wal::set_aside`] does, instead
-    /// of removing them. These copies are counted separately.
+    /// of removing them. These copies are counted separately. Let that install settle before the
+    /// next one.
     pub fn keep_replaced_files(&mut self) {
         self.copies.is_requested = true;
     }

@@ -3,6 +3,7 @@
 //! is valid once the manifest lists it. A request *settles* when its completion is reported.
 
 mod base;
+mod removal;
 
 use super::Wal;
 use super::work::{AfterManifest, Background, InFlight, InstallCount, Staged, Work};
@@ -10,7 +11,7 @@ use crate::format::{RecordId, as_u64, names};
 use crate::snapshot::{SnapshotWriter, Unread};
 use crate::{Directory, DiskOp, File, Misuse, Settled, SnapshotReader, Ticket};
 use alloc::vec::Vec;
-use zk_types::{SnapshotId, SnapshotMeta, Zxid, mutant};
+use zk_types::{EpochSegments, SnapshotId, SnapshotMeta, Zxid, mutant};
 
 /// The sync interval for a local snapshot. It is small, because a log sync also waits for these
 /// unsynced bytes.
@@ -34,7 +35,7 @@ pub(super) struct Snapshots {
     /// The length of a finished snapshot that waits for its final sync and rename.
     pub(super) completing: Option<u64>,
     /// The last record in the newest finished local snapshot.
-    finished: Zxid,
+    pub(super) finished: Zxid,
     incoming: Option<Incoming>,
     install_count: InstallCount,
     /// The length of the recycled file that the next local snapshot overwrites; too high if an
@@ -47,12 +48,21 @@ pub(super) struct Snapshots {
 #[derive(Clone, Debug)]
 struct LocalSnapshot {
     meta: SnapshotMeta,
+    purpose: Purpose,
     writer: SnapshotWriter,
     unsynced_bytes: u64,
     /// The count when the snapshot began. A later install makes the snapshot obsolete.
     install_count: InstallCount,
     /// Its final length, at most.
     bytes_max: u64,
+}
+
+/// What a local snapshot was begun as.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    Snapshot,
+    /// It need not match the log.
+    Base,
 }
 
 /// A snapshot that a leader sends.
@@ -174,18 +184,26 @@ impl Snapshots {
 
 /// # Optional: snapshots
 impl Wal {
-    /// Starts a snapshot of this server's own state.
+    /// Starts a snapshot of this server's own state. It need not wait for an earlier snapshot to
+    /// settle.
+    ///
+    /// `meta` names the last record in the state. No truncation may remove that record later, so in
+    /// a replicated log it must be committed. A follower can apply a record before its own log has
+    /// written it, so wait for [`Wal::has_issued`].
+    ///
+    /// `meta.segments` is stored and recovered as it is, and may be empty. `zab-core` needs it to
+    /// tell where histories diverge: push the zxid of each applied record, starting from the `meta`
+    /// of the recovered or installed snapshot.
     ///
     /// # Errors
-    /// When a snapshot is already open, an install has not settled, or `meta` does not match a
-    /// written record at or after the newest snapshot.
+    /// When a snapshot is already open, an install has not settled, [`Wal::has_issued`] is false for
+    /// `meta.zxid`, that record has another chain, or `meta` has too many epochs.
     pub fn try_begin_snapshot(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
         // A snapshot of the state that an install is about to replace would never settle.
         if self.is_installing() {
             return Err(Misuse::Installing);
         }
-        // A queued truncation may be about to remove the record.
-        if self.chain_at(meta.zxid).is_none() {
+        if !self.has_issued(meta.zxid) {
             return Err(Misuse::NotInLog(meta.zxid));
         }
         self.begin_local(meta)
@@ -197,7 +215,7 @@ impl Wal {
         if entry.ok_or(Misuse::NotInLog(meta.zxid))?.chain != meta.chain {
             return Err(Misuse::OtherHistory(meta.zxid));
         }
-        self.open_local(meta)
+        self.open_local(meta, Purpose::Snapshot)
     }
 
     fn is_installing(&self) -> bool {
@@ -210,14 +228,18 @@ impl Wal {
         matches!(&self.in_flight, Some((_, InFlight::Manifest(after))) if after.iter().any(is_last_step))
     }
 
-    /// Starts a snapshot that need not match the log. [`Wal::try_finish_base`] can install it.
-    pub(crate) fn open_local(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
+    fn open_local(&mut self, meta: SnapshotMeta, purpose: Purpose) -> Result<(), Misuse> {
         if self.snapshots.local.is_some() {
             return Err(Misuse::SnapshotOpen);
+        }
+        let epochs = meta.segments.lasts().len();
+        if epochs > EpochSegments::LENGTH_MAX {
+            return Err(Misuse::TooManyEpochs(epochs));
         }
         let (writer, header) = SnapshotWriter::begin(&meta);
         self.snapshots.local = Some(LocalSnapshot {
             meta,
+            purpose,
             writer,
             unsynced_bytes: 0,
             install_count: self.snapshots.install_count,
@@ -256,13 +278,19 @@ impl Wal {
     }
 
     /// Ends the open snapshot. Settles as [`Settled::SnapshotTaken`] once it is durable and in the
-    /// manifest. Obsolete snapshots and segments are then retired.
+    /// manifest. Obsolete snapshots and segments are then retired. Neither an install nor
+    /// [`Wal::abandon_snapshot`] stops that any more.
     ///
     /// # Errors
-    /// When none is open.
+    /// When none is open, or it is a base that [`Wal::try_begin_snapshot`] would reject.
     pub fn try_finish_snapshot(&mut self) -> Result<(), Misuse> {
+        self.check_base_is_in_log()?;
         let local = self.snapshots.local.take().ok_or(Misuse::NoSnapshotOpen)?;
-        let (meta, writer, install_count) = (local.meta, local.writer, local.install_count);
+        let install_count = match local.purpose {
+            Purpose::Snapshot => local.install_count,
+            Purpose::Base => self.snapshots.install_count,
+        };
+        let (meta, writer) = (local.meta, local.writer);
         self.snapshots.finished = meta.zxid;
         let offset = writer.length();
         let (id, footer) = writer.finish();
@@ -298,8 +326,9 @@ impl Wal {
 
 /// # Optional: sending and receiving snapshots
 impl Wal {
-    /// Stores part of a leader's snapshot. Offset 0 starts over. [`Wal::install`] reports gaps and
-    /// corruption.
+    /// Stores part of a leader's snapshot, and settles as [`Settled::Staged`]. Offset 0 starts
+    /// over. Any other part must continue the previous one: [`Wal::install`] reports gaps,
+    /// repetitions and corruption.
     pub fn stage(&mut self, id: SnapshotId, offset: u64, bytes: &[u8]) {
         if offset == 0 {
             self.replace_old_files();
@@ -354,11 +383,13 @@ impl Wal {
 
     /// Queues the replacement of the whole log with the staged snapshot. The promise is kept.
     /// Settles as [`Settled::Installed`]. If the staged bytes do not match `id` and `meta`, it
-    /// settles at once as [`Settled::InstallFailed`] and changes nothing, so the next append must
-    /// continue the old log.
+    /// settles at once as [`Settled::InstallFailed`] and leaves the log as it is, so the next append
+    /// must continue the old log. Either way, the staged bytes are used up, and an open snapshot is
+    /// abandoned.
     ///
-    /// No snapshot may begin until this has settled. The log does not load the state: push the
-    /// staged bytes through a [`SnapshotReader`] as well.
+    /// No snapshot may begin until this has settled. The log does not load the state. Push the
+    /// staged bytes through a [`SnapshotReader`] as well, and install only what it has loaded:
+    /// otherwise the next recovery fails. Switch to the new state when this settles.
     pub fn install(&mut self, ticket: Ticket, id: SnapshotId, meta: &SnapshotMeta) {
         self.abandon_snapshot();
         let is_valid = self.snapshots.incoming.take().is_some_and(|incoming| {
@@ -375,7 +406,7 @@ impl Wal {
             return;
         }
         let ops = self.complete(names::staged(), id);
-        self.issue_background(ops, Background::StagedComplete(ticket));
+        self.issue_background(ops, Background::StagedComplete);
         self.snapshots.completing = Some(id.bytes);
         self.snapshots.finished = Zxid::ZERO;
         self.undo.keeps_first_records = false;
@@ -390,7 +421,8 @@ impl Wal {
     }
 
     /// Reads part of a snapshot file, header and footer included; settles as [`Settled::Read`]. A
-    /// snapshot that [`Wal::scrub`] has found corrupt counts as gone.
+    /// snapshot may be retired between two reads. It is then gone, and so is one that
+    /// [`Wal::scrub`] has found corrupt. Reads need not settle in order.
     pub fn read_snapshot(&mut self, ticket: Ticket, id: SnapshotId, offset: u64, bytes_max: u32) {
         if self.snapshots.ids.contains(&id) && !self.scrub.is_corrupt(id) {
             let file = names::snapshot(id);
@@ -421,10 +453,7 @@ impl Wal {
         meta: SnapshotMeta,
     ) {
         if install_count != self.snapshots.install_count {
-            if !self.snapshots.ids.contains(&id) {
-                self.remove_snapshots(&[id]);
-            }
-            return;
+            return self.remove_snapshots(&[id]);
         }
         self.scrub.on_rewritten(id);
         self.snapshots.ids.retain(|old| *old != id);
@@ -454,78 +483,14 @@ impl Wal {
         self.settled.push_back(Settled::SnapshotTaken { id, meta });
     }
 
-    /// Removes snapshots that the manifest no longer lists, and the log before the oldest remaining
-    /// one. The log is kept while the on-disk manifest still lists other snapshots that are about
-    /// to be dropped.
-    pub(super) fn remove_obsolete_files(&mut self, dropped: &[SnapshotId]) {
-        if !self.drops_snapshots() && !self.undo.keeps_first_records {
-            let oldest = self.oldest_listed_snapshot();
-            mutant!(
-                "log-purged-ahead-of-the-manifest",
-                oldest = self.snapshots.ids.first().map_or(oldest, |id| id.zxid)
-            );
-            mutant!("suffix-purged", oldest = self.history.tail().zxid);
-            let dead = self.segments.purge(oldest);
-            self.retire(&dead);
-        }
-        self.remove_snapshots(dropped);
-    }
-
-    /// The oldest snapshot in the on-disk manifest. In memory, a new snapshot may already have
-    /// displaced it.
-    fn oldest_listed_snapshot(&self) -> Zxid {
-        let displaced = self.after_next_manifest.iter().filter_map(|after| {
-            let AfterManifest::SnapshotListed { dropped, .. } = after else {
-                return None;
-            };
-            Some(dropped)
-        });
-        let listed = displaced.flatten().chain(&self.snapshots.ids);
-        listed
-            .map(|id| id.zxid)
-            .fold(self.history.floor().zxid, Zxid::min)
-    }
-
-    /// Removes snapshots that the manifest no longer lists. If space is ample, one file is kept for
-    /// reuse.
-    pub(super) fn remove_snapshots(&mut self, ids: &[SnapshotId]) {
-        let mut ids = ids.iter();
-        let mut ops = Vec::new();
-        if self.snapshots.local.is_none()
-            && self.room.is_ample(Directory::Data)
-            && let Some(id) = ids.next()
-        {
-            self.snapshots.recycled_bytes = id.bytes;
-            ops.push(DiskOp::Recycle {
-                from: names::snapshot(*id),
-                to: names::snapshot_unfinished(),
-            });
-        }
-        ops.extend(ids.map(|id| DiskOp::Remove {
-            file: names::snapshot(*id),
-        }));
-        if !ops.is_empty() {
-            ops.push(DiskOp::SyncDirectory {
-                directory: Directory::Data,
-            });
-        }
-        self.issue_removal(Directory::Data, ops);
-    }
-
-    /// Removes the file that was kept for the next snapshot. No snapshot may be open.
-    pub(crate) fn remove_recycled_snapshot(&mut self) {
-        if core::mem::take(&mut self.snapshots.recycled_bytes) > 0 {
-            let file = names::snapshot_unfinished();
-            self.issue_removal(Directory::Data, alloc::vec![DiskOp::Remove { file }]);
-        }
-    }
-
-    pub(super) fn on_staged_durable(&mut self, done: Ticket) {
+    /// The files of queued installs become durable in order. Their tickets may be equal.
+    pub(super) fn on_staged_durable(&mut self) {
         for work in &mut self.queue {
-            if let Work::Install { ticket, staged, .. } = work
-                && *ticket == done
+            if let Work::Install { staged, .. } = work
+                && *staged == Staged::Syncing
             {
                 *staged = Staged::Durable;
+                return;
             }
         }
     }

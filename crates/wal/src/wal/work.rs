@@ -108,7 +108,8 @@ pub(crate) enum InFlight {
         /// The record before the first.
         after: Zxid,
     },
-    Promise(Ticket),
+    /// Without a ticket, the log raises the promise by itself.
+    Promise(Option<Ticket>),
     History(Ticket),
     SetAside(Ticket),
     /// Takes the lane until the files that are not whole have been replaced.
@@ -140,6 +141,18 @@ pub(crate) enum AfterManifest {
     },
 }
 
+impl AfterManifest {
+    /// The snapshots whose files this step removes.
+    pub(crate) fn dropped(&self) -> &[SnapshotId] {
+        match self {
+            AfterManifest::SegmentListed(_) => &[],
+            AfterManifest::SnapshotsDropped(dropped)
+            | AfterManifest::SnapshotListed { dropped, .. }
+            | AfterManifest::Installed { dropped, .. } => dropped,
+        }
+    }
+}
+
 /// An operation of a background lane.
 #[derive(Clone, Debug)]
 pub(crate) enum Background {
@@ -152,7 +165,7 @@ pub(crate) enum Background {
         id: SnapshotId,
         meta: SnapshotMeta,
     },
-    StagedComplete(Ticket),
+    StagedComplete,
     Read(Ticket),
     /// A read of the scrub.
     Scrub(Directory),
@@ -169,7 +182,7 @@ impl Background {
             Background::SnapshotBytes(_)
             | Background::StagedBytes(_)
             | Background::SnapshotComplete { .. }
-            | Background::StagedComplete(_)
+            | Background::StagedComplete
             | Background::Read(_) => Directory::Data,
         }
     }

@@ -2,11 +2,13 @@
 //! the model. Each request has a *ticket*, and *settles* when it is durable. A *lane* is a disk
 //! queue, and a *promise* an accepted epoch.
 
+use super::calls::Calls;
 use super::disk::{Crash, MemDisk};
-use super::model::{Model, Sink, State, body_of, member, txn};
+use super::model::{Model, Sink, State, body_of, member};
 use super::rng::Rng;
 use std::collections::{BTreeMap, VecDeque};
-use wal::{Directory, DiskOp, DiskTask, Lane, Recovered, Repair, Settled, Ticket, Wal, WalConfig};
+use wal::{Directory, DiskOp, DiskTask, Lane, Recovered, Repair, Settled, TaskId, Ticket};
+use wal::{Wal, WalConfig};
 use zk_types::{Epoch, Promise, RecordBody, ServerId, SnapshotId, SnapshotMeta, Zxid};
 
 pub(crate) const ME: ServerId = ServerId(3);
@@ -17,23 +19,59 @@ pub(crate) struct Harness {
     pub(crate) wal: Wal,
     pub(crate) model: Model,
     pub(crate) rng: Rng,
-    lanes: BTreeMap<Lane, VecDeque<DiskTask>>,
+    pub(super) lanes: BTreeMap<Lane, VecDeque<DiskTask>>,
+    /// A lane that often stalls.
+    pub(crate) slow_lane: Option<Lane>,
+    pub(super) last_done: TaskId,
     tickets: u64,
-    /// For each pending request, the index in `model.states` that it leads to.
-    log_tickets: BTreeMap<Ticket, usize>,
-    promise_tickets: BTreeMap<Ticket, usize>,
-    reads: BTreeMap<Ticket, Vec<u8>>,
-    /// The zxid of the latest snapshot or install, finished or not. Truncations never go below it.
-    floor: Zxid,
-    /// The number of pending installs. No local snapshot may begin during one.
-    installing: u32,
-    /// The snapshot being written, and how many bytes of its body are written.
-    open_snapshot: Option<(SnapshotMeta, usize)>,
+    /// Whether all requests share two tickets.
+    pub(crate) repeats_tickets: bool,
+    /// The writes that are not known to have settled, oldest first.
+    writes: VecDeque<Pending>,
+    /// The ticket of the write that settled last.
+    last_settled: Option<Ticket>,
+    /// The possible answers of the pending reads.
+    answers: Vec<Settled>,
+    /// The numbers of pending reads, `stage` calls and finished snapshots.
+    pending: [usize; 3],
+    /// The zxid of the latest finished snapshot or queued install.
+    pub(super) floor: Zxid,
+    pub(super) open_snapshot: Option<OpenSnapshot>,
+    pub(super) calls: Calls,
     /// Crashes are checked after one in this many operations, on average.
     pub(crate) crash_every: usize,
     pub(crate) crashes: u64,
     /// How many segments were zero-filled.
     pub(crate) allocations: usize,
+}
+
+pub(super) const NO_TASK: TaskId = TaskId(1 << 40);
+
+const READS: usize = 0;
+const STAGES: usize = 1;
+const SNAPSHOTS: usize = 2;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Write {
+    Append,
+    Install,
+    Other,
+}
+
+struct Pending {
+    ticket: Ticket,
+    kind: Write,
+    /// Its indexes in the model's states, promises and histories.
+    leads_to: (usize, usize, usize),
+}
+
+#[derive(Clone)]
+pub(super) struct OpenSnapshot {
+    pub(super) meta: SnapshotMeta,
+    pub(super) is_base: bool,
+    /// How many bytes of its body are written.
+    pub(super) written: usize,
+    pub(super) chunk_bytes: usize,
 }
 
 pub(crate) fn config() -> WalConfig {
@@ -64,19 +102,23 @@ impl Harness {
         let (wal, recovered, _) = recover(&config, &mut disk);
         assert!(recovered.fresh);
         Harness {
+            model: Model::new(State::empty(), recovered.promise, &wal, config.repair),
             config,
             disk,
             wal,
-            model: Model::new(State::empty(), recovered.promise, None),
             rng: Rng::new(seed),
             lanes: BTreeMap::new(),
+            slow_lane: None,
+            last_done: NO_TASK,
             tickets: 0,
-            log_tickets: BTreeMap::new(),
-            promise_tickets: BTreeMap::new(),
-            reads: BTreeMap::new(),
+            repeats_tickets: false,
+            writes: VecDeque::new(),
+            last_settled: None,
+            answers: Vec::new(),
+            pending: [0; 3],
             floor: Zxid::ZERO,
-            installing: 0,
             open_snapshot: None,
+            calls: Calls::default(),
             crash_every: 1,
             crashes: 0,
             allocations: 0,
@@ -92,7 +134,10 @@ impl Harness {
 
     pub(crate) fn ticket(&mut self) -> Ticket {
         self.tickets += 1;
-        Ticket(self.tickets)
+        match self.repeats_tickets {
+            true => Ticket(self.rng.next() % 2),
+            false => Ticket(self.tickets),
+        }
     }
 
     pub(crate) fn epoch(&self) -> Epoch {
@@ -102,55 +147,93 @@ impl Harness {
     /// Writes a promise that covers `epoch`, as ZAB does before it starts one.
     pub(crate) fn promise(&mut self, epoch: u32) {
         let accepted = self.model.promises.last().unwrap().accepted.0.max(epoch);
+        self.write_promise(member(accepted));
+    }
+
+    pub(crate) fn write_promise(&mut self, promise: Promise) {
         let ticket = self.ticket();
-        self.model.promises.push(member(accepted));
-        self.promise_tickets
-            .insert(ticket, self.model.promises.len() - 1);
-        self.wal.write_promise(ticket, member(accepted));
+        self.wal.write_promise(ticket, promise);
+        self.model.promises.push(promise);
+        self.on_queued(ticket, Write::Other);
+    }
+
+    pub(crate) fn begin_epoch(&mut self) {
+        let epoch = self.epoch().0 + 1;
+        self.promise(epoch);
+        self.append(Epoch(epoch), RecordBody::Marker);
     }
 
     pub(crate) fn append(&mut self, epoch: Epoch, body: RecordBody) {
         let mut state = self.model.last().clone();
-        let record = state.next(epoch, body);
-        let ticket = self.log_ticket();
+        let (record, ticket) = (state.next(epoch, body), self.ticket());
         self.wal.try_append(ticket, record.clone()).unwrap();
         state.records.push(record);
         self.model.states.push(state);
+        self.on_queued(ticket, Write::Append);
     }
 
     pub(crate) fn truncate(&mut self, to: Zxid) {
-        let mut state = self.model.last().clone();
-        let ticket = self.log_ticket();
+        let ticket = self.ticket();
         self.wal.try_truncate(ticket, to).unwrap();
+        self.on_truncated(ticket, to);
+    }
+
+    pub(super) fn on_truncated(&mut self, ticket: Ticket, to: Zxid) {
+        let mut state = self.model.last().clone();
         state.truncate(to);
         self.model.states.push(state);
+        self.on_queued(ticket, Write::Other);
     }
 
-    fn log_ticket(&mut self) -> Ticket {
-        let ticket = self.ticket();
-        self.log_tickets.insert(ticket, self.model.states.len());
-        ticket
+    pub(super) fn on_queued(&mut self, ticket: Ticket, kind: Write) {
+        let leads_to = self.model.latest();
+        self.writes.push_back(Pending {
+            ticket,
+            kind,
+            leads_to,
+        });
     }
 
+    pub(super) fn is_installing(&self) -> bool {
+        self.writes.iter().any(|it| it.kind == Write::Install)
+    }
+
+    /// The snapshot will equal a leader's of the same history.
     pub(crate) fn begin_snapshot(&mut self, meta: SnapshotMeta) {
-        self.floor = self.floor.max(meta.zxid);
         self.wal.try_begin_snapshot(meta.clone()).unwrap();
-        self.open_snapshot = Some((meta, 0));
+        self.open_snapshot = Some(OpenSnapshot {
+            meta,
+            is_base: false,
+            written: 0,
+            chunk_bytes: 100,
+        });
+    }
+
+    /// Adds a piece to the open snapshot; false if none is left.
+    pub(super) fn write_chunk(&mut self) -> bool {
+        let Some(open) = &mut self.open_snapshot else {
+            return false;
+        };
+        let body = body_of(&open.meta);
+        let Some(chunk) = body[open.written..].chunks(open.chunk_bytes).next() else {
+            return false;
+        };
+        open.written += chunk.len();
+        self.wal.try_snapshot_chunk(chunk).unwrap();
+        true
     }
 
     /// Adds a piece to the open snapshot, or finishes it.
     pub(crate) fn continue_snapshot(&mut self) {
-        let Some((meta, done)) = self.open_snapshot.take() else {
-            return;
-        };
-        let body = body_of(&meta);
-        if done < body.len() {
-            let end = (done + 1 + self.rng.below(200)).min(body.len());
-            self.wal.try_snapshot_chunk(&body[done..end]).unwrap();
-            self.open_snapshot = Some((meta, end));
-        } else {
+        if !self.write_chunk() && self.open_snapshot.is_some() {
             self.wal.try_finish_snapshot().unwrap();
+            self.on_snapshot_finished();
         }
+    }
+
+    pub(super) fn on_snapshot_finished(&mut self) {
+        self.floor = self.floor.max(self.open_snapshot.take().unwrap().meta.zxid);
+        self.pending[SNAPSHOTS] += 1;
     }
 
     pub(crate) fn take_snapshot(&mut self, zxid: Zxid) {
@@ -169,18 +252,43 @@ impl Harness {
         let mut offset = 0;
         while offset < bytes.len() {
             let end = (offset + 1 + self.rng.below(700)).min(bytes.len());
-            self.wal.stage(id, offset as u64, &bytes[offset..end]);
+            self.stage(id, offset, &bytes[offset..end]);
             offset = end;
         }
-        let ticket = self.log_ticket();
+        let ticket = self.ticket();
         self.wal.install(ticket, id, &meta);
-        self.open_snapshot = None;
-        self.floor = meta.zxid;
-        self.installing += 1;
-        self.model.states.push(State {
-            base: meta,
-            records: Vec::new(),
-        });
+        self.on_install_queued(ticket, meta);
+    }
+
+    pub(crate) fn stage(&mut self, id: SnapshotId, offset: usize, bytes: &[u8]) {
+        self.wal.stage(id, offset as u64, bytes);
+        self.pending[STAGES] += 1;
+    }
+
+    pub(crate) fn on_install_queued(&mut self, ticket: Ticket, base: SnapshotMeta) {
+        (self.open_snapshot, self.floor) = (None, base.zxid);
+        self.model.last_install = self.model.states.len();
+        let records = Vec::new();
+        self.model.states.push(State { base, records });
+        self.on_queued(ticket, Write::Install);
+    }
+
+    pub(super) fn snapshot_contents(&self, id: SnapshotId) -> Vec<u8> {
+        let bytes = self.disk.contents(&snapshot_name(id));
+        bytes.expect("the newest snapshot is on the disk")
+    }
+
+    /// Reads a snapshot. It may be gone, unless it is the newest and no other is on its way.
+    pub(super) fn read(&mut self, id: SnapshotId, offset: u64, bytes_max: u32, bytes: Vec<u8>) {
+        let ticket = self.ticket();
+        self.wal.read_snapshot(ticket, id, offset, bytes_max);
+        self.pending[READS] += 1;
+        self.answers.push(Settled::Read { ticket, bytes });
+        let is_newest = self.wal.newest_snapshot().is_some_and(|it| it.0 == id);
+        if !is_newest || self.pending[SNAPSHOTS] > 0 || self.is_installing() {
+            let bytes = Vec::new();
+            self.answers.push(Settled::Read { ticket, bytes });
+        }
     }
 
     /// Collects the log's disk tasks and completions.
@@ -193,44 +301,57 @@ impl Harness {
         let mut rounds = 0..1_000_000;
         while let Some(settled) = self.wal.poll_settled() {
             assert!(rounds.next().is_some(), "the outcomes never end");
-            self.on_settled(settled);
+            self.on_settled(&settled);
+        }
+        if self.wal.poll_replacement().is_some() {
+            self.model.is_not_whole = false;
         }
     }
 
-    fn on_settled(&mut self, settled: Settled) {
+    fn on_settled(&mut self, settled: &Settled) {
         match settled {
             Settled::Written(ticket) | Settled::Installed(ticket) => {
-                if let Some(at) = self.log_tickets.remove(&ticket) {
-                    assert!(at > self.model.settled, "settled in order");
-                    self.log_tickets.retain(|asked, _| *asked > ticket);
-                    self.model.settled = at;
-                    if matches!(settled, Settled::Installed(_)) {
-                        self.installing -= 1;
-                        self.model.snapshot = Some(self.model.states[at].base.zxid);
-                    }
-                } else {
-                    let at = self
-                        .promise_tickets
-                        .remove(&ticket)
-                        .expect("a known ticket");
-                    self.model.promise_settled = at;
+                // Of several writes with this ticket, only the first is sure to have settled.
+                let is_install = matches!(settled, Settled::Installed(_));
+                let is_it = |it: &Pending| {
+                    it.ticket == *ticket && (it.kind == Write::Install) == is_install
+                };
+                let at = self.writes.iter().position(is_it).expect("a known ticket");
+                let are_appends = self.writes.drain(..at).all(|it| it.kind == Write::Append);
+                assert!(are_appends || self.repeats_tickets, "settled in order");
+                self.model.settle(self.writes.pop_front().unwrap().leads_to);
+                self.last_settled = Some(*ticket);
+                if is_install {
+                    self.model.snapshot = Some(self.model.states[self.model.settled].base.zxid);
                 }
             }
             Settled::SnapshotTaken { meta, id } => {
                 let (newest, _) = self.wal.newest_snapshot().expect("a snapshot was taken");
-                assert!(newest == id || newest.zxid >= meta.zxid);
+                assert!(newest == *id || newest.zxid >= meta.zxid);
                 self.model.snapshot = Some(meta.zxid);
+                self.pending[SNAPSHOTS] -= 1;
             }
-            Settled::Read { ticket, bytes } => {
-                let expected = self.reads.remove(&ticket).expect("a known ticket");
-                assert!(bytes.is_empty() || bytes == expected);
+            Settled::Read { .. } => {
+                assert!(self.answers.contains(settled), "a wrong read");
+                self.pending[READS] -= 1;
             }
-            Settled::Staged => {}
+            Settled::Staged => self.pending[STAGES] -= 1,
             Settled::InstallFailed(_) => panic!("a valid snapshot was rejected"),
         }
     }
 
-    /// Runs the next operation of a lane; false when the lane is empty.
+    /// Checks that an idle log has answered every request.
+    pub(super) fn assert_settled(&mut self) {
+        assert_eq!(self.pending, [0; 3]);
+        if let Some(last) = self.writes.back() {
+            assert!(self.repeats_tickets && !self.is_installing());
+            assert_eq!(self.last_settled, Some(last.ticket));
+            self.model.settle(last.leads_to);
+            self.writes.clear();
+        }
+    }
+
+    /// Runs the next operation of a lane, unless the lane stalls; false when all lanes are empty.
     pub(crate) fn run_one(&mut self) -> bool {
         self.drain();
         let ready: Vec<Lane> = self
@@ -242,14 +363,25 @@ impl Harness {
         if ready.is_empty() {
             return false;
         }
-        let lane = ready[self.rng.below(ready.len())];
+        let lane = self.rng.pick(&ready);
+        if Some(lane) == self.slow_lane && !self.rng.chance(6) {
+            return true;
+        }
         let task = self.lanes.get_mut(&lane).unwrap().pop_front().unwrap();
         if self.rng.below(4 * self.crash_every) == 0 {
             self.try_crash(Crash::Torn, Some(&task));
         }
         self.check_op(&task.op);
-        let bytes = wal::Disk::run(&mut self.disk, &task.op).expect("this disk works");
+        let answer = match task.is_verdict() && self.rng.chance(2) {
+            true => task.run(&mut self.disk),
+            false => wal::Disk::run(&mut self.disk, &task.op),
+        };
+        let bytes = answer.expect("this disk works");
         if let Some(id) = task.id {
+            // Files are looked for several times under one ID.
+            if self.wal.defect().is_none() {
+                self.last_done = id;
+            }
             self.wal.try_on_done(id, bytes).unwrap();
             self.drain();
         }
@@ -296,93 +428,21 @@ impl Harness {
         }
     }
 
-    /// Crashes a copy of the disk and checks its recovery. Sometimes also checks that a repeated or
-    /// interrupted recovery has the same result.
-    fn try_crash(&mut self, how: Crash, unfinished: Option<&DiskTask>) {
-        self.crashes += 1;
-        let image = self
-            .disk
-            .crash(how, &mut self.rng, unfinished.map(|task| &task.op));
-        let mut disk = image.clone();
-        let (_, first, sink) = recover(&self.config, &mut disk);
-        if let Err(why) = self.model.accepts(&first, &sink) {
-            panic!("after {how:?}: {why}");
-        }
-        match self.rng.below(12) {
-            0 => self.crash_within_recovery(&image, &first),
-            1..=3 => self.assert_recovers_same(&disk, &first, "run twice"),
-            4 => self.check_appends_after_crash(disk, &first),
-            _ => {}
-        }
-    }
-
-    /// Checks that records appended after a crash, to old and new segments, survive the next crash.
-    fn check_appends_after_crash(&mut self, mut disk: MemDisk, first: &Recovered) {
-        let (wal, again, sink) = recover(&self.config, &mut disk);
-        let state = self.model.accepts(&again, &sink).expect("as before");
-        assert_same(first, &again, "before going on");
-        let mut harness = Harness::without_crash_checks(self.rng.next());
-        harness.config = self.config.clone();
-        harness.disk = disk;
-        harness.reopen(wal, state, again.promise);
-        for length in [0, 700, 3000, 3000, 60] {
-            match length {
-                0 => harness.begin_epoch(),
-                length => harness.append(harness.epoch(), txn(length, 7)),
-            }
-            harness.run_all();
-            harness.assert_disk_usage();
-        }
-        harness.restart(Crash::PowerLost);
-        harness.run_all();
-        harness.assert_disk_usage();
-    }
-
     /// Checks [`Wal::directory_bytes`] against the files on the disk. No task may be pending.
     pub(crate) fn assert_disk_usage(&self) {
         let (mut log, mut data) = (0, 0);
         for file in self.disk.files() {
             let bytes = self.disk.contents(&file).unwrap().len() as u64;
             match file.directory {
+                // It counts neither files that were set aside, nor the copy of the history.
+                _ if file.name.starts_with("replaced-") => {}
+                _ if file.name == "log-identity" => data += bytes.min(8192),
                 Directory::Log => log += bytes,
                 Directory::Data => data += bytes,
             }
         }
         let files = self.disk.files();
         assert_eq!((log, data), self.wal.directory_bytes(), "{files:?}");
-    }
-
-    fn crash_within_recovery(&mut self, image: &MemDisk, first: &Recovered) {
-        for ops in 0.. {
-            assert!(
-                ops < 10_000,
-                "it never completes, however many operations succeed"
-            );
-            let mut disk = image.clone();
-            disk.ops_left = Some(ops);
-            let mut sink = Sink::default();
-            let done = Wal::recover(self.config.clone(), &mut disk, 0x5eed, &mut sink).is_ok();
-            for how in [Crash::PowerLost, Crash::Torn] {
-                // Writes that were not durable before recovery may still be lost.
-                let twice = disk.crash(how, &mut self.rng, None);
-                let (_, second, sink) = recover(&self.config, &mut twice.clone());
-                if let Err(why) = self.model.accepts(&second, &sink) {
-                    panic!("{how:?} after {ops} operations of recovery: {why}");
-                }
-                if done {
-                    assert_same(first, &second, "crashed after recovery");
-                }
-            }
-            if done {
-                return;
-            }
-        }
-    }
-
-    fn assert_recovers_same(&mut self, disk: &MemDisk, first: &Recovered, when: &str) {
-        let mut disk = disk.crash(Crash::PowerLost, &mut self.rng, None);
-        let (_, second, _) = recover(&self.config, &mut disk);
-        assert_same(first, &second, when);
     }
 
     /// Crashes the harness's own disk, checks the recovered log and continues with it.
@@ -393,6 +453,7 @@ impl Harness {
             Ok(state) => state,
             Err(why) => panic!("restarted after {how:?}: {why}"),
         };
+        self.model.assert_history(&wal);
         let base = recovered.base.as_ref().map(|(_, meta)| meta.zxid);
         self.reopen(wal, state, recovered.promise);
         self.floor = base.unwrap_or(Zxid::ZERO);
@@ -409,164 +470,14 @@ impl Harness {
     /// Continues with a log that was recovered to `state`.
     pub(crate) fn reopen(&mut self, wal: Wal, state: State, promise: Promise) {
         self.floor = state.base.zxid;
-        self.model = Model::new(state, promise, None);
+        self.model = Model::new(state, promise, &wal, self.config.repair);
         self.wal = wal;
         self.lanes.clear();
-        self.log_tickets.clear();
-        self.promise_tickets.clear();
-        self.reads.clear();
-        self.installing = 0;
-        self.open_snapshot = None;
+        self.writes.clear();
+        self.answers.clear();
+        (self.last_done, self.pending) = (NO_TASK, [0; 3]);
+        (self.open_snapshot, self.calls) = (None, Calls::default());
     }
-
-    /// Makes a random request.
-    pub(crate) fn random_request(&mut self) {
-        match self.rng.below(20) {
-            0..=8 => {
-                for _ in 0..1 + self.rng.below(6) {
-                    let length = if self.rng.chance(60) {
-                        5000
-                    } else {
-                        self.rng.below(400)
-                    };
-                    let fill = self.rng.next() as u8;
-                    let epoch = self.epoch().0.max(1);
-                    if self.model.last().tail().0 == Zxid::ZERO {
-                        self.begin_epoch();
-                    } else {
-                        self.append(Epoch(epoch), txn(length, fill));
-                    }
-                }
-            }
-            9 => self.begin_epoch(),
-            10..=12 => self.random_truncate(),
-            13 => self.promise(self.epoch().0),
-            14..=15 => self.random_snapshot(),
-            16..=17 => self.continue_snapshot(),
-            18 => self.random_install(),
-            _ => self.random_read(),
-        }
-        if !self.rng.chance(4) {
-            self.wal.flush();
-        }
-        self.drain();
-    }
-
-    pub(crate) fn begin_epoch(&mut self) {
-        let epoch = self.epoch().0 + 1;
-        self.promise(epoch);
-        self.append(Epoch(epoch), RecordBody::Marker);
-    }
-
-    fn random_truncate(&mut self) {
-        let state = self.model.last();
-        let floor = self.floor;
-        let mut candidates: Vec<Zxid> = state
-            .records
-            .iter()
-            .map(|record| record.zxid)
-            .filter(|zxid| *zxid >= floor)
-            .collect();
-        candidates.extend((state.base.zxid >= floor).then_some(state.base.zxid));
-        let near = candidates.len() - 1 - self.rng.below(candidates.len().min(8));
-        let to = if self.rng.chance(4) {
-            candidates[self.rng.below(candidates.len())]
-        } else {
-            candidates[near]
-        };
-        let again = self.model.last().clone();
-        self.truncate(to);
-        // A leader may resend the same records that were truncated.
-        if self.rng.chance(2) {
-            let cut: Vec<_> = again
-                .records
-                .into_iter()
-                .filter(|record| record.zxid > to)
-                .collect();
-            let some = self.rng.below(cut.len() + 1);
-            for record in cut.into_iter().take(some) {
-                self.append(record.zxid.epoch(), record.body);
-            }
-        }
-    }
-
-    fn random_snapshot(&mut self) {
-        if self.open_snapshot.is_some() || self.installing > 0 {
-            return;
-        }
-        let last = self.model.last();
-        let durable = &self.model.states[self.model.settled];
-        let floor = self.floor;
-        let mut candidates = vec![durable.base.zxid];
-        candidates.extend(durable.records.iter().map(|record| record.zxid));
-        // Exclude records that a pending truncation removes.
-        let unsettled = &self.model.states[self.model.settled..];
-        candidates.retain(|zxid| {
-            *zxid >= floor
-                && unsettled
-                    .iter()
-                    .all(|state| state.meta_at(*zxid) == last.meta_at(*zxid))
-        });
-        if !candidates.is_empty() {
-            let near = candidates.len() - 1 - self.rng.below(candidates.len().min(3));
-            let far = self.rng.below(candidates.len());
-            let zxid = candidates[if self.rng.chance(3) { far } else { near }];
-            let meta = self.model.last().meta_at(zxid).unwrap();
-            self.begin_snapshot(meta);
-        }
-    }
-
-    fn random_install(&mut self) {
-        let mut leader = self.model.last().clone();
-        let floor = self.floor;
-        let candidates: Vec<Zxid> = leader
-            .records
-            .iter()
-            .map(|record| record.zxid)
-            .filter(|zxid| *zxid >= floor)
-            .collect();
-        if !candidates.is_empty() {
-            leader.truncate(candidates[self.rng.below(candidates.len())]);
-        }
-        let mut epoch = leader.tail().0.epoch().0;
-        for _ in 0..self.rng.below(4) {
-            epoch += u32::from(self.rng.chance(3));
-            let body = if leader.tail().0.epoch().0 < epoch {
-                RecordBody::Marker
-            } else {
-                txn(9, 1)
-            };
-            if leader.tail().0 == Zxid::ZERO && epoch == 0 {
-                continue;
-            }
-            let record = leader.next(Epoch(epoch), body);
-            leader.records.push(record);
-        }
-        self.promise(epoch);
-        self.install(&leader);
-    }
-
-    fn random_read(&mut self) {
-        if let Some((id, meta)) = self.wal.newest_snapshot() {
-            let expected = self
-                .disk
-                .contents(&snapshot_name(id))
-                .expect("it is there")
-                .to_vec();
-            assert_eq!(expected.len() as u64, id.bytes, "{meta:?}");
-            let ticket = self.ticket();
-            let offset = self.rng.below(expected.len());
-            let end = (offset + 50).min(expected.len());
-            self.reads.insert(ticket, expected[offset..end].to_vec());
-            self.wal.read_snapshot(ticket, id, offset as u64, 50);
-        }
-    }
-}
-
-fn assert_same(first: &Recovered, second: &Recovered, when: &str) {
-    assert_eq!(summary(first), summary(second), "{when}");
-    assert!(first.records == second.records, "{when}");
-    assert_eq!(first.identity, second.identity, "{when}");
 }
 
 /// Summarizes a recovery, without the record bodies.
@@ -602,12 +513,17 @@ pub(crate) fn recycled_snapshot() -> wal::File {
 /// The file that a server with the given history would send.
 pub(crate) fn snapshot_file(state: &State) -> (SnapshotId, SnapshotMeta, Vec<u8>) {
     let meta = state.meta_at(state.tail().0).unwrap();
-    let bytes = file_bytes(&meta, &body_of(&meta));
+    let (id, bytes) = encode_snapshot(&meta);
+    (id, meta, bytes)
+}
+
+pub(super) fn encode_snapshot(meta: &SnapshotMeta) -> (SnapshotId, Vec<u8>) {
+    let bytes = file_bytes(meta, &body_of(meta));
     let mut reader = wal::SnapshotReader::new();
     reader
         .push(&bytes, &mut Sink::default())
         .expect("the format is as documented");
-    (reader.finished().expect("it is whole"), meta, bytes)
+    (reader.finished().expect("it is whole"), bytes)
 }
 
 /// Encodes a snapshot from the documented format, independently of the crate's writer.

@@ -2,7 +2,7 @@
 //! all *settled* (acknowledged) ones. The same holds for *promises*, which are writes of the
 //! accepted epoch.
 
-use wal::{Finding, Recovered, Refused, SnapshotSink};
+use wal::{Finding, Recovered, Refused, Repair, SnapshotSink, Wal};
 use zk_types::{
     Bytes, Chain, Epoch, EpochSegments, Promise, Record, RecordBody, SnapshotMeta, Standing, Zxid,
 };
@@ -71,7 +71,11 @@ impl State {
             .iter()
             .filter(|record| record.zxid > base.zxid)
             .collect();
-        self.meta_at(base.zxid) == Some(base)
+        // A snapshot may have been written without its epochs.
+        let is_base = |meta: SnapshotMeta| {
+            meta == base || meta.chain == base.chain && base.segments.lasts().is_empty()
+        };
+        self.meta_at(base.zxid).is_some_and(is_base)
             && after == recovered.records.iter().collect::<Vec<_>>()
     }
 }
@@ -85,19 +89,61 @@ pub(crate) struct Model {
     pub(crate) settled: usize,
     pub(crate) promises: Vec<Promise>,
     pub(crate) promise_settled: usize,
+    /// The values of `write_history`.
+    pub(crate) histories: Vec<Vec<u8>>,
+    history_settled: usize,
     /// The newest snapshot that was settled.
     pub(crate) snapshot: Option<Zxid>,
+    /// The index in `states` of the latest install.
+    pub(crate) last_install: usize,
+    /// Whether files that are not whole have yet to be replaced.
+    pub(crate) is_not_whole: bool,
+    repair: Repair,
 }
 
 impl Model {
-    pub(crate) fn new(state: State, promise: Promise, snapshot: Option<Zxid>) -> Self {
+    pub(crate) fn new(state: State, promise: Promise, wal: &Wal, repair: Repair) -> Self {
         Model {
             states: vec![state],
             settled: 0,
             promises: vec![promise],
             promise_settled: 0,
-            snapshot,
+            histories: vec![wal.recovered_history().to_vec()],
+            history_settled: 0,
+            snapshot: None,
+            last_install: 0,
+            is_not_whole: wal.defect().is_some(),
+            repair,
         }
+    }
+
+    /// The indexes of the last state, promise and history.
+    pub(crate) fn latest(&self) -> (usize, usize, usize) {
+        let (states, promises) = (self.states.len(), self.promises.len());
+        (states - 1, promises - 1, self.histories.len() - 1)
+    }
+
+    pub(crate) fn settle(&mut self, indexes: (usize, usize, usize)) {
+        (self.settled, self.promise_settled, self.history_settled) = indexes;
+    }
+
+    pub(crate) fn assert_history(&self, recovered: &Wal) {
+        let mut possible = self.histories[self.history_settled..].iter();
+        let is_possible = possible.any(|it| it == recovered.recovered_history());
+        assert!(is_possible || self.is_not_whole, "the history is wrong");
+    }
+
+    /// The log may have raised a promise to one of its epochs.
+    fn accepts_promise(&self, found: Promise) -> bool {
+        let is_logged = |state: &State| state.tail().0.epoch() == found.accepted;
+        let is_logged = self.states.iter().any(is_logged);
+        // Without peers, recovery does that, but leaves the file as it is.
+        let may_fall = self.repair == Repair::Nobody && self.promise_settled == 0;
+        let mut possible = self.promises[self.promise_settled..].iter();
+        possible.any(|it| {
+            it.standing == found.standing
+                && (it.accepted == found.accepted || it.accepted < found.accepted && is_logged)
+        }) || may_fall && found.accepted < self.promises[0].accepted
     }
 
     pub(crate) fn last(&self) -> &State {
@@ -106,6 +152,9 @@ impl Model {
 
     /// Checks that recovery found one of the possible states.
     pub(crate) fn accepts(&self, recovered: &Recovered, sink: &Sink) -> Result<State, String> {
+        if self.is_not_whole && recovered.is_empty() {
+            return Ok(State::empty());
+        }
         let possible = &self.states[self.settled..];
         let Some(state) = possible.iter().find(|state| state.matches(recovered)) else {
             let tails: Vec<_> = possible.iter().map(State::tail).collect();
@@ -115,11 +164,14 @@ impl Model {
                 "found {found} {findings:?}, but possible are {tails:?}"
             ));
         };
-        if !self.promises[self.promise_settled..].contains(&recovered.promise) {
+        if !self.accepts_promise(recovered.promise) {
             return Err(format!("{:?}, but {:?}", recovered.promise, self.promises));
         }
         let base = recovered.base.as_ref().map(|(_, meta)| meta);
-        if base.map(|meta| meta.zxid) < self.snapshot {
+        let zxid = base.map(|meta| meta.zxid);
+        let may_be_installed = self.last_install > self.settled
+            && possible[1..].iter().any(|it| Some(it.base.zxid) == zxid);
+        if zxid < self.snapshot && !may_be_installed {
             return Err(format!(
                 "the base is {base:?}, but {:?} was taken",
                 self.snapshot
@@ -133,6 +185,7 @@ impl Model {
                 Finding::TornTail { .. }
                 | Finding::CopyRepaired { .. }
                 | Finding::StrayRemoved { .. } => {}
+                Finding::PromiseLost if self.repair == Repair::Nobody => {}
                 Finding::Damage { .. }
                 | Finding::DamageBelowBase { .. }
                 | Finding::Missing { .. }

@@ -21,6 +21,10 @@ impl Rng {
         usize::try_from(self.next() % (end as u64).max(1)).unwrap()
     }
 
+    pub(crate) fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())].clone()
+    }
+
     /// True once in `n`.
     pub(crate) fn chance(&mut self, n: usize) -> bool {
         self.below(n) == 0

@@ -1,7 +1,7 @@
 //! Installs an imported state as the *base* of an empty log, which is the snapshot that its first
 //! record follows.
 
-use super::{LocalSnapshot, Wal, sync_and_rename};
+use super::{LocalSnapshot, Purpose, Wal, sync_and_rename};
 use crate::format::{RecordId, names};
 use crate::wal::work::{Background, Staged, Work};
 use crate::{Misuse, Ticket};
@@ -13,16 +13,35 @@ impl Wal {
     /// [`Wal::try_snapshot_chunk`], and ended with [`Wal::try_finish_base`].
     ///
     /// # Errors
-    /// When the log holds anything, or another snapshot is open.
+    /// When the log holds anything, another snapshot is open, or `meta` has too many epochs.
     pub fn try_begin_base(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
         if self.tail.zxid != Zxid::ZERO {
             return Err(Misuse::LogNotEmpty);
         }
-        self.open_local(meta)
+        self.open_base(meta)
+    }
+
+    /// Starts a base, even if the log has records.
+    pub(crate) fn open_base(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
+        self.open_local(meta, Purpose::Base)
+    }
+
+    /// An open base may be finished as a snapshot only if the log has reached it by now.
+    pub(super) fn check_base_is_in_log(&self) -> Result<(), Misuse> {
+        let open = self.snapshots.local.as_ref();
+        let Some(base) = open.filter(|local| local.purpose == Purpose::Base) else {
+            return Ok(());
+        };
+        let SnapshotMeta { zxid, chain, .. } = base.meta;
+        if self.is_installing() || !self.has_issued(zxid) || self.chain_at(zxid) != Some(chain) {
+            return Err(Misuse::BaseOpen);
+        }
+        Ok(())
     }
 
     /// Ends the open snapshot and queues its install. Settles as [`crate::Settled::Installed`].
-    /// After a crash before the install, the log is empty.
+    /// Like [`Wal::install`], it replaces the whole log, even records after the snapshot, and even
+    /// if [`Wal::try_begin_snapshot`] began it. A crash before then leaves the old log.
     ///
     /// # Errors
     /// When none is open.
@@ -36,7 +55,7 @@ impl Wal {
         self.undo.keeps_first_records = false;
         self.snapshots.completing = Some(id.bytes);
         let ops = sync_and_rename(names::snapshot_unfinished(), id);
-        self.issue_background(ops, Background::StagedComplete(ticket));
+        self.issue_background(ops, Background::StagedComplete);
         self.tail = RecordId::new(meta.zxid, meta.chain);
         self.queue.push_back(Work::Install {
             ticket,
