@@ -393,3 +393,15 @@ fn a_member_that_has_loaded_a_snapshot_answers_and_expires_its_sessions() {
         assert!(voters.sessions.iter().all(|it| it.expired_ms.is_some()));
     }
 }
+
+/// Otherwise one report's confirmation would fit the other.
+#[test]
+fn two_reports_at_the_same_instant_differ() {
+    let (mut member, now) = (Member::new(server(1), [server(0)], TICK), Instant::ZERO);
+    let [first, second] = [(); 2].map(|()| {
+        member.join(Epoch(1), server(0), now);
+        member.advance(now);
+        postcard::to_allocvec(&member.poll_message().unwrap()).unwrap()
+    });
+    assert_ne!(first, second);
+}

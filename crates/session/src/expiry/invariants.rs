@@ -35,3 +35,20 @@ impl Expiry {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use core::time::Duration;
+    use zk_types::{Instant, SessionId};
+
+    #[test]
+    fn a_live_session_without_a_bucket_is_reported() {
+        let mut expiry = Expiry::new(Duration::from_secs(1), Instant::ZERO);
+        expiry.track(SessionId(1), 1_000, Instant::ZERO);
+        expiry.buckets.clear();
+        let mut violated = Violated::new();
+        expiry.check_invariants(&mut violated);
+        assert_eq!(violated, ["every live session has a bucket"]);
+    }
+}
