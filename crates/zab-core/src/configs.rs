@@ -221,6 +221,10 @@ impl Configs {
     /// Restarts from a snapshot that replaces the log. `from_snapshot` holds the snapshot's
     /// members, if it has any.
     pub(crate) fn restart(&mut self, from_snapshot: Option<Membership>) {
+        // A bare quorum rule has no members to report.
+        if from_snapshot.is_none() && self.current.members.is_empty() && self.pending.is_none() {
+            return;
+        }
         if let Some(members) = from_snapshot {
             let (at, rule) = (Zxid(members.version()), QuorumRule::from(&members));
             self.current = Config { at, members, rule };

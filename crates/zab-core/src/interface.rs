@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use zk_types::{Epoch, Promise, Record, ServerId, SnapshotId, SnapshotMeta, Standing, Zxid};
 
 /// Identifies one connection between two servers, and is never reused. Dialled links are numbered
-/// from 1; the caller must number accepted links from a disjoint range.
+/// from 1, and 0 is reserved. The caller must number accepted links from a disjoint range, such as
+/// from `1 << 63`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
@@ -14,7 +15,7 @@ pub struct LinkId(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// The caller's identifier for a sync request.
+/// The caller's identifier for a sync request. Tags need not differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SyncTag(pub u64);
 
@@ -23,7 +24,8 @@ pub struct SyncTag(pub u64);
 pub struct Recovered {
     /// The promise and the voter state.
     pub promise: Promise,
-    /// The base snapshot, or `None` for an empty base.
+    /// The base snapshot, or `None` for an empty base. The log begins at its zxid, with or without
+    /// [`SnapshotMeta::segments`].
     pub base: Option<(SnapshotId, SnapshotMeta)>,
     /// The records after the base, in order; all durable.
     pub records: Vec<Record>,

@@ -34,6 +34,19 @@ pub use crate::message::Message;
 /// - Slow links: [`Receiving`](Self::Receiving).
 ///
 /// **Server only:** all others. Vivarium's server and `zab-node` use them.
+///
+/// # Order
+///
+/// Unless a variant says otherwise, it may be passed at any time and in any role. Answer every
+/// request to the disk, however late, even after a change of role.
+///
+/// | Inputs | Order | Repetition |
+/// | --- | --- | --- |
+/// | `Persisted`, `SnapshotRead`, `SnapshotTaken`, `Notification` | any | harmless |
+/// | `Staged`, `Installed`, `InstallFailed` | any | exactly one for each request |
+/// | `Connected`, `Accepted` | first on their link | once |
+/// | `Message` | as sent on its link | once |
+/// | `Disconnected` | last on its link | harmless, also after [`Output::Close`] |
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Input {
@@ -47,6 +60,7 @@ pub enum Input {
         mark: DiskMark,
     },
     /// The link of an [`Output::Dial`] is up. Send [`crate::Zab::handshake`] before its messages.
+    /// Do not pass this after an [`Output::Close`] of the link.
     Connected {
         /// The link.
         link: LinkId,
@@ -93,12 +107,14 @@ pub enum Input {
         voters: BTreeSet<ServerId>,
     },
     /// A write is durable, and so are earlier writes of the same kind: promises are one kind,
-    /// appends and truncations are another. So the newest ticket of a batch is enough.
+    /// appends and truncations are another. So the newest ticket of each kind is enough. A ticket
+    /// that an earlier report has covered is ignored.
     Persisted {
         /// The write.
         ticket: Ticket,
     },
-    /// Proposes a transaction at [`crate::Zab::next_zxid`], which must be `Some`.
+    /// Proposes a transaction at [`crate::Zab::next_zxid`], which must be `Some`. It has taken
+    /// effect only once it is delivered.
     Propose {
         /// The transaction, opaque.
         payload: Bytes,
@@ -106,19 +122,35 @@ pub enum Input {
     /// New members for the zxid [`crate::Zab::next_zxid`], which must be `Some` and becomes their
     /// version. They take effect once quorums of both the old and the new members have the record.
     /// No other members may be pending.
+    ///
+    /// **Pass this only when [`crate::Zab::may_propose_members`] allows it.** `step` accepts any
+    /// list, and one whose quorum is not ready can stop the ensemble for good. So start new servers
+    /// first. The [README](crate#changing-members) lists the other duties.
     ProposeMembers {
         /// The new members.
         members: Membership,
-        /// Opaque; stored in the [`crate::ConfigRecord`].
+        /// Opaque; stored in the [`crate::ConfigRecord`]. It must not be
+        /// [`crate::ConfigRecord::REFOUNDED`].
         payload: Bytes,
     },
-    /// Requests a `sync`: waits until this server has delivered everything that was committed
-    /// before now.
+    /// Requests a `sync`. [`Output::SyncDone`] follows once this server has delivered everything
+    /// that was committed, **or proposed by its leader**, before now, and a quorum has confirmed
+    /// since now that the leader is still in office.
+    ///
+    /// A linearizable read waits for a sync, on the leader too. So does **a refusal**: a leader
+    /// that rejects a request has read its state and its earlier proposals. Those may never commit,
+    /// and the leader may have been replaced. Pass a sync after the decision, and send the refusal
+    /// when that is done.
+    ///
+    /// Syncs are answered in order. One is ignored unless the role is [`Role::Leading`] or
+    /// [`Role::Following`], and is dropped with the next [`Output::Role`]. Drop the refusals that
+    /// wait for it then.
     Sync {
         /// Comes back with [`Output::SyncDone`].
         tag: SyncTag,
     },
-    /// An application message for the leader. Dropped unless this server is following.
+    /// An application message for the leader. Dropped unless this server is following, and lost
+    /// if the link breaks.
     ToLeader {
         /// Opaque.
         bytes: Bytes,
@@ -140,7 +172,12 @@ pub enum Input {
         /// The observer.
         observer: ServerId,
     },
-    /// A snapshot of this server's own applied state is complete and durable.
+    /// A snapshot of this server's own applied state is complete and durable. Report every one,
+    /// whether or not [`Output::TakeSnapshot`] asked for it. `id` and `meta` must be those of the
+    /// file.
+    ///
+    /// Reports may come in any order, also before or after the [`Input::Installed`] of the same or
+    /// a later state. One that is too old for a learner is followed by another `TakeSnapshot`.
     SnapshotTaken {
         /// The file.
         id: SnapshotId,
@@ -155,9 +192,10 @@ pub enum Input {
         bytes: Bytes,
     },
     /// The oldest outstanding [`Output::StageSnapshot`] was written or abandoned. It need not be
-    /// durable.
+    /// durable. Pass exactly one for each chunk.
     Staged,
-    /// A staged snapshot is verified, durable and the base of log and state.
+    /// A staged snapshot is verified, durable and the base of log and state. Pass this or
+    /// [`Input::InstallFailed`] exactly once for each [`Output::Install`].
     Installed {
         /// The install.
         ticket: Ticket,
@@ -207,8 +245,8 @@ pub enum Input {
         /// The last epoch to skip.
         last: zk_types::Epoch,
     },
-    /// No more inputs are waiting, so the leader logs and sends its new proposals. Needed only with
-    /// [`crate::Settings::uses_batches`].
+    /// No more inputs are waiting, so the leader logs and sends its new proposals. Without it,
+    /// they and later syncs may wait forever. Needed only with [`crate::Settings::uses_batches`].
     BatchEnd,
     /// Begins the ping round [`crate::Zab::next_ping_round`] now, on a leader or an observer
     /// master.
@@ -285,8 +323,8 @@ pub enum Input {
 ///
 /// **Optional:**
 ///
-/// - With the optional [inputs](Input): [`SyncDone`](Self::SyncDone), [`App`](Self::App),
-///   [`Members`](Self::Members).
+/// - With the optional [inputs](Input): [`SyncDone`](Self::SyncDone), [`App`](Self::App).
+/// - With [`crate::Ensemble::Members`], or once the log names members: [`Members`](Self::Members).
 /// - Without batches: [`Append`](Self::Append), [`Deliver`](Self::Deliver).
 /// - For operators: [`Note`](Self::Note), [`KeepReplacedFiles`](Self::KeepReplacedFiles).
 ///
@@ -296,8 +334,15 @@ pub enum Input {
 #[must_use]
 #[non_exhaustive]
 pub enum Output {
-    /// The members changed. This comes before the same input's other outputs, which may address new
-    /// members.
+    /// The members to connect to. This comes before the same input's other outputs, which may
+    /// address new members.
+    ///
+    /// It follows a configuration record that is logged, committed or truncated. With
+    /// [`crate::Ensemble::Members`], it also follows the start, the bootstrap and each install, so
+    /// it may repeat a list. Otherwise it never occurs while the voters are fixed.
+    ///
+    /// A server that catches up passes through old lists, and this output can be ahead of the disk.
+    /// So store only the members of a delivered [`crate::ConfigRecord`].
     Members {
         /// The members in force.
         members: Membership,
@@ -318,7 +363,7 @@ pub enum Output {
         /// The server to dial.
         peer: ServerId,
     },
-    /// Close a link, and pass in no more messages from it.
+    /// Close a link, or give up its dial, and pass in no more messages from it.
     Close {
         /// The link.
         link: LinkId,
@@ -355,6 +400,7 @@ pub enum Output {
         to: Zxid,
     },
     /// Take a snapshot of the applied state soon, for a learner; answered by `SnapshotTaken`.
+    /// Apply all earlier deliveries first. Any snapshot that is reported later answers this.
     TakeSnapshot,
     /// Read part of a snapshot file; answered by `SnapshotRead`.
     ReadSnapshot {
@@ -378,7 +424,8 @@ pub enum Output {
         bytes: Bytes,
     },
     /// The staged snapshot is whole: verify it, make it durable, make it the base of the log and
-    /// the state; answered by `Installed` or `InstallFailed`.
+    /// the state; answered by `Installed` or `InstallFailed`. Earlier deliveries must not be applied
+    /// to the new state, and a snapshot of the old state must not replace the new base.
     Install {
         /// The install.
         ticket: Ticket,
@@ -397,9 +444,11 @@ pub enum Output {
     /// durable here, unless [`crate::Settings::delivers_ahead_of_disk`] is set.
     Deliver(Record),
     /// The role or its phase changed. Requests that were proposed and not delivered will not be
-    /// answered by this term.
+    /// answered by this term. Their outcome is unknown: a later leader may still commit them.
+    /// Forget whatever was computed from them, and all pending syncs.
     Role(Role),
-    /// The sync is done: everything it had to see has been delivered before this output.
+    /// The sync is done: everything it had to see has been delivered before this output. Apply
+    /// those deliveries before you read.
     SyncDone {
         /// The sync.
         tag: SyncTag,

@@ -26,6 +26,7 @@ mod message;
 mod pacer;
 mod plan;
 mod quorum;
+mod readiness;
 mod seeking;
 mod server_set;
 mod setbacks;
@@ -50,6 +51,7 @@ pub use message::{Notification, PeerState, Vote};
 #[doc(hidden)]
 pub use pacer::Pacer;
 pub use quorum::{Majority, Quorum, QuorumRule};
+pub use readiness::has_synced_quorum;
 pub use server_set::ServerSet;
 pub use settings::{Ensemble, Settings};
 pub use summary::*;

@@ -7,7 +7,7 @@
 use crate::batch::Batch;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use zk_types::{Chain, EpochSegments, Record, RecordBody, SnapshotMeta, Zxid};
+use zk_types::{Chain, Epoch, EpochSegments, Record, RecordBody, SnapshotMeta, Zxid};
 
 /// A record's memory use, excluding its payload.
 const RECORD_OVERHEAD_BYTES: usize = 96;
@@ -37,16 +37,28 @@ pub(crate) struct Log {
     batches: VecDeque<(Zxid, Batch)>,
     bytes: usize,
     segments: EpochSegments,
+    /// Earlier epochs may be missing from `segments`, because the base did not list them.
+    listed_from: Epoch,
 }
 
 impl Log {
     pub(crate) fn new(base: Option<&SnapshotMeta>) -> Self {
+        let start = base.map_or(Zxid::ZERO, |meta| meta.zxid);
+        let mut segments = base.map_or_else(EpochSegments::new, |meta| meta.segments.clone());
+        let mut listed_from = Epoch(0);
+        // The last epochs are enough to find where two logs diverge: the base is committed, so
+        // neither is ever truncated below it.
+        if segments.last() != start {
+            segments = EpochSegments::from_lasts([start].into()).expect("one epoch is in order");
+            listed_from = start.epoch();
+        }
         Log {
-            start: base.map_or(Zxid::ZERO, |meta| meta.zxid),
+            start,
             start_chain: base.map_or(Chain::default(), |meta| meta.chain),
             batches: VecDeque::new(),
             bytes: 0,
-            segments: base.map_or_else(EpochSegments::new, |meta| meta.segments.clone()),
+            segments,
+            listed_from,
         }
     }
 
@@ -87,6 +99,10 @@ impl Log {
 
     pub(crate) fn segments(&self) -> &EpochSegments {
         &self.segments
+    }
+
+    pub(crate) fn listed_from(&self) -> Epoch {
+        self.listed_from
     }
 
     /// Whether the history holds `zxid`, in memory or before it.
@@ -266,7 +282,7 @@ fn holders(record: &Record) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zk_types::{Bytes, Epoch};
+    use zk_types::Bytes;
 
     fn z(epoch: u32, counter: u32) -> Zxid {
         Zxid::new(Epoch(epoch), counter)

@@ -2,7 +2,7 @@
 //! `zab.md` §8.1, §8.2.
 
 use crate::message::Message;
-use zk_types::{EpochSegments, Zxid, mutant};
+use zk_types::{Epoch, EpochSegments, Zxid, mutant};
 
 /// The history that a learner reported.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -85,13 +85,20 @@ impl Plan {
 /// record that a follower has acknowledged while the acknowledgement counts would commit it on too
 /// few disks.
 ///
-/// `window_start` is the record before the first one the leader can still send.
-pub(crate) fn plan(leader: &EpochSegments, window_start: Zxid, learner: &Position) -> Plan {
+/// `window_start` is the record before the first one the leader can still send. `leader` may
+/// lack the epochs before `listed_from`.
+pub(crate) fn plan(
+    leader: &EpochSegments,
+    listed_from: Epoch,
+    window_start: Zxid,
+    learner: &Position,
+) -> Plan {
     // The last zxids alone do not give the common point. A learner with [(1,7), (2,0)] and a leader
     // with [(1,9), (3,0)] share (1,7), not (1,9), which is the leader's last zxid before (2,0).
     let common = leader.common(&learner.segments);
     // Without this case, a learner that is merely very old would be refused as a contradiction.
-    if common == Zxid::ZERO && has_forgotten(leader, learner.last()) {
+    let is_unlisted = learner.committed.epoch() < listed_from;
+    if common == Zxid::ZERO && (is_unlisted || has_forgotten(leader, learner.last())) {
         return Plan::Snap(common);
     }
     mutant!(
@@ -132,7 +139,6 @@ mod tests {
     use super::*;
     use std::vec;
     use std::vec::Vec;
-    use zk_types::Epoch;
 
     fn z(epoch: u32, counter: u32) -> Zxid {
         Zxid::new(Epoch(epoch), counter)
@@ -173,7 +179,7 @@ mod tests {
         let common = common_prefix(leader, learner);
         let position =
             Position::checked(&outline(learner), Zxid::ZERO, at(learner, committed)).unwrap();
-        let plan = plan(&outline(leader), at(leader, window), &position);
+        let plan = plan(&outline(leader), Epoch(0), at(leader, window), &position);
         let expected = if common < committed {
             Plan::Contradiction
         } else if common < window {
@@ -217,7 +223,10 @@ mod tests {
         let leader = EpochSegments::from_lasts(vec![z(1, 9), z(3, 0)]).unwrap();
         let learner = EpochSegments::from_lasts(vec![z(1, 7), z(2, 0)]).unwrap();
         let position = Position::checked(&learner, Zxid::ZERO, Zxid::ZERO).unwrap();
-        assert_eq!(plan(&leader, Zxid::ZERO, &position), Plan::Trunc(z(1, 7)));
+        assert_eq!(
+            plan(&leader, Epoch(0), Zxid::ZERO, &position),
+            Plan::Trunc(z(1, 7))
+        );
     }
 
     #[test]
@@ -227,7 +236,27 @@ mod tests {
             EpochSegments::from_lasts((0..count).map(|n| z(n + 100, 3)).collect()).unwrap();
         let learner = EpochSegments::from_lasts(vec![z(2, 7)]).unwrap();
         let position = Position::checked(&learner, Zxid::ZERO, z(2, 7)).unwrap();
-        assert_eq!(plan(&leader, z(1000, 2), &position), Plan::Snap(Zxid::ZERO));
+        assert_eq!(
+            plan(&leader, Epoch(0), z(1000, 2), &position),
+            Plan::Snap(Zxid::ZERO)
+        );
+    }
+
+    #[test]
+    fn a_learner_that_has_committed_only_unlisted_epochs_gets_a_snapshot() {
+        let leader = EpochSegments::from_lasts(vec![z(3, 5), z(5, 0)]).unwrap();
+        let learner = EpochSegments::from_lasts(vec![z(1, 4), z(4, 0)]).unwrap();
+        for (listed_from, committed, expected) in [
+            (3, z(1, 4), Plan::Snap(Zxid::ZERO)),
+            (3, z(4, 0), Plan::Contradiction),
+            (1, z(1, 4), Plan::Contradiction),
+        ] {
+            let position = Position::checked(&learner, Zxid::ZERO, committed).unwrap();
+            assert_eq!(
+                plan(&leader, Epoch(listed_from), z(3, 5), &position),
+                expected
+            );
+        }
     }
 
     #[test]

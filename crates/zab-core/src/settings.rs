@@ -18,7 +18,8 @@ pub enum Ensemble {
     /// No other servers. Configuration records are ignored, because the log may come from an
     /// ensemble.
     Standalone,
-    /// These members, until a configuration record in the log names others.
+    /// These members, until a configuration record in the log names others. The leader logs them
+    /// when a server that is not listed connects.
     Members(Membership),
     /// Voters without addresses. A server that is not one of them is an observer.
     Voters(QuorumRule),
@@ -43,7 +44,8 @@ pub struct Settings {
     pub me: ServerId,
     /// The ensemble in its configuration.
     pub ensemble: Ensemble,
-    /// The members in the base snapshot, if it covers a configuration record.
+    /// The members in the base snapshot, if it covers a configuration record: those of the last
+    /// [`crate::ConfigRecord`] that was applied to it.
     pub snapshot_members: Option<Membership>,
     /// Whether the operator marked this server's disk as new.
     pub mark: DiskMark,

@@ -303,7 +303,7 @@ impl Store {
             {
                 self.promise_durable = promise;
             }
-        } else {
+        } else if self.is_pending_log_write(ticket) {
             let was_durable = self.durable;
             while let Some((_, write)) = self.log_writes.pop_front_if(|(id, _)| *id <= ticket) {
                 match write {
@@ -327,6 +327,16 @@ impl Store {
                 self.durable = self.durable_after_truncations();
             }
             self.ahead_bytes -= self.bytes_between(was_durable, self.durable.min(self.delivered));
+        }
+    }
+
+    /// Any other ticket was reported before, and may be that of a promise: it says nothing about
+    /// the log.
+    fn is_pending_log_write(&self, ticket: Ticket) -> bool {
+        match self.log_writes.iter().find(|(last, _)| *last >= ticket) {
+            Some((last, LogWrite::Append(records))) => last.0 - ticket.0 < records.len() as u64,
+            Some((last, LogWrite::Truncate(_))) => *last == ticket,
+            None => false,
         }
     }
 
@@ -440,6 +450,10 @@ impl Store {
 
     /// Remembers a snapshot of the applied state.
     pub(crate) fn on_snapshot_taken(&mut self, id: SnapshotId, meta: SnapshotMeta) {
+        // The caller may have the new state before it reports the install, whose file will do.
+        if (self.install.as_ref()).is_some_and(|(_, installed, _)| installed.zxid == meta.zxid) {
+            return;
+        }
         assert!(
             meta.zxid <= self.delivered,
             "a snapshot covers only delivered records"

@@ -31,7 +31,8 @@ const OUTBOX_CAPACITY_MAX: usize = 1_024;
 /// - **Required:** [`start`](Self::start), [`step`](Self::step), [`poll`](Self::poll),
 ///   [`next_deadline`](Self::next_deadline), [`next_zxid`](Self::next_zxid),
 ///   [`handshake`](Self::handshake).
-/// - **Optional:** [status and members](#optional-status-and-members).
+/// - **Optional:** [status and members](#optional-status-and-members), and
+///   [`may_propose_members`](Self::may_propose_members).
 /// - **Server only:** the rest, which Vivarium's server and `zab-node` use.
 #[derive(Clone, Debug)]
 pub struct Zab {
@@ -78,10 +79,17 @@ impl RoleState {
 
 /// # Required: the event loop
 impl Zab {
-    /// Processes one input. The caller drains [`Zab::poll`] before the next.
+    /// Processes one input. The caller drains [`Zab::poll`] before the next. `now` must not
+    /// decrease. [`Input`] says which inputs may be late or repeated.
     ///
     /// # Panics
-    /// When outputs are still waiting, or the caller breaks the contract of [`Input`].
+    /// When outputs are still waiting, or the caller breaks the contract of [`Input`]:
+    ///
+    /// - `Propose` or `ProposeMembers` while [`Zab::next_zxid`] is `None`;
+    /// - `ProposeMembers` while other members are pending;
+    /// - `Persisted` with a ticket that this machine has not given out;
+    /// - `Staged`, `Installed`, `InstallFailed` or `SetAside` without an unanswered request;
+    /// - `SnapshotTaken` for a state that was neither delivered nor installed.
     pub fn step(&mut self, now: Instant, input: Input) {
         assert!(
             self.cx.outbox.is_empty(),
@@ -222,6 +230,15 @@ impl Zab {
     pub fn quorum(&self) -> &QuorumRule {
         self.cx.quorum()
     }
+
+    /// The number of the next round of pings to this server's learners. Numbers restart with each
+    /// role. See [`Zab::may_propose_members`].
+    pub fn next_ping_round(&self) -> u64 {
+        self.role
+            .learners()
+            .map_or(0, |learners| learners.ping_round)
+            + 1
+    }
 }
 
 /// # Server only: disk space, bootstrap and ping rounds
@@ -288,15 +305,6 @@ impl Zab {
             RoleState::Leading(leader) => leader.hears_a_quorum(&self.cx, now),
             RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => false,
         }
-    }
-
-    /// The number of the next round of pings to this server's learners. Numbers restart with each
-    /// role.
-    pub fn next_ping_round(&self) -> u64 {
-        self.role
-            .learners()
-            .map_or(0, |learners| learners.ping_round)
-            + 1
     }
 
     /// The synchronised learners that have answered this ping round or a later one. Round 0 selects

@@ -4,7 +4,7 @@
 use crate::links::Links;
 use crate::store::{Listed, Loader, SnapshotPolicy, Store};
 use wal::{Disk, Recovered, RecoveryError, WalConfig};
-use zab_core::Zab;
+use zab_core::{LearnerSummary, Zab};
 use zk_types::{Membership, ServerId};
 
 /// Where there may be copies of the log.
@@ -31,6 +31,16 @@ impl Copies {
             Copies::WhereTheLogSays
         }
     }
+}
+
+/// Whether the leader and its synchronised learners form a quorum of the second list.
+#[deprecated(note = "use `zab_core::Zab::may_propose_members` or `zab_core::has_synced_quorum`")]
+pub fn has_synced_quorum(
+    members: (&Membership, &Membership),
+    leader: ServerId,
+    learners: &[LearnerSummary],
+) -> bool {
+    zab_core::has_synced_quorum(members, leader, learners)
 }
 
 impl Links {

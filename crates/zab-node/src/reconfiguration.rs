@@ -3,31 +3,12 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use zab_core::{LearnerState, LearnerSummary, Quorum, QuorumRule, Zab};
-use zk_types::{Instant, Membership, PeerRole, ServerId, mutant};
+use zab_core::{LearnerSummary, QuorumRule, Zab};
+use zk_types::{Instant, Membership, ServerId, mutant};
 
-/// Whether the leader and its synchronised learners form a quorum of `next`. If not, proposing
-/// `next` would stop the ensemble until more of its voters arrive.
-pub fn has_synced_quorum(
-    (current, next): (&Membership, &Membership),
-    leader: ServerId,
-    learners: &[LearnerSummary],
-) -> bool {
-    let rule = QuorumRule::from(next);
-    let votes = |id| {
-        let member = current.get(id);
-        member.is_some_and(|member| member.role == PeerRole::Participant)
-    };
-    // A voter that lost its disk may be synchronised, but does not count until the leader readmits
-    // it.
-    let counts = |learner: &&LearnerSummary| {
-        learner.state == LearnerState::Synced && (learner.counted || !votes(learner.server))
-    };
-    let synced = learners.iter().filter(counts);
-    let synced = synced.map(|learner| learner.server).chain([leader]);
-    let synced = synced.filter(|server| rule.voters().contains(*server));
-    rule.is_quorum(synced.collect())
-}
+#[expect(deprecated, reason = "the released path stays")]
+#[doc(hidden)]
+pub use crate::compat::has_synced_quorum;
 
 /// Whether a change of members needs a [`ReadinessCheck`]. One that keeps the quorums adds no risk.
 #[doc(hidden)]
@@ -101,7 +82,11 @@ impl<R> ReadinessChecks<R> {
     ) -> Option<ReadinessCheck<R>> {
         let (&from, _) = self.0.iter().find(|(_, check)| {
             let has_quorum = |round| {
-                has_synced_quorum((zab.members(), &check.members), leader, &answered(round))
+                zab_core::has_synced_quorum(
+                    (zab.members(), &check.members),
+                    leader,
+                    &answered(round),
+                )
             };
             // Requests must not outlive their link: a server that restarts may reuse their tags.
             let is_connected = check.via == leader

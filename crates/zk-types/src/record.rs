@@ -184,7 +184,13 @@ pub struct SnapshotMeta {
     pub zxid: Zxid,
     /// The chain of the history up to it.
     pub chain: Chain,
-    /// The epochs of the history up to it.
+    /// The epochs of the history up to it: [push](EpochSegments::push) the zxid of every applied
+    /// record, markers included.
+    ///
+    /// A snapshot without them is accepted, and `zab-core` then knows only its last epoch. It
+    /// cannot check that a server from an earlier epoch has the same history, so that server keeps
+    /// a copy of its files when it installs a snapshot. A list must be empty or whole: a leader
+    /// refuses a server whose committed epochs are missing from it.
     pub segments: EpochSegments,
 }
 

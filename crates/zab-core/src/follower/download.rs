@@ -37,7 +37,11 @@ impl Follower {
         let is_valid = matches!(self.stage, Stage::AwaitingSync)
             && self.late_chunks == 0
             && is_well_formed(&meta.segments)
-            && meta.segments.last() == meta.zxid
+            && meta
+                .segments
+                .lasts()
+                .last()
+                .is_none_or(|last| *last == meta.zxid)
             && meta.zxid == id.zxid
             && meta.zxid.epoch() <= self.epoch;
         if !is_valid {

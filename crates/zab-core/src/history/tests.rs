@@ -212,3 +212,16 @@ fn the_mutants_that_rejoin_too_readily_are_killed() {
         a_deposed_leader_or_an_outdated_statement_replaces_no_log,
     );
 }
+
+#[test]
+fn the_nonces_of_a_leaders_history_must_ascend() {
+    for (epochs, is_valid) in [([1, 2], true), ([2, 2], false), ([2, 1], false)] {
+        let mut history = History::with_id(HistoryId(7));
+        let nonce = |epoch| Nonce {
+            epoch: Epoch(epoch),
+            value: 0,
+        };
+        history.nonces = epochs.map(nonce).into();
+        assert_eq!(history.is_well_formed(), is_valid, "{epochs:?}");
+    }
+}

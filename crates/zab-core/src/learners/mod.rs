@@ -100,8 +100,9 @@ impl Learners {
         let Some(learner) = self.by_link.get_mut(&link) else {
             return Ok(());
         };
-        let start = cx.store.log.start().max(learner.first_state(cx));
-        let plan = plan(cx.store.log.segments(), start, &position);
+        let log = &cx.store.log;
+        let start = log.start().max(learner.first_state(cx));
+        let plan = plan(log.segments(), log.listed_from(), start, &position);
         let server = learner.server;
         if core::mem::take(&mut learner.is_queued) {
             // Time spent in the queue does not count against the learner.

@@ -115,6 +115,25 @@ fn a_promise_becomes_durable_apart_from_the_log() {
 }
 
 #[test]
+fn a_repeated_report_of_a_promise_makes_no_append_durable() {
+    for is_truncated in [false, true] {
+        let (mut store, mut outbox) = empty(1 << 20);
+        append(&mut store, &mut outbox, &[z(1, 0), z(1, 1)]);
+        store.write_standing(&mut outbox, Standing::Member);
+        let promise = store.pending_promise().unwrap();
+        store.on_persisted(promise);
+        store.on_persisted(promise);
+        if is_truncated {
+            store.truncate(&mut outbox, z(1, 0));
+        } else {
+            append(&mut store, &mut outbox, &[z(1, 2)]);
+        }
+        store.on_persisted(promise);
+        assert_eq!(store.durable(), Zxid::ZERO);
+    }
+}
+
+#[test]
 fn committed_durable_records_are_delivered_once_and_in_order() {
     let (mut store, mut outbox) = empty(1 << 20);
     let tickets = append(&mut store, &mut outbox, &[z(1, 0), z(1, 1), z(1, 2)]);

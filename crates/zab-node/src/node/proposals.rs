@@ -6,14 +6,12 @@ use super::entry::{Entry, PayloadReader, PayloadWriter, Sequence};
 use super::io::RequestError;
 use super::{Node, StateMachine, Work, members};
 use crate::links::Release;
-use crate::reconfiguration::{
-    ReadinessCheck, ReadinessChecks, has_synced_quorum, needs_readiness_check,
-};
+use crate::reconfiguration::{ReadinessCheck, ReadinessChecks, needs_readiness_check};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zab_core::io::Input as ZabInput;
-use zab_core::{Role, Zab};
+use zab_core::{Role, Zab, has_synced_quorum};
 use zk_types::{Bytes, MemberAddress, ServerId, Zxid};
 
 /// The tag of every retried command. The leader answers only to refuse one.
@@ -225,7 +223,7 @@ impl<M: StateMachine> Node<M> {
         let Submission { from, tag, .. } = submission;
         let accepted = self
             .zxid_for(from)
-            .and_then(|zxid| Ok((zxid, self.validate(&submission, round.unwrap_or(0))?)));
+            .and_then(|zxid| Ok((zxid, self.validate(&submission, round)?)));
         match accepted {
             Ok((_, ZabInput::ProposeMembers { members, .. }))
                 if round.is_none() && needs_readiness_check(self.zab.members(), &members) =>
@@ -249,9 +247,13 @@ impl<M: StateMachine> Node<M> {
         }
     }
 
-    /// Validates a proposal, and converts it to a protocol input. Only learners that answered ping
-    /// `round` count as ready.
-    fn validate(&self, submission: &Submission, round: u64) -> Result<ZabInput, RequestError> {
+    /// Validates a proposal, and converts it to a protocol input. `round` is that of its
+    /// readiness check, if it had one.
+    fn validate(
+        &self,
+        submission: &Submission,
+        round: Option<u64>,
+    ) -> Result<ZabInput, RequestError> {
         let me = self.settings.me;
         match submission.proposal {
             Proposal::Postcard(ref payload) => {
@@ -313,7 +315,7 @@ fn reconfigure(
     me: ServerId,
     server: ServerId,
     address: Option<MemberAddress>,
-    round: u64,
+    round: Option<u64>,
 ) -> Result<ZabInput, RequestError> {
     if zab.pending_members().is_some() {
         return Err(RequestError::Busy);
@@ -324,7 +326,12 @@ fn reconfigure(
         None => addresses.remove(&server),
     };
     let members = members::from_addresses(&addresses).map_err(|_| RequestError::InvalidMembers)?;
-    if !has_synced_quorum((zab.members(), &members), me, &zab.ready_learners(round)) {
+    let has_quorum = match round {
+        Some(round) => zab.may_propose_members(&members, round),
+        // A readiness check follows, unless the quorums stay the same.
+        None => has_synced_quorum((zab.members(), &members), me, &zab.ready_learners(0)),
+    };
+    if !has_quorum {
         return Err(RequestError::NoQuorum);
     }
     let payload = Bytes::from(Vec::new());

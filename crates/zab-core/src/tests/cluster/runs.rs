@@ -6,7 +6,7 @@ mod every_mutant;
 
 use super::disk::Image;
 use super::random::Random;
-use super::world::{Elections, Setup, World};
+use super::world::{Caller, Elections, Setup, World};
 use crate::interface::Role;
 use crate::io::Input;
 use crate::summary::Phase;
@@ -37,6 +37,7 @@ fn setup(seed: u64) -> Setup {
         fault_every: random.pick(&[0, 3, 6, 12, 25, 50, 100]),
         loss_every: random.pick(&[0, 0, 2, 5]),
         step_micros: random.pick(&[50, 500, 500, 4_000]),
+        caller: Caller::any(&mut random),
         ..fault_free(0)
     }
 }
@@ -59,6 +60,7 @@ pub(super) fn fault_free(size: u64) -> Setup {
         fault_every: 0,
         loss_every: 0,
         step_micros: 500,
+        caller: Caller::SERVER,
     }
 }
 
@@ -74,6 +76,8 @@ fn run_with(setup: Setup, seed: u64, steps: usize) -> World {
     }
     world.heal();
     if !world.can_converge() {
+        let is_excused = world.setup.loss_every > 0 || !world.counts.contains_key("ProposeMembers");
+        assert!(is_excused, "seed {seed}: new members stop the ensemble");
         world.run_until(Duration::from_secs(3), |_| false);
         return world;
     }

@@ -19,7 +19,7 @@ fn awaiting_epoch() -> Connected {
     (machine, link)
 }
 
-fn awaiting_sync() -> Connected {
+pub(super) fn awaiting_sync() -> Connected {
     let (mut machine, link) = awaiting_epoch();
     machine.recv(link, Message::LeaderInfo { epoch: EPOCH });
     (machine, link)

@@ -3,6 +3,7 @@
 mod at_follower;
 mod at_leader;
 mod batches;
+mod contract;
 mod embedding;
 mod heartbeats;
 mod history;

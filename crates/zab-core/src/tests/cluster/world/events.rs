@@ -113,7 +113,7 @@ impl World {
             Event::Dial(index) => self.dial(index),
             Event::Notification(index) => {
                 let (from, to, notification) = self.mesh.swap_remove(index);
-                self.handle(to, Input::Notification { from, notification });
+                self.pass(to, Input::Notification { from, notification });
             }
             Event::Written(id, kind) => {
                 self.replace_files(id);
@@ -134,7 +134,7 @@ impl World {
             Event::Staged(id) => {
                 self.replace_files(id);
                 self.node(id).disk.pending_chunks -= 1;
-                self.handle(id, Input::Staged);
+                self.pass_soon(id, Input::Staged);
             }
             Event::Install(id) => self.install(id),
             Event::SetAside(id) => self.set_aside(id),
@@ -156,7 +156,7 @@ impl World {
             0
         };
         for ticket in &tickets[first..] {
-            self.handle(id, Input::Persisted { ticket: *ticket });
+            self.pass_soon(id, Input::Persisted { ticket: *ticket });
         }
     }
 
@@ -177,7 +177,7 @@ impl World {
             }
             None => {
                 connection.open[side] = false;
-                self.handle(id, Input::Disconnected { link });
+                self.pass(id, Input::Disconnected { link });
             }
         }
     }
@@ -186,11 +186,11 @@ impl World {
         let (from, link, to) = self.dials.swap_remove(index);
         let is_up = self.nodes[&to].zab.is_some() && !self.closed.contains(&(from, to));
         if !is_up || self.is_blocked(from, to) || self.is_blocked(to, from) {
-            self.handle(from, Input::Disconnected { link });
+            self.pass(from, Input::Disconnected { link });
             return;
         }
         if let Some(outline) = self.refusal(from, to) {
-            self.handle(from, Input::Disconnected { link });
+            self.pass(from, Input::Disconnected { link });
             self.handle(from, Input::Refused { by: to, outline });
             return;
         }
@@ -256,9 +256,9 @@ impl World {
                 };
                 assert_eq!(node.disk.image.segments(), meta.segments);
                 let members = self.oracle.members_at(meta.zxid);
-                self.handle(id, Input::Installed { ticket, members });
+                self.pass_soon(id, Input::Installed { ticket, members });
             }
-            InstallEnd::Failed => self.handle(id, Input::InstallFailed { ticket }),
+            InstallEnd::Failed => self.pass_soon(id, Input::InstallFailed { ticket }),
         }
     }
 
@@ -286,7 +286,7 @@ impl World {
                 let length = if short { 1.max(length / 2) } else { length };
                 Bytes::from(&bytes[from..bytes.len().min(from + length)])
             });
-        self.handle(id, Input::SnapshotRead { ticket, bytes });
+        self.pass_soon(id, Input::SnapshotRead { ticket, bytes });
     }
 
     pub(crate) fn snapshot(&mut self, id: ServerId) {
@@ -294,8 +294,8 @@ impl World {
         let node = self.node(id);
         node.snapshot_wanted = false;
         let is_durable =
-            node.app.zxid > Zxid::ZERO && node.disk.image.holds(node.app.zxid, node.app.chain);
-        if node.zab.is_none() || !is_durable || node.disk.install.is_some() {
+            node.app.zxid == Zxid::ZERO || node.disk.image.holds(node.app.zxid, node.app.chain);
+        if node.zab.is_none() || !is_durable {
             return;
         }
         let meta = SnapshotMeta {
@@ -309,6 +309,7 @@ impl World {
         image.snapshots.insert(file, bytes);
         image.base = Some((file, meta.clone()));
         image.records.retain(|record| record.zxid > meta.zxid);
-        self.handle(id, Input::SnapshotTaken { id: file, meta });
+        let meta = self.setup.caller.stored(meta);
+        self.pass_soon(id, Input::SnapshotTaken { id: file, meta });
     }
 }

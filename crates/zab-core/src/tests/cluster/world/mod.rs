@@ -1,11 +1,14 @@
 //! The simulated environment: quorum links, election mesh, disks and clock.
 
+mod calls;
 mod events;
 mod explore;
 mod faults;
 mod not_whole;
 mod script;
 mod walk;
+
+pub(crate) use calls::Caller;
 
 use super::disk::{Disk, Image};
 use super::oracle::{Incarnation, Oracle};
@@ -53,6 +56,7 @@ pub(crate) struct Setup {
     /// The share of faults that wipe or damage a disk, as 1 in N; 0 for no such faults.
     pub(crate) loss_every: usize,
     pub(crate) step_micros: usize,
+    pub(crate) caller: Caller,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,8 +89,8 @@ struct Node {
     /// Whether the leader has agreed that this server feeds observers.
     feeds: bool,
     snapshot_wanted: bool,
-    /// For each pending sync, the number of applied records that it must see.
-    syncs: BTreeMap<SyncTag, usize>,
+    /// The pending syncs, each with the last record that it must see.
+    syncs: VecDeque<(SyncTag, Zxid)>,
     down_until: Option<usize>,
     /// How far its clock is ahead of the others.
     skew: Duration,
@@ -122,6 +126,10 @@ pub(crate) struct World {
     dials: Vec<(ServerId, LinkId, ServerId)>,
     /// Election notifications in flight, as (from, to, notification).
     mesh: Vec<(ServerId, ServerId, Notification)>,
+    /// Reports of finished work that a server has not been given yet.
+    late: Vec<(ServerId, Input)>,
+    /// Inputs that a server may be given again, at any later time.
+    stale: Vec<(ServerId, Input)>,
     blocked: BTreeSet<(ServerId, ServerId)>,
     /// Pairs of servers: the first cannot dial the second.
     closed: BTreeSet<(ServerId, ServerId)>,
@@ -194,6 +202,8 @@ impl World {
             connections: Vec::new(),
             dials: Vec::new(),
             mesh: Vec::new(),
+            late: Vec::new(),
+            stale: Vec::new(),
             blocked: BTreeSet::new(),
             closed: BTreeSet::new(),
             slow: BTreeSet::new(),
@@ -225,7 +235,7 @@ impl World {
                 role: Role::Looking,
                 feeds: false,
                 snapshot_wanted: false,
-                syncs: BTreeMap::new(),
+                syncs: VecDeque::new(),
                 down_until: None,
                 skew: Duration::ZERO,
             };
@@ -244,8 +254,13 @@ impl World {
 
     fn config(&self, me: ServerId) -> Settings {
         let image = &self.nodes[&me].disk.image;
-        let ensemble = Ensemble::Members(Membership::clone(&self.listed));
+        let ensemble = if self.setup.caller.has_only_a_rule {
+            Ensemble::Voters((&*self.listed).into())
+        } else {
+            Ensemble::Members(Membership::clone(&self.listed))
+        };
         Settings {
+            uses_batches: self.setup.caller.uses_batches,
             delivers_ahead_of_disk: self.setup.delivers_ahead_of_disk,
             snapshot_members: self.oracle.members_at(image.base_zxid()),
             mark: image.mark,
@@ -289,7 +304,9 @@ impl World {
             },
             None => App::new(),
         };
-        node.zab = Some(Zab::start(config, node.disk.image.recovered(), rng, now));
+        let mut recovered = node.disk.image.recovered();
+        recovered.base = (recovered.base).map(|(id, meta)| (id, self.setup.caller.stored(meta)));
+        node.zab = Some(Zab::start(config, recovered, rng, now));
         self.drain(id);
     }
 
@@ -306,6 +323,8 @@ impl World {
         self.check_disks();
         self.dials.retain(|(from, _, _)| *from != id);
         self.mesh.retain(|(_, to, _)| *to != id);
+        self.late.retain(|(to, _)| *to != id);
+        self.stale.retain(|(to, _)| *to != id);
         for index in 0..self.connections.len() {
             for side in 0..2 {
                 if self.connections[index].ends[side].0 == id {
@@ -379,6 +398,8 @@ impl World {
         self.count(|| name_of(&output));
         if let Output::AppendBatch { records, .. } = &output {
             records.iter().for_each(|record| self.on_append(id, record));
+        } else if let Output::Append { record, .. } = &output {
+            self.on_append(id, record);
         }
         let Some(output) = self.node(id).disk.queue(output) else {
             return;
@@ -390,6 +411,8 @@ impl World {
                 self.mesh.push((id, to, notification));
             }
             Output::Members { members, pending } => {
+                let is_silent = self.setup.caller.has_only_a_rule && !self.setup.reconfigures;
+                assert!(!is_silent, "fixed voters do not change");
                 let zab = self.nodes[&id].zab.as_ref().unwrap();
                 assert_eq!(
                     (&members, pending.as_ref()),
@@ -406,6 +429,7 @@ impl World {
                     connection.peer_closed[1 - side] = true;
                 }
                 self.dials.retain(|dial| (dial.0, dial.1) != (id, link));
+                self.remember(id, &Input::Disconnected { link });
             }
             Output::Send { link, message } => {
                 self.count(|| message.name().into());
@@ -419,9 +443,9 @@ impl World {
             }
             Output::WritePromise { .. }
             | Output::WriteHistory { .. }
+            | Output::Append { .. }
             | Output::AppendBatch { .. }
             | Output::Truncate { .. } => unreachable!("the disk has taken it"),
-            Output::Append { .. } | Output::Deliver(_) => unreachable!("batches are on"),
             Output::SetAside { ticket } => self.node(id).disk.set_aside = Some(ticket),
             Output::KeepReplacedFiles => {}
             Output::TakeSnapshot => self.node(id).snapshot_wanted = true,
@@ -447,8 +471,10 @@ impl World {
                 id: file,
                 meta,
             } => {
+                let meta = self.with_segments(meta);
                 self.node(id).disk.install = Some((ticket, file, meta));
             }
+            Output::Deliver(record) => self.deliver(id, &record),
             Output::DeliverBatch(records) => records.iter().for_each(|it| self.deliver(id, it)),
             Output::Role(role) => {
                 let node = self.node(id);
@@ -460,9 +486,10 @@ impl World {
             }
             Output::SyncDone { tag } => {
                 let node = self.node(id);
-                let seen = node.syncs.remove(&tag).expect("a sync is answered once");
+                let (oldest, seen) = node.syncs.pop_front().expect("a sync is answered once");
+                assert_eq!(tag, oldest, "syncs are answered in order");
                 assert!(
-                    node.app.applied >= seen,
+                    node.app.zxid >= seen,
                     "a sync missed what was finished before it"
                 );
             }

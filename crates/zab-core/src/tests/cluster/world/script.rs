@@ -4,14 +4,14 @@ use super::super::disk::{Disk, Image};
 use super::{Connection, Node, World};
 use crate::interface::{Role, SyncTag};
 use crate::io::Input;
-use crate::quorum::QuorumRule;
+use crate::quorum::{Quorum, QuorumRule};
 use crate::zab::Zab;
 use core::time::Duration;
 use std::collections::VecDeque;
 use std::format;
 use std::rc::Rc;
 use std::vec::Vec;
-use zk_types::{Epoch, ServerId, SnapshotId, Standing, Zxid};
+use zk_types::{Epoch, Membership, ServerId, SnapshotId, Standing, Zxid};
 
 impl World {
     /// Ends all faults and restarts stopped servers.
@@ -20,6 +20,7 @@ impl World {
         self.healed = true;
         self.blocked.clear();
         self.mesh.clear();
+        self.finish_calls();
         for id in self.server_ids() {
             if self.nodes[&id].zab.is_none() {
                 self.start(id);
@@ -228,13 +229,38 @@ impl World {
         self.blocked.clear();
     }
 
-    /// Asks for a sync; it must see everything that is applied anywhere now.
+    /// Asks for a sync. It must see everything that is applied anywhere now, and everything that the
+    /// leader of this server's epoch has proposed.
     pub(crate) fn sync(&mut self, id: ServerId) {
-        self.last_sync_tag += 1;
+        // Tags need not differ.
+        self.last_sync_tag += u64::from(!self.random.one_in(4));
         let tag = SyncTag(self.last_sync_tag);
-        let finished = self.oracle.ledger.len();
-        self.node(id).syncs.insert(tag, finished);
+        if let Role::Leading { epoch } | Role::Following { epoch, .. } = self.role(id) {
+            let leads = |node: &&Rc<Node>| node.role == Role::Leading { epoch };
+            let leader = self.nodes.values().find(leads);
+            let proposed = leader.and_then(|node| Some(node.zab.as_ref()?.last_zxid()));
+            let finished = self.oracle.ledger.last().map(|(zxid, _)| *zxid);
+            let seen = proposed.max(finished).unwrap_or_default();
+            self.node(id).syncs.push_back((tag, seen));
+        }
         self.handle(id, Input::Sync { tag });
+    }
+
+    /// Proposes members if a quorum of them is synchronised, and returns whether it has. That is
+    /// less than [`Zab::may_propose_members`] demands, but safety must not depend on the rest.
+    pub(super) fn propose_members(&mut self, leader: ServerId, members: Membership) -> bool {
+        let Some(zab) = &self.nodes[&leader].zab else {
+            return false;
+        };
+        let synced = zab.synced_learners(0).into_iter().map(|it| it.server);
+        let may_propose = zab.next_zxid().is_some()
+            && zab.pending_members().is_none()
+            && QuorumRule::from(&members).is_quorum(synced.chain([leader]).collect());
+        if may_propose {
+            let payload = [].into();
+            self.handle(leader, Input::ProposeMembers { members, payload });
+        }
+        may_propose
     }
 
     pub(crate) fn suggest(&mut self, id: ServerId, leader: ServerId) {

@@ -2,10 +2,8 @@
 
 use super::events::Event;
 use super::{Elections, World};
-use crate::interface::{Role, SyncTag};
+use crate::interface::Role;
 use crate::io::Input;
-use crate::quorum::{Quorum, QuorumRule};
-use crate::summary::{LearnerState, LearnerSummary};
 use core::time::Duration;
 use std::vec::Vec;
 use zk_types::{Membership, ServerId};
@@ -24,7 +22,11 @@ impl World {
         self.restart_due();
         match self.random.below(20) {
             0..=2 => self.propose_somewhere(),
-            3 => self.sync_somewhere(),
+            3 => {
+                let id = self.random_server();
+                self.sync(id);
+            }
+            7 | 8 if self.setup.caller.is_erratic => self.call_somewhere(),
             4 if self.setup.elections == Elections::Adversarial => self.suggest_somewhere(),
             6 if self.setup.reconfigures && self.random.one_in(8) => self.change_members(),
             5 if self.random.one_in(10) => {
@@ -101,61 +103,27 @@ impl World {
             if self.random.one_in(4) {
                 self.propose(id, length);
             }
-            self.handle(id, Input::BatchEnd);
+            self.pass_soon(id, Input::BatchEnd);
         }
     }
 
-    /// The leader proposes new members if a quorum of the new members is synchronised, as for a
-    /// client's request.
+    /// Proposes any members that a server's check allows, after any of its ping rounds.
     fn change_members(&mut self) {
-        let Some(leader) = self.leader() else {
-            return;
-        };
         let lines = self.server_ids().map(|id| match self.random.below(4) {
             0 => std::string::String::new(),
             1 => std::format!("server.{id}=h{id}:1:2:observer\n"),
             _ => std::format!("server.{id}=h{id}:1:2\n"),
         });
-        let lines: std::string::String = lines.collect();
-        self.propose_members(leader, Membership::parse(&lines).unwrap());
-    }
-
-    /// Returns whether the leader has proposed them.
-    pub(super) fn propose_members(&mut self, leader: ServerId, members: Membership) -> bool {
-        let Some(zab) = &self.nodes[&leader].zab else {
-            return false;
-        };
-        let may_propose = zab.next_zxid().is_some() && zab.pending_members().is_none();
-        if may_propose && members.voters().next().is_some() {
-            let is_synced = |learner: &LearnerSummary| learner.state == LearnerState::Synced;
-            let synced = zab.summary().learners.into_iter().filter(is_synced);
-            let synced = synced.map(|learner| learner.server).chain([leader]);
-            if QuorumRule::from(&members).is_quorum(synced.collect()) {
-                let payload = [].into();
-                self.handle(leader, Input::ProposeMembers { members, payload });
-                return true;
+        let members = Membership::parse(&lines.collect::<std::string::String>()).unwrap();
+        let age = self.random.pick(&[1, 2, u64::MAX]);
+        for id in self.server_ids() {
+            if let Some(zab) = &self.nodes[&id].zab
+                && zab.may_propose_members(&members, zab.next_ping_round().saturating_sub(age))
+            {
+                let (members, payload) = (members.clone(), [].into());
+                self.count(|| "ProposeMembers".into());
+                self.handle(id, Input::ProposeMembers { members, payload });
             }
-        }
-        false
-    }
-
-    fn sync_somewhere(&mut self) {
-        let id = self.random_server();
-        self.last_sync_tag += 1;
-        let tag = SyncTag(self.last_sync_tag);
-        let finished = self.oracle.ledger.len();
-        let node = self.node(id);
-        let behind = finished > node.app.applied;
-        if matches!(node.role, Role::Leading { .. } | Role::Following { .. }) {
-            if behind && matches!(node.role, Role::Leading { .. }) {
-                *self
-                    .counts
-                    .entry("sync at a deposed leader".into())
-                    .or_default() += 1;
-            }
-            let node = self.node(id);
-            node.syncs.insert(tag, finished);
-            self.handle(id, Input::Sync { tag });
         }
     }
 
