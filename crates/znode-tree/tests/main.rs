@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod adoption;
+mod boundaries;
 mod check_order;
 mod embedding;
 mod extremes;

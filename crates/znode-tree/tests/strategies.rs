@@ -4,7 +4,7 @@ use crate::support::*;
 use proptest::collection::vec;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, TestError, TestRng, TestRunner};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 use zk_types::{CreateOp, ErrorCode, Op, Txn, WallTime, Zxid};
 use znode_tree::strategies::{op, path};
@@ -50,7 +50,7 @@ fn smallest<S: Strategy>(strategy: &S, is_wanted: impl Fn(&S::Value) -> bool) ->
 #[test]
 fn every_kind_of_request_is_accepted_and_every_common_error_occurs() {
     let (mut runner, sequences) = (TestRunner::deterministic(), vec(op(), 40));
-    let (mut accepted, mut kinds, mut node_kinds) = (0, HashSet::new(), HashSet::new());
+    let (mut accepted, mut kinds, mut node_kinds) = (0, BTreeSet::new(), BTreeSet::new());
     let (mut errors, mut failed_multis) = (BTreeSet::new(), 0);
     for _ in 0..100 {
         let ops = sequences.new_tree(&mut runner).unwrap().current();
@@ -58,9 +58,9 @@ fn every_kind_of_request_is_accepted_and_every_common_error_occurs() {
             match outcome {
                 Ok(txn) => {
                     accepted += 1;
-                    kinds.insert(discriminant(op));
+                    kinds.insert(format!("{:?}", discriminant(op)));
                     if let Txn::Create(create) = txn {
-                        node_kinds.insert(discriminant(&create.kind));
+                        node_kinds.insert(format!("{:?}", discriminant(&create.kind)));
                     }
                 }
                 Err(Refusal::Error(code)) => _ = errors.insert(format!("{code:?}")),
