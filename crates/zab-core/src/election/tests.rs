@@ -326,3 +326,14 @@ fn the_mutant_that_any_decision_hurries_is_killed() {
         a_learner_that_last_named_another_leader_does_not_end_the_wait,
     );
 }
+
+#[test]
+fn a_later_round_discards_the_votes_of_an_earlier_one() {
+    let own = vote(1, 5, 1);
+    let mut election = election(1, 5, own);
+    election.receive(2, Looking, 1, own);
+    election.receive(3, Looking, 2, own);
+    assert_eq!(election.round(), 2);
+    let counted: Vec<u64> = election.tally.keys().map(|voter| voter.0).collect();
+    assert_eq!(counted, [1, 3]);
+}

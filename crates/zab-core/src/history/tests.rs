@@ -225,3 +225,12 @@ fn the_nonces_of_a_leaders_history_must_ascend() {
         assert_eq!(history.is_well_formed(), is_valid, "{epochs:?}");
     }
 }
+
+#[test]
+fn a_standalone_run_has_writes_from_the_first_one_on() {
+    let mut history = History::default();
+    history.begin_standalone(None, Zxid(1));
+    assert!(!history.has_standalone_writes());
+    history.standalone.as_mut().unwrap().first_write = Some(Zxid(2));
+    assert!(history.has_standalone_writes());
+}

@@ -441,3 +441,13 @@ fn records_after_a_snapshot_in_transfer_are_pinned_until_the_term_ends() {
     assert_eq!(summary.role, Role::Looking);
     assert!(summary.window_bytes <= 200);
 }
+
+#[test]
+fn a_voter_that_promises_after_the_quorum_is_synchronised_too() {
+    let mut machine = collecting(3);
+    send_ack_epoch(&mut machine, 2);
+    send_info(&mut machine, 3, promise(1, Standing::Member));
+    machine.take_outputs();
+    send_ack_epoch(&mut machine, 3);
+    assert!(machine.messages().contains(&Message::Diff));
+}

@@ -277,3 +277,17 @@ fn a_commit_is_delivered_once_it_is_durable_even_without_a_leader() {
     machine.drain();
     assert_eq!(machine.zab.summary().delivered, z(2, 1));
 }
+
+#[test]
+fn a_learner_that_connects_during_the_election_may_answer_heartbeats() {
+    let member = promise(1, Standing::Member);
+    let mut machine = Machine::new(config(1, 3), recovered(&[z(1, 0)], member));
+    let handshake = Handshake {
+        reads_heartbeats: true,
+        ..Handshake::default()
+    };
+    accept(&mut machine, 2, handshake);
+    machine.suggest(1);
+    assert_eq!(machine.zab.summary().learners.len(), 1);
+    assert_eq!(machine.close_reason(link(2), Message::HeartbeatAck), None);
+}

@@ -2,7 +2,8 @@
 //! server its vote (*amnesiac*).
 
 use super::*;
-use crate::interface::Role;
+use crate::interface::{DiskMark, Role};
+use crate::io::Note;
 
 #[test]
 fn a_promise_older_than_the_log_makes_the_server_amnesiac() {
@@ -79,4 +80,46 @@ fn a_timeout_before_the_deadline_has_no_effect() {
     machine.step(Input::Timeout);
     let outputs = machine.take_outputs();
     assert_eq!(outputs.len(), 2, "both peers are notified: {outputs:?}");
+}
+
+#[test]
+fn only_a_new_server_asks_for_the_leader_at_once() {
+    for (log, standing, asks) in [
+        (&[][..], Standing::Fresh, true),
+        (&[z(1, 0)], Standing::Fresh, false),
+        (&[], Standing::Member, false),
+    ] {
+        let mut settings = config(2, 3);
+        settings.reconfigurable = true;
+        let mut machine = Machine::new(settings, recovered(log, promise(1, standing)));
+        machine.now = machine.zab.next_deadline().expect("the vote is resent");
+        machine.step(Input::Timeout);
+        let dialled = select!(machine.take_outputs(), Output::Dial { peer, .. } => peer);
+        assert_eq!(!dialled.is_empty(), asks, "{standing:?} with {log:?}");
+    }
+}
+
+#[test]
+fn an_empty_server_ranks_higher_if_it_is_marked_as_new() {
+    for (mark, rank) in [(DiskMark::None, Zxid::ZERO), (DiskMark::New, Zxid(1))] {
+        let machine = Machine::new(
+            Settings {
+                mark,
+                ..config(2, 3)
+            },
+            Recovered::default(),
+        );
+        assert_eq!(machine.zab.summary().vote.unwrap().zxid, rank);
+    }
+}
+
+#[test]
+fn an_observer_reports_an_illegal_answer() {
+    let mut machine = Machine::new(config(2, 1), Recovered::default());
+    let (link, peer) = (LinkId(1), ServerId(1));
+    machine.step(Input::Connected { link, peer });
+    machine.recv(link, Message::Diff);
+    let senders = select!(machine.take_outputs(),
+        Output::Note(Note::IllegalMessage { from, .. }) => from);
+    assert_eq!(senders, [peer]);
 }

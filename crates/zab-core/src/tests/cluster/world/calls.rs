@@ -4,7 +4,6 @@
 use super::super::random::Random;
 use super::World;
 use crate::io::Input;
-use std::collections::BTreeSet;
 use zk_types::{Bytes, EpochSegments, ServerId, SnapshotMeta};
 
 /// How many inputs are kept for repetition.
@@ -134,14 +133,16 @@ impl World {
         self.handle(id, input);
     }
 
-    /// Passes all late inputs, and withdraws the false hints.
+    /// Passes all late inputs, and replaces the false hints. A quorum rule names no observers, so a
+    /// server that missed their promotion needs a hint to find its leader.
     pub(super) fn finish_calls(&mut self) {
-        if self.setup.caller.is_erratic {
-            for (id, input) in core::mem::take(&mut self.late) {
-                self.handle(id, input);
-            }
+        for (id, input) in core::mem::take(&mut self.late) {
+            self.handle(id, input);
+        }
+        let needs_hint = self.setup.caller.has_only_a_rule && self.setup.reconfigures;
+        if self.setup.caller.is_erratic || needs_hint {
             for id in self.server_ids() {
-                let voters = BTreeSet::new();
+                let voters = self.server_ids().filter(|_| needs_hint).collect();
                 self.handle(id, Input::VotersHinted { voters });
             }
         }

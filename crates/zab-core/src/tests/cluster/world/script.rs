@@ -20,12 +20,12 @@ impl World {
         self.healed = true;
         self.blocked.clear();
         self.mesh.clear();
-        self.finish_calls();
         for id in self.server_ids() {
             if self.nodes[&id].zab.is_none() {
                 self.start(id);
             }
         }
+        self.finish_calls();
     }
 
     /// Runs without faults until `done` or for `limit` of simulated time. Returns whether `done`
