@@ -138,7 +138,6 @@ impl MemoryDisk {
                 _,
             ) => self.write(file, *offset, &bytes[..rng.below(bytes.len())])?,
             (DiskOp::Sync { file }, _) => self.inode(file)?.drop_unsynced(),
-            (_, 2) => drop(self.run(op)?),
             _ => {}
         }
         Ok(())

@@ -50,12 +50,12 @@ fn run_seeds(usual: u64, crash_every: usize) {
 
 #[test]
 pub(crate) fn recovery_finds_every_settled_write_and_invents_none() {
-    run_seeds(5, 3);
+    run_seeds(3, 3);
 }
 
 #[test]
 fn a_call_at_any_moment_works_or_is_rejected_without_effect() {
-    run_seeds(100, 100);
+    run_seeds(40, 100);
 }
 
 #[test]

@@ -295,8 +295,9 @@ impl Wal {
         Issued::Yes
     }
 
-    /// The promise to store instead of this one, if the log is to hold `epoch`. With peers, recovery
-    /// takes a promise that is older than the log for a lost one, and gives up every settled record.
+    /// The promise to store instead of this one, if the log is to hold `epoch`. With peers,
+    /// recovery takes a promise that is older than the log for a lost one, and gives up every
+    /// settled record.
     fn raised(&self, promise: Promise, epoch: Epoch) -> Option<Promise> {
         let is_outlived = promise.accepted < epoch && self.config.repair == Repair::Peers;
         is_outlived.then_some(Promise {

@@ -450,6 +450,12 @@ mod tests {
     }
 
     #[test]
+    fn obsolete_files_are_kept_for_reuse_only_with_two_gibibytes_free() {
+        let room = reported(SEPARATE, 2048 * MIB, 2048 * MIB - 1, 0);
+        assert!(room.is_ample(Directory::Log) && !room.is_ample(Directory::Data));
+    }
+
+    #[test]
     fn separate_volumes_run_short_independently() {
         let room = reported(SEPARATE, 40 * MIB, 60 * MIB, 0);
         let short = |snapshot, log| room.budget(snapshot, log).unwrap().is_short();

@@ -196,8 +196,8 @@ impl Wal {
     /// of the recovered or installed snapshot.
     ///
     /// # Errors
-    /// When a snapshot is already open, an install has not settled, [`Wal::has_issued`] is false for
-    /// `meta.zxid`, that record has another chain, or `meta` has too many epochs.
+    /// When a snapshot is already open, an install has not settled, [`Wal::has_issued`] is false
+    /// for `meta.zxid`, that record has another chain, or `meta` has too many epochs.
     pub fn try_begin_snapshot(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
         // A snapshot of the state that an install is about to replace would never settle.
         if self.is_installing() {
@@ -383,9 +383,9 @@ impl Wal {
 
     /// Queues the replacement of the whole log with the staged snapshot. The promise is kept.
     /// Settles as [`Settled::Installed`]. If the staged bytes do not match `id` and `meta`, it
-    /// settles at once as [`Settled::InstallFailed`] and leaves the log as it is, so the next append
-    /// must continue the old log. Either way, the staged bytes are used up, and an open snapshot is
-    /// abandoned.
+    /// settles at once as [`Settled::InstallFailed`] and leaves the log as it is, so the next
+    /// append must continue the old log. Either way, the staged bytes are used up, and an open
+    /// snapshot is abandoned.
     ///
     /// No snapshot may begin until this has settled. The log does not load the state. Push the
     /// staged bytes through a [`SnapshotReader`] as well, and install only what it has loaded:
@@ -550,4 +550,18 @@ fn add_unsynced(unsynced_bytes: &mut u64, written: usize, limit: u64) -> bool {
         *unsynced_bytes = 0;
     }
     needs_sync
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_finished_snapshot_counts_as_unfinished_until_it_is_renamed() {
+        let mut snapshots = Snapshots::new(Vec::new(), None);
+        (snapshots.completing, snapshots.backlog_bytes) = (Some(100), 30);
+        assert_eq!(snapshots.unfinished_bytes(), 70);
+        snapshots.on_renamed();
+        assert_eq!(snapshots.unfinished_bytes(), 0);
+    }
 }
