@@ -1,12 +1,13 @@
 //! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation
-//! testing, the scenarios with the shipped mechanisms, and faults on real servers.
+//! testing, the scenarios with the shipped mechanisms, faults on real servers, and the example that
+//! composes the four crates.
 
 use crate::{platform, read_options, simulate, test, workbench};
 use anyhow::{Context, Result};
 use lexopt::Parser;
 use std::ffi::OsString;
 use std::process::ExitCode;
-use xtask::program;
+use xtask::{cargo_for_example, program};
 
 const HELP: &str = "\
 Run what CI runs: all tests, and `tidy --lints`, which includes formatting and clippy.
@@ -15,7 +16,8 @@ Usage: cargo xtask ci [--long]
 
   --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, check
            that the simulator finds a sample of deliberate bugs, run the scenarios
-           with the shipped mechanisms, and run twenty seeds on real servers.";
+           with the shipped mechanisms, run twenty seeds on real servers, and a
+           hundred on the example store.";
 
 const LONG_COMMANDS: [&[&str]; 4] = [
     &["simulate", "shipped"],
@@ -47,6 +49,12 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
         };
         if code != ExitCode::SUCCESS {
             failed.push(command);
+        }
+    }
+    if is_long {
+        println!("ci: the example store");
+        if xtask::run(cargo_for_example("test").env("SEEDS", "0..100")).is_err() {
+            failed.push("cargo test, in the example store".to_owned());
         }
     }
     // The tests and their build leave cores idle at times, and a low priority fills just those gaps.

@@ -2,7 +2,7 @@
 
 use super::Findings;
 use anyhow::Result;
-use xtask::{cargo, run};
+use xtask::{cargo, cargo_for_example, run};
 
 /// The packages with `publish = false`.
 const UNPUBLISHED: [&str; 20] = [
@@ -29,23 +29,20 @@ const UNPUBLISHED: [&str; 20] = [
 ];
 
 pub(super) fn check_formatting(findings: &mut Findings) -> Result<()> {
-    if run(cargo().args(["fmt", "--all", "--check", "--", "--files-with-diff"])).is_err() {
+    let check = ["--check", "--", "--files-with-diff"];
+    if run(cargo().args(["fmt", "--all"]).args(check)).is_err()
+        || run(cargo_for_example("fmt").args(check)).is_err()
+    {
         findings.error("cargo fmt --check is not clean");
     }
     Ok(())
 }
 
 pub(super) fn check_clippy(findings: &mut Findings) -> Result<()> {
-    let arguments = [
-        "clippy",
-        "--quiet",
-        "--workspace",
-        "--all-targets",
-        "--",
-        "--deny",
-        "warnings",
-    ];
-    if run(cargo().args(arguments)).is_err() {
+    let check = ["--quiet", "--all-targets", "--", "--deny", "warnings"];
+    if run(cargo().args(["clippy", "--workspace"]).args(check)).is_err()
+        || run(cargo_for_example("clippy").args(check)).is_err()
+    {
         findings.error("cargo clippy is not clean");
     }
     Ok(())

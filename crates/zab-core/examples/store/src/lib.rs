@@ -1,0 +1,320 @@
+//! One server of a replicated store, without I/O. The leader accepts writes, and any server answers
+//! reads. Both are linearizable.
+
+mod state;
+mod storage;
+
+pub use state::State;
+
+use serde::{Deserialize, Serialize};
+use session::{ErrorCode, Expiry, Instant, SessionId, WallTime};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+use storage::Storage;
+use wal::{Disk, DiskTask, RecoveryError, TaskId};
+use zab_core::io::{Input, Output};
+use zab_core::{ChaCha8Rng, Ensemble, Handshake, QuorumRule, Record, Role, SeedableRng};
+use zab_core::{ServerId, Settings, SyncTag, Zab, Zxid};
+use znode_tree::{CreateOp, Op, Pending, Refusal, Requester, Txn, TxnHeader};
+
+pub const VOTERS: [ServerId; 3] = [ServerId(1), ServerId(2), ServerId(3)];
+
+/// A session expires when it has not tried to write for this long.
+pub const SESSION_TIMEOUT_MS: i32 = 4_000;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Request {
+    OpenSession,
+    CloseSession,
+    Create {
+        path: String,
+        data: Vec<u8>,
+        ephemeral: bool,
+    },
+    Set {
+        path: String,
+        data: Vec<u8>,
+    },
+    Delete {
+        path: String,
+    },
+    Get {
+        path: String,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Reply {
+    Session(SessionId),
+    Done,
+    Data(Vec<u8>),
+    Refused(ErrorCode),
+    /// The request had no effect.
+    TryAnotherServer,
+}
+
+/// A client's address, and its number for the request.
+pub type Caller = (SocketAddr, u64);
+
+pub struct Server {
+    zab: Zab,
+    storage: Storage,
+    term: Term,
+    last_sync: SyncTag,
+    pub state: State,
+    /// `Notify`, `Dial`, `Send` and `Close`, for the shell to carry out.
+    pub network: Vec<Output>,
+    /// For the shell to send.
+    pub replies: Vec<(Caller, Reply)>,
+    /// A deliberate bug, which a test switches on to show that the checker finds it.
+    pub refuses_at_once: bool,
+}
+
+/// All that ends with a role. Clients that are still waiting then time out.
+#[derive(Default)]
+struct Term {
+    is_serving: bool,
+    /// Only a leader has deadlines.
+    expiry: Option<Expiry>,
+    pending: Pending,
+    writes: BTreeMap<Zxid, Caller>,
+    /// A path to read, or the reason to refuse a write.
+    reads: BTreeMap<SyncTag, (Caller, Result<String, ErrorCode>)>,
+}
+
+impl Server {
+    /// Starts from what `disk` holds. Each start needs a new random `seed`.
+    pub fn start<D: Disk>(
+        me: ServerId,
+        disk: &mut D,
+        seed: u64,
+        now: Instant,
+    ) -> Result<Server, RecoveryError<D::Error>> {
+        let (storage, state, recovered) = Storage::recover(me, disk, seed)?;
+        let voters = Ensemble::Voters(QuorumRule::majority(VOTERS));
+        let mut settings = Settings::recommended(me, voters, storage.history());
+        // Tiny, so that a server often catches up from a snapshot of several chunks.
+        (settings.window_bytes_max, settings.chunk_bytes) = (4_000, 128);
+        let mut server = Server {
+            zab: Zab::start(settings, recovered, ChaCha8Rng::seed_from_u64(seed), now),
+            storage,
+            term: Term::default(),
+            last_sync: SyncTag(0),
+            state,
+            network: Vec::new(),
+            replies: Vec::new(),
+            refuses_at_once: false,
+        };
+        server.drain(now);
+        Ok(server)
+    }
+
+    pub fn on_request(
+        &mut self,
+        now: Instant,
+        caller: Caller,
+        session: SessionId,
+        request: Request,
+    ) {
+        let op = match &request {
+            Request::Get { path } => return self.read(now, caller, Ok(path.clone())),
+            Request::OpenSession => Op::CreateSession {
+                timeout_ms: SESSION_TIMEOUT_MS,
+            },
+            Request::CloseSession => Op::CloseSession,
+            Request::Create {
+                path,
+                data,
+                ephemeral,
+            } => {
+                let create = CreateOp::new(path, data);
+                Op::Create(if *ephemeral {
+                    create.ephemeral()
+                } else {
+                    create
+                })
+            }
+            Request::Set { path, data } => Op::SetData {
+                path: Some(path.into()),
+                data: Some(data.into()),
+                version: -1,
+            },
+            Request::Delete { path } => Op::Delete {
+                path: Some(path.into()),
+                version: -1,
+            },
+        };
+        let (Some(zxid), Some(expiry)) = (self.zab.next_zxid(), &mut self.term.expiry) else {
+            return self.replies.push((caller, Reply::TryAnotherServer));
+        };
+        let mut requester = Requester::new(session, &[]);
+        match request {
+            // No two transactions share a zxid, so it makes a unique session id.
+            Request::OpenSession => requester.session = SessionId(zxid.0.cast_signed()),
+            _ => requester.session_check = expiry.check_and_touch(session, now),
+        }
+        match self.propose(now, zxid, &requester, &op) {
+            Ok(()) => drop(self.term.writes.insert(zxid, caller)),
+            Err(code) if self.refuses_at_once => self.replies.push((caller, Reply::Refused(code))),
+            // A refusal is a read. `NodeExists` may rest on a pending create that never commits,
+            // or on the tree of a leader that has been replaced. The client would learn of a
+            // znode that does not exist.
+            Err(code) => self.read(now, caller, Err(code)),
+        }
+    }
+
+    /// Checks a write against the tree and the pending writes, and replicates its outcome.
+    fn propose(
+        &mut self,
+        now: Instant,
+        zxid: Zxid,
+        requester: &Requester,
+        op: &Op,
+    ) -> Result<(), ErrorCode> {
+        let time = WallTime(now.as_millis().cast_signed());
+        let txn = match (self.state.tree).prepare(&mut self.term.pending, requester, zxid, time, op)
+        {
+            Ok(txn) => txn,
+            Err(Refusal::Error(code)) => return Err(code),
+            Err(Refusal::Multi(_)) => unreachable!("this store has no multis"),
+        };
+        let payload = encode(&(TxnHeader::new(requester.session, zxid, time), txn)).into();
+        self.step(now, Input::Propose { payload });
+        Ok(())
+    }
+
+    /// Answers at `SyncDone`: by then a quorum has confirmed the leader, and this server has
+    /// applied all earlier proposals.
+    fn read(&mut self, now: Instant, caller: Caller, read: Result<String, ErrorCode>) {
+        if !self.term.is_serving {
+            return self.replies.push((caller, Reply::TryAnotherServer));
+        }
+        self.last_sync.0 += 1;
+        self.term.reads.insert(self.last_sync, (caller, read));
+        self.step(
+            now,
+            Input::Sync {
+                tag: self.last_sync,
+            },
+        );
+    }
+
+    /// When to call [`Server::on_timeout`].
+    pub fn next_deadline(&self) -> Option<Instant> {
+        let expiry = self.term.expiry.as_ref().and_then(Expiry::next_deadline);
+        expiry.into_iter().chain(self.zab.next_deadline()).min()
+    }
+
+    pub fn on_timeout(&mut self, now: Instant) {
+        self.step(now, Input::Timeout);
+        self.term.pending.renew_effort();
+        let expired = self.term.expiry.as_mut().map(|expiry| expiry.expire(now));
+        for session in expired.into_iter().flatten() {
+            if let Some(zxid) = self.zab.next_zxid() {
+                // This is refused only if the client's own close is already pending.
+                let _ = self.propose(now, zxid, &Requester::new(session, &[]), &Op::CloseSession);
+            }
+        }
+    }
+
+    /// What to send first on a link that this server has dialled.
+    pub fn handshake(&self) -> Handshake {
+        self.zab.handshake()
+    }
+
+    /// The next task for the disk.
+    pub fn poll_task(&mut self) -> Option<DiskTask> {
+        self.storage.wal.poll_task()
+    }
+
+    pub fn on_task_done(&mut self, now: Instant, id: TaskId, bytes: Vec<u8>) {
+        let done = self.storage.wal.try_on_done(id, bytes);
+        done.expect("the shell runs each lane's tasks in order");
+        self.drain(now);
+    }
+
+    /// Reports an event of the network, or `BatchEnd`.
+    pub fn step(&mut self, now: Instant, input: Input) {
+        self.zab.step(now, input);
+        self.drain(now);
+    }
+
+    /// Carries out the protocol's outputs and passes it the log's results, until none is left.
+    fn drain(&mut self, now: Instant) {
+        loop {
+            while let Some(output) = self.zab.poll() {
+                self.carry_out(now, output);
+            }
+            match self.storage.poll(&mut self.state) {
+                Some(input) => self.zab.step(now, input),
+                None => return,
+            }
+        }
+    }
+
+    fn carry_out(&mut self, now: Instant, output: Output) {
+        match output {
+            Output::DeliverBatch(records) => records.iter().for_each(|it| self.deliver(now, it)),
+            Output::SyncDone { tag } => {
+                if let Some((caller, read)) = self.term.reads.remove(&tag) {
+                    let reply = match read.and_then(|path| self.state.tree.get_data(&path, &[])) {
+                        Ok((data, _)) => Reply::Data(data.map_or(vec![], |it| it.to_vec())),
+                        Err(code) => Reply::Refused(code),
+                    };
+                    self.replies.push((caller, reply));
+                }
+            }
+            Output::Role(role) => {
+                self.term = Term::default();
+                self.term.is_serving =
+                    matches!(role, Role::Leading { .. } | Role::Following { .. });
+                if let Role::Leading { .. } = role {
+                    // A new leader knows no deadlines, so each session gets its full timeout.
+                    let expiry = self
+                        .term
+                        .expiry
+                        .insert(Expiry::new(Duration::from_secs(1), now));
+                    expiry.restart_all(&self.state.sessions, now);
+                }
+            }
+            Output::Notify { .. }
+            | Output::Dial { .. }
+            | Output::Send { .. }
+            | Output::Close { .. } => {
+                self.network.push(output);
+            }
+            Output::Note(_) => {}
+            _ => self
+                .storage
+                .carry_out(output, &mut self.state)
+                .expect("the protocol keeps the log's contract"),
+        }
+    }
+
+    fn deliver(&mut self, now: Instant, record: &Record) {
+        let Some((header, txn)) = self.state.apply(record) else {
+            return;
+        };
+        if let Some(expiry) = &mut self.term.expiry {
+            expiry.apply(&header, &txn, now);
+            self.term.pending.settle(header.zxid);
+        }
+        // Often, so that a short test takes many. See also `Wal::log_bytes_since_snapshot`.
+        if header.zxid.counter().is_multiple_of(50) {
+            let begun = self.storage.take_snapshot(&mut self.state);
+            begun.expect("a delivered record is in the log");
+        }
+        if let Some(caller) = self.term.writes.remove(&header.zxid) {
+            let reply = match txn {
+                Txn::CreateSession { .. } => Reply::Session(header.session),
+                _ => Reply::Done,
+            };
+            self.replies.push((caller, reply));
+        }
+    }
+}
+
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_allocvec(value).expect("every value can be encoded")
+}

@@ -1,0 +1,113 @@
+//! Connects the protocol to the log: its disk outputs become calls, and their results its inputs.
+
+use crate::encode;
+use crate::state::{Loading, State};
+use wal::{
+    Disk, Misuse, RecoveryError, Repair, Replacement, Settled, SnapshotReader, Wal, WalConfig,
+};
+use zab_core::io::{Input, Output};
+use zab_core::{History, Recovered, ServerId, Ticket};
+
+pub(crate) struct Storage {
+    pub(crate) wal: Wal,
+    /// The leader's snapshot, as far as it has arrived.
+    download: (SnapshotReader, Loading),
+}
+
+impl Storage {
+    /// Returns the newest snapshot's state. The protocol delivers the records after it again.
+    pub(crate) fn recover<D: Disk>(
+        me: ServerId,
+        disk: &mut D,
+        seed: u64,
+    ) -> Result<(Storage, State, Recovered), RecoveryError<D::Error>> {
+        let mut config = WalConfig::with_repair(me, Repair::Peers);
+        config.segment_bytes = WalConfig::SEGMENT_BYTES_MIN;
+        let mut loading = Loading::default();
+        let (wal, found) = Wal::recover(config, disk, seed, &mut loading)?;
+        let download = Default::default();
+        let recovered = Recovered {
+            promise: found.promise,
+            base: found.base,
+            records: found.records,
+            committed: found.committed,
+        };
+        Ok((Storage { wal, download }, loading.state, recovered))
+    }
+
+    /// The last `WriteHistory` before this start.
+    pub(crate) fn history(&self) -> History {
+        match self.wal.recovered_history() {
+            [] => History::default(),
+            bytes => postcard::from_bytes(bytes).expect("this program encoded it"),
+        }
+    }
+
+    pub(crate) fn carry_out(&mut self, output: Output, state: &mut State) -> Result<(), Misuse> {
+        let (wal, of) = (&mut self.wal, |ticket: Ticket| wal::Ticket(ticket.0));
+        match output {
+            Output::AppendBatch { ticket, records } => {
+                for record in records.iter() {
+                    wal.try_append(of(ticket), record.clone())?;
+                }
+            }
+            Output::Truncate { ticket, to } => wal.try_truncate(of(ticket), to)?,
+            Output::WritePromise { ticket, promise } => wal.write_promise(of(ticket), promise),
+            Output::WriteHistory { ticket, history } => {
+                wal.write_history(of(ticket), encode(&history))
+            }
+            Output::TakeSnapshot => self.take_snapshot(state)?,
+            Output::ReadSnapshot {
+                ticket,
+                id,
+                offset,
+                bytes_max,
+            } => {
+                wal.read_snapshot(of(ticket), id, offset, bytes_max);
+            }
+            Output::StageSnapshot { id, offset, bytes } => {
+                if offset == 0 {
+                    self.download = Default::default();
+                }
+                // The log verifies the same bytes, and answers `InstallFailed` if they are corrupt.
+                let _ = self.download.0.push(&bytes, &mut self.download.1);
+                wal.stage(id, offset, &bytes);
+            }
+            Output::KeepReplacedFiles => wal.keep_replaced_files(),
+            Output::Install { ticket, id, meta } => wal.install(of(ticket), id, &meta),
+            other => unreachable!("a server with fixed voters does not ask for {other:?}"),
+        }
+        Ok(())
+    }
+
+    pub(crate) fn take_snapshot(&mut self, state: &mut State) -> Result<(), Misuse> {
+        self.wal.try_begin_snapshot(state.applied.clone())?;
+        self.wal.try_snapshot_chunk(&state.save())?;
+        self.wal.try_finish_snapshot()
+    }
+
+    /// Starts the writes that are due, and returns the next result.
+    pub(crate) fn poll(&mut self, state: &mut State) -> Option<Input> {
+        self.wal.flush();
+        let has_old_files = self.wal.poll_replacement() == Some(Replacement::Outdated);
+        assert!(!has_old_files, "files that were lost are back; restart");
+        let of = |ticket: wal::Ticket| Ticket(ticket.0);
+        Some(match self.wal.poll_settled()? {
+            Settled::Written(ticket) => Input::Persisted { ticket: of(ticket) },
+            Settled::SnapshotTaken { id, meta } => Input::SnapshotTaken { id, meta },
+            Settled::Read { ticket, bytes } => Input::SnapshotRead {
+                ticket: of(ticket),
+                bytes: bytes.into(),
+            },
+            Settled::Staged => Input::Staged,
+            Settled::InstallFailed(ticket) => Input::InstallFailed { ticket: of(ticket) },
+            Settled::Installed(ticket) => {
+                *state = std::mem::take(&mut self.download).1.state;
+                Input::Installed {
+                    ticket: of(ticket),
+                    members: None,
+                }
+            }
+        })
+    }
+}
