@@ -58,6 +58,7 @@ impl Rng {
     }
 
     /// 0 if `end` is 0.
+    #[expect(clippy::little_endian_bytes, reason = "these bytes are never stored")]
     fn below(&mut self, end: usize) -> usize {
         self.drawn += 1;
         let number = xxh3_64_with_seed(&self.drawn.to_le_bytes(), self.seed);

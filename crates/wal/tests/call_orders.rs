@@ -4,7 +4,7 @@ use crate::support::disk::Crash;
 use crate::support::harness::{Harness, recover, snapshot_file};
 use crate::support::model::{State, member, txn};
 use crate::truncation::{queued_log, z};
-use wal::{Directory, Lane, Misuse, Scrubbed, Settled, Ticket};
+use wal::{Directory, File, Lane, Misuse, Scrubbed, Settled, Ticket};
 use zk_types::{Epoch, EpochSegments, RecordBody, SnapshotMeta, Zxid};
 
 /// The records 1.0 to 1.4, all durable. Crashes are checked after each later operation.
@@ -204,4 +204,22 @@ fn the_scrub_leaves_out_records_that_wait_for_their_truncation() {
             result => assert_eq!(result, Scrubbed::Intact),
         }
     }
+}
+
+#[test]
+fn a_task_that_replaces_files_is_reported_only_once() {
+    let mut harness = durable_log();
+    let (directory, name) = (Directory::Log, "promise".to_owned());
+    harness.disk.lose(&File { directory, name });
+    let (mut wal, ..) = recover(&harness.config, &mut harness.disk);
+    wal.write_promise(Ticket(1), member(2));
+    wal.flush();
+    while let Some(task) = wal.poll_task() {
+        let bytes = task.run(&mut harness.disk).unwrap();
+        if let Some(id) = task.id {
+            wal.try_on_done(id, bytes.clone()).unwrap();
+            assert_eq!(wal.try_on_done(id, bytes), Err(Misuse::UnknownTask(id)));
+        }
+    }
+    assert_eq!(wal.poll_settled(), Some(Settled::Written(Ticket(1))));
 }

@@ -41,11 +41,9 @@ pub(crate) fn run_with_crashes(seed: u64, crash_every: usize) {
 }
 
 fn run_seeds(usual: u64, crash_every: usize) {
-    let fails = |seed: &u64| {
-        let failed = std::panic::catch_unwind(|| run_with_crashes(*seed, crash_every)).is_err();
-        failed.then(|| println!("seed {seed} failed")).is_some()
-    };
-    assert_eq!(seeds(usual).filter(fails).count(), 0, "failed seeds");
+    let fails =
+        |seed: &u64| std::panic::catch_unwind(|| run_with_crashes(*seed, crash_every)).is_err();
+    assert_eq!(seeds(usual).find(fails), None, "this seed failed");
 }
 
 #[test]

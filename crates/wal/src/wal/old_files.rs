@@ -65,6 +65,7 @@ pub(crate) struct OldFiles {
     stage: Stage,
     /// The verdicts and reads of samples that were issued and have not ended.
     checks: u32,
+    is_log_measured: bool,
     tasks: VecDeque<DiskTask>,
 }
 
@@ -91,6 +92,7 @@ impl OldFiles {
             plan,
             stage: Stage::Waiting,
             checks: 0,
+            is_log_measured: false,
             tasks: VecDeque::new(),
         }
     }
@@ -208,7 +210,10 @@ impl Wal {
     pub(super) fn on_old_files_task(&mut self, id: TaskId, answer: &[u8]) -> Result<(), Misuse> {
         let old = self.old_files.as_mut().expect("the caller has checked");
         match (id, old.stage) {
-            (LOG_MEASURED, Stage::Renaming) => self.measure(answer),
+            (LOG_MEASURED, Stage::Renaming) if !old.is_log_measured => {
+                old.is_log_measured = true;
+                self.measure(answer);
+            }
             (REPLACED, Stage::Renaming) => {
                 let prefix = core::mem::take(&mut old.prefix);
                 self.replacement = Some(Replacement::Done { prefix });
