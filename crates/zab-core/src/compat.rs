@@ -667,4 +667,45 @@ mod tests {
         assert_eq!(zab.members().len(), 2);
         assert_eq!(Message::Pong { round: 1 }.name(), "PONG");
     }
+
+    #[test]
+    fn the_released_constructors_keep_every_setting() {
+        let ms = Duration::from_millis;
+        let config = Config {
+            me: ServerId(1),
+            voters: [ServerId(1)].into(),
+            tick: ms(11),
+            init_limit: 12,
+            sync_limit: 13,
+            finalize_wait: ms(14),
+            notification_interval: (ms(15), ms(16)),
+            window_bytes_max: 17,
+            chunk_bytes: 18,
+            learner_backlog_bytes_max: 19,
+            counter_max: 20,
+        };
+        let listed = Membership::parse("server.1=a:1:2").unwrap();
+        for has_masters in [false, true] {
+            let start = if has_masters {
+                Zab::with_observer_masters
+            } else {
+                Zab::with_members
+            };
+            let (members, found) = (
+                (&listed, Some(listed.clone())),
+                (Recovered::default(), DiskMark::New),
+            );
+            let rng = <ChaCha8Rng as crate::SeedableRng>::seed_from_u64(1);
+            let it = start(config.clone(), members, found, rng, Instant::ZERO)
+                .cx
+                .settings;
+            assert_eq!((it.tick, it.init_limit, it.sync_limit), (ms(11), 12, 13));
+            assert_eq!((it.finalize_wait, it.failover_timeout), (ms(14), None));
+            assert_eq!(it.notification_interval, (ms(15), ms(16)));
+            assert_eq!((it.window_bytes_max, it.chunk_bytes), (17, 18));
+            assert_eq!((it.learner_backlog_bytes_max, it.counter_max), (19, 20));
+            assert_eq!((it.mark, it.observer_masters), (DiskMark::New, has_masters));
+            assert_eq!(it.snapshot_members.as_ref(), Some(&listed));
+        }
+    }
 }
