@@ -108,6 +108,10 @@ impl Log {
     /// Replaces the previous snapshot and the entries up to `position` with `state`, atomically and
     /// durably. Later entries are kept, and synced. Disk space is freed in whole files.
     ///
+    /// An idle log keeps its position, and a second snapshot there is refused. So skip a periodic
+    /// snapshot while `position` equals that of the last one, or [`Replay::snapshot_position`]
+    /// after opening. If one thread takes all snapshots, a refused position is then a real fault.
+    ///
     /// # Errors
     /// [`ErrorKind::InvalidInput`] if the log has no such position, or its snapshot already covers
     /// it. [`ErrorKind::StorageFull`] if this would leave no room for the next snapshot: use a
@@ -130,7 +134,8 @@ impl Log {
 
     pub(crate) fn append_queue(&mut self, queue: &mut EntryQueue) -> io::Result<()> {
         self.needs_seal |= queue.bytes() > 0;
-        self.call(|log| log.append_queue(queue))
+        let result = self.log.append_queue(queue);
+        result.map_err(|error| shared_error(&self.directory, error))
     }
 
     /// The outer error is a failure, and the inner one a refusal that leaves the log usable.
@@ -149,7 +154,7 @@ impl Log {
             Err(refusal @ (UnknownPosition | CoveredPosition | PrefixTooShort)) => {
                 Ok(Err(log_error(&self.directory, refusal)))
             }
-            Err(failure) => Err(log_error(&self.directory, failure)),
+            Err(failure) => Err(shared_error(&self.directory, failure)),
         }
     }
 
@@ -206,6 +211,16 @@ fn log_error(directory: &Path, error: LogError<DiskError>) -> io::Error {
         LogError::Poisoned | _ => ErrorKind::Other,
     };
     cannot_use(directory, kind, &error.to_string())
+}
+
+/// A [`crate::SharedLog`] fails for good when it is full, so it cannot take the advised snapshot.
+fn shared_error(directory: &Path, error: LogError<DiskError>) -> io::Error {
+    const FULL: &str = "the rest of the disk is reserved for a snapshot; drop the log and open it \
+        again, then take a snapshot of what it replays, or free up disk space";
+    if matches!(error, LogError::Full) {
+        return cannot_use(directory, ErrorKind::StorageFull, FULL);
+    }
+    log_error(directory, error)
 }
 
 fn cannot_use(directory: &Path, kind: ErrorKind, reason: &str) -> io::Error {
@@ -296,6 +311,33 @@ mod tests {
             Log::open(&path).unwrap().1.entries,
             [b"kept".to_vec().into()]
         );
+    }
+
+    #[test]
+    fn only_a_full_shared_log_asks_to_be_opened_again() {
+        let directory = Path::new("log");
+        let errors = [log_error, shared_error].map(|it| it(directory, LogError::Full));
+        assert!(errors.iter().all(|it| it.kind() == ErrorKind::StorageFull));
+        let asks = errors.map(|it| it.to_string().contains("open it again"));
+        assert_eq!(asks, [false, true]);
+    }
+
+    #[test]
+    fn the_positions_of_an_idle_log_show_that_no_snapshot_is_due() {
+        let home = tempfile::tempdir().unwrap();
+        let (mut log, _) = Log::open(home.path()).unwrap();
+        log.append(b"a").unwrap();
+        let last = log.position();
+        log.snapshot_through(last, b"state").unwrap();
+        assert_eq!(log.position(), last);
+        drop(log);
+        let (mut log, replay) = Log::open(home.path()).unwrap();
+        assert_eq!(
+            (log.position(), replay.snapshot_position),
+            (last, Some(last))
+        );
+        let error = log.snapshot_through(last, b"state").unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::InvalidInput);
     }
 
     #[test]

@@ -138,7 +138,8 @@ impl SharedLog {
 
     /// As [`Log::snapshot_through`]. Other threads may append meanwhile, and their entries are
     /// kept. Their syncs wait until the snapshot is written. Later entries that do not fit on the
-    /// disk stay queued, so call [`SharedLog::sync`] before you acknowledge one.
+    /// disk stay queued, so call [`SharedLog::sync`] before you acknowledge one. Skip the call
+    /// while `position` is that of the last snapshot, which would be refused.
     ///
     /// # Errors
     /// The refusals of [`Log::snapshot_through`], which affect no other call, and the errors of
