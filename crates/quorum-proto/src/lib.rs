@@ -22,4 +22,6 @@ pub use handshake::{
 };
 
 #[cfg(test)]
+mod released_bytes;
+#[cfg(test)]
 mod tests;
