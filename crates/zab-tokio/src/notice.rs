@@ -64,7 +64,15 @@ impl fmt::Display for Notice {
             Notice::PeerTooSlow => f.write_str(
                 "closed the connection to a peer that does not keep up; check its load and the network",
             ),
-            Notice::DiskFull(error) => error.fmt(f),
+            // The error's own text advises a restart, but the write is retried.
+            Notice::DiskFull(error) => write!(
+                f,
+                "waiting to {} {}: {}; {}",
+                error.action,
+                error.path.display(),
+                error.source,
+                error.remedy_for_space()
+            ),
             Notice::Stopped(StopReason::ShutDown) => f.write_str("shut down"),
             Notice::Stopped(reason) => reason.fmt(f),
         }

@@ -147,9 +147,13 @@ fn on_a_full_disk_a_sole_voter_waits_and_others_stop() {
             };
             if voters == 1 {
                 let free = async {
-                    notices
+                    let notice = notices
                         .wait_for(|it| matches!(it, Notice::DiskFull(it) if it.is_lack_of_space()))
                         .await;
+                    assert!(
+                        notice.to_string().ends_with("; free up disk space"),
+                        "{notice}"
+                    );
                     std::fs::remove_file(ballast).unwrap();
                 };
                 tokio::join!(write, free).0.unwrap();
