@@ -5,6 +5,7 @@ mod cancelling;
 mod hosts;
 mod observed;
 mod oracle;
+mod pauses;
 mod report;
 mod settings;
 mod stale_reads;

@@ -203,6 +203,11 @@ impl Environment {
         self.machines[machine].clock.local(self.now())
     }
 
+    /// A machine's monotonic clock at a later true time.
+    pub(crate) fn instant_at(&self, machine: usize, at: Micros) -> Instant {
+        self.machines[machine].clock.local(at)
+    }
+
     /// A machine's wall clock.
     pub fn wall(&self, machine: usize) -> WallTime {
         self.machines[machine].clock.wall(self.now())

@@ -45,6 +45,8 @@ pub(crate) struct Context {
     pub(crate) hinted: BTreeSet<ServerId>,
     /// See [`crate::io::Input::Reachability`].
     pub(crate) was_never_dialled: bool,
+    /// See [`crate::io::Input::PauseExpected`].
+    pub(crate) expects_pause: bool,
     pub(crate) marks: Marks,
     /// The voters that have said since this election began that they are no members.
     pub(crate) lost: ServerSet,
@@ -140,6 +142,7 @@ impl Context {
             links_dialled: 0,
             hinted: BTreeSet::new(),
             was_never_dialled: false,
+            expects_pause: false,
             marks: Marks::default(),
             lost: ServerSet::EMPTY,
             origin,
@@ -580,7 +583,7 @@ impl core::hash::Hash for Context {
         hash! {
             me, store, timers, history, first_members, role, round, epoch_floor, to_notify,
             links_dialled, hinted, marks, lost, origin, disk_watch, disk_is_stalled, setbacks,
-            has_withdrawn, was_never_dialled
+            has_withdrawn, was_never_dialled, expects_pause
         }
     }
 }

@@ -307,6 +307,14 @@ pub enum Input {
         /// False if no peer has dialled that address yet.
         is_confirmed: bool,
     },
+    /// Whether this server is about to pause for a known reason. While it is, and it leads, its
+    /// followers wait for `sync_limit` in place of [`crate::Settings::failover_timeout`].
+    ///
+    /// Pass this before each pause, and send its messages first, so that the whole limit is left.
+    PauseExpected {
+        /// Initially false.
+        is_expected: bool,
+    },
 }
 
 /// An action from [`crate::Zab::poll`]. Carry them out in order.

@@ -13,8 +13,8 @@ pub mod store;
 
 pub use links::{Need, PeerPort, Waiting, accepted_link};
 pub use node::{
-    Change, Context, Input, Node, Notice, Output, RequestError, RequestId, Settings, Snapshot,
-    StartError, StateDigest, StateMachine, UnknownCommand,
+    Activity, Change, Context, Input, Node, Notice, Output, RequestError, RequestId, Settings,
+    Snapshot, StartError, StateDigest, StateMachine, UnknownCommand,
 };
 #[doc(hidden)]
 pub use shell_mistakes::OwedInput;

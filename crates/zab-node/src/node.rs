@@ -11,10 +11,12 @@ mod io;
 mod machine;
 mod members;
 mod notice;
+mod pauses;
 mod proposals;
 mod requests;
 mod senders;
 mod settings;
+mod snapshots;
 mod stale;
 mod starting;
 mod state;
@@ -23,6 +25,7 @@ pub use encoding::StateDigest;
 pub use io::{Change, Input, Output, RequestError, RequestId, UnknownCommand};
 pub use machine::{Context, Snapshot, StateMachine};
 pub use notice::Notice;
+pub use pauses::Activity;
 pub use settings::{Settings, StartError};
 
 use crate::links::{self, Links, Need, Routes, Waiting};
@@ -33,6 +36,7 @@ use alloc::vec::Vec;
 use backlog::Backlog;
 use core::time::Duration;
 use dialling::Dials;
+use pauses::Pauses;
 use proposals::{Proposal, Submission, Term};
 use requests::{Requests, Retry};
 use state::{State, StateLoader};
@@ -63,6 +67,10 @@ pub struct Node<M: StateMachine> {
     /// The record from which `state` lacks nothing because of missing files, once that is known.
     complete_at: Option<Zxid>,
     backlog: Backlog,
+    snapshot_steps: snapshots::Steps,
+    pauses: Pauses,
+    /// Whether a comparison of states has made this node pause.
+    has_slow_digest: bool,
     loader: StateLoader<M>,
     requests: Requests,
     term: Term,
@@ -97,7 +105,7 @@ impl<M: StateMachine> Node<M> {
     /// After a panic in the state machine, send what [`Node::poll`] still returns. The other nodes
     /// then learn that the command is committed, and stop too instead of waiting for a leader.
     pub fn step(&mut self, now: Instant, input: Input<'_, M::Command>) {
-        self.now = now;
+        self.advance_clock(now);
         match input {
             // Commands wait in `work` for the next other input, and can be taken back until then.
             Input::Cancel { id } => return self.cancel(id),
@@ -178,7 +186,8 @@ impl<M: StateMachine> Node<M> {
             self.term.readiness.next_deadline(),
             self.requests.resend_at,
             self.shutdown,
-            (!self.backlog.is_empty()).then_some(self.now),
+            self.pauses.next_deadline(self.now),
+            (self.wants_turn() || self.snapshot_steps.is_due).then_some(self.now),
         ];
         let next = deadlines.into_iter().flatten().min();
         next.filter(|_| !self.is_stopped).or(self.restart_by)
@@ -251,7 +260,8 @@ impl<M: StateMachine> Node<M> {
         self.store.compare_old_files(self.now, &mut self.links);
         self.store.flush();
         self.links.flush();
-        if !self.backlog.is_empty() {
+        let has_stepped = self.take_announced_snapshot_step();
+        if !has_stepped && self.wants_turn() {
             // The commits become outputs first, in case a command panics.
             self.drain_links();
             self.take_turn();
@@ -260,6 +270,7 @@ impl<M: StateMachine> Node<M> {
                 self.links.flush();
             }
         }
+        self.announce_snapshot_step(has_stepped);
         if !self.is_stopped && (self.shutdown).is_some_and(|at| at <= self.now || self.is_drained())
         {
             self.run_until_idle();
@@ -270,6 +281,10 @@ impl<M: StateMachine> Node<M> {
         {
             self.notify(Notice::Waiting(waiting));
         }
+    }
+
+    fn wants_turn(&self) -> bool {
+        !self.backlog.is_empty() || self.is_digest_due()
     }
 
     /// Lets the parts react to each other until no effect is left.
@@ -287,10 +302,8 @@ impl<M: StateMachine> Node<M> {
                 Some(Work::Zab(input)) => self.step_zab(input),
                 Some(Work::Propose(submission)) => self.on_submission(submission),
                 None => {
-                    self.store.pump_snapshot(self.now, &mut self.state);
-                    while let Some(effect) = self.store.poll_effect() {
-                        self.on_store_effect(effect);
-                    }
+                    self.snapshot_steps.is_due =
+                        self.store.has_snapshot_step(self.now, &self.state);
                     while let Some(task) = self.store.poll_task(self.now) {
                         self.outputs.push_back(Output::Disk(task));
                     }
@@ -347,6 +360,9 @@ impl<M: StateMachine> Node<M> {
                         // These records must not be applied to the state that replaces this one.
                         self.apply_backlog();
                     }
+                    if let ZabOutput::StageSnapshot { .. } | ZabOutput::Install { .. } = output {
+                        self.pauses.activity = Some(Activity::Install);
+                    }
                     let (state, loader) = (&mut self.state, &mut self.loader);
                     self.store.on_zab_output(self.now, output, state, loader);
                 }
@@ -371,9 +387,11 @@ impl<M: StateMachine> Node<M> {
     }
 
     /// A node that restarts or catches up passes through old member lists, so only a serving node
-    /// reports its list.
+    /// reports its list, and only the one in force. After `refound`, a follower serves before it has
+    /// applied the record with the new addresses.
     fn report_members_if_current(&mut self) {
-        if self.leader().is_some() && !self.backlog.has_members() {
+        let applied = self.state.members.as_ref().map(members::to_addresses);
+        if self.leader().is_some() && applied == Some(members::to_addresses(self.zab.members())) {
             self.report_members();
         }
     }
@@ -461,6 +479,7 @@ impl<M: StateMachine> Node<M> {
             }
             store::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
             store::Effect::Installed => {
+                self.pauses.activity = Some(Activity::Install);
                 let loaded = self.loader.loaded.take();
                 self.state = loaded.expect("an installed snapshot was loaded");
                 self.finish_covered();

@@ -3,6 +3,7 @@
 use super::hosts::{Host, Start};
 use super::observed::{Earlier, Observed, Running};
 use super::oracle::Oracle;
+use super::pauses::{Call, Pause};
 use super::report::Timeline;
 use super::{Checkable, Cluster, RequestId, settings};
 use crate::environment::Environment;
@@ -10,6 +11,9 @@ use crate::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use zab_node::{Node, Settings, StateMachine};
+
+/// How many snapshots, installs and starts may delay a recovery.
+const PAUSES_PER_RECOVERY: u64 = 60;
 
 /// Options for a [`Cluster`]; see [`Cluster::builder`].
 #[must_use]
@@ -19,6 +23,8 @@ pub struct ClusterBuilder<M: StateMachine> {
     voters: usize,
     spare_nodes: usize,
     apply_time: Duration,
+    /// The time of each [`Call`].
+    call_times: [Duration; 3],
     settings: Box<dyn FnMut(&mut Settings)>,
     earlier: Option<Start<M>>,
 }
@@ -30,6 +36,7 @@ impl<M: Checkable> ClusterBuilder<M> {
             voters,
             spare_nodes: 0,
             apply_time: Duration::ZERO,
+            call_times: [Duration::ZERO; 3],
             settings: Box::new(|_| ()),
             earlier: None,
         }
@@ -55,6 +62,27 @@ impl<M: Checkable> ClusterBuilder<M> {
     /// Makes each command take this much simulated time, in which its node does nothing else.
     pub fn apply_time(mut self, time: Duration) -> Self {
         self.apply_time = time;
+        self
+    }
+
+    /// Makes each call of [`zab_node::Snapshot::save`] take this much simulated time, in which its
+    /// node does nothing else. A snapshot calls it once.
+    pub fn save_time(mut self, time: Duration) -> Self {
+        self.call_times[Call::Save as usize] = time;
+        self
+    }
+
+    /// The same for [`zab_node::Snapshot::state_digest`]. A snapshot calls it twice, and a
+    /// comparison of states once.
+    pub fn digest_time(mut self, time: Duration) -> Self {
+        self.call_times[Call::Digest as usize] = time;
+        self
+    }
+
+    /// The same for [`zab_node::Snapshot::restore`]. It is called for each piece when a snapshot is
+    /// checked or installed, and at a start.
+    pub fn restore_time(mut self, time: Duration) -> Self {
+        self.call_times[Call::Restore as usize] = time;
         self
     }
 
@@ -97,6 +125,7 @@ impl<M: Checkable> ClusterBuilder<M> {
             host.earlier = self.earlier;
             host.apply_time =
                 (self.apply_time.as_micros().try_into()).expect("the time is too long");
+            host.pause = Pause::new(self.call_times.map(settings::micros));
             host
         };
         let hosts: Vec<_> = (0..nodes).map(host).collect();
@@ -104,7 +133,8 @@ impl<M: Checkable> ClusterBuilder<M> {
         let speed = all().map(settings::speed).fold(1, u64::max);
         let mut cluster = Cluster {
             environment: Environment::with_speed(seed, nodes, speed),
-            recovery_max: all().map(settings::recovery_max).fold(0, u64::max),
+            recovery_max: all().map(settings::recovery_max).fold(0, u64::max)
+                + settings::micros(self.call_times.iter().sum()) * PAUSES_PER_RECOVERY,
             hosts,
             rng,
             oracle: Oracle::new(),

@@ -3,6 +3,7 @@
 use super::cancelling::Reach;
 use super::observed::{AnyNode, Running};
 use super::oracle::{Check, Checkable};
+use super::pauses::Pause;
 use super::report::Shown;
 use super::{Cluster, Outcome, Request};
 use crate::disk::{DiskError, SimDisk};
@@ -20,7 +21,8 @@ use zk_types::Standing;
 const QUORUM_PORT: u16 = 1;
 const ELECTION_PORT: u16 = 2;
 
-/// The chance, per million, of an extra snapshot after a disk task completes.
+/// The chance, per million, of an extra snapshot after a disk task completes. There are none if
+/// snapshots take time, because they would cause pauses that no real node has.
 const SNAPSHOT_CHANCE: u32 = 10_000;
 
 /// The most that a node's wall clock is ahead, in milliseconds.
@@ -39,6 +41,7 @@ pub(super) struct Host<M: StateMachine> {
     pub(super) skew_ms: i64,
     /// How long each command keeps its node busy, in microseconds.
     pub(super) apply_time: u64,
+    pub(super) pause: Pause,
     /// Kept apart from the disk, like a config file.
     pub(super) settings: Settings,
     /// Whether it may have lost data that it has not fetched again.
@@ -66,6 +69,7 @@ impl<M: StateMachine> Host<M> {
             earlier: None,
             skew_ms: rng.range(0, SKEW_MS_MAX).cast_signed(),
             apply_time: 0,
+            pause: Pause::default(),
             settings: Settings::new(server_id(node), members, [0; 32]),
             is_damaged: false,
             missing: 0,
@@ -147,7 +151,7 @@ impl<M: Checkable> Cluster<M> {
             Event::Closed(id) => self.step(node, Input::Closed { link: link(id) }),
             Event::DiskDone { id, bytes } => {
                 self.step(node, Input::DiskDone { id, bytes })?;
-                if self.rng.chance(SNAPSHOT_CHANCE) {
+                if self.rng.chance(SNAPSHOT_CHANCE) && self.hosts[node].pause.is_free() {
                     self.step(node, Input::Snapshot)?;
                 }
                 Ok(())
@@ -155,6 +159,7 @@ impl<M: Checkable> Cluster<M> {
             Event::Timeout => self.step(node, Input::Timeout),
             Event::BatchEnd => {
                 self.step(node, Input::BatchEnd)?;
+                self.sleep_through_pause(node);
                 self.check_stale_position(node)?;
                 let host = &mut self.hosts[node];
                 let deadline = host.get().and_then(AnyNode::next_deadline);
@@ -178,7 +183,10 @@ impl<M: Checkable> Cluster<M> {
             )?)))
         };
         let start = self.hosts[node].earlier.unwrap_or(current);
-        match catch(node, || start(settings, self.environment.disk(node), now))? {
+        self.hosts[node].pause.reset();
+        let started = catch(node, || start(settings, self.environment.disk(node), now));
+        self.hosts[node].pause.add_calls(self.environment.now());
+        match started? {
             Ok(started) => {
                 self.hosts[node].reach = Reach::default();
                 let running = self.hosts[node].node.insert(started);
@@ -223,8 +231,8 @@ impl<M: Checkable> Cluster<M> {
             let next = self.next_id();
             self.hosts[node].reach.on_chance_to_send(next);
         }
-        let (now, Some(running)) = (self.environment.instant(node), &mut self.hosts[node].node)
-        else {
+        self.send_after_pause(node)?;
+        let (now, Some(running)) = (self.clock_of(node), &mut self.hosts[node].node) else {
             return Ok(());
         };
         catch(node, || running.get_mut().step(now, input)).map_err(|report| {
@@ -240,17 +248,20 @@ impl<M: Checkable> Cluster<M> {
         let applied = self.oracle.check_journal(node, running)?;
         self.environment
             .keep_busy(node, self.hosts[node].apply_time * applied as u64);
+        self.hosts[node].pause.add_calls(self.environment.now());
         while let Some(output) = self.hosts[node]
             .node
             .as_mut()
             .and_then(|it| it.get_mut().poll())
         {
-            self.on_output(node, output)?;
+            if let Some(output) = self.hosts[node].pause.pass(self.environment.now(), output) {
+                self.on_output(node, output)?;
+            }
         }
         Ok(())
     }
 
-    fn on_output(&mut self, node: usize, output: Output<usize>) -> Check {
+    pub(super) fn on_output(&mut self, node: usize, output: Output<usize>) -> Check {
         let socket = |link: LinkId| SocketId::Peer(link.0);
         match output {
             Output::Applied { id, reply } => {

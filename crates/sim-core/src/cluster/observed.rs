@@ -1,5 +1,6 @@
 //! Wraps the user's state machine, so that the oracle sees what each node applies.
 
+use super::pauses::Call;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::cell::RefCell;
@@ -163,6 +164,7 @@ impl<M: StateMachine, V: Version<M>> StateMachine for Observed<M, V> {
 
     fn migrate(&mut self, version: u32, piece: &[u8]) -> Result<(), Box<dyn Error>> {
         if self.is_restoring {
+            Call::Restore.count();
             self.version.machine_mut().migrate(version, piece)
         } else {
             self.restore(piece)
@@ -172,11 +174,13 @@ impl<M: StateMachine, V: Version<M>> StateMachine for Observed<M, V> {
 
 impl<M: StateMachine, V: Version<M>> Snapshot for Observed<M, V> {
     fn save(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
+        Call::Save.count();
         Box::new(self.count.save().chain(self.version.machine().save()))
     }
 
     fn restore(&mut self, piece: &[u8]) -> Result<(), Box<dyn Error>> {
         if std::mem::replace(&mut self.is_restoring, true) {
+            Call::Restore.count();
             self.version.machine_mut().restore(piece)
         } else {
             self.count.restore(piece)
@@ -184,6 +188,7 @@ impl<M: StateMachine, V: Version<M>> Snapshot for Observed<M, V> {
     }
 
     fn state_digest(&self) -> Option<StateDigest> {
+        Call::Digest.count();
         self.version.machine().state_digest()
     }
 }

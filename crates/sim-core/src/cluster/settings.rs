@@ -79,6 +79,6 @@ pub(super) fn recovery_max(settings: &Settings) -> Micros {
     peer.max(catch_up).max(RECOVERY_MAX)
 }
 
-fn micros(duration: Duration) -> Micros {
+pub(super) fn micros(duration: Duration) -> Micros {
     Micros::try_from(duration.as_micros()).unwrap_or(Micros::MAX)
 }

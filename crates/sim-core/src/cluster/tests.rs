@@ -1,5 +1,6 @@
 mod cancellations;
 mod digests;
+mod large_states;
 mod membership;
 mod properties;
 mod protections;

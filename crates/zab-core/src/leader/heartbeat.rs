@@ -50,14 +50,23 @@ impl Leader {
         Next::Stay
     }
 
-    /// The timeout that heartbeats announce. It is 0 while a learner of an earlier release follows:
-    /// that one would go on serving its clients for `sync_limit`, while a new leader expires their
-    /// sessions.
+    /// Sends a heartbeat now. The ping makes the learners answer, so that this server does not find
+    /// them silent after its own pause.
+    pub(crate) fn announce_timeout(&mut self, cx: &mut Context) {
+        let timeout_ms = self.timeout_ms(cx);
+        self.learners.send_heartbeats(cx, timeout_ms);
+        self.learners.begin_round(cx);
+    }
+
+    /// The timeout that heartbeats announce. It is 0 while a pause is expected, and while a learner
+    /// of an earlier release follows: that one would go on serving its clients for `sync_limit`,
+    /// while a new leader expires their sessions.
     fn timeout_ms(&self, cx: &Context) -> u32 {
         let mut learners = self.learners.by_link.values();
         let has_older = learners.any(|learner| learner.knows_epoch() && !learner.reads_heartbeats);
         let timeout = cx.settings.failover_timeout_in_effect();
-        let timeout = timeout.filter(|_| !has_older).unwrap_or_default();
+        let timeout = timeout.filter(|_| !has_older && !cx.expects_pause);
+        let timeout = timeout.unwrap_or_default();
         u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
     }
 

@@ -25,6 +25,13 @@ impl Zab {
                 cx.was_never_dialled = !is_confirmed;
                 Next::Stay
             }
+            Input::PauseExpected { is_expected } => {
+                cx.expects_pause = is_expected;
+                if let RoleState::Leading(leader) = &mut self.role {
+                    leader.announce_timeout(cx);
+                }
+                Next::Stay
+            }
             Input::LearnerSkips { link, zxid } => self.on_learner_skips(link, zxid),
             Input::Notification { .. } | Input::VotersHinted { .. } if cx.has_withdrawn => {
                 Next::Stay

@@ -6,6 +6,7 @@
 use super::{Links, PeerPort, Purpose};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::time::Duration;
 use quorum_proto::Handshake;
 use zab_core::LinkId;
 use zk_types::{Instant, ServerId};
@@ -15,6 +16,12 @@ use zk_types::{Instant, ServerId};
 pub(super) struct AddressChecks {
     pending: BTreeMap<LinkId, (ServerId, PeerPort)>,
     until: Option<Instant>,
+}
+
+impl AddressChecks {
+    pub(super) fn postpone(&mut self, duration: Duration) {
+        self.until = self.until.map(|until| until + duration);
+    }
 }
 
 impl Links {

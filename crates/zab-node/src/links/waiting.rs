@@ -132,6 +132,13 @@ impl Links {
         wait.last_heard.clear();
     }
 
+    /// Peers had no chance to answer while this server paused, so that time does not count against
+    /// them.
+    pub(crate) fn on_own_pause(&mut self, duration: Duration) {
+        self.wait.due += duration;
+        self.address_checks.postpone(duration);
+    }
+
     /// Whether the operator should now be told what this server waits for, if anything. The pauses
     /// grow.
     #[inline]

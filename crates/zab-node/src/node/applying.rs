@@ -4,7 +4,7 @@ use super::backlog::{Commit, Progress};
 use super::encoding::{Encoding, FORMAT};
 use super::entry::{Entry, PayloadReader};
 use super::proposals::Position;
-use super::{Change, Context, Node, Output, RequestError, StateMachine, UnknownCommand};
+use super::{Activity, Change, Context, Node, Output, RequestError, StateMachine, UnknownCommand};
 use alloc::string::String;
 use core::time::Duration;
 use zab_core::ConfigRecord;
@@ -17,13 +17,16 @@ impl<M: StateMachine> Node<M> {
     /// Applies a few commands, or answers as many reads, for which the shell may need as long. The
     /// rest waits for the next batch, so that heartbeats go out.
     pub(super) fn take_turn(&mut self) {
-        // While the clock stands still, no heartbeat can be late. That holds for the replay of the
-        // log, and in tests and benchmarks that pass no timeouts.
-        if self.last_batch == Some(self.now) {
-            return self.apply_backlog();
+        if self.is_clock_still() {
+            self.apply_backlog();
+            return self.take_digest_if_due();
+        }
+        // A digest has a turn to itself.
+        if self.is_digest_due() {
+            return self.take_digest_if_due();
         }
         let mut commands = self.backlog.begin_turn(self.now);
-        while commands > 0 && !self.backlog.is_empty() {
+        while commands > 0 && !self.backlog.is_empty() && !self.is_digest_due() {
             // No snapshot can begin within a record, so the turn that completes one ends there.
             let was_split = self.state.is_within_record;
             self.apply_next(&mut commands);
@@ -39,6 +42,12 @@ impl<M: StateMachine> Node<M> {
         self.backlog.end_turn(self.now);
     }
 
+    /// While the clock stands still, no heartbeat can be late. That holds for the replay of the log,
+    /// and in tests and benchmarks that pass no timeouts.
+    pub(super) fn is_clock_still(&self) -> bool {
+        self.last_batch == Some(self.now)
+    }
+
     /// Applies everything that is committed, however long that takes.
     pub(super) fn apply_backlog(&mut self) {
         while !self.backlog.is_empty() {
@@ -48,6 +57,8 @@ impl<M: StateMachine> Node<M> {
 
     /// Continues with the first commit, and subtracts what it applies or answers from `commands`.
     fn apply_next(&mut self, commands: &mut usize) {
+        self.pauses.activity = Some(Activity::Commands);
+        self.take_digest_if_due();
         match self.backlog.pop().expect("the backlog is not empty") {
             Commit::Read(tag) => {
                 if let Some(id) = self.requests.reads.remove(&tag) {
@@ -63,7 +74,6 @@ impl<M: StateMachine> Node<M> {
                 Ok(None) => {
                     self.state.is_within_record = false;
                     self.store.on_applied(&record);
-                    self.take_digest_if_wanted();
                 }
                 Err(reason) => {
                     let zxid = record.zxid;

@@ -67,11 +67,6 @@ impl Backlog {
         self.records().next_back().map(|record| record.zxid)
     }
 
-    pub(super) fn has_members(&self) -> bool {
-        let mut bodies = self.records().map(|record| &record.body);
-        bodies.any(|body| matches!(body, RecordBody::Config(_)))
-    }
-
     pub(super) fn push_record(&mut self, record: &Record) {
         if let RecordBody::Txn(payload) = &record.body {
             let format = PayloadReader::new(payload).map(|reader| reader.format);

@@ -5,12 +5,12 @@
 //! to the sender. Nothing is stopped or repaired, because neither side is known to be right.
 
 use super::encoding::{Encoding, StateDigest, tagged};
-use super::{Node, Notice, StateMachine, Work};
+use super::{Activity, Node, Notice, StateMachine, Work};
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use zab_core::io::Input as ZabInput;
-use zk_types::{Instant, ServerId, Zxid};
+use zk_types::{Instant, ServerId, Zxid, mutant};
 
 /// The tag of these messages. Earlier releases ignore it, because no request of theirs has it.
 pub(super) const DIGEST_TAG: u64 = u64::MAX;
@@ -18,6 +18,10 @@ pub(super) const DIGEST_TAG: u64 = u64::MAX;
 /// Comparisons are a second apart, and a millisecond more for so many bytes of state. That limits
 /// their cost to about half a percent of a core.
 const BYTES_PER_MILLISECOND: u64 = 250;
+
+/// The most that a digest for a comparison may cover. It takes about 60 ms, or five times as long
+/// without optimisation.
+const DIGEST_BYTES_MAX: u64 = 3_000_000;
 
 // Nodes send this to each other, so new variants go at the end.
 #[derive(Serialize, Deserialize)]
@@ -45,12 +49,11 @@ pub(super) struct Digests {
 impl<M: StateMachine> Node<M> {
     /// Only the leader calls this.
     pub(super) fn ask_for_digests_if_due(&mut self) {
+        let is_affordable = self.is_digest_affordable();
         let digests = &mut self.term.digests;
-        let own = digests.own.as_ref().and_then(|(_, own)| own.as_ref());
-        let bytes = own.map_or(self.state.snapshot_bytes, |own| own.bytes);
-        let pause = Duration::from_millis(1_000 + bytes / BYTES_PER_MILLISECOND);
-        if self.now < *digests.began_at.get_or_insert(self.now) + pause || digests.wanted.is_some()
-        {
+        let pause = Duration::from_millis(1_000 + self.state.digest_bytes / BYTES_PER_MILLISECOND);
+        let is_due = self.now >= *digests.began_at.get_or_insert(self.now) + pause;
+        if !is_due || !is_affordable || digests.wanted.is_some() {
             return;
         }
         digests.began_at = Some(self.now);
@@ -59,23 +62,47 @@ impl<M: StateMachine> Node<M> {
             self.term.digests.wanted = Some(zxid);
             self.send_to_learner(learner.server, &Message::Wanted(zxid));
         }
-        self.take_digest_if_wanted();
+    }
+
+    /// A comparison only warns, so it must not cost an election. Each new leader would otherwise
+    /// hash a large state, pause, and be replaced.
+    ///
+    /// This assumes that a command adds no more than its own size to the state. Where that is
+    /// wrong, the first digest shows it, by its size or its time.
+    fn is_digest_affordable(&self) -> bool {
+        let bytes_max = self.state.digest_bytes + self.state.bytes_since_digest;
+        mutant!("large-state-is-compared", return true);
+        bytes_max <= DIGEST_BYTES_MAX && !self.has_slow_digest
     }
 
     #[inline]
-    pub(super) fn take_digest_if_wanted(&mut self) {
-        let is_reached = |zxid: &mut Zxid| *zxid == self.store.applied();
-        if let Some(zxid) = self.term.digests.wanted.take_if(is_reached) {
-            self.take_digest(zxid);
+    pub(super) fn is_digest_due(&self) -> bool {
+        self.term.digests.wanted == Some(self.store.applied())
+    }
+
+    /// Call this before the next record is applied.
+    #[inline]
+    pub(super) fn take_digest_if_due(&mut self) {
+        if self.is_digest_due() {
+            self.take_digest();
         }
     }
 
-    fn take_digest(&mut self, zxid: Zxid) {
-        let leads = self.leader() == Some(self.settings.me);
+    fn take_digest(&mut self) {
+        let (zxid, leads) = (
+            self.store.applied(),
+            self.leader() == Some(self.settings.me),
+        );
         let digests = &mut self.term.digests;
+        digests.wanted = None;
         digests.own.take_if(|(at, _)| *at != zxid);
-        let machine = &self.state.machine;
-        let (_, own) = (digests.own).get_or_insert_with(|| (zxid, machine.state_digest()));
+        let (_, own) = digests.own.get_or_insert_with(|| {
+            // If this step applies commands too, its time says nothing about the digest.
+            if self.pauses.activity != Some(Activity::Commands) {
+                self.pauses.activity = Some(Activity::Comparison);
+            }
+            (zxid, self.state.digest())
+        });
         if leads {
             for (from, digest) in core::mem::take(&mut self.term.digests.early) {
                 self.compare(from, zxid, digest);
@@ -90,8 +117,8 @@ impl<M: StateMachine> Node<M> {
         let is_from_leader = self.leader() == Some(from);
         match Encoding::Postcard.decode(body) {
             Ok(Message::Wanted(zxid)) if is_from_leader && !self.has_passed(zxid) => {
-                self.term.digests.wanted = Some(zxid);
-                self.take_digest_if_wanted();
+                // The leader has the same state, and may know more about the size of its digest.
+                self.term.digests.wanted = Some(zxid).filter(|_| !self.has_slow_digest);
             }
             Ok(Message::Differs(zxid)) if is_from_leader => self.report_difference(from, zxid),
             Ok(Message::Digest(zxid, version, digest)) if version == M::VERSION => {

@@ -84,8 +84,8 @@ impl Context {
 /// Saves and restores a state, so that the log can be shortened and a node that lags can catch up.
 ///
 /// Any type that implements `Serialize` and `DeserializeOwned` has this trait, and is saved in one
-/// piece. The node pauses for that long, so implement the trait yourself for a state that
-/// approaches 20 MB, at which the pause can reach the default failover timeout.
+/// piece. The node pauses for that long, and for longer to read it back, so implement the trait
+/// yourself for a state of more than about 10 MB. The guide has an example, and a table of sizes.
 ///
 /// A node restores each snapshot into a second copy of the state, and keeps its log unless that
 /// succeeds and the copy has the same [`Snapshot::state_digest`].
@@ -103,8 +103,10 @@ pub trait Snapshot {
     fn restore(&mut self, piece: &[u8]) -> Result<(), Box<dyn Error>>;
 
     /// A hash by which a node compares the state with a restored copy, and with the states of other
-    /// nodes. If you implement this trait yourself, nothing is compared unless you return
-    /// [`StateDigest::of`] your data here, or of a checksum that `apply` keeps up to date.
+    /// nodes. If you implement this trait yourself, nothing is compared unless you return one.
+    ///
+    /// The node pauses for this twice in each snapshot. So return [`StateDigest::of`] a checksum
+    /// that `apply` keeps up to date and `restore` computes again, and not of all your data.
     fn state_digest(&self) -> Option<StateDigest> {
         None
     }

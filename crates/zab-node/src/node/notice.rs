@@ -1,6 +1,6 @@
 //! Messages for a node's log.
 
-use super::RequestId;
+use super::{Activity, RequestId};
 use crate::links::{Need, Rejection, Waiting};
 use crate::shell_mistakes::ShellMistake;
 use alloc::string::String;
@@ -92,6 +92,17 @@ pub enum Notice {
         /// Its host name or IP address, and the TCP port.
         address: (String, u16),
     },
+    /// This node did nothing else for more than half of [`crate::Settings::failover_timeout`].
+    /// Reported at most once a minute, unless the pauses grow. A sole voter reports none.
+    #[non_exhaustive]
+    Paused {
+        /// The pause was at least this long.
+        duration: Duration,
+        /// Its cause.
+        activity: Activity,
+        /// The setting, which no pause may reach.
+        peer_timeout: Duration,
+    },
 }
 
 impl Notice {
@@ -163,6 +174,18 @@ impl fmt::Display for Notice {
                  election may fail; check that it runs and that this port is open, or add it again \
                  with the right address"
             ),
+            Notice::Paused {
+                duration,
+                activity,
+                peer_timeout,
+            } => {
+                write!(
+                    f,
+                    "this node paused for at least {} ms ",
+                    duration.as_millis()
+                )?;
+                explain_pause(*activity, *peer_timeout, f)
+            }
             Notice::NotWhole(defect) => write!(f, "{defect}; {NOT_WHOLE}"),
             Notice::PeerRejected(why) => write!(f, "rejected a connection: {why}"),
             Notice::MembersDiffer(server) => write!(
@@ -215,19 +238,52 @@ const NOT_WHOLE: &str = "nothing was changed; check the directory's mount and pa
 pub(super) const RESTART: &str =
     "this node's files have changed since it started, so it must start again to use them";
 
+fn explain_pause(
+    activity: Activity,
+    peer_timeout: Duration,
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
+    let limit = peer_timeout.as_millis();
+    match activity {
+        Activity::Commands => f.write_str(
+            "to apply commands or run reads; make them shorter, or raise failover_timeout and \
+             peer_timeout above the longest pause",
+        ),
+        Activity::Snapshot => write!(
+            f,
+            "to take a snapshot; save the state in pieces (see `Snapshot`), or raise peer_timeout \
+             ({limit} ms) above the longest pause"
+        ),
+        Activity::Install => f.write_str(
+            "to install the leader's snapshot; save the state in pieces (see `Snapshot`), or keep \
+             catch_up_timeout above the longest pause",
+        ),
+        Activity::Comparison => f.write_str(
+            "to hash its state, and stops comparing states until it restarts; return a cheap \
+             checksum from `Snapshot::state_digest`",
+        ),
+        Activity::Other => f.write_str(
+            "in a stale read, or because its thread did not run; check the machine's load, or raise \
+             failover_timeout and peer_timeout above the longest pause",
+        ),
+    }
+}
+
 fn advice(need: &Need) -> &'static str {
     match need {
         Need::AllMembers => "a new cluster starts once all of its members are running",
         Need::Majority { .. } => "a majority of the members must be running with their data",
         Need::Refounding { .. } | Need::StandaloneRun { .. } => {
-            "too few members have kept their data; start again from one of them with `Wal::refound`"
+            "too few members have kept their data; stop all nodes, and call `refound` for the one with the newest data \
+             (`Builder::refound` in zab-tokio)"
         }
         Need::Election => "enough members are reachable; check their quorum ports",
         Need::Leader => "this node has no vote, and waits for the members to elect a leader",
         Need::Snapshot => "this node has yet to receive and restore the leader's snapshot",
         Need::Disk { .. } => "this node's disk does not complete its syncs",
         Need::CatchUp { .. } => {
-            "a leader is elected, and this node has yet to catch up with it; check its quorum port"
+            "a leader is elected, and this node has yet to catch up with it; unless the leader \
+             is taking a snapshot for it, check its quorum port"
         }
         Need::Vote => "this node has lost data, and votes again once enough members with data run",
         Need::Membership => "this node is not a member; add it",

@@ -39,12 +39,13 @@ pub struct Settings {
     /// must be running. Set it only for a node's first start, never after it has lost its disk.
     /// Default: `false`.
     pub is_new: bool,
-    /// How long a leader or a follower may be silent before it counts as failed. Default: 2 s.
+    /// How long a leader or a follower may be silent before it counts as failed. It must exceed the
+    /// longest pause of a healthy node, such as [`crate::Snapshot::save`]. Default: 2 s.
     pub peer_timeout: Duration,
     /// After this much silence, a majority of the followers replaces its leader without waiting for
-    /// `peer_timeout`. Both must exceed the longest pause of a healthy node, such as
-    /// [`crate::Snapshot::save`], so raise them together. A value that is not below `peer_timeout`
-    /// has no effect, and causes a warning unless it is the default. Default: 1 s.
+    /// `peer_timeout`, unless the leader is taking a snapshot. It must exceed the longest command
+    /// or read. A value that is not below `peer_timeout` has no effect, and causes a warning unless
+    /// it is the default. Default: 1 s.
     pub failover_timeout: Option<Duration>,
     /// How long a node may take to catch up with a new leader. Default: 20 s.
     pub catch_up_timeout: Duration,

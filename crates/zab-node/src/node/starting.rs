@@ -2,8 +2,10 @@
 
 use super::backlog::Backlog;
 use super::dialling::Dials;
+use super::pauses::Pauses;
 use super::proposals::Term;
 use super::requests::Requests;
+use super::snapshots::Steps;
 use super::state::StateLoader;
 use super::{Input, Node, Notice, Output, Settings, StartError, StateMachine};
 use crate::links::{Links, Routes};
@@ -109,6 +111,7 @@ impl<M: StateMachine> Node<M> {
             .map(|record| record.zxid)
             .unwrap_or(store.applied());
         let sender = rng.next_u64() ^ position.0 ^ settings.me.0.rotate_right(8);
+        let pauses = Pauses::new(&protocol);
         let zab = Zab::start(protocol, history, rng, now);
         let logged = zab.pending_members().unwrap_or(zab.members());
         let mut node = Node {
@@ -125,6 +128,9 @@ impl<M: StateMachine> Node<M> {
             state,
             complete_at: None,
             backlog: Backlog::default(),
+            snapshot_steps: Steps::default(),
+            pauses,
+            has_slow_digest: false,
             loader,
             requests: Requests::new(sender),
             term: Term::default(),
@@ -140,6 +146,8 @@ impl<M: StateMachine> Node<M> {
         node.update_routes();
         node.drain_zab();
         node.step(now, Input::BatchEnd);
+        // No peer waits for a node that starts, so a slow start is no cause for a warning.
+        node.pauses.activity = None;
         node.judge_recovered_state(logs_commands);
         Ok(node)
     }

@@ -36,18 +36,28 @@ pub(super) struct State<M> {
     /// The size and the number of the commands since that snapshot began.
     command_bytes: u64,
     commands: u64,
+    /// How much the last digest covered, and the size of the commands since then. A loaded snapshot
+    /// counts as such commands.
+    pub(super) digest_bytes: u64,
+    pub(super) bytes_since_digest: u64,
     /// The format that all nodes can read, once this one has looked.
     pub(super) cluster_format: Option<u8>,
     /// Whether only some commands of a record are applied.
     pub(super) is_within_record: bool,
     writer: Option<Writer<M>>,
-    /// Why the last snapshot could not be read back.
-    failure: Option<String>,
 }
 
-impl<M> State<M> {
+impl<M: StateMachine> State<M> {
+    pub(super) fn digest(&mut self) -> Option<StateDigest> {
+        let digest = self.machine.state_digest();
+        self.digest_bytes = digest.as_ref().map_or(0, |digest| digest.bytes);
+        self.bytes_since_digest = 0;
+        digest
+    }
+
     pub(super) fn count_commands(&mut self, count: u32, payload: &[u8]) {
         self.command_bytes += length_of(payload);
+        self.bytes_since_digest += length_of(payload);
         self.commands += u64::from(count);
     }
 }
@@ -64,6 +74,8 @@ struct Writer<M> {
     /// That of the state which was saved.
     digest: Option<StateDigest>,
     is_piece_unchecked: bool,
+    /// Why a piece could not be read back.
+    failure: Option<String>,
 }
 
 impl<M: StateMachine> Writer<M> {
@@ -88,12 +100,6 @@ impl<M: StateMachine> Writer<M> {
             } else {
                 break;
             }
-        }
-        if chunk.is_empty()
-            && let Some(saved) = &self.digest
-            && !(self.copy.state_digest()).is_some_and(|copy| copy.has_contents_of(saved))
-        {
-            return Err(CHANGED.into());
         }
         self.written += length_of(&chunk);
         Ok(chunk)
@@ -135,8 +141,9 @@ impl<M: StateMachine> SnapshotSource for State<M> {
             offset: 0,
             written: 0,
             copy: M::default(),
-            digest: self.machine.state_digest(),
+            digest: self.digest(),
             is_piece_unchecked: false,
+            failure: None,
         });
         [&length_of(&header).to_be_bytes()[..], &header].concat()
     }
@@ -145,15 +152,24 @@ impl<M: StateMachine> SnapshotSource for State<M> {
         let writer = self.writer.as_mut().expect("a snapshot was begun");
         match writer.chunk(bytes_max) {
             Ok(chunk) if !chunk.is_empty() => return Some(chunk),
-            Ok(_) => self.snapshot_bytes = writer.written,
-            Err(reason) => self.failure = Some(reason),
+            Ok(_) => {}
+            Err(reason) => writer.failure = Some(reason),
         }
-        self.writer = None;
         None
     }
 
     fn verify_snapshot(&mut self) -> Result<(), String> {
-        self.failure.take().map_or(Ok(()), Err)
+        let writer = self.writer.take().expect("a snapshot was begun");
+        if let Some(reason) = writer.failure {
+            return Err(reason);
+        }
+        if let Some(saved) = &writer.digest
+            && !(writer.copy.state_digest()).is_some_and(|copy| copy.has_contents_of(saved))
+        {
+            return Err(CHANGED.into());
+        }
+        self.snapshot_bytes = writer.written;
+        Ok(())
     }
 
     fn abandon_snapshot(&mut self) {
@@ -206,6 +222,7 @@ impl<M: StateMachine> SnapshotSink for StateLoader<M> {
                 };
                 restored.map_err(|error| refused(error.to_string()))?;
                 state.snapshot_bytes += length_of(piece);
+                state.bytes_since_digest += length_of(piece);
             } else {
                 self.loading = Some(read_header(piece).map_err(refused)?);
             }

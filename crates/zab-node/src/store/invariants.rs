@@ -1,7 +1,6 @@
 //! Checks the store's view of snapshots and installs against the log's.
 
 use super::Store;
-use super::snapshots::SnapshotState;
 use zk_types::{Violated, invariants};
 
 impl Store {
@@ -20,7 +19,7 @@ impl Store {
             "a serving server keeps no part of a leader's snapshot" =>
                 !self.is_serving || self.staged.is_none(),
         }
-        let is_writing = matches!(self.snapshot, SnapshotState::Writing { .. });
+        let is_writing = self.is_writing_snapshot();
         self.wal.check_invariants(is_writing, violated);
     }
 }

@@ -123,6 +123,10 @@ pub(super) enum SnapshotState {
     Writing {
         since: Instant,
     },
+    /// The state has given all its bytes, and has yet to verify them.
+    Written {
+        since: Instant,
+    },
     /// The whole state is on its way to the disk.
     Finishing {
         since: Instant,
@@ -142,60 +146,109 @@ impl Store {
     /// A server that does not serve begins one only if it was asked to, a file is corrupt or its
     /// log needs the space: a leader's snapshot may be about to replace its state.
     pub fn pump_snapshot(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
+        if self.should_begin_snapshot(now, source) {
+            self.begin_snapshot(now, source);
+        }
+        self.write_snapshot(source);
+        self.finish_snapshot(now, source);
+    }
+
+    /// For a caller that takes the steps of [`Store::pump_snapshot`] one at a time: whether one can
+    /// be taken now. Call this after each input, because it also frees disk space.
+    pub(crate) fn has_snapshot_step(&mut self, now: Instant, source: &dyn SnapshotSource) -> bool {
+        self.should_begin_snapshot(now, source)
+            || matches!(self.snapshot, SnapshotState::Written { .. })
+            || matches!(self.snapshot, SnapshotState::Writing { .. }) && self.accepts_chunk()
+    }
+
+    /// Call this directly after [`Store::has_snapshot_step`] has returned true.
+    pub(crate) fn take_snapshot_step(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
+        match self.snapshot {
+            SnapshotState::Idle | SnapshotState::Requested => self.begin_snapshot(now, source),
+            SnapshotState::Writing { .. } => self.write_snapshot(source),
+            SnapshotState::Written { .. } => self.finish_snapshot(now, source),
+            SnapshotState::Finishing { .. } => unreachable!("only the disk has work left"),
+        }
+    }
+
+    /// Whether a snapshot has begun, and still has work for the state.
+    pub(crate) fn is_writing_snapshot(&self) -> bool {
+        matches!(
+            self.snapshot,
+            SnapshotState::Writing { .. } | SnapshotState::Written { .. }
+        )
+    }
+
+    fn should_begin_snapshot(&mut self, now: Instant, source: &dyn SnapshotSource) -> bool {
         self.track_undo(now);
-        let chunk_bytes = self.policy.chunk_bytes;
         let body = source.snapshot_bytes_max();
-        let chunks = (body >> chunk_bytes.max(1).ilog2()) + 1;
+        let chunks = (body >> self.policy.chunk_bytes.max(1).ilog2()) + 1;
         let file_bytes = body + CHUNK_HEAD_BYTES * chunks + HEAD_BYTES;
         let needs_space = self.wal.make_room(self.applied.zxid, file_bytes);
-        let should_begin = match self.snapshot {
+        let is_wanted = match self.snapshot {
             SnapshotState::Requested => true,
             SnapshotState::Idle => {
                 needs_space
                     || self.scrubbing.needs_snapshot()
                     || self.is_serving && self.is_due(now, source)
             }
-            SnapshotState::Writing { .. } | SnapshotState::Finishing { .. } => false,
+            SnapshotState::Writing { .. }
+            | SnapshotState::Written { .. }
+            | SnapshotState::Finishing { .. } => false,
         };
         // During an install, the current state's log may already be gone. A state that is ahead of
         // the log waits for the next batch, so that a snapshot never covers records that a crash
         // could remove from the log.
-        if should_begin
+        is_wanted
             && source.is_between_records()
             && !self.snapshot_backoff.is_pausing(now)
             && self.installing.is_none()
             && !self.set_aside.is_pending()
             && self.wal.has_issued(self.applied.zxid)
-        {
-            self.records_since_snapshot = 0;
-            self.wal
-                .try_begin_snapshot(self.applied.clone())
-                .expect(CONTRACT);
-            self.begin_writing(now, source);
-        }
+    }
+
+    fn begin_snapshot(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
+        self.records_since_snapshot = 0;
+        self.wal
+            .try_begin_snapshot(self.applied.clone())
+            .expect(CONTRACT);
+        self.begin_writing(now, source);
+    }
+
+    fn accepts_chunk(&self) -> bool {
+        self.wal.snapshot_backlog_bytes() < CHUNKS_AHEAD * u64::from(self.policy.chunk_bytes)
+    }
+
+    fn write_snapshot(&mut self, source: &mut dyn SnapshotSource) {
         while let SnapshotState::Writing { since } = self.snapshot
-            && self.wal.snapshot_backlog_bytes() < CHUNKS_AHEAD * u64::from(chunk_bytes)
+            && self.accepts_chunk()
         {
-            match source.snapshot_chunk(usize::try_from(chunk_bytes).expect("a u32 fits")) {
+            let bytes_max = usize::try_from(self.policy.chunk_bytes).expect("a u32 fits");
+            match source.snapshot_chunk(bytes_max) {
                 Some(chunk) => {
                     self.paced_log_bytes += u64::try_from(chunk.len() / 2).expect("a length fits");
                     self.wal.try_snapshot_chunk(&chunk).expect(CONTRACT);
                 }
-                None => {
-                    if let Err(reason) = source.verify_snapshot() {
-                        self.abandon_snapshot(source);
-                        self.snapshot_backoff.on_failure(now);
-                        return self.effects.push_back(Effect::SnapshotFailed(reason));
-                    }
-                    if matches!(self.installing, Some((BASE_TICKET, _))) {
-                        self.wal.try_finish_base(BASE_TICKET).expect(CONTRACT);
-                    } else {
-                        self.wal.try_finish_snapshot().expect(CONTRACT);
-                    }
-                    self.snapshot = SnapshotState::Finishing { since };
-                }
+                None => self.snapshot = SnapshotState::Written { since },
             }
         }
+    }
+
+    fn finish_snapshot(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
+        let SnapshotState::Written { since } = self.snapshot else {
+            return;
+        };
+        if let Err(reason) = source.verify_snapshot() {
+            self.abandon_snapshot(source);
+            self.snapshot_backoff.on_failure(now);
+            return self.effects.push_back(Effect::SnapshotFailed(reason));
+        }
+        if matches!(self.installing, Some((BASE_TICKET, _))) {
+            self.wal.try_finish_base(BASE_TICKET).expect(CONTRACT);
+        } else {
+            self.wal.try_finish_snapshot().expect(CONTRACT);
+        }
+        self.snapshot = SnapshotState::Finishing { since };
     }
 
     /// Makes an imported state the base of an empty log, and stores `promise` first.
@@ -226,9 +279,9 @@ impl Store {
 
     pub(super) fn on_snapshot_taken(&mut self, now: Instant, zxid: Zxid) {
         let took = match self.snapshot {
-            SnapshotState::Writing { since } | SnapshotState::Finishing { since } => {
-                Some(now.since(since))
-            }
+            SnapshotState::Writing { since }
+            | SnapshotState::Written { since }
+            | SnapshotState::Finishing { since } => Some(now.since(since)),
             SnapshotState::Idle | SnapshotState::Requested => None,
         };
         self.snapshot = SnapshotState::Idle;
@@ -238,7 +291,10 @@ impl Store {
 
     /// Gives up this server's own snapshot, because its state is about to be replaced.
     pub(super) fn abandon_snapshot(&mut self, source: &mut dyn SnapshotSource) {
-        if let SnapshotState::Writing { .. } | SnapshotState::Finishing { .. } = self.snapshot {
+        if !matches!(
+            self.snapshot,
+            SnapshotState::Idle | SnapshotState::Requested
+        ) {
             source.abandon_snapshot();
             self.wal.abandon_snapshot();
         }

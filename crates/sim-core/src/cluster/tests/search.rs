@@ -21,9 +21,17 @@ fn faults_and_calm() -> impl Strategy<Value = Vec<Fault>> {
 fn serve(seed: u64, faults: Vec<Fault>) {
     let mut rng = Rng::new(seed, 0, 2);
     let (voters, spare) = rng.pick(&[(3, 0), (3, 0), (3, 0), (2, 1), (3, 1), (5, 0)]);
+    let apply_time = ms(rng.pick(&[0, 0, 2]));
+    // Up to four of the seed's failover timeouts, which is twice its peer timeout.
+    let failover_ms = if seed.is_multiple_of(3) { 1_000 } else { 150 };
+    let pause_max = failover_ms * rng.pick(&[0, 0, 1, 4]);
+    let mut pause = || ms(rng.range(0, pause_max));
     let mut cluster = Cluster::<Tickets>::builder(seed, voters)
         .spare_nodes(spare)
-        .apply_time(ms(rng.pick(&[0, 0, 2])))
+        .apply_time(apply_time)
+        .save_time(pause())
+        .digest_time(pause())
+        .restore_time(pause())
         .build();
     for fault in faults {
         act(&mut cluster, &mut rng);

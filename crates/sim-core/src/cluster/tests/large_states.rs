@@ -1,0 +1,263 @@
+//! States that take long to save, hash and restore.
+
+use super::*;
+use proptest::prop_assert_eq;
+use std::fmt;
+
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Archive(Vec<String>);
+
+#[derive(Clone, Serialize, Deserialize)]
+enum Command {
+    Keep(String),
+    /// A large command that leaves the state small.
+    Discard(String),
+    /// A small command that makes the state large.
+    Fill(usize),
+}
+
+impl StateMachine for Archive {
+    type Command = Command;
+    type Reply = ();
+
+    fn apply(&mut self, command: Command) {
+        match command {
+            Command::Keep(text) => self.0.push(text),
+            Command::Discard(_) => {}
+            Command::Fill(bytes) => self.0.push("x".repeat(bytes)),
+        }
+    }
+}
+
+// Reports would otherwise have megabytes.
+impl fmt::Debug for Archive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} texts", self.0.len())
+    }
+}
+
+impl fmt::Debug for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a text")
+    }
+}
+
+/// With the default settings.
+fn builder<M: Checkable>(seed: u64, voters: usize) -> ClusterBuilder<M> {
+    Cluster::builder(seed / 3 * 3, voters)
+}
+
+fn events<'c>(cluster: &'c Cluster<impl Checkable>, text: &str) -> Vec<&'c str> {
+    let events = cluster.timeline.events.iter().map(|(.., it)| it.as_str());
+    events.filter(|event| event.contains(text)).collect()
+}
+
+fn forget_events(cluster: &mut Cluster<impl Checkable>) {
+    cluster.timeline.events.clear();
+}
+
+fn has_snapshot(cluster: &mut Cluster<impl Checkable>, node: usize) -> bool {
+    cluster.environment.disk(node).newest_snapshot().is_some()
+}
+
+/// Commands of 3.2 MB in all, after which the state may be as large.
+fn load(cluster: &mut Cluster<Archive>, command: fn(String) -> Command) {
+    let leader = cluster.leader().unwrap();
+    for _ in 0..4 {
+        cluster.submit(leader, command("x".repeat(800_000)));
+    }
+}
+
+/// An idle cluster, also in a new term and after a restart.
+fn stay_idle(seed: u64, digest_ms: u64) {
+    let mut cluster = builder(seed, 3).digest_time(ms(digest_ms)).build();
+    load(&mut cluster, Command::Keep);
+    for faults in [
+        vec![],
+        vec![Fault::Crash(cluster.leader().unwrap())],
+        vec![Fault::Heal],
+    ] {
+        faults.into_iter().for_each(|it| cluster.inflict(it));
+        cluster.run_for(ms(8_000));
+    }
+    cluster.settle();
+    cluster.run_for(ms(8_000));
+    let pauses = events(&cluster, "hash its state");
+    assert!(pauses.is_empty(), "a comparison took long: {pauses:?}");
+    forget_events(&mut cluster);
+    cluster.run_for(ms(20_000));
+    assert_eq!(events(&cluster, "leading"), [""; 0]);
+}
+
+/// A node that is new, or a voter that returns, needs a snapshot. No pause reaches `peer_timeout`.
+fn catch_up(seed: u64, [save, digest, restore]: [u64; 3]) {
+    let peer_timeout = ms(2_000.max(restore.max(save + digest) + 100));
+    let (voters, late) = Rng::new(seed, 0, 2).pick(&[(3, 0), (3, 3), (5, 4)]);
+    let mut cluster = builder(seed, voters)
+        .spare_nodes(usize::from(late == voters))
+        .settings(move |it| (it.peer_timeout, it.window_bytes) = (peer_timeout, 1 << 20))
+        .save_time(ms(save))
+        .digest_time(ms(digest))
+        .restore_time(ms(restore))
+        .build();
+    cluster.inflict(Fault::Crash(late));
+    cluster.run_until(cluster.recovery_max, |it| it.leader().is_some());
+    load(&mut cluster, Command::Keep);
+    cluster.run_for(ms(5_000));
+    forget_events(&mut cluster);
+    let leader = cluster.leader().unwrap();
+
+    cluster.inflict(Fault::Restart(late));
+    let deadline = cluster.environment.now() + cluster.recovery_max;
+    while !cluster.hosts[late].is_serving() && cluster.environment.now() < deadline {
+        cluster.submit_once(leader, Command::Fill(1));
+        cluster.run_for(ms(700));
+    }
+    let elections = events(&cluster, "leading").len();
+    let with_snapshots: Vec<_> = (0..cluster.hosts.len())
+        .filter(|node| *node != late && has_snapshot(&mut cluster, *node))
+        .collect();
+    assert!(
+        cluster.hosts[late].is_serving() && elections == 0 && with_snapshots == [leader],
+        "one node caused {elections} elections, and snapshots at {with_snapshots:?}"
+    );
+}
+
+/// Up to three failover timeouts.
+fn times() -> impl proptest::strategy::Strategy<Value = [u64; 3]> {
+    proptest::array::uniform3(0..3_000_u64)
+}
+
+proptest! {
+    #![proptest_config(Config::with_cases(Config::default().cases.div_ceil(32)))]
+
+    #[test]
+    fn a_state_that_may_be_large_is_not_compared(seed: u64, digest_ms in 0..3_000_u64) {
+        stay_idle(seed, digest_ms);
+    }
+
+    #[test]
+    fn a_node_that_lags_costs_one_snapshot_and_no_election(seed: u64, times in times()) {
+        catch_up(seed, times);
+    }
+
+    /// The commands are small, so nothing warns of the first digest.
+    #[test]
+    fn a_slow_digest_is_taken_once(seed: u64, digest_ms in 0..3_000_u64) {
+        let mut cluster = builder::<Tickets>(seed, 3).digest_time(ms(digest_ms)).build();
+        for _ in 0..40 {
+            cluster.submit(0, Buy);
+            cluster.run_for(ms(500));
+        }
+        forget_events(&mut cluster);
+        cluster.run_for(ms(20_000));
+        prop_assert_eq!(events(&cluster, "leading").len(), 0);
+    }
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_search_kills_the_mutants_of_large_states() {
+    let kill = |mutant, symptom, search: fn()| {
+        zk_types::activate_mutant(mutant);
+        let report = failure(search);
+        zk_types::activate_mutant("");
+        assert!(report.contains(symptom), "{mutant}: {report}");
+        println!("{mutant}: killed");
+    };
+    kill("large-state-is-compared", "a comparison took long", || {
+        proptest!(fixed_search(16), |(seed: u64, time in 0..3_000_u64)| stay_idle(seed, time));
+    });
+    kill("snapshot-pause-not-announced", "one node caused", || {
+        proptest!(fixed_search(16), |(seed: u64, times in times())| catch_up(seed, times));
+    });
+}
+
+#[test]
+fn a_state_that_small_commands_have_made_large_is_compared_once() {
+    let mut cluster = builder::<Archive>(0, 3).digest_time(ms(400)).build();
+    cluster.submit(0, Command::Fill(4_000_000));
+    cluster.run_for(ms(3_000));
+    cluster.inflict(Fault::Crash(cluster.leader().unwrap()));
+    cluster
+        .hosts
+        .iter_mut()
+        .for_each(|it| it.pause = pauses::Pause::new([0, SECOND, 0]));
+    cluster.run_for(ms(60_000));
+    assert_eq!(events(&cluster, "paused"), [""; 0]);
+}
+
+#[test]
+fn a_small_state_is_compared_again_once_a_snapshot_has_shown_its_size() {
+    let mut cluster = builder(0, 3).digest_time(ms(600)).build();
+    load(&mut cluster, Command::Discard);
+    cluster.run_for(ms(5_000));
+    assert_eq!(events(&cluster, "hash its state"), [""; 0]);
+    let leader = cluster.leader().unwrap();
+    cluster.step(leader, Input::Snapshot).unwrap();
+    cluster.run_for(ms(5_000));
+    assert_eq!(events(&cluster, "hash its state").len(), 2);
+}
+
+#[test]
+fn a_leader_that_hangs_in_a_snapshot_is_replaced_at_the_peer_timeout_and_sooner_after_it() {
+    for (hangs_after, expected) in [(50, 1_900..2_500), (1_000, 700..1_500)] {
+        let mut cluster = builder::<Tickets>(0, 3).save_time(ms(100)).build();
+        let leader = cluster.leader().unwrap();
+        cluster.step(leader, Input::Snapshot).unwrap();
+        cluster.environment.wake(leader);
+        cluster.run_for(ms(hangs_after));
+        cluster.inflict(Fault::Pause(leader));
+        let start = cluster.environment.now();
+        let id = cluster.submit_once((leader + 1) % 3, Buy);
+        assert_eq!(finish(&mut cluster, id), Outcome::Applied(1));
+        let took = (cluster.environment.now() - start) / 1_000;
+        assert!(expected.contains(&took), "{took} ms");
+    }
+}
+
+#[test]
+fn a_pause_is_reported_with_its_work_time_and_remedy_once_a_minute() {
+    let mut cluster = builder::<Tickets>(0, 3).save_time(ms(700)).build();
+    for _ in 0..25 {
+        cluster.step(0, Input::Snapshot).unwrap();
+        cluster.run_for(ms(4_000));
+    }
+    let reports = events(&cluster, "paused");
+    assert_eq!(reports.len(), 2, "{reports:?}");
+    for part in [
+        "node 0: this node paused for at least 7",
+        "snapshot",
+        "raise peer_timeout",
+    ] {
+        assert!(reports[0].contains(part), "{reports:?}");
+    }
+}
+
+#[test]
+fn a_slow_command_is_reported_and_an_idle_node_is_not() {
+    let mut cluster = builder::<Tickets>(0, 3).apply_time(ms(900)).build();
+    let leader = cluster.leader().unwrap();
+    cluster.inflict(Fault::Isolate((leader + 1) % 3));
+    cluster.run_for(ms(30_000));
+    assert_eq!(events(&cluster, "paused"), [""; 0]);
+    buy(&mut cluster, leader);
+    cluster.run_for(ms(2_000));
+    let reports = events(&cluster, "paused");
+    let are_true = reports.iter().all(|it| it.contains("to apply commands"));
+    assert!(are_true && !reports.is_empty(), "{reports:?}");
+}
+
+#[test]
+fn a_slow_start_blames_no_peer() {
+    let mut cluster = builder::<Tickets>(0, 3).restore_time(ms(5_000)).build();
+    let follower = (cluster.leader().unwrap() + 1) % 3;
+    cluster.step(follower, Input::Snapshot).unwrap();
+    cluster.run_for(ms(10_000));
+    assert!(has_snapshot(&mut cluster, follower));
+    cluster.inflict(Fault::Crash(follower));
+    cluster.inflict(Fault::Restart(follower));
+    cluster.run_for(ms(10_000));
+    assert!(cluster.hosts[follower].is_serving());
+    assert_eq!(events(&cluster, "no leader"), [""; 0]);
+}

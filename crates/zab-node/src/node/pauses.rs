@@ -1,0 +1,120 @@
+//! Notices and reports that this node has paused.
+//!
+//! A node has no clock of its own. It learns how long a step took from the time of the next one,
+//! and asks for that step at once after work that can grow with the state.
+
+use super::{Node, Notice, StateMachine};
+use core::time::Duration;
+use zab_core::Role;
+use zk_types::Instant;
+
+/// How soon a node asks for the step that times its work. Not zero, so that a clock which stands
+/// still causes no loop.
+const TIMING_DELAY: Duration = Duration::from_millis(1);
+
+/// Within this time after a report, only a pause that is half as long again is reported.
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What a node was doing during a [`Notice::Paused`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Activity {
+    /// Applying commands, or waiting for the shell to run reads.
+    Commands,
+    /// Saving a snapshot, or reading it back.
+    Snapshot,
+    /// Restoring the leader's snapshot, or dropping the state that it replaces.
+    Install,
+    /// Taking a digest, to compare it with those of other nodes.
+    Comparison,
+    /// Nothing that the node knows of: the shell or the machine held it up.
+    Other,
+}
+
+#[derive(Default)]
+pub(super) struct Pauses {
+    /// The work of the last step; `None` directly after the start.
+    pub(super) activity: Option<Activity>,
+    /// Half of the time after which a silent leader is replaced.
+    shortest: Duration,
+    /// The last report, and the pause that it gave.
+    reported: Option<(Instant, Duration)>,
+}
+
+impl Pauses {
+    pub(super) fn new(protocol: &zab_core::Settings) -> Pauses {
+        let timeout = protocol.failover_timeout_in_effect();
+        Pauses {
+            shortest: timeout.unwrap_or(protocol.tick * protocol.sync_limit) / 2,
+            ..Pauses::default()
+        }
+    }
+
+    /// When to time the work of the step at `now`, unless that work is usually short.
+    pub(super) fn next_deadline(&self, now: Instant) -> Option<Instant> {
+        match self.activity? {
+            Activity::Snapshot | Activity::Install | Activity::Comparison => {
+                Some(now + TIMING_DELAY)
+            }
+            Activity::Commands | Activity::Other => None,
+        }
+    }
+
+    fn should_report(&mut self, now: Instant, duration: Duration) -> bool {
+        let is_news = |(at, last)| now.since(at) >= REPORT_INTERVAL || duration > last * 3 / 2;
+        let should_report = self.reported.is_none_or(is_news);
+        if should_report {
+            self.reported = Some((now, duration));
+        }
+        should_report
+    }
+}
+
+impl<M: StateMachine> Node<M> {
+    #[inline]
+    pub(super) fn advance_clock(&mut self, now: Instant) {
+        if now != self.now {
+            if now.since(self.now) >= self.pauses.shortest {
+                self.check_for_pause(now);
+            }
+            (self.now, self.pauses.activity) = (now, None);
+        }
+        self.pauses.activity.get_or_insert(Activity::Other);
+    }
+
+    fn check_for_pause(&mut self, now: Instant) {
+        // The shell may have slept until the deadline.
+        let Some(deadline) = self.next_deadline() else {
+            return;
+        };
+        let is_timed = self.pauses.next_deadline(self.now).is_some();
+        let duration = now.since(if is_timed {
+            self.now
+        } else {
+            deadline.max(self.now)
+        });
+        // A node that has no leader and no work keeps nobody waiting.
+        let is_idle = self.role == Role::Looking && self.pauses.activity == Some(Activity::Other);
+        if duration < self.pauses.shortest || is_idle || self.is_stopped || self.is_sole_voter() {
+            return;
+        }
+        self.links.on_own_pause(duration);
+        let Some(activity) = self.pauses.activity else {
+            return;
+        };
+        self.has_slow_digest |= activity == Activity::Comparison;
+        if self.pauses.should_report(now, duration) {
+            self.notify(Notice::Paused {
+                duration,
+                activity,
+                peer_timeout: self.settings.peer_timeout,
+            });
+        }
+    }
+
+    /// No pause costs a sole voter its role.
+    pub(super) fn is_sole_voter(&self) -> bool {
+        let voters = self.zab.members().voters().map(|(id, _)| id);
+        voters.eq([self.settings.me])
+    }
+}
