@@ -27,3 +27,19 @@ fn a_retry_succeeds_elsewhere_and_a_late_copy_undoes_nothing() {
         assert!(!is_on().await);
     });
 }
+
+#[test]
+fn a_client_that_restarts_is_ignored_unless_it_has_a_new_id() {
+    let mut flag = Flag::default();
+    let mut set = |client, number, is_on| {
+        flag.apply(Set {
+            client,
+            number,
+            is_on,
+        });
+        (flag.is_on, flag.latest.len())
+    };
+    assert_eq!(set(7, 1, true), (true, 1));
+    assert_eq!(set(7, 1, false), (true, 1));
+    assert_eq!(set(8, 1, false), (false, 2));
+}

@@ -7,6 +7,7 @@ mod failures;
 mod link_timers;
 #[path = "../../examples/kv/map.rs"]
 mod map;
+mod member_lists;
 mod needs;
 mod network;
 mod notices;
@@ -20,6 +21,7 @@ mod shared_records;
 mod shell_mistakes;
 mod single;
 mod versions;
+mod wire;
 
 #[test]
 fn the_guide_shows_the_code_that_is_compiled() {

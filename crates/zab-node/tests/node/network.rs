@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use zab_node::{
-    Directory, Disk, DiskOp, File, FreeSpace, Input, Instant, LinkId, MemoryDisk, Node, Notice,
-    Output, PeerPort, RequestError, RequestId, ServerId, Settings, StateMachine, UnknownCommand,
-    accepted_link,
+    Directory, Disk, DiskOp, File, FreeSpace, Input, Instant, LinkId, MemberAddress, MemoryDisk,
+    Node, Notice, Output, PeerPort, RequestError, RequestId, ServerId, Settings, StateMachine,
+    UnknownCommand, accepted_link,
 };
 
 /// The commands, in the order in which they were applied.
@@ -24,7 +24,7 @@ impl StateMachine for Numbers {
     }
 }
 
-type End = (u64, LinkId);
+pub(crate) type End = (u64, LinkId);
 
 #[derive(Default)]
 pub(crate) struct Network {
@@ -43,6 +43,10 @@ pub(crate) struct Network {
     pub(crate) stops: Vec<(u64, UnknownCommand)>,
     pub(crate) answers: BTreeMap<u64, Result<(), RequestError>>,
     pub(crate) notices: Vec<(u64, Notice)>,
+    /// Each [`Output::Members`].
+    pub(crate) lists: Vec<(u64, BTreeMap<ServerId, MemberAddress>)>,
+    /// If set, this collects what each node sends, and to which end of a link.
+    pub(crate) sent: Option<Vec<(u64, End, Vec<u8>)>>,
     pub(crate) now: Instant,
     wires: BTreeMap<End, End>,
     accepted: u64,
@@ -59,7 +63,7 @@ impl Network {
         (network, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
     }
 
-    pub(crate) fn start(&mut self, id: u64, change: fn(&mut Settings)) {
+    pub(crate) fn start(&mut self, id: u64, change: impl FnOnce(&mut Settings)) {
         let node = self.recover(id, change);
         self.nodes.insert(id, node);
     }
@@ -69,7 +73,7 @@ impl Network {
         self.old_nodes.insert(id, node);
     }
 
-    fn recover<M: StateMachine>(&mut self, id: u64, change: fn(&mut Settings)) -> Node<M> {
+    fn recover<M: StateMachine>(&mut self, id: u64, change: impl FnOnce(&mut Settings)) -> Node<M> {
         self.starts += 1;
         let mut settings = settings(3);
         let [high, low] = self.starts.to_be_bytes();
@@ -182,15 +186,15 @@ impl Network {
         }
     }
 
-    /// Node N listens on ports 1 and 2 of `nodeN`. Port 8 accepts a connection and ends it, and a
-    /// dial of port 9 gets no response.
+    /// Node N listens on ports 1 and 2 of `nodeN`, and also on 3 and 4. Port 8 accepts a connection
+    /// and ends it, and a dial of port 9 gets no response.
     fn dial(&mut self, (me, link): End, (host, port): (String, u16)) {
         let to = host["node".len()..].parse().unwrap();
         let is_running = self.nodes.contains_key(&to) || self.old_nodes.contains_key(&to);
         let is_running = is_running && self.passes(me, to);
         let port = match port {
-            1 if is_running => PeerPort::Quorum,
-            2 if is_running => PeerPort::Election,
+            1 | 3 if is_running => PeerPort::Quorum,
+            2 | 4 if is_running => PeerPort::Election,
             8 => {
                 self.step(me, Input::Connected { link });
                 return self.step(me, Input::Closed { link });
@@ -209,6 +213,10 @@ impl Network {
     #[expect(clippy::wildcard_enum_match_arm, reason = "these tests need no others")]
     fn carry_out(&mut self, me: u64, output: Output<()>) {
         let mut answer = |id: RequestId, it| assert_eq!(self.answers.insert(id.0, it), None);
+        if let (Output::Send { link, bytes }, Some(sent)) = (&output, &mut self.sent) {
+            let end = self.wires.get(&(me, *link));
+            sent.extend(end.map(|end| (me, *end, bytes.clone())));
+        }
         match output {
             Output::Applied { id, .. } | Output::Readable { id } | Output::Reconfigured { id } => {
                 answer(id, Ok(()));
@@ -243,6 +251,7 @@ impl Network {
             },
             Output::Close { link } => self.close((me, link)),
             Output::Notice(notice) => self.notices.push((me, notice)),
+            Output::Members(members) => self.lists.push((me, members)),
             Output::Stop(error) => self.stops.push((me, error)),
             _ => {}
         }

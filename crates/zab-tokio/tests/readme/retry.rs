@@ -13,6 +13,7 @@ struct Flag {
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(crate = "zab_tokio::serde")]
 struct Set {
+    /// Random, and drawn again at each start of the client.
     client: u64,
     /// A client sends one command at a time, and counts them from 1. A retry keeps its number.
     number: u64,
