@@ -11,6 +11,7 @@ mod cluster;
 mod commands;
 mod directories;
 mod encoding;
+mod large_map;
 mod lifecycle;
 mod members;
 mod readme;
