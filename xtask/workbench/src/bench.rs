@@ -60,6 +60,9 @@ pub(crate) struct Options {
     /// 60 GB of disk.
     #[arg(long)]
     size: bool,
+    /// Measure the pauses and the memory of `zab-tokio` with states of 10 to 300 MB.
+    #[arg(long)]
+    large_states: bool,
     /// Rounds for every benchmark, instead of its own number (see `--list`).
     #[arg(long, value_parser = value_parser!(u16).range(1..))]
     rounds: Option<u16>,
@@ -100,7 +103,11 @@ impl Options {
 
     /// Whether an option other than `--goals` selects benchmarks.
     fn selects_some(&self) -> bool {
-        self.headline || self.size || self.save_instructions || self.failures.is_some()
+        self.headline
+            || self.size
+            || self.large_states
+            || self.save_instructions
+            || self.failures.is_some()
     }
 
     /// The benchmarks to run. The options that select some add up; `--only` and `--skip` filter the
@@ -116,6 +123,7 @@ impl Options {
                 Group::Failure => is_standard || self.failures.is_some(),
                 Group::Instructions => is_standard || self.save_instructions,
                 Group::Size => self.size,
+                Group::LargeState => self.large_states,
                 Group::Soak => self.soak_minutes() > 0,
             }
         };
@@ -251,11 +259,19 @@ mod tests {
 
     #[test]
     fn size_and_soak_tests_run_only_on_request() {
-        let is_standard = |case: &Case| !matches!(case.group, Group::Size | Group::Soak);
+        let is_standard =
+            |case: &Case| !matches!(case.group, Group::Size | Group::LargeState | Group::Soak);
         assert!(cases("").iter().all(is_standard));
         assert!(cases("--goals").iter().all(is_standard));
         assert_eq!(cases("--size").len(), 2);
         assert_eq!(cases("--goals --size").len(), cases("--goals").len() + 2);
+    }
+
+    #[test]
+    fn large_states_are_measured_without_servers() {
+        let cases = cases("--large-states");
+        assert_eq!(cases.len(), 6);
+        assert!(cases.iter().all(|case| !case.group.needs_servers()));
     }
 
     #[test]

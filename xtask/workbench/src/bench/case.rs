@@ -35,12 +35,17 @@ pub(super) enum Group {
     Instructions,
     Failure,
     Size,
+    /// Needs no server.
+    LargeState,
     Soak,
 }
 
 impl Group {
     pub(super) fn needs_servers(self) -> bool {
-        !matches!(self, Group::Library | Group::Instructions)
+        !matches!(
+            self,
+            Group::Library | Group::Instructions | Group::LargeState
+        )
     }
 }
 

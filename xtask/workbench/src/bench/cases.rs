@@ -13,6 +13,7 @@ pub(super) mod protocol;
 pub(super) mod quiet;
 pub(super) mod scale;
 pub(super) mod size;
+pub(super) mod state;
 pub(super) mod tls;
 mod tree;
 pub(super) mod watches;

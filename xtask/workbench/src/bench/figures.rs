@@ -24,6 +24,10 @@ pub(super) enum Metric {
     LastEvent,
     Fill,
     Snapshot,
+    /// The most CPU time that a node's thread uses at once while it takes a snapshot.
+    SnapshotPause,
+    /// The same while it installs the leader's.
+    InstallPause,
     Start,
     /// CPU time of all threads during startup.
     StartCpuTime,
@@ -78,6 +82,8 @@ impl Metric {
             Metric::LastEvent => ("time to last event", " ms"),
             Metric::Fill => ("time to fill", " ms"),
             Metric::Snapshot => ("longest snapshot", " ms"),
+            Metric::SnapshotPause => ("pause in a snapshot", " ms"),
+            Metric::InstallPause => ("pause in an install", " ms"),
             Metric::Start => ("time to first reply", " ms"),
             Metric::StartCpuTime => ("CPU time to start", " ms"),
             Metric::CatchUp => ("time to catch up", " ms"),

@@ -40,6 +40,7 @@ pub(super) fn all(options: &Options) -> Vec<Case> {
     all.extend(logs());
     all.extend(clients());
     all.extend(instruction_counts(options));
+    all.extend(large_states());
     all.extend(opt_in(options));
     all
 }
@@ -430,6 +431,25 @@ fn instruction_counts(options: &Options) -> [Case; 6] {
         .rounds(1)
         .goals(&[AtMost(OfSavedCount, 1.03)])
     })
+}
+
+/// The table of sizes in `docs/reusing-the-crates.md`.
+fn large_states() -> Vec<Case> {
+    let case = |kind, name, megabytes| {
+        let name = format!("large state: {megabytes} MB, {name}");
+        Case::custom(name, &[Vivarium], move |_, _| {
+            super::cases::state::pauses(kind, megabytes)
+        })
+        .group(Group::LargeState)
+        .rounds(1)
+    };
+    let both = |size| {
+        [
+            case("derived", "derived", size),
+            case("pieces", "in pieces", size),
+        ]
+    };
+    [10, 100, 300].into_iter().flat_map(both).collect()
 }
 
 fn opt_in(options: &Options) -> [Case; 3] {
