@@ -63,6 +63,9 @@ pub(crate) fn run(
 /// Limits a blocking call, so that it does not hold up the timers for long.
 const BLOCKING_MAX: Duration = Duration::from_secs(1);
 
+/// The program's only request. The lock's tickets follow it.
+const OWN_REQUEST: Ticket = Ticket(0);
+
 struct Program {
     session: Client,
     lock: Driver<Contender>,
@@ -70,9 +73,9 @@ struct Program {
     socket: Option<TcpStream>,
     origin: std::time::Instant,
     last_ticket: Ticket,
-    /// The lock's requests. A program that runs for long removes those that have ended.
+    /// The lock's requests, while it expects their replies or events.
     asks: BTreeMap<Ticket, Ask>,
-    /// The reply to the program's own request, and the events of its watch.
+    /// The reply to [`OWN_REQUEST`], and the events of its watch.
     reply: Option<Result<Response, ClientError>>,
     events: VecDeque<WatchedEvent>,
 }
@@ -96,7 +99,7 @@ impl Program {
             servers,
             socket: None,
             origin: std::time::Instant::now(),
-            last_ticket: Ticket(0),
+            last_ticket: OWN_REQUEST,
             asks: BTreeMap::new(),
             reply: None,
             events: VecDeque::new(),
@@ -123,7 +126,7 @@ impl Program {
             mode: AddWatchMode::Persistent,
             watcher: Watcher::Own,
         };
-        let ticket = self.new_ticket();
+        let ticket = OWN_REQUEST;
         self.feed(Input::Request { ticket, request });
         loop {
             match self.reply.take() {
@@ -187,6 +190,7 @@ impl Program {
                 next = self.carry_out(output).or(next);
             }
         }
+        self.asks.retain(|_, ask| self.lock.expects(*ask));
     }
 
     fn input_from_lock(&mut self) -> Option<Input<'static>> {
@@ -226,19 +230,21 @@ impl Program {
             Output::Disconnect => self.socket = None,
             Output::Reply { ticket, result, .. } => match self.asks.get(&ticket) {
                 Some(&ask) => self.lock.handle(now, DriverInput::Answer { ask, result }),
-                None => self.reply = Some(result),
+                None if ticket == OWN_REQUEST => self.reply = Some(result),
+                None => {}
             },
             Output::Event { event, watchers } => {
                 for ticket in watchers {
                     let event = &event;
                     match self.asks.get(&ticket) {
                         Some(&ask) => self.lock.handle(now, DriverInput::Event { ask, event }),
-                        None => self.events.push_back(event.clone()),
+                        None if ticket == OWN_REQUEST => self.events.push_back(event.clone()),
+                        None => {}
                     }
                 }
             }
             Output::WatchEnded { ticket } => {
-                if let Some(ask) = self.asks.remove(&ticket) {
+                if let Some(&ask) = self.asks.get(&ticket) {
                     self.lock.handle(now, DriverInput::WatchEnded { ask });
                 }
             }

@@ -51,7 +51,8 @@ pub enum DriverInput<'a> {
 #[non_exhaustive]
 #[must_use]
 pub enum DriverOutput {
-    /// Pass [`client_core::Input::Request`] with a new ticket, and remember the ticket's `ask`.
+    /// Pass [`client_core::Input::Request`] with a new ticket, and remember the ticket's `ask`
+    /// while the driver [expects](Driver::expects) it.
     Request {
         /// Identifies the request, and the watch that it sets.
         ask: Ask,
@@ -225,6 +226,14 @@ impl<R: Recipe> Driver<R> {
     pub fn next_deadline(&self) -> Option<Instant> {
         let ((due, _), _) = self.delayed.first_key_value()?;
         Some(*due).filter(|_| !self.is_over())
+    }
+
+    /// Whether it still takes a reply or events for `ask`, or will ask to remove its watch.
+    ///
+    /// Once this is false and the outputs are carried out, forget the request's ticket. Drop what
+    /// still arrives for that ticket, such as the reply to an abandoned request.
+    pub fn expects(&self, ask: Ask) -> bool {
+        self.open.contains_key(&ask) || self.watches.contains(&ask)
     }
 
     /// Whether the recipe has finished. Drop the driver once its last outputs are carried out.
