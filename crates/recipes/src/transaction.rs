@@ -231,7 +231,9 @@ impl Transaction {
                 self.outcome_unknown = false;
                 self.commit();
             }
-            (Step::Syncing | Step::ReadingMarker, Err(error)) if may_be_applied(error) => {
+            (Step::Syncing | Step::ReadingMarker, Err(error))
+                if is_transient(error) || self.rechecks.should_recheck(error) =>
+            {
                 self.sync();
             }
             (Step::DeletingMarker, Err(error)) if is_transient(error) => self.delete_marker(),
