@@ -23,7 +23,8 @@ pub struct Presence {
     step: Step,
     pending_id: Option<Ask>,
     state: Seat,
-    /// Whether this session created the node, and has not seen it deleted.
+    /// Whether this session created the node, and has neither seen it deleted nor tried to
+    /// delete it.
     is_own: bool,
     /// Whether the caller's latest data has yet to be written.
     needs_write: bool,
@@ -233,6 +234,8 @@ impl Presence {
     }
 
     fn delete(&mut self) {
+        // Only a read may lead to another deletion: the next node could be another session's.
+        (self.is_own, self.is_leaving) = (false, true);
         let path = self.node.path.clone();
         let version = None;
         self.send(Step::Deleting, ClientRequest::Delete { path, version });
@@ -242,8 +245,7 @@ impl Presence {
     /// ends.
     fn fail(&mut self, error: ClientError) {
         self.failure = self.failure.or(Some(error));
-        let must_delete = self.is_own && !ends_session(error);
-        if must_delete && !mem::replace(&mut self.is_leaving, true) {
+        if self.is_own && !ends_session(error) {
             self.delete();
         } else if self.rechecks.should_recheck(error) {
             self.is_leaving = true;
