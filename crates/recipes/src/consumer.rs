@@ -397,8 +397,10 @@ impl Consumer {
                     self.claim_next();
                 }
             }
+            // The item may still be free, and then it comes before the other listed items.
+            (Step::ReadingClaim(_), Err(NO_NODE)) => self.start_again(),
             // An unreadable claim belongs to another consumer.
-            (Step::ReadingClaim(_), Err(NO_NODE | NO_AUTH)) => self.claim_next(),
+            (Step::ReadingClaim(_), Err(NO_AUTH)) => self.claim_next(),
             (Step::ReadingClaim(name), Err(error)) if is_transient(error) => {
                 self.sync(Step::Syncing(name));
             }
