@@ -4,6 +4,12 @@
 mod cache;
 mod deleted_nodes;
 mod driver;
+mod endings;
+mod races;
+mod retries;
+mod run;
+mod server;
+mod stories;
 mod unknown_codes;
 
 use crate::*;

@@ -1,8 +1,9 @@
 //! A cache stays correct with a server that does not replay missed events, such as Apache
 //! ZooKeeper.
 
+use super::server::event;
 use super::*;
-use client_core::{EventKind, KeeperState, WatchedEvent};
+use client_core::{AddWatchMode, EventKind, KeeperState, WatchedEvent};
 
 #[test]
 fn a_cache_reloads_after_a_reconnect() {
@@ -32,4 +33,53 @@ fn the_mutant_that_does_not_reload_is_killed() {
         "cache-sleeps-through-a-reconnect",
         a_cache_reloads_after_a_reconnect,
     );
+}
+
+/// A cache of `/a` that has read its root, which has no children.
+fn loaded(depth: usize) -> Cache {
+    let mut cache = Cache::new("/a", depth);
+    let request = answer(&mut cache, Ok(Response::Done));
+    let ClientRequest::AddWatch { mode, .. } = request else {
+        panic!("{request:?}")
+    };
+    assert_eq!(mode == AddWatchMode::PersistentRecursive, depth > 0);
+    answer(&mut cache, data(b""));
+    if depth > 0 {
+        answer(&mut cache, children(&[]));
+    }
+    cache
+}
+
+fn tell(cache: &mut Cache, event: &WatchedEvent) {
+    cache.handle(Input::Event { ask: Ask(0), event });
+}
+
+#[test]
+fn a_cache_reads_nothing_for_other_nodes_a_disconnect_or_a_gap_or_once_it_is_closed() {
+    let changed = |path| event(EventKind::NodeDataChanged, KeeperState::SyncConnected, path);
+    let gap = WatchedEvent {
+        zxid: Some(Zxid(1)),
+        ..event(EventKind::None, KeeperState::SyncConnected, "")
+    };
+    let disconnect = event(EventKind::None, KeeperState::Disconnected, "");
+    for depth in [0, 1] {
+        let mut cache = loaded(depth);
+        for event in [&changed("/ab"), &changed("/a/b/c"), &gap, &disconnect] {
+            tell(&mut cache, event);
+        }
+        cache.close();
+        tell(&mut cache, &changed("/a"));
+        assert_eq!(cache.poll_output(), None);
+    }
+}
+
+#[test]
+fn a_cache_has_at_most_64_reads_in_flight() {
+    let mut cache = Cache::new("/a", 1);
+    answer(&mut cache, Ok(Response::Done));
+    answer(&mut cache, data(b""));
+    let names = (0..100).map(|name| alloc::format!("{name}")).collect();
+    answer(&mut cache, Ok(Response::Children { names, stat: STAT }));
+    let reads = (0..100).map_while(|_| cache.poll_output());
+    assert_eq!(reads.count(), 64);
 }

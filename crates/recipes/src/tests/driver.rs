@@ -3,6 +3,7 @@
 use super::*;
 use crate::retries::SessionLimit;
 use client_core::{ChaCha8Rng, Client, ClientConfig, Output as SessionOutput, SeedableRng};
+use client_core::{EventKind, KeeperState};
 use core::time::Duration;
 use zk_types::Instant;
 
@@ -264,4 +265,45 @@ fn a_node_whose_data_changes_during_each_request_is_written_recreated_and_report
     busy(&mut presence, Ok(Response::Exists(None)));
     let create = busy(&mut presence, node_created());
     assert!(matches!(create, ClientRequest::Create(_)), "{create:?}");
+}
+
+#[test]
+fn a_request_is_expected_until_its_reply_or_the_end_of_its_watch() {
+    let expected = |driver: &Driver<Gate>| [0, 1, 2, 3, 4].map(|ask| driver.expects(Ask(ask)));
+    let mut driver = Driver::new(Gate::new("/a"), 0);
+    let (ask, _) = request(&mut driver).unwrap();
+    assert!(driver.expects(ask));
+    let result = Ok(Response::Done);
+    driver.handle(NOW, DriverInput::Answer { ask, result });
+    reply(&mut driver, LOST);
+    reply(&mut driver, Ok(Response::Done));
+    reply(&mut driver, Ok(Response::Exists(Some(STAT))));
+    assert_eq!(expected(&driver), [false, false, false, true, false]);
+    driver.handle(NOW, DriverInput::WatchEnded { ask: Ask(3) });
+    reply(&mut driver, Ok(Response::Exists(None)));
+    assert_eq!(expected(&driver), [false, false, false, false, true]);
+    assert_eq!(request(&mut driver), None);
+    assert_eq!(expected(&driver), [false; 5]);
+}
+
+#[test]
+fn a_withdrawn_request_is_repeated_after_a_delay_and_has_no_watch() {
+    let mut driver = Driver::new(Gate::new("/a"), 0);
+    reply(&mut driver, Ok(Response::Done));
+    let (ask, _) = request(&mut driver).unwrap();
+    driver.handle(NOW, DriverInput::Withdrawn { ask });
+    let event = &server::event(EventKind::NodeDeleted, KeeperState::SyncConnected, "/a");
+    driver.handle(NOW, DriverInput::Event { ask, event });
+    driver.handle(NOW, DriverInput::WatchEnded { ask });
+    assert_eq!(delay(&mut driver).as_millis(), 10);
+    assert!(request(&mut driver).is_some());
+}
+
+#[test]
+fn a_second_stop_does_not_cancel_the_clean_up_of_the_first() {
+    let mut driver = Driver::new(contender(), 0);
+    request(&mut driver).unwrap();
+    driver.stop(Contender::release);
+    driver.stop(Contender::release);
+    assert!(request(&mut driver).is_some());
 }
