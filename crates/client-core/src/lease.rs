@@ -29,6 +29,21 @@ struct Answered {
     reported: Instant,
 }
 
+impl Answered {
+    fn new(sent: Instant, now: Instant, timeout: Duration) -> Answered {
+        // A timeout is at least two ticks, so half a tick is at most 6/24 of it. The rest is a
+        // margin.
+        let reported = now + timeout * 7 / 24;
+        Answered { sent, reported }
+    }
+
+    /// How long the session lasts once the leader knows of the message.
+    fn renews_until(&self, timeout: Duration) -> Instant {
+        // One twelfth of the timeout is a margin for clock drift.
+        self.sent + timeout * 11 / 12
+    }
+}
+
 impl SessionLease {
     pub(crate) fn until(&self) -> Option<Instant> {
         self.until
@@ -82,10 +97,7 @@ impl SessionLease {
             if self.answered.len() == ANSWERED_MAX {
                 self.answered.pop_front();
             }
-            // A timeout is at least two ticks, so half a tick is at most 6/24 of it. The rest is a
-            // margin.
-            let reported = now + timeout * 7 / 24;
-            self.answered.push_back(Answered { sent, reported });
+            self.answered.push_back(Answered::new(sent, now, timeout));
         }
     }
 
@@ -93,17 +105,29 @@ impl SessionLease {
     pub(crate) fn on_leader_reply(&mut self, sent: Instant, timeout: Duration) {
         let timeout = self.shortest_timeout.unwrap_or(timeout);
         let is_reported = |answered: &&Answered| answered.reported <= sent;
-        let reported = self
-            .answered
-            .iter()
-            .rfind(is_reported)
-            .map(|answered| answered.sent);
-        mutant!("certain-by-the-request-itself", reported = Some(sent));
+        let reported = self.answered.iter().rfind(is_reported).copied();
+        mutant!(
+            "certain-by-the-request-itself",
+            reported = Some(Answered::new(sent, sent, timeout))
+        );
         if let Some(renewed) = reported {
-            // One twelfth of the timeout is a margin for clock drift.
-            let until = (renewed + timeout * 11 / 12).min(sent + timeout * 2 / 3);
+            let until = renewed.renews_until(timeout).min(sent + timeout * 2 / 3);
             self.until = self.until.max(Some(until));
         }
+    }
+
+    /// Whether each message that will extend the lease, up to one sent now, is reported early
+    /// enough for a sync to confirm it. After a stall, the lease may end before the next report.
+    pub(crate) fn can_be_kept(&self, now: Instant, timeout: Duration) -> bool {
+        let shortest = self.shortest_timeout.unwrap_or(timeout);
+        let mut until = self.until.unwrap_or(Instant::ZERO);
+        let next = Answered::new(now, now, timeout);
+        self.answered.iter().chain([&next]).all(|message| {
+            // A twelfth of the timeout covers the pause between two syncs, and their round trips.
+            let is_in_time = message.reported + shortest / 12 <= until;
+            until = until.max(message.renews_until(shortest));
+            is_in_time
+        })
     }
 }
 

@@ -39,10 +39,12 @@ impl Client {
         self.renewal.is_wanted = is_wanted;
     }
 
-    /// Whether the lease is valid, and no renewal is due. A new holder waits for this, so that it
-    /// does not begin with the last moments of an old lease.
+    /// Whether the lease is valid, no renewal is due, and the coming renewals can extend it before
+    /// it ends. A new holder waits for this, so that only a new fault can end its lease.
     pub fn has_fresh_lease(&self, now: Instant) -> bool {
-        self.certain_until().is_some_and(|until| now < until) && now < self.lease_ages_at()
+        self.certain_until().is_some_and(|until| now < until)
+            && now < self.lease_ages_at()
+            && self.session.lease.can_be_kept(now, self.session.timeout)
     }
 
     /// When the next sync is due on an open connection.
