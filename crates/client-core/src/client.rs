@@ -1,5 +1,6 @@
 //! The client state machine, which does no I/O: its state, input dispatch and timeouts.
 
+mod attempts;
 mod closing;
 mod connection;
 mod incoming;
@@ -10,10 +11,11 @@ mod sasl;
 mod server_list;
 mod unknown;
 
+use crate::addresses::Addresses;
 use crate::api::{ConnectionState, End, Input, Loss, Output};
 use crate::backoff::Servers;
 use crate::chroot::Chroot;
-use crate::config::{ClientConfig, Unreachable};
+use crate::config::ClientConfig;
 use crate::lease::SessionLease;
 use crate::link::{KnownTo, Phase, Session};
 use crate::pending::PendingRequests;
@@ -49,6 +51,9 @@ pub struct Client {
     chroot: Chroot,
     rng: ChaCha8Rng,
     servers: Servers,
+    addresses: Addresses,
+    /// When the latest attempt turned to its current address.
+    dialled_at: Instant,
     phase: Phase,
     session: Session,
     pending: PendingRequests,
@@ -111,6 +116,8 @@ impl Client {
         let client = Client {
             chroot: Chroot::new(config.chroot.clone()),
             decoder: FrameDecoder::for_replies(config.reply_bytes_max()),
+            addresses: Addresses::new(config.servers),
+            dialled_at: Instant::ZERO,
             config,
             rng,
             servers,
@@ -161,11 +168,10 @@ impl Client {
 
     /// When [`Input::Timeout`] is due; `None` once the client is over.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let connect_timeout = self.session.connect_timeout(self.servers.count());
         let due = match self.phase {
             Phase::Waiting { due } => due,
             Phase::Connecting { since, .. } | Phase::Handshaking { since, .. } => {
-                since + connect_timeout
+                self.attempt_ends_at(since)
             }
             Phase::Up {
                 last_received,
@@ -255,10 +261,11 @@ impl Client {
             Phase::Waiting { due } if due <= now => {
                 let server = self.servers.next_server();
                 self.phase = Phase::Connecting { server, since: now };
+                self.dialled_at = now;
                 self.outputs.push_back(Output::Connect { server });
             }
             Phase::Connecting { since, .. } | Phase::Handshaking { since, .. }
-                if since + self.session.connect_timeout(self.servers.count()) <= now =>
+                if self.attempt_ends_at(since) <= now =>
             {
                 self.drop_connection(now, Loss::HandshakeTimeout);
             }
@@ -342,17 +349,6 @@ impl Client {
             ConnectionState::Over(End::Expired) => KeeperState::Expired,
             ConnectionState::Over(End::AuthFailed) => KeeperState::AuthFailed,
             ConnectionState::Over(End::Closed) => KeeperState::Closed,
-        }
-    }
-
-    fn give_up_at(&self) -> Option<Instant> {
-        let unreachable = match self.config.unreachable {
-            Unreachable::GiveUp => self.session.give_up_at(),
-            Unreachable::KeepTrying => None,
-        };
-        match self.closing {
-            Closing::No => unreachable,
-            Closing::Until(until) => Some(unreachable.map_or(until, |at| at.min(until))),
         }
     }
 

@@ -73,7 +73,7 @@ pub enum ReadOnlyServers {
 /// The behaviour when no server can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unreachable {
-    /// Treat the session as expired once no server has answered for four thirds of its timeout,
+    /// Treat the session as expired once no server has answered for five thirds of its timeout,
     /// much as Curator does. A closed handshake is no answer, so this includes a lost quorum: a
     /// client cannot tell that from a minority, beside which the majority expires its session.
     GiveUp,

@@ -69,14 +69,6 @@ impl Session {
         }
     }
 
-    /// The timeout of one connection attempt: the session timeout divided among all servers.
-    pub(crate) fn connect_timeout(&self, servers: usize) -> Duration {
-        let servers = u32::try_from(servers).unwrap_or(u32::MAX);
-        (self.timeout / servers)
-            .max(CONNECT_TIMEOUT_MIN)
-            .min(self.timeout)
-    }
-
     /// How long a server may be silent.
     pub(crate) fn read_timeout(&self) -> Duration {
         self.timeout * 2 / 3
@@ -88,11 +80,6 @@ impl Session {
         (self.timeout / 3).min(PING_INTERVAL_MAX)
     }
 
-    /// When the session is treated as expired, unless the client has reconnected.
-    pub(crate) fn give_up_at(&self) -> Option<Instant> {
-        self.last_received.map(|at| at + self.timeout * 4 / 3)
-    }
-
     /// Records a reply's zxid, unless it is negative.
     pub(crate) fn on_reply(&mut self, zxid: Zxid) {
         if i64::try_from(zxid.0).is_ok() {
@@ -102,8 +89,6 @@ impl Session {
         }
     }
 }
-
-const CONNECT_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 
 /// Source: Apache `ClientCnxn.java`, `MAX_SEND_PING_INTERVAL`.
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);

@@ -83,8 +83,8 @@ pub struct ChildrenPage {
 
 impl Client {
     /// Opens a session with one of the servers in `addresses`, such as `zk1:2181,zk2:2181/app`.
-    /// Fails once every server has been tried, with a reason for each. The client runs as a task on
-    /// the current [runtime](crate::runtime), which is tokio by default.
+    /// Fails once every address has been tried, with a reason for each server. The client runs as a
+    /// task on the current [runtime](crate::runtime), which is tokio by default.
     ///
     /// # Errors
     /// See [`OpenError`].
@@ -130,7 +130,7 @@ impl Client {
         }
     }
 
-    /// Waits until the client is connected. Fails once every server has been tried, although the
+    /// Waits until the client is connected. Fails once every address has been tried, although the
     /// client keeps trying. Servers that are starting, electing a leader or slow get three seconds.
     ///
     /// # Errors
@@ -142,51 +142,58 @@ impl Client {
     async fn connect_or_fail(&self) -> Result<(), OpenError> {
         let runtime = self.runtime();
         let (mut latest, start) = (self.driver().latest.clone(), runtime.now());
+        let search = || self.driver().latest.borrow().search;
+        // A slow link gets its grace period again after an attempt that was cut short.
+        let in_grace_period = || {
+            let since = search().cut_short_at.map_or(start, |at| at.max(start));
+            runtime.now() - since < GRACE_PERIOD
+        };
         let mut may_serve_soon = false;
         loop {
             let is_decided = |latest: &Published| {
-                let all_failed = latest.untried == 0 && !may_serve_soon;
+                let all_failed = latest.search.attempts_left == 0 && !may_serve_soon;
                 all_failed || latest.session.state != ConnectionState::Connecting
             };
-            let decided = runtime
-                .timeout(PROBE_INTERVAL, latest.wait_for(is_decided))
-                .await;
-            // Copy the state out, because holding the channel's guard would make this future
-            // `!Send`.
-            let decided = decided.map(|latest| latest.map(|latest| latest.session.state));
-            let in_grace_period = runtime.now() - start < GRACE_PERIOD;
-            let timed_out = decided.is_none();
-            let state = match decided {
-                Some(Ok(state)) => state,
-                Some(Err(_)) => ConnectionState::Over(End::Closed),
-                None => ConnectionState::Connecting,
-            };
-            match state {
-                ConnectionState::Connected | ConnectionState::ConnectedReadOnly => return Ok(()),
-                ConnectionState::Over(end) => return Err(end.into()),
-                ConnectionState::Connecting
-                    if timed_out && (in_grace_period || !self.all_unresponsive().await) => {}
-                ConnectionState::Connecting => {
-                    let faults = self.faults().await;
-                    may_serve_soon = faults
-                        .iter()
-                        .any(|fault| matches!(fault.reason, Reason::NoQuorum | Reason::TurnedAway));
-                    if !may_serve_soon || !in_grace_period {
-                        return Err(OpenError::Unserved(faults));
-                    }
-                }
+            let decided = runtime.timeout(PROBE_INTERVAL, latest.wait_for(is_decided));
+            let timed_out = decided.await.is_none();
+            if let Some(outcome) = self.outcome_of_search() {
+                return outcome;
+            }
+            let is_patient = in_grace_period();
+            if timed_out && (is_patient || !self.all_unresponsive().await || in_grace_period()) {
+                continue;
+            }
+            let faults = self.faults().await;
+            // Probes take time, in which the client may have connected.
+            if let Some(outcome) = self.outcome_of_search() {
+                return outcome;
+            }
+            let any = |reason| faults.iter().any(|fault| fault.reason == reason);
+            may_serve_soon = any(Reason::NoQuorum) || any(Reason::TurnedAway);
+            // Behind a balancer, the first probe may have gone to a silent server.
+            let is_slow = any(Reason::NoSession) && search().attempts_left > 0;
+            if !(is_slow || may_serve_soon && is_patient) {
+                return Err(OpenError::Unserved(faults));
             }
         }
     }
 
-    /// Whether waiting is pointless: every server has failed, or the last one does not even answer
-    /// `srvr`.
+    fn outcome_of_search(&self) -> Option<Result<(), OpenError>> {
+        match self.state() {
+            ConnectionState::Connected | ConnectionState::ConnectedReadOnly => Some(Ok(())),
+            ConnectionState::Over(end) => Some(Err(end.into())),
+            ConnectionState::Connecting => None,
+        }
+    }
+
+    /// Whether waiting is pointless: every attempt has failed, or the server of the last one does
+    /// not even answer `srvr`.
     async fn all_unresponsive(&self) -> bool {
-        let (untried, server) = {
+        let (attempts_left, server) = {
             let latest = self.driver().latest.borrow();
-            (latest.untried, latest.session.server.clone())
+            (latest.search.attempts_left, latest.session.server.clone())
         };
-        match (untried, server) {
+        match (attempts_left, server) {
             (0, _) => true,
             (1, Some(server)) => {
                 Status::probe(self.runtime(), &server, self.shared.settings.tls.as_ref()).await
@@ -252,7 +259,8 @@ impl Client {
     /// znodes reconnects for that, for up to its timeout; another ends with its connection.
     /// Call it before the program ends, or its locks stay until the session expires. It also closes
     /// the sessions in which recipes have gone on after an expiry, including the recipes of an
-    /// expired client that this one [replaces](Client::new_session).
+    /// expired client that this one [replaces](Client::new_session). That removes their kept nodes
+    /// and registrations for good. A session from [`Client::open`] replaces none.
     pub async fn close(&self) {
         self.close_with(self.end_succession()).await;
     }

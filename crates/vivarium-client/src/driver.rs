@@ -7,6 +7,7 @@ mod servers;
 pub use self::ends::Session;
 pub(crate) use self::ends::{Answer, Command, Ends, Notice, Published, SetsWatch};
 
+use self::ends::Search;
 use self::holders::Holders;
 use self::servers::Servers;
 use crate::clock::{Alarm, Clock};
@@ -38,7 +39,7 @@ pub(crate) struct Driver {
     runtime: Handle,
     clock: Clock,
     servers: Servers,
-    attempts: usize,
+    search: Search,
     /// Why the last connection failed, if the driver knows more than `client-core`'s [`Loss`].
     last_failure: Option<Reason>,
     faults: BTreeMap<usize, Reason>,
@@ -83,10 +84,14 @@ impl Driver {
         let clock = Clock::start(runtime.clone());
         let servers = Servers::new(roster);
         core.use_servers(clock.now(), servers.roster());
+        let search = Search {
+            attempts_left: core.attempts_left(),
+            cut_short_at: None,
+        };
         let (latest, receiver) = watch::channel(Published {
             session: session_of(&core, &servers),
             faults: Vec::new(),
-            untried: servers.count(),
+            search,
         });
         let (sender, commands) = mpsc::unbounded_channel();
         let (notifier, notices) = mpsc::unbounded_channel();
@@ -103,7 +108,7 @@ impl Driver {
             runtime,
             clock,
             servers,
-            attempts: 0,
+            search,
             last_failure: None,
             faults: BTreeMap::new(),
             is_connected: false,
@@ -237,6 +242,11 @@ impl Driver {
         self.core.handle(
             now,
             match event {
+                LinkEvent::Resolved(addresses) => {
+                    self.core.resolved(&addresses);
+                    return self.dial(Reason::NoAnswer);
+                }
+                LinkEvent::Undialled(reason) => return self.dial(reason),
                 LinkEvent::Connected => Input::Connected,
                 LinkEvent::Failed(reason) => {
                     self.last_failure = Some(reason);
@@ -259,6 +269,17 @@ impl Driver {
         if let Some(members) = self.core.take_members() {
             self.servers.follow(&members, self.tls.as_ref());
         }
+    }
+
+    /// Dials the server's next address. If there is none, the attempt fails with `reason`.
+    fn dial(&mut self, reason: Reason) {
+        let address = self.core.next_address(self.clock.now());
+        let Some((server, address)) = self.core.server().zip(address) else {
+            return self.on_link_event(LinkEvent::Failed(reason));
+        };
+        let server = self.servers.name(server).to_owned();
+        self.link = Link::dial(&self.runtime, self.tls.clone(), server, address);
+        self.search.attempts_left = self.core.attempts_left();
     }
 
     fn on_server_list_changed(&mut self) {
@@ -341,13 +362,9 @@ impl Driver {
         while let Some(output) = self.core.poll_output() {
             match output {
                 Output::Connect { server } => {
-                    // Each pass over the server list starts with a different IP address of each
-                    // host name.
-                    let round = self.attempts / self.servers.count();
-                    self.attempts = self.attempts.wrapping_add(1);
                     self.last_failure = None;
-                    let (tls, server) = (self.tls.clone(), self.servers.name(server).to_owned());
-                    self.link = Link::dial(&self.runtime, &self.dns, tls, server, round);
+                    let server = self.servers.name(server).to_owned();
+                    self.link = Link::resolve(&self.runtime, &self.dns, server);
                 }
                 Output::Send(bytes) => self.link.send(&bytes),
                 Output::Disconnect => self.link = Link::Idle,
@@ -358,16 +375,24 @@ impl Driver {
                     self.is_connected = state != ConnectionState::Connecting;
                     if self.is_connected {
                         self.faults.clear();
+                        self.search.attempts_left = self.core.attempts_left();
                     }
                 }
                 Output::ConnectionLost { server, loss } => self.on_lost(server, loss),
             }
+        }
+        if !self.is_connected {
+            // Not before the faults are recorded: `open` reports them once no attempt is left.
+            self.search.attempts_left = self.core.attempts_left();
         }
     }
 
     /// Records why a connection attempt failed. Losing an established connection is not recorded,
     /// because the server may resume the session at once.
     fn on_lost(&mut self, server: usize, loss: Loss) {
+        if loss == Loss::HandshakeTimeout && self.core.attempts_left() > 0 {
+            self.search.cut_short_at = Some(self.runtime.now());
+        }
         let reason = match loss {
             _ if self.is_connected || !self.servers.has(server) => return,
             Loss::ConnectFailed | Loss::HandshakeTimeout | Loss::ReadTimeout => Reason::NoAnswer,
@@ -426,15 +451,14 @@ impl Driver {
             let new_faults = faults
                 .iter()
                 .map(|(&server, last_failure)| (servers.name(server), last_failure));
-            let untried = servers.count() - faults.len();
-            let faults_changed = latest.untried != untried || !old_faults.eq(new_faults);
+            let faults_changed = latest.search != self.search || !old_faults.eq(new_faults);
             if faults_changed {
                 let fault = |(&server, reason): (&usize, &Reason)| ServerFault {
                     server: servers.name(server).to_owned(),
                     reason: reason.clone(),
                 };
                 latest.faults = faults.iter().map(fault).collect();
-                latest.untried = untried;
+                latest.search = self.search;
             }
             is_stale || faults_changed
         });

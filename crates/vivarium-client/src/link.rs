@@ -5,11 +5,11 @@ use crate::Tls;
 use crate::fault::Reason;
 use crate::runtime::Handle;
 use crate::stream::Stream;
+use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -17,7 +17,8 @@ use tokio::sync::oneshot;
 
 pub(crate) enum Link {
     Idle,
-    Dialling(Pin<Box<dyn Future<Output = Result<Stream, Reason>> + Send>>),
+    Resolving(BoxFuture<'static, io::Result<Vec<SocketAddr>>>),
+    Dialling(BoxFuture<'static, Result<Stream, Reason>>),
     Open(Box<Open>),
 }
 
@@ -75,7 +76,10 @@ const CACHED_LOOKUP_TIMEOUT: Duration = Duration::from_millis(100);
 const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) enum LinkEvent {
+    Resolved(Vec<SocketAddr>),
     Connected,
+    /// The address did not accept the connection. The attempt may go on at another.
+    Undialled(Reason),
     Failed(Reason),
     /// The number of bytes to take from [`Link::bytes`].
     Bytes(usize),
@@ -84,55 +88,58 @@ pub(crate) enum LinkEvent {
 }
 
 impl Link {
-    /// Resolves a name and dials its addresses in turn. Each round begins at the next address.
+    pub(crate) fn resolve(runtime: &Handle, cache: &DnsCache, server: String) -> Self {
+        let (runtime, cache) = (runtime.clone(), cache.clone());
+        Link::Resolving(Box::pin(
+            async move { cache.look_up(&runtime, server).await },
+        ))
+    }
+
     pub(crate) fn dial(
         runtime: &Handle,
-        cache: &DnsCache,
         tls: Option<Tls>,
         server: String,
-        round: usize,
+        address: SocketAddr,
     ) -> Self {
-        let (runtime, cache) = (runtime.clone(), cache.clone());
+        let runtime = runtime.clone();
         Link::Dialling(Box::pin(async move {
-            let found = cache.look_up(&runtime, server.clone()).await;
-            let mut addresses = found.map_err(|error| Reason::of_name(&error))?;
-            if !addresses.is_empty() {
-                let first = round % addresses.len();
-                addresses.rotate_left(first);
-            }
-            Stream::connect(&runtime, &server, &addresses, tls.as_ref()).await
+            Stream::connect(&runtime, &server, address, tls.as_ref()).await
         }))
     }
 
     /// The next event. Pending while there is no connection. Cancel safe.
     pub(crate) async fn next(&mut self) -> LinkEvent {
-        match self {
+        let event = match self {
             Link::Idle => std::future::pending().await,
+            Link::Resolving(resolving) => match resolving.await {
+                Ok(found) if found.is_empty() => LinkEvent::Failed(Reason::Unreachable(
+                    "the host name resolves to no address".to_owned(),
+                )),
+                Ok(found) => LinkEvent::Resolved(found),
+                Err(error) => LinkEvent::Failed(Reason::of_name(&error)),
+            },
             Link::Dialling(dialling) => match dialling.await {
                 Ok(stream) => {
                     *self = Link::Open(Box::new(Open::new(stream)));
-                    LinkEvent::Connected
+                    return LinkEvent::Connected;
                 }
-                Err(reason) => {
-                    *self = Link::Idle;
-                    LinkEvent::Failed(reason)
-                }
+                // A refusal at the next address would hide what is wrong with the certificates.
+                Err(reason @ Reason::Tls(_)) => LinkEvent::Failed(reason),
+                Err(reason) => LinkEvent::Undialled(reason),
             },
-            Link::Open(open) => {
-                let event = open.next().await;
-                if let LinkEvent::Closed(_) = event {
-                    *self = Link::Idle;
-                }
-                event
-            }
+            Link::Open(open) => open.next().await,
+        };
+        if !matches!(event, LinkEvent::Bytes(_)) {
+            *self = Link::Idle;
         }
+        event
     }
 
     /// The first `count` bytes of the last read.
     pub(crate) fn bytes(&self, count: usize) -> &[u8] {
         match self {
             Link::Open(open) => open.bytes(count),
-            Link::Idle | Link::Dialling(_) => &[],
+            Link::Idle | Link::Resolving(_) | Link::Dialling(_) => &[],
         }
     }
 

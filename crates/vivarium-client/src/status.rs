@@ -5,7 +5,10 @@ use crate::fault::{Reason, ServerFault};
 use crate::link::{LinkEvent, Open};
 use crate::runtime::Handle;
 use crate::stream::Stream;
+use futures::StreamExt;
 use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// A server's state according to `srvr`.
@@ -19,14 +22,12 @@ pub(crate) enum Status {
 
 impl Status {
     pub(crate) async fn probe(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Status {
-        match runtime
-            .timeout(PROBE_TIMEOUT, ask_srvr(runtime, server, tls))
-            .await
-        {
-            Some(Ok(answer)) if answer.contains(NOT_SERVING) => Status::NoQuorum,
-            Some(Ok(answer)) if answer.contains("Mode: read-only") => Status::ReadOnly,
-            Some(Ok(answer)) if !answer.is_empty() => Status::Serves,
-            Some(_) | None => Status::Silent,
+        let answer = runtime.timeout(PROBE_TIMEOUT, ask_any(runtime, server, tls));
+        match answer.await.flatten() {
+            Some(answer) if answer.contains(NOT_SERVING) => Status::NoQuorum,
+            Some(answer) if answer.contains("Mode: read-only") => Status::ReadOnly,
+            Some(_) => Status::Serves,
+            None => Status::Silent,
         }
     }
 }
@@ -54,11 +55,23 @@ pub(crate) async fn explain(
     join_all(explained).await
 }
 
+/// The first answer from any address of `server`. All are asked at once, because a silent one would
+/// use up the probe's time.
+async fn ask_any(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Option<String> {
+    let addresses = runtime.resolve(server.to_owned()).await.ok()?;
+    let ask = |address| ask_srvr(runtime, server, address, tls);
+    let answers: FuturesUnordered<_> = addresses.into_iter().map(ask).collect();
+    answers.filter_map(std::future::ready).next().await
+}
+
 /// The four-letter word `srvr`, which servers answer without a quorum, too.
-async fn ask_srvr(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Result<String, Reason> {
-    let addresses = runtime.resolve(server.to_owned()).await;
-    let addresses = addresses.map_err(|error| Reason::of_name(&error))?;
-    let mut link = Open::new(Stream::connect(runtime, server, &addresses, tls).await?);
+async fn ask_srvr(
+    runtime: &Handle,
+    server: &str,
+    address: SocketAddr,
+    tls: Option<&Tls>,
+) -> Option<String> {
+    let mut link = Open::new(Stream::connect(runtime, server, address, tls).await.ok()?);
     link.send(b"srvr");
     let mut status = Vec::new();
     while status.len() < STATUS_BYTES_MAX
@@ -66,7 +79,7 @@ async fn ask_srvr(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Result<S
     {
         status.extend_from_slice(link.bytes(count));
     }
-    Ok(String::from_utf8_lossy(&status).into_owned())
+    (!status.is_empty()).then(|| String::from_utf8_lossy(&status).into_owned())
 }
 
 const NOT_SERVING: &str = "not currently serving requests";

@@ -16,14 +16,14 @@ pub(crate) struct Stream {
 }
 
 impl Stream {
-    /// Dials the addresses of `server` in turn, and completes the TLS handshake if there is one.
+    /// Dials one address of `server`, and completes the TLS handshake if there is one.
     pub(crate) async fn connect(
         runtime: &Handle,
         server: &str,
-        addresses: &[SocketAddr],
+        address: SocketAddr,
         tls: Option<&Tls>,
     ) -> Result<Stream, Reason> {
-        let socket = dial(runtime, addresses).await;
+        let socket = runtime.connect(address).await;
         let mut socket = socket.map_err(|error| Reason::of_dialling(&error))?;
         let Some(tls) = tls else {
             let session = None;
@@ -74,17 +74,6 @@ impl Stream {
     pub(crate) fn is_unsent(&self) -> bool {
         self.session.as_ref().is_some_and(Session::is_unsent)
     }
-}
-
-async fn dial(runtime: &Handle, addresses: &[SocketAddr]) -> io::Result<Box<dyn Socket>> {
-    let mut last_error = io::Error::other("the host name resolves to no address");
-    for address in addresses {
-        match runtime.connect(*address).await {
-            Ok(socket) => return Ok(socket),
-            Err(error) => last_error = error,
-        }
-    }
-    Err(last_error)
 }
 
 /// Adapts an async socket to `Read` and `Write`, for TLS. After `WouldBlock`, the task is woken

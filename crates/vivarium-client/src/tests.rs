@@ -253,13 +253,13 @@ async fn open_reports_a_reason_for_each_server() {
 async fn open_reports_a_silent_server_even_with_a_short_timeout() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let silent = listener.local_addr().unwrap().to_string();
-    assert_eq!(reason(&silent).await, Reason::NoAnswer);
     let options = ConnectSettings {
         connect_within: Duration::from_millis(50),
         ..ConnectSettings::default()
     };
     let error = Client::open(&silent, options).await.unwrap_err();
-    assert!(error.to_string().contains(&silent), "{error}");
+    let expected = format!("{silent}: {}", Reason::NoAnswer);
+    assert!(error.to_string().contains(&expected), "{error}");
 }
 
 #[tokio::test]

@@ -9,5 +9,7 @@ mod server;
 mod simulation;
 mod timeline;
 
+#[doc(hidden)]
+pub use process::current_runtime;
 pub use sim_core::{Fault, faults, proptest};
 pub use simulation::Simulation;

@@ -1,6 +1,7 @@
 //! Applications that drop the futures of every recipe at any await, or stop polling them. The rules
 //! are those in the README of `vivarium-client`.
 
+use crate::network::{self, MUTE, UNREACHABLE, name_of};
 use futures::future::{FutureExt, LocalBoxFuture, join, join_all};
 use futures::stream::StreamExt;
 use proptest::test_runner::Config;
@@ -273,7 +274,12 @@ async fn application(servers: String, machine: usize, world: Rc<World>) {
 }
 
 async fn check_znodes(servers: String, world: Rc<World>) {
-    let client = Client::start(&servers, ConnectSettings::default()).unwrap();
+    let opened = timeout(
+        5 * SECOND,
+        Client::open(&servers, ConnectSettings::default()),
+    )
+    .await;
+    let client = opened.expect("a silent address costs too much").unwrap();
     let tree = CachedTree::open(&client, "/").await.unwrap();
     let nodes = tree.nodes();
     for (path, node) in &nodes {
@@ -307,12 +313,31 @@ fn cut_off_with_a_minority(simulation: &mut Simulation, seed: u64, world: &World
     simulation.inflict(Fault::Heal);
 }
 
+/// The servers behind one silent address, as a list or as one name.
+fn with_a_silent_address(servers: &str, choice: u8) -> String {
+    let list = format!("{},{servers}", [UNREACHABLE, MUTE][usize::from(choice & 1)]);
+    if choice & 2 == 0 {
+        list
+    } else {
+        name_of(&list)
+    }
+}
+
 fn simulate(seed: u64) {
     let mut simulation = Simulation::new(seed, 3);
     let (servers, world) = (simulation.connect_string(), Rc::new(World::default()));
-    for machine in 3..5 {
-        let (servers, world) = (servers.clone(), Rc::clone(&world));
-        simulation.spawn(move || application(servers.clone(), machine, world.clone()));
+    let choices = seed.to_be_bytes();
+    for (machine, choice) in (3..5).zip(choices) {
+        // A third of the applications have no silent address.
+        let servers = match choice % 3 {
+            0 => servers.clone(),
+            _ => with_a_silent_address(&servers, choice),
+        };
+        let world = Rc::clone(&world);
+        simulation.spawn(move || {
+            let application = application(servers.clone(), machine, world.clone());
+            network::scope(Duration::ZERO, application)
+        });
     }
     simulation.run_with_faults(20 * SECOND);
     simulation.settle();
@@ -333,7 +358,8 @@ fn simulate(seed: u64) {
     world.is_calm.set(true);
     simulation.run_for(20 * SECOND);
     assert_eq!(world.finished.get(), 2, "rule 2: an application is stuck");
-    simulation.block_on(check_znodes(servers, world));
+    let servers = with_a_silent_address(&servers, choices[2]);
+    simulation.block_on(network::scope(Duration::ZERO, check_znodes(servers, world)));
 }
 
 #[test]

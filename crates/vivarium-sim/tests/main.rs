@@ -13,7 +13,9 @@ mod fence;
 mod game;
 mod lost_replies;
 mod machines;
+mod network;
 mod reports;
+mod silent;
 #[path = "../examples/worker.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]
 mod worker;

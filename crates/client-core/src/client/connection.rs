@@ -88,6 +88,7 @@ impl Client {
             last_sent: now,
         };
         self.servers.on_success();
+        self.addresses.on_success();
         if self.watches.has_persistent() || self.session.replay.is_in_progress() {
             self.session.replay.start();
         }
@@ -165,16 +166,16 @@ impl Client {
             .expect("a connection or an attempt is in progress");
         if let Phase::Up { last_received, .. } = self.phase {
             self.session.last_received = Some(last_received);
+        } else if let Phase::Connecting { since, .. } | Phase::Handshaking { since, .. } =
+            self.phase
+        {
+            self.addresses.on_failure(server, self.failure(since, loss));
         }
         self.renewal.last = LastSync::None;
         self.sasl_exchange = None;
         self.servers.on_failure();
-        let mut pause = self.servers.pause(&mut self.rng);
-        if self.give_up_at().is_some() {
-            // A short session would otherwise give up between two attempts.
-            pause = pause.min(self.session.timeout / 3);
-        }
-        self.phase = Phase::Waiting { due: now + pause };
+        let due = self.pause_ends_at(now);
+        self.phase = Phase::Waiting { due };
         self.outputs
             .push_back(Output::ConnectionLost { server, loss });
         self.fail_in_flight();

@@ -34,6 +34,7 @@ impl Client {
         );
         let (preferred, fallback) = roster.preferred_and_fallback();
         self.servers.replace(preferred, fallback, &mut self.rng);
+        self.addresses.replace(roster.servers());
         let Some(server) = self.server() else {
             return;
         };

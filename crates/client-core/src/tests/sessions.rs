@@ -331,12 +331,12 @@ fn fail_for(harness: &mut Harness, duration: Duration) -> Option<End> {
 }
 
 #[test]
-fn a_session_without_a_server_is_given_up_after_four_thirds_of_its_timeout() {
+fn a_session_without_a_server_is_given_up_after_five_thirds_of_its_timeout() {
     let mut harness = Harness::connected(config());
     let last_received = harness.now;
     harness.step(Input::Closed);
     assert_eq!(fail_for(&mut harness, TIMEOUT * 10), Some(End::Expired));
-    assert_eq!(harness.now.since(last_received), TIMEOUT * 4 / 3);
+    assert_eq!(harness.now.since(last_received), TIMEOUT * 5 / 3);
 }
 
 #[test]
@@ -355,7 +355,7 @@ fn a_closed_handshake_is_no_answer() {
         harness.step(Input::Closed);
     }
     assert_eq!(harness.client.state(), ConnectionState::Over(End::Expired));
-    assert_eq!(harness.now, Instant::ZERO + TIMEOUT * 4 / 3);
+    assert_eq!(harness.now, Instant::ZERO + TIMEOUT * 5 / 3);
 }
 
 #[test]

@@ -70,8 +70,16 @@ pub(crate) struct Published {
     pub(crate) session: Session,
     /// The servers that failed since the last connection, in the order of the connection string.
     pub(crate) faults: Vec<ServerFault>,
-    /// How many servers have no entry in `faults`.
-    pub(crate) untried: usize,
+    pub(crate) search: Search,
+}
+
+/// How far the search for a server has come since the last connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Search {
+    /// See [`client_core::Client::attempts_left`].
+    pub(crate) attempts_left: usize,
+    /// When an attempt last timed out that was not the last one left.
+    pub(crate) cut_short_at: Option<std::time::Instant>,
 }
 
 /// A message to the task that overtakes the commands.

@@ -28,10 +28,6 @@ impl Servers {
         &self.roster
     }
 
-    pub(super) fn count(&self) -> usize {
-        self.roster.servers().count()
-    }
-
     pub(super) fn has(&self, server: usize) -> bool {
         self.roster.servers().any(|listed| listed == server)
     }

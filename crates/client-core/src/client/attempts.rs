@@ -1,0 +1,114 @@
+//! Connection attempts: which address to dial, how long to wait, and when to give up.
+
+use super::{Client, Closing};
+use crate::addresses::Failure;
+use crate::api::Loss;
+use crate::config::Unreachable;
+use crate::link::Phase;
+use core::net::SocketAddr;
+use core::time::Duration;
+use zk_types::Instant;
+
+/// No attempt gets less, unless the session timeout is shorter.
+const ATTEMPT_MIN: Duration = Duration::from_millis(500);
+
+impl Client {
+    /// Tells the client the addresses of the server in the last [`crate::Output::Connect`]. Then
+    /// dial [`Client::next_address`]. Without these calls, each server counts as one address.
+    pub fn resolved(&mut self, addresses: &[SocketAddr]) {
+        if let Phase::Connecting { server, .. } = self.phase {
+            self.addresses.on_resolved(server, addresses);
+        }
+    }
+
+    /// The address to dial after [`Client::resolved`], and again whenever the dial fails. When
+    /// there is none left, pass [`crate::Input::ConnectFailed`]. A server's next attempt begins at
+    /// its next address. This may change [`Client::next_deadline`].
+    pub fn next_address(&mut self, now: Instant) -> Option<SocketAddr> {
+        let Phase::Connecting { server, .. } = self.phase else {
+            return None;
+        };
+        self.dialled_at = now;
+        self.addresses.next(server)
+    }
+
+    /// The fewest attempts that must still fail, the current one included, until every address has
+    /// failed since the last connection. An attempt that was cut short before a slow link could
+    /// answer does not count as a failure. At 0 the client still keeps trying.
+    pub fn attempts_left(&self) -> usize {
+        self.addresses.attempts_left(self.server())
+    }
+
+    /// When the attempt fails whose dial or handshake began at `since`.
+    pub(super) fn attempt_ends_at(&self, since: Instant) -> Instant {
+        let mut end = since + self.full_limit();
+        if !self.addresses.have_timed_out() {
+            // One silent address must leave time to reach another before the session expires.
+            end = end.min(self.dialled_at + self.share_of_timeout(3));
+        }
+        self.hurry(end, self.dialled_at + self.share_of_timeout(12))
+    }
+
+    /// Classifies the end of an attempt whose dial or handshake began at `since`.
+    pub(super) fn failure(&self, since: Instant, loss: Loss) -> Failure {
+        // With three servers, the full limit adds only the time of the dial to the third.
+        let slightly_later = self.attempt_ends_at(since) + self.session.timeout / 24;
+        match loss {
+            Loss::HandshakeTimeout if slightly_later < since + self.full_limit() => {
+                Failure::CutShort
+            }
+            Loss::HandshakeTimeout => Failure::TimedOut,
+            Loss::ConnectFailed | Loss::Closed | Loss::ReadTimeout | Loss::Protocol => {
+                Failure::Rejected
+            }
+        }
+    }
+
+    /// When the next attempt is due, after one has failed or a connection was lost.
+    pub(super) fn pause_ends_at(&mut self, now: Instant) -> Instant {
+        let timeout = self.session.timeout;
+        let mut pause = self.servers.pause(&mut self.rng);
+        if self.give_up_at().is_some() {
+            // A short session would otherwise expire between two attempts.
+            pause = pause.min(timeout / 3);
+        }
+        self.hurry(now + pause, now + timeout / 12)
+    }
+
+    /// When the client ends, unless it has reconnected.
+    pub(super) fn give_up_at(&self) -> Option<Instant> {
+        let unreachable = self.unanswered_for(5);
+        match self.closing {
+            Closing::No => unreachable,
+            Closing::Until(until) => Some(unreachable.map_or(until, |at| at.min(until))),
+        }
+    }
+
+    /// The most time for a dial, and again for its handshake.
+    fn full_limit(&self) -> Duration {
+        self.share_of_timeout(u32::try_from(self.servers.count()).unwrap_or(u32::MAX))
+    }
+
+    fn share_of_timeout(&self, parts: u32) -> Duration {
+        let timeout = self.session.timeout;
+        (timeout / parts).max(ATTEMPT_MIN).min(timeout)
+    }
+
+    /// A wait that reaches into the last effort ends when that begins, or at `earliest`. Otherwise
+    /// the client could give up while it waits for a silent server, although others serve again.
+    fn hurry(&self, end: Instant, earliest: Instant) -> Instant {
+        let last_effort = self.unanswered_for(4);
+        last_effort.map_or(end, |begin| end.min(begin.max(earliest)))
+    }
+
+    /// When no server will have answered for this many thirds of the timeout. `None` for a client
+    /// that keeps trying, or has never been connected.
+    fn unanswered_for(&self, thirds: u32) -> Option<Instant> {
+        match self.config.unreachable {
+            Unreachable::GiveUp => {
+                Some(self.session.last_received? + self.session.timeout * thirds / 3)
+            }
+            Unreachable::KeepTrying => None,
+        }
+    }
+}
