@@ -273,6 +273,7 @@ fn a_node_keeps_its_data_when_new_data_are_refused() {
     assert_eq!(member.seat(), Seat::Present);
     assert!(member.poll_output().is_none() && !member.is_up_to_date());
     assert_eq!(member.accepted(), Some(&b"old"[..]));
+    assert_eq!(member.refusal(), Some(refusal));
 
     member.set_data(b"newer".to_vec());
     answer(&mut member, exists());

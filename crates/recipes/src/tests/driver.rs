@@ -65,7 +65,7 @@ fn transaction() -> Transaction {
 }
 
 #[test]
-fn the_lease_is_renewed_for_a_lock_but_not_for_a_cache() {
+fn the_lease_is_renewed_for_a_lock_but_not_for_a_cache_or_a_producer() {
     /// The length of the first frame that a connected, idle session sends.
     fn first_frame(mut driver: Driver<impl Recipe>) -> usize {
         let mut session = Client::new(ClientConfig::new(1), ChaCha8Rng::from_seed([0; 32]));
@@ -96,6 +96,8 @@ fn the_lease_is_renewed_for_a_lock_but_not_for_a_cache() {
     let (ping, sync) = (12, 17);
     assert_eq!(first_frame(Driver::new(contender(), 0)), sync);
     assert_eq!(first_frame(Driver::new(Cache::new("/a", 0), 0)), ping);
+    let producer = Producer::new("/q", 0, Vec::new(), Vec::new());
+    assert_eq!(first_frame(Driver::new(producer, 0)), ping);
 }
 
 #[test]

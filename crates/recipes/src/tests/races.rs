@@ -54,3 +54,76 @@ fn a_chroot_whose_parent_is_missing_ends_the_recipe() {
     }
     assert_eq!(producer.outcome(), Some(&Err(missing)));
 }
+
+#[test]
+fn a_consumer_lists_again_if_the_queue_changes_between_its_two_listings() {
+    let consumer = Consumer::new("/queue", "me", Acl::open().to_vec());
+    let mut run = Run::new(consumer, Plan::default());
+    run.run_until(|it| {
+        matches!(it, ClientRequest::GetChildren { path, watch: Some(_) } if path == "/queue/taken")
+    });
+    run.server.put("/queue/entries/a", b"");
+    run.server.remove("/queue/entries/a");
+    run.settle();
+    assert_eq!(run.server.watched(), ["/queue/entries", "/queue/taken"]);
+}
+
+#[test]
+fn a_recipe_that_is_left_creates_no_directory() {
+    let mut lock = Run::new(contender(), Plan::default());
+    lock.driver.update(Contender::release);
+    lock.end();
+    assert_eq!(lock.server.children("/"), [""; 0]);
+    let mut barrier = participant(2);
+    barrier.driver.update(Participant::leave);
+    barrier.end();
+    assert_eq!(barrier.server.children("/"), [""; 0]);
+}
+
+#[test]
+fn new_data_for_an_occupied_node_adds_no_watch() {
+    let member = Presence::new("/me", Vec::new(), Acl::open().to_vec(), OWN);
+    let mut run = Run::new(member, Plan::default());
+    run.server.put_as(RIVAL, "/me", b"");
+    run.settle();
+    run.driver.update(|it| it.set_data(b"new".to_vec()));
+    run.settle();
+    assert_eq!(run.server.watched(), ["/me"]);
+}
+
+#[test]
+fn a_lost_write_is_repeated_only_on_an_own_node_that_stays() {
+    for (owner, leaves) in [(OWN, false), (OWN, true), (RIVAL, false)] {
+        let mut member = member();
+        member.set_data(b"new".to_vec());
+        answer(&mut member, Ok(Response::Exists(Some(STAT))));
+        answer(&mut member, Err(ClientError::ConnectionLoss));
+        if leaves {
+            member.leave();
+        }
+        answer(&mut member, Ok(Response::Done));
+        let (data, mut stat) = (Some(b"old".to_vec()), STAT);
+        stat.ephemeral_owner = owner;
+        answer(&mut member, Ok(Response::Data { data, stat }));
+        let writes = matches!(next_request(&mut member).1, ClientRequest::SetData { .. });
+        assert_eq!(writes, owner == OWN && !leaves);
+    }
+}
+
+#[test]
+fn a_lease_does_not_delete_a_node_that_cannot_exist() {
+    let expired = Err(ClientError::SessionExpired);
+    for results in [
+        vec![Err(ClientError::Server(ErrorCode::NoAuth))],
+        vec![Err(ClientError::ConnectionLoss), expired.clone()],
+        vec![node_created(), expired],
+    ] {
+        let mut lease = unknown_codes::first_in_the_queue();
+        for result in results {
+            answer(&mut lease, result);
+        }
+        let (_, request) = next_request(&mut lease);
+        let leaves_the_queue = matches!(request, ClientRequest::Multi(_));
+        assert!(leaves_the_queue, "{request:?}");
+    }
+}
