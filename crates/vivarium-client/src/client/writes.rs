@@ -19,9 +19,33 @@ impl Client {
         mode: CreateMode,
         acl: &[Acl],
     ) -> Result<Created, Error> {
+        self.create_node(path, Some(data), mode, acl).await
+    }
+
+    /// Creates a node with null data, as zkCli's `create` does without data. Java and kazoo can
+    /// tell that from empty data; [`Client::get_data`] cannot.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn create_without_data(
+        &self,
+        path: &str,
+        mode: CreateMode,
+        acl: &[Acl],
+    ) -> Result<Created, Error> {
+        self.create_node(path, None, mode, acl).await
+    }
+
+    async fn create_node(
+        &self,
+        path: &str,
+        data: Option<&[u8]>,
+        mode: CreateMode,
+        acl: &[Acl],
+    ) -> Result<Created, Error> {
         let request = ClientRequest::Create(Create {
             path: path.to_owned(),
-            data: Some(data.to_vec()),
+            data: data.map(<[u8]>::to_vec),
             acl: acl.to_vec(),
             mode,
             reply: CreateReply::PathAndStat,

@@ -6,10 +6,7 @@ use crate::zkcli::arguments::number;
 use crate::zkcli::commands::Call;
 use crate::zkcli::failure::Failure;
 use serde_json::json;
-use vivarium_client::{
-    Acl, Client, ClientError, Create, CreateMode, CreateReply, Error, MultiError, MultiOp,
-    PartResponse,
-};
+use vivarium_client::{Acl, Client, CreateMode};
 
 pub(crate) async fn create(client: &Client, call: &Call) -> Result<Answer, Failure> {
     let (path, mode) = (call.argument(0), mode(call)?);
@@ -18,14 +15,10 @@ pub(crate) async fn create(client: &Client, call: &Call) -> Result<Answer, Failu
         None => Acl::open().into(),
     };
     let created = match call.arguments.get(1) {
-        Some(data) => {
-            client
-                .create(path, data.as_bytes(), mode, &list)
-                .await?
-                .path
-        }
-        None => create_without_data(client, path, mode, list).await?,
-    };
+        Some(data) => client.create(path, data.as_bytes(), mode, &list).await?,
+        None => client.create_without_data(path, mode, &list).await?,
+    }
+    .path;
     Ok(Answer::remark(
         format!("Created {created}"),
         json!({ "created": created }),
@@ -52,35 +45,6 @@ fn mode(call: &Call) -> Result<CreateMode, Failure> {
             "ttl must be positive and cannot be larger than: {TTL_MAX}"
         )),
     }
-}
-
-/// Stores null data, which clients can tell from empty data. Only a multi of the client can.
-async fn create_without_data(
-    client: &Client,
-    path: &str,
-    mode: CreateMode,
-    acl: Vec<Acl>,
-) -> Result<String, Failure> {
-    let create = MultiOp::Create(Create {
-        path: path.to_owned(),
-        data: None,
-        acl,
-        mode,
-        reply: CreateReply::Path,
-    });
-    let mut parts = client.multi(vec![create]).await.map_err(|error| Error {
-        operation: "create",
-        path: path.to_owned(),
-        cause: match error {
-            MultiError::Whole(error) => error.cause,
-            MultiError::Part { code, .. } => ClientError::Server(code),
-        },
-    })?;
-    let Some(PartResponse::Created { path: created, .. }) = parts.pop() else {
-        let why = format!("create {path}: the server's reply names no znode");
-        return Err(Failure::Sentence(why));
-    };
-    Ok(created)
 }
 
 /// In milliseconds. A TTL is stored in 40 bits of the znode's owner.
