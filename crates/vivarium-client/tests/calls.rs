@@ -4,10 +4,11 @@ use crate::connect;
 use auth::{Password, SaslRules};
 use futures::StreamExt;
 use std::time::Duration;
-use vivarium_client::recipes::Lock;
+use vivarium_client::recipes::{Barrier, KeptNode, Lock};
 use vivarium_client::{
-    Acl, Auth, BlockingClient, Client, ConnectSettings, CreateMode, ErrorCode, MultiError,
-    OpenError, Perms, ZnodePath,
+    Acl, Auth, BlockingClient, Client, ConnectSettings, ConnectionState, CreateMode, End,
+    ErrorCode, MultiError, MultiReadOp, OpenError, PartResponse, Perms, SavedSession, Session,
+    ZnodePath,
 };
 use vivarium_server::Ensemble;
 
@@ -29,6 +30,20 @@ async fn a_session_begins_and_ends_in_a_task_of_its_own() {
         client.close().await;
     });
     task.await.unwrap();
+}
+
+#[tokio::test]
+async fn a_node_without_data_has_null_data() {
+    let ensemble = Ensemble::start(1).await.unwrap();
+    let (client, acl) = (connect(&ensemble).await, Acl::open());
+    let null = client.create_without_data("/null", CreateMode::Persistent, &acl);
+    assert_eq!(null.await.unwrap().path, "/null");
+    create(&client, "/empty", b"").await;
+    for (path, expected) in [("/null", None), ("/empty", Some(Vec::new()))] {
+        let read = vec![MultiReadOp::GetData { path: path.into() }];
+        let parts = client.multi_read(read).await.unwrap();
+        assert!(matches!(&parts[0], Ok(PartResponse::Data { data, .. }) if *data == expected));
+    }
 }
 
 #[tokio::test]
@@ -221,4 +236,29 @@ fn a_handle_of_a_blocking_client_begins_a_session_outside_the_runtime() {
     let next = zk.repeating_reads().new_session();
     assert!(zk.wait(next.exists("/")).unwrap().is_some());
     assert_ne!(next.session().id, zk.session().id);
+}
+
+#[tokio::test]
+async fn only_closing_a_replacement_ends_the_kept_nodes_of_an_expired_client() {
+    let ensemble = Ensemble::start(1).await.unwrap();
+    let (client, observer) = (connect(&ensemble).await, connect(&ensemble).await);
+    let (Session { id, password, .. }, mut twin) = (client.session(), ConnectSettings::default());
+    twin.session = Some(SavedSession { id, password });
+    while let Ok(twin) = Client::open(&ensemble.connect_string(), twin.clone()).await {
+        twin.close().await;
+    }
+    let kept = KeptNode::create(&client, "/kept", b"", &Acl::open()).await;
+    let kept = kept.unwrap();
+    assert_eq!(client.session().state, ConnectionState::Over(End::Expired));
+
+    connect(&ensemble).await.close().await;
+    let (job, acl) = (client.new_session(), Acl::open());
+    let created = job.create("/job", b"", CreateMode::Ephemeral, &acl).await;
+    created.unwrap();
+    drop(job);
+    Barrier::new(&observer, "/job").wait().await.unwrap();
+    assert!(kept.is_there() && observer.exists("/kept").await.unwrap().is_some());
+
+    client.new_session().close().await;
+    assert_eq!(observer.exists("/kept").await, Ok(None));
 }

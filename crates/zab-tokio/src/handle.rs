@@ -149,6 +149,9 @@ impl<M: StateMachine> Handle<M> {
     /// The node's status, and its later changes: the current value counts as seen. The channel
     /// closes with [`Handle::stopped`].
     ///
+    /// An idle node's status does not change, so a loop that begins with `changed()` may wait for
+    /// ever. Write `status.wait_for(|it| it.leader.is_some())`, which tests the current value first.
+    ///
     /// The node updates the value, so do not hold a borrow of it for long. [`Status::applied`] and
     /// [`Status::lag`] are always current, but wake the receiver at most ten times a second.
     pub fn status(&self) -> watch::Receiver<Status> {

@@ -19,7 +19,8 @@ use zk_types::{Acl, ErrorCode};
 
 /// The services below a path. Programs that use Curator's `ServiceDiscovery` with the same base
 /// path and its `JsonInstanceSerializer` see the same services. After the session has expired,
-/// reads and registrations go on in another session.
+/// reads and registrations go on in another session. Closing a [`Client::new_session`] of the
+/// expired client ends both for good, so open a job's session with [`Client::open`].
 ///
 /// ```no_run
 /// use vivarium_client::recipes::{Discovery, Instance};

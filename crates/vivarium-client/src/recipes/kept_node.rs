@@ -19,6 +19,9 @@ use zk_types::{Acl, ErrorCode};
 ///
 /// If an earlier session still owns the path, for example after a crash, the node is created once
 /// that session has expired.
+///
+/// Once its client has expired, closing a [`Client::new_session`] of that client also ends the node
+/// for good, and only [`KeptNode::failure`] tells. Open a job's session with [`Client::open`].
 pub struct KeptNode {
     path: String,
     /// Dropping this deletes the node.
