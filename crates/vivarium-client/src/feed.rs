@@ -1,24 +1,19 @@
 //! The queue of events between the driver and one stream. The driver never waits for it.
 
 use crate::Watch;
-use crate::runtime::Slice;
+use crate::runtime::Pace;
 use client_core::{EventKind, WatchedEvent};
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::task::unconstrained;
 use zk_types::{Instant, Zxid};
 
 /// One read from the socket can exceed [`Watch::EVENTS_MAX`], and the reader's thread may not be
 /// running just then. So a reader that was seen within `READER_ABSENCE_MAX` may lag by this much.
 const BURST_MAX: usize = 64 * Watch::EVENTS_MAX;
 const READER_ABSENCE_MAX: Duration = Duration::from_millis(500);
-/// As under tokio's budget, a reader gets this many events in a turn, however slow it is.
-const TAKEN_BEFORE_SLICE: usize = 128;
 
 #[derive(Debug, Default)]
 struct Progress {
@@ -37,9 +32,7 @@ pub(crate) struct Feed {
 pub(crate) struct Reader {
     events: mpsc::UnboundedReceiver<WatchedEvent>,
     progress: Arc<Progress>,
-    /// The events that were taken since the stream was last pending.
-    taken: usize,
-    slice: Slice,
+    pace: Pace,
 }
 
 pub(crate) fn feed() -> (Feed, Reader) {
@@ -49,16 +42,12 @@ pub(crate) fn feed() -> (Feed, Reader) {
         progress: Arc::clone(&progress),
         reader_seen: None,
     };
-    let (taken, slice) = (0, Slice::default());
-    (
-        feed,
-        Reader {
-            events,
-            progress,
-            taken,
-            slice,
-        },
-    )
+    let reader = Reader {
+        events,
+        progress,
+        pace: Pace::default(),
+    };
+    (feed, reader)
 }
 
 impl Feed {
@@ -99,18 +88,9 @@ impl Reader {
     pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<WatchedEvent>> {
         crate::runtime::checkpoint();
         self.progress.has_asked.store(true, Relaxed);
-        let polled = if self.taken >= TAKEN_BEFORE_SLICE && self.slice.is_used_up() {
-            cx.waker().wake_by_ref();
-            Poll::Pending
-        } else {
-            let next = poll_fn(|cx| self.events.poll_recv(cx));
-            pin!(unconstrained(next)).poll(cx)
-        };
+        let polled = self.pace.poll(cx, |cx| self.events.poll_recv(cx));
         if let Poll::Ready(Some(_)) = polled {
-            self.taken += 1;
             self.progress.unread.fetch_sub(1, Relaxed);
-        } else {
-            (self.taken, self.slice) = (0, Slice::default());
         }
         polled
     }

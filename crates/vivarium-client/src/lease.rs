@@ -1,12 +1,12 @@
 //! The session lease: the time before which a session cannot expire.
 
 use crate::driver::Notice;
-use crate::runtime::alert;
+use crate::runtime::{Pace, alert};
 use crate::{Client, Error};
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::task::unconstrained;
 use zk_types::Instant;
 
 /// Tells the owner of an ephemeral znode whether its session, and so the znode, surely still exists.
@@ -15,6 +15,7 @@ use zk_types::Instant;
 /// While any lease or guard exists, the session sends about eight syncs per timeout.
 pub struct SessionLease {
     client: Client,
+    was_told: AtomicBool,
 }
 
 impl Client {
@@ -25,8 +26,8 @@ impl Client {
     pub async fn lease(&self) -> Result<SessionLease, Error> {
         let (confirm, confirmed) = oneshot::channel();
         self.driver().notify(Notice::LeaseTaken(confirm));
-        let client = self.clone();
-        let lease = SessionLease { client };
+        let (client, was_told) = (self.clone(), AtomicBool::new(false));
+        let lease = SessionLease { client, was_told };
         alert(confirmed).await.map(|()| lease).map_err(|_| Error {
             operation: "lease",
             path: String::new(),
@@ -51,15 +52,18 @@ impl SessionLease {
 
     /// Waits until the lease is lost, or `other` completes.
     pub(crate) async fn lost_or(&self, other: impl Future) {
-        // The holder's work may use up every turn's budget on tokio, and would then never be told.
-        unconstrained(async {
+        // The first news is never held back. A holder's loop may drop this future whenever another
+        // branch is ready, and would go on working beside its rival.
+        let has_waited = !self.was_told.load(Relaxed);
+        let lost = async {
             tokio::select! {
                 biased;
                 _ = other => {}
                 () = self.lapse() => {}
             }
-        })
-        .await;
+        };
+        Pace { has_waited }.wait(lost).await;
+        self.was_told.store(true, Relaxed);
     }
 
     async fn lapse(&self) {

@@ -13,6 +13,7 @@ mod sans_io;
 mod sharing;
 #[path = "../examples/smol.rs"]
 mod smol;
+mod yielding;
 
 use vivarium_client::{Client, ConnectSettings};
 use vivarium_server::Ensemble;

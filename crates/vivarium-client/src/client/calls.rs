@@ -3,6 +3,7 @@
 use super::Client;
 use crate::driver::{Answer, Command, SetsWatch};
 use crate::observe::{observe, operation_and_path};
+use crate::runtime::alert;
 use crate::{Error, Watch, below};
 use client_core::{ClientError, ClientRequest, Response};
 use recipes::retries::{RetryLimit, Shape};
@@ -43,6 +44,7 @@ impl Client {
     }
 
     /// Sends any request at once, and only once, with the tracing and metrics of the public methods.
+    /// The caller decides how the wait counts against its budget.
     pub(crate) fn perform(&self, request: ClientRequest) -> impl Future<Output = Answer> + use<> {
         let sets_watch = matches!(
             request,
@@ -64,11 +66,11 @@ impl Client {
 
     async fn exchange(&self, request: ClientRequest, listen: SetsWatch) -> Answer {
         if !(self.repeats_reads && request.is_read()) {
-            return self.send(request, listen).await;
+            return alert(self.send(request, listen)).await;
         }
         let (mut limit, shape) = (RetryLimit::default(), Shape::of(&request));
         loop {
-            let answer = self.send(request.clone(), listen).await;
+            let answer = alert(self.send(request.clone(), listen)).await;
             if !matches!(answer.result, Err(ClientError::ConnectionLoss)) {
                 return answer;
             }
@@ -93,7 +95,7 @@ impl Client {
             answer,
         });
         async move {
-            let mut answer = match crate::runtime::alert(answered).await {
+            let mut answer = match answered.await {
                 Ok(answer) => answer,
                 // The runtime has shut down, perhaps after the request was sent.
                 Err(_) if is_queued => Answer::failed(ClientError::ConnectionLoss),

@@ -1,28 +1,85 @@
-//! Keeps tokio's cooperative budget from starving this crate's futures and streams.
+//! Makes a loop over this crate's futures and streams yield, without letting other work starve them.
 //!
-//! Tokio gives a task 128 operations in each turn. After those, all its channels, timers and
-//! sockets are pending. In a `select!` or a `join!`, busy work that is polled first uses up every
-//! turn, so nothing else that is built on tokio ever completes.
+//! Tokio gives a task 128 operations in each turn. After those, `select!` and all its channels,
+//! timers and sockets are pending. That alone will not do: busy work that is polled first uses up
+//! every turn, and other executors have no budget. So each result costs a unit of the budget, but:
+//!
+//! - A wait that has been pending is never held back.
+//! - Any other is held back only if the budget is gone, and its thread has had 128 results since
+//!   one that was waited for.
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::mem;
-use std::pin::{Pin, pin};
+use std::pin::pin;
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
+use tokio::task::coop::{has_budget_remaining, poll_proceed};
 use tokio::task::unconstrained;
 
-/// Waits for `future`, also beside work that uses up the task's budget. Only the first poll counts
-/// against the budget, so that a loop over futures that are ready at once still yields.
-pub(crate) async fn alert<F: Future>(future: F) -> F::Output {
-    let (mut future, mut has_waited) = (pin!(future), false);
-    poll_fn(|cx| match mem::replace(&mut has_waited, true) {
-        false => future.as_mut().poll(cx),
-        true => Pin::new(&mut unconstrained(future.as_mut())).poll(cx),
-    })
-    .await
+const STREAK_MAX: u8 = 128;
+
+thread_local! {
+    /// The results since one that was waited for. All waits share it, because a task yields only if
+    /// all its branches are pending. It also counts the waits that are held back, and wraps around,
+    /// so that a caller who drops each of them is still served.
+    static STREAK: Cell<u8> = const { Cell::new(0) };
 }
 
-/// A budget of time, for a stream. One read from the socket brings more events than tokio's budget
-/// lets a task take, so under that budget even the fastest reader would fall behind.
+/// Waits for `future` by the rules of this module.
+pub(crate) async fn alert<F: Future>(future: F) -> F::Output {
+    Pace::default().wait(future).await
+}
+
+/// The state of one future or stream.
+#[derive(Debug, Default)]
+pub(crate) struct Pace {
+    pub(crate) has_waited: bool,
+}
+
+impl Pace {
+    pub(crate) async fn wait<F: Future>(mut self, future: F) -> F::Output {
+        let mut future = pin!(future);
+        poll_fn(|cx| self.poll(cx, |cx| future.as_mut().poll(cx))).await
+    }
+
+    pub(crate) fn poll<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        poll: impl FnMut(&mut Context<'_>) -> Poll<T>,
+    ) -> Poll<T> {
+        let (before, has_waited) = (STREAK.get(), mem::replace(&mut self.has_waited, true));
+        let is_due = before >= STREAK_MAX;
+        if is_due && !has_waited && !has_budget() {
+            STREAK.set(before.wrapping_add(1));
+            // Tokio's own wake-up comes after it has looked at its sockets and timers.
+            if poll_proceed(cx).is_ready() {
+                cx.waker().wake_by_ref();
+            }
+            return Poll::Pending;
+        }
+        // What this wait consists of is neither held back nor counted.
+        STREAK.set(0);
+        let polled = pin!(unconstrained(poll_fn(poll))).poll(cx);
+        STREAK.set(before);
+        let result = ready!(polled);
+        self.has_waited = false;
+        STREAK.set(if has_waited || is_due { 1 } else { before + 1 });
+        if has_budget_remaining()
+            && let Poll::Ready(unit) = poll_proceed(cx)
+        {
+            unit.made_progress();
+        }
+        Poll::Ready(result)
+    }
+}
+
+/// The simulator polls within tokio and without a limit, so the streak never affects a seed.
+fn has_budget() -> bool {
+    has_budget_remaining() && tokio::runtime::Handle::try_current().is_ok()
+}
+
+/// A budget of time.
 #[derive(Debug, Default)]
 pub(crate) struct Slice {
     began: Option<Instant>,

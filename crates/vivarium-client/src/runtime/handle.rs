@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::runtime::RuntimeFlavor;
-use tokio::task::unconstrained;
 
 thread_local! {
     static CURRENT: RefCell<Option<Handle>> = const { RefCell::new(None) };
@@ -76,7 +75,7 @@ impl Handle {
     /// Follows a command that has no answer, so that a loop cannot queue them without limit.
     pub(crate) async fn cooperate(&self) {
         if self.is_tokio {
-            alert(tokio::task::coop::consume_budget()).await;
+            alert(async {}).await;
         } else {
             super::yield_now().await;
         }
@@ -122,9 +121,7 @@ impl Handle {
         duration: Duration,
         future: F,
     ) -> Option<F::Output> {
-        // The timer must fire even if the future keeps using up the task's budget on tokio.
-        let timer = pin!(unconstrained(self.sleep(duration)));
-        match future::select(pin!(future), timer).await {
+        match future::select(pin!(future), pin!(self.sleep(duration))).await {
             Either::Left((output, _)) => Some(output),
             Either::Right(((), _)) => None,
         }
