@@ -1,12 +1,15 @@
 //! A connection to a server, with or without TLS.
 
+use std::collections::VecDeque;
 use std::io::{self, Read, Write};
-use std::net::{Shutdown, TcpStream, ToSocketAddrs};
+use std::net::{Shutdown, SocketAddr, TcpStream, ToSocketAddrs};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use vivarium_client::tls::{Connector, Session};
+
+const ATTEMPT_MIN: Duration = Duration::from_millis(500);
 
 /// A connection to a server.
 pub struct Connection {
@@ -15,28 +18,49 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects to `host:port` within `connect_within`. Reads and writes may take `answer_within`.
-    pub fn dial(
-        server: &str,
+    /// Connects to an address of `host:port` within `connect_within`, and calls `begin`, whose
+    /// reads and writes may take `answer_within`.
+    ///
+    /// So that a silent address costs little, each first gets a third of `connect_within`, but at
+    /// least 500 ms. Those that time out then get the full limits, so that a slow link still works.
+    /// `begin` must therefore be safe to repeat.
+    pub fn dial<T>(
+        server: impl ToSocketAddrs,
         connect_within: Duration,
         answer_within: Duration,
-    ) -> io::Result<Connection> {
+        mut begin: impl FnMut(Connection) -> io::Result<T>,
+    ) -> io::Result<T> {
         let mut last = io::Error::new(
             io::ErrorKind::NotFound,
             "the host name does not resolve to any address",
         );
-        for address in server.to_socket_addrs()? {
-            match TcpStream::connect_timeout(&address, connect_within) {
-                Ok(socket) => {
-                    socket.set_read_timeout(Some(answer_within))?;
-                    socket.set_write_timeout(Some(answer_within))?;
-                    let session = None;
-                    return Ok(Connection { socket, session });
-                }
-                Err(error) => last = error,
+        let third = (connect_within / 3).max(ATTEMPT_MIN);
+        let addresses = server.to_socket_addrs()?;
+        let mut attempts: VecDeque<_> = addresses.map(|address| (address, third)).collect();
+        while let Some((address, limit)) = attempts.pop_front() {
+            let opened = Self::open(address, connect_within.min(limit), answer_within.min(limit));
+            last = match opened.map(&mut begin) {
+                Ok(Err(error)) if is_timeout(&error) => error,
+                Ok(result) => return result,
+                Err(error) => error,
+            };
+            if is_timeout(&last) && limit < connect_within.max(answer_within) {
+                attempts.push_back((address, Duration::MAX));
             }
         }
         Err(last)
+    }
+
+    fn open(
+        address: SocketAddr,
+        connect_within: Duration,
+        answer_within: Duration,
+    ) -> io::Result<Connection> {
+        let socket = TcpStream::connect_timeout(&address, connect_within)?;
+        socket.set_read_timeout(Some(answer_within))?;
+        socket.set_write_timeout(Some(answer_within))?;
+        let session = None;
+        Ok(Connection { socket, session })
     }
 
     /// Completes a TLS handshake, and checks the certificate against the host of `server`.
@@ -66,6 +90,11 @@ impl Connection {
             Some(_) => Ok(()),
         }
     }
+}
+
+/// The OS reports a socket's read timeout as "resource temporarily unavailable".
+pub(crate) fn is_timeout(error: &io::Error) -> bool {
+    [io::ErrorKind::TimedOut, io::ErrorKind::WouldBlock].contains(&error.kind())
 }
 
 impl Read for Connection {
@@ -151,5 +180,42 @@ impl AsyncWrite for AsyncConnection {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(self.connection.finish())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::TcpListener;
+
+    /// The port and the read timeout of each attempt, when the first `silent` of them time out.
+    fn attempts(addresses: &[SocketAddr], timeout_ms: u64, silent: usize) -> Vec<(u16, u128)> {
+        let (timeout, mut seen) = (Duration::from_millis(timeout_ms), Vec::new());
+        let _ = Connection::dial(
+            addresses,
+            timeout,
+            timeout,
+            |Connection { socket, .. }| {
+                let limit = socket.read_timeout()?.unwrap();
+                seen.push((socket.peer_addr()?.port(), limit.as_millis()));
+                if seen.len() <= silent {
+                    return Err(io::ErrorKind::WouldBlock.into());
+                }
+                Ok(())
+            },
+        );
+        seen
+    }
+
+    #[test]
+    fn each_address_gets_a_third_before_any_gets_the_whole_timeout() {
+        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let both = listeners.each_ref().map(|it| it.local_addr().unwrap());
+        let [a, b] = both.map(|address| address.port());
+        assert_eq!(attempts(&both, 6_000, 1), [(a, 2_000), (b, 2_000)]);
+        assert_eq!(attempts(&both[..1], 6_000, 1), [(a, 2_000), (a, 6_000)]);
+        let all = [(a, 500), (b, 500), (a, 900), (b, 900)];
+        assert_eq!(attempts(&both, 900, 9), all);
+        assert_eq!(attempts(&both, 400, 9), [(a, 400), (b, 400)]);
     }
 }

@@ -1,7 +1,7 @@
 //! Requests on the client port that need no session: four-letter words, and the view of the
 //! ensemble.
 
-use crate::connection::Connection;
+use crate::connection::{Connection, is_timeout};
 use server_metrics::status::{ENSEMBLE_QUERY, EnsembleReport};
 use std::io::{self, Read, Write};
 use std::time::Duration;
@@ -10,7 +10,8 @@ use vivarium_client::tls::{Connector, wants_tls};
 /// The answer of `server` to `word`. The server is `host:port`; the port is 2181 if it is left out.
 ///
 /// # Errors
-/// When it cannot be reached or does not answer within `timeout`.
+/// When it cannot be reached or does not answer within `timeout`. Before that attempt, each of its
+/// addresses gets one with a third of the time.
 pub fn ask(server: &str, word: &str, timeout: Duration) -> io::Result<String> {
     ask_by(None, server, word, timeout)
 }
@@ -47,15 +48,14 @@ fn request(
     timeout: Duration,
 ) -> io::Result<Vec<u8>> {
     let server = with_port(server);
-    let mut connection = Connection::dial(&server, timeout, timeout)?;
-    exchange(&mut connection, tls, &server, bytes).map_err(explain_timeout)
+    Connection::dial(&server, timeout, timeout, |connection| {
+        exchange(connection, tls, &server, bytes).map_err(explain_timeout)
+    })
 }
 
 /// Whether a process answers a plaintext request, if only with a TLS alert.
 pub(crate) fn is_responding(server: &str, timeout: Duration) -> bool {
-    let connection = Connection::dial(server, timeout, timeout);
-    let answer = connection.and_then(|mut opened| exchange(&mut opened, None, server, b"srvr"));
-    answer.is_ok_and(|answer| !answer.is_empty())
+    request(None, server, b"srvr", timeout).is_ok_and(|answer| !answer.is_empty())
 }
 
 /// The servers of a connect string, without its chroot.
@@ -78,7 +78,7 @@ fn with_port(server: &str) -> String {
 }
 
 fn exchange(
-    connection: &mut Connection,
+    mut connection: Connection,
     tls: Option<&Connector>,
     server: &str,
     request: &[u8],
@@ -97,12 +97,10 @@ fn exchange(
     Ok(answer)
 }
 
-/// Rewords a socket timeout, which the OS reports as "resource temporarily unavailable".
 fn explain_timeout(error: io::Error) -> io::Error {
-    use io::ErrorKind::{TimedOut, WouldBlock};
-    if [TimedOut, WouldBlock].contains(&error.kind()) {
+    if is_timeout(&error) {
         io::Error::new(
-            TimedOut,
+            io::ErrorKind::TimedOut,
             "the server accepted the connection but did not respond",
         )
     } else {

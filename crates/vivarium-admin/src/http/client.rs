@@ -72,14 +72,13 @@ pub fn request(
             proceed.notify_one();
         }
     });
-    let mut connection = Connection::dial(
-        server,
-        CONNECT_TIMEOUT,
-        timeout.max(Duration::from_millis(1)),
-    )?;
-    if let Some(tls) = tls {
-        connection.encrypt(tls, server)?;
-    }
+    let answer_within = timeout.max(Duration::from_millis(1));
+    let connection = Connection::dial(server, CONNECT_TIMEOUT, answer_within, |mut connection| {
+        if let Some(tls) = tls {
+            connection.encrypt(tls, server)?;
+        }
+        Ok(connection)
+    })?;
     let runtime = runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
