@@ -35,7 +35,10 @@ impl<M: StateMachine> Node<M> {
             }
         }
         // Beyond this, the node slows down its acknowledgements instead of using more memory.
-        while self.backlog.bytes() > self.settings.window_bytes.max(BACKLOG_BYTES_MIN) {
+        while self
+            .backlog
+            .exceeds(self.settings.window_bytes.max(BACKLOG_BYTES_MIN))
+        {
             self.backlog.overtake_reads();
             self.apply_next(&mut { usize::MAX });
         }

@@ -33,6 +33,8 @@ pub(super) struct Progress {
 pub(super) struct Backlog {
     commits: VecDeque<Commit>,
     bytes: usize,
+    /// The least that `bytes` has been since the node caught up with its leader.
+    missed_bytes: usize,
     /// The highest format of any record that has passed through.
     pub(super) format: Option<u8>,
     turn_commands: usize,
@@ -52,8 +54,14 @@ impl Backlog {
         self.commits.is_empty()
     }
 
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
+    /// What a node has missed arrives all at once, and grows with the time of a snapshot's transfer.
+    /// It is in memory already, so it may take many turns, as long as the backlog does not grow.
+    pub(super) fn on_caught_up(&mut self) {
+        self.missed_bytes = self.bytes;
+    }
+
+    pub(super) fn exceeds(&self, bytes_max: usize) -> bool {
+        self.bytes > bytes_max.max(self.missed_bytes)
     }
 
     fn records(&self) -> impl DoubleEndedIterator<Item = &Record> {
@@ -119,6 +127,7 @@ impl Backlog {
     }
 
     pub(super) fn end_turn(&mut self, now: Instant) {
+        self.missed_bytes = self.missed_bytes.min(self.bytes);
         self.unfinished_turn = (!self.is_empty()).then_some(now);
     }
 }

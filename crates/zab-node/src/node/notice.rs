@@ -251,11 +251,11 @@ fn explain_pause(
         ),
         Activity::Snapshot => write!(
             f,
-            "to take a snapshot; save the state in pieces (see `Snapshot`), or raise peer_timeout \
+            "to take a snapshot; save the state in small pieces (see `Snapshot`), or raise peer_timeout \
              ({limit} ms) above the longest pause"
         ),
         Activity::Install => f.write_str(
-            "to install the leader's snapshot; save the state in pieces (see `Snapshot`), or keep \
+            "to install the leader's snapshot; save the state in small pieces (see `Snapshot`), or keep \
              catch_up_timeout above the longest pause",
         ),
         Activity::Comparison => f.write_str(

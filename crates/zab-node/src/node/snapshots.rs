@@ -5,7 +5,7 @@
 //! 1. A node that lags needs a snapshot, so the leader takes one, pauses, and is replaced.
 //! 2. The node asks the new leader, which has no recent snapshot either, and does the same.
 //!
-//! With it, the followers wait for `peer_timeout` until the snapshot is written. Outputs leave only
+//! With it, the followers wait for `peer_timeout` until the snapshot is durable. Outputs leave only
 //! after a batch, so one batch announces a step and the next one takes it.
 
 use super::{Activity, Node, StateMachine};
@@ -43,7 +43,7 @@ impl<M: StateMachine> Node<M> {
             is_due = false;
         }
         self.snapshot_steps.is_announced = is_due && !has_stepped;
-        let is_expected = is_due || self.store.is_writing_snapshot();
+        let is_expected = is_due || self.store.is_taking_snapshot();
         mutant!("snapshot-pause-not-announced", return);
         let last = core::mem::replace(&mut self.snapshot_steps.is_pause_expected, is_expected);
         if self.snapshot_steps.is_announced || last != is_expected {

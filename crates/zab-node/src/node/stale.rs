@@ -34,6 +34,7 @@ impl<M: StateMachine> Node<M> {
 
     /// The node begins to serve, so the backlog ends with all that it has missed.
     pub(super) fn on_caught_up(&mut self) {
+        self.backlog.on_caught_up();
         if self.complete_at.is_none() {
             self.complete_at = Some(self.backlog.last_zxid().unwrap_or(Zxid::ZERO));
         }

@@ -1,6 +1,7 @@
 //! Checks the store's view of snapshots and installs against the log's.
 
 use super::Store;
+use super::snapshots::SnapshotState;
 use zk_types::{Violated, invariants};
 
 impl Store {
@@ -19,7 +20,10 @@ impl Store {
             "a serving server keeps no part of a leader's snapshot" =>
                 !self.is_serving || self.staged.is_none(),
         }
-        let is_writing = self.is_writing_snapshot();
+        let is_writing = matches!(
+            self.snapshot,
+            SnapshotState::Writing { .. } | SnapshotState::Written { .. }
+        );
         self.wal.check_invariants(is_writing, violated);
     }
 }

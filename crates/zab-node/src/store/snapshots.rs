@@ -171,11 +171,11 @@ impl Store {
         }
     }
 
-    /// Whether a snapshot has begun, and still has work for the state.
-    pub(crate) fn is_writing_snapshot(&self) -> bool {
-        matches!(
+    /// Whether a snapshot has begun, and is not yet durable.
+    pub(crate) fn is_taking_snapshot(&self) -> bool {
+        !matches!(
             self.snapshot,
-            SnapshotState::Writing { .. } | SnapshotState::Written { .. }
+            SnapshotState::Idle | SnapshotState::Requested
         )
     }
 
@@ -291,10 +291,7 @@ impl Store {
 
     /// Gives up this server's own snapshot, because its state is about to be replaced.
     pub(super) fn abandon_snapshot(&mut self, source: &mut dyn SnapshotSource) {
-        if !matches!(
-            self.snapshot,
-            SnapshotState::Idle | SnapshotState::Requested
-        ) {
+        if self.is_taking_snapshot() {
             source.abandon_snapshot();
             self.wal.abandon_snapshot();
         }

@@ -261,3 +261,28 @@ fn a_slow_start_blames_no_peer() {
     assert!(cluster.hosts[follower].is_serving());
     assert_eq!(events(&cluster, "no leader"), [""; 0]);
 }
+
+#[test]
+fn the_commands_that_follow_a_snapshot_are_applied_in_turns() {
+    let mut cluster = builder(0, 3)
+        .settings(|it| it.window_bytes = 1 << 20)
+        .build();
+    let leader = cluster.leader().unwrap();
+    let late = (leader + 1) % 3;
+    cluster.inflict(Fault::Crash(late));
+    load(&mut cluster, Command::Keep);
+    cluster.run_for(ms(1_000));
+    cluster.hosts[late].apply_time = 30_000;
+    cluster.hosts[late].pause = pauses::Pause::new([0, 0, 5 * SECOND]);
+    cluster.inflict(Fault::Restart(late));
+    for _ in 0..100 {
+        cluster.submit(leader, Command::Discard("x".repeat(30_000)));
+        cluster.run_for(ms(40));
+    }
+    cluster.run_until(60 * SECOND, |it| it.hosts.iter().all(Host::is_serving));
+    let count = |cluster: &Cluster<_>| cluster.hosts[late].get().unwrap().count();
+    cluster.run_for(ms(300));
+    assert!(count(&cluster) < 30, "{} commands at once", count(&cluster));
+    cluster.run_for(ms(5_000));
+    assert_eq!(count(&cluster), 104);
+}
