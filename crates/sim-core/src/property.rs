@@ -72,10 +72,16 @@ fn run(config: Config, source: &Source, cases: &Cases<'_>) {
     let forks = config.fork();
     let result = TestRunner::new(config).run(cases, |case| {
         let result = case.search.borrow_mut().run(case.is_shrinking);
-        if let (true, false, Err(TestCaseError::Fail(report))) = (forks, case.is_shrinking, &result)
-        {
-            // A smaller case may crash this process, and the test harness would hold output back.
-            let _ = writeln!(io::stderr(), "Before shrinking: {report}");
+        if let (false, Err(TestCaseError::Fail(report))) = (case.is_shrinking, &result) {
+            // A time limit or a smaller case may end this process before the case is saved. The
+            // test harness would then lose what `eprintln!` prints.
+            let text = if forks {
+                format!("Before shrinking: {report}{}\n", replay.by_seed())
+            } else {
+                let (name, hint) = (source.test.unwrap_or(source.file), replay.by_seed());
+                format!("Shrinking a failure of {name}: {case:?}. {hint}\n")
+            };
+            let _ = io::stderr().write_all(text.as_bytes());
         }
         result
     });

@@ -10,7 +10,8 @@ use std::fmt::{self, Write as _};
 use std::time::Duration;
 use zab_node::Notice;
 
-/// A report shows all faults, but only this many of the latest other events.
+/// A report shows all faults, this many of the events that directly follow them, and as many of the
+/// latest events.
 const EVENTS_MAX: usize = 100;
 const EVENT_CHARS_MAX: usize = 200;
 
@@ -50,11 +51,19 @@ impl fmt::Display for Timeline {
             let since = seconds(self.events[recent].0);
             write!(
                 f,
-                " Before {since:.3} s, only faults and lost replies are shown."
+                " Before {since:.3} s, only faults, lost replies and what follows them are shown."
             )?;
         }
+        let early = self.events[..recent].iter();
+        let faults = early
+            .filter(|(_, shown, _)| *shown == Shown::Always)
+            .count();
+        let mut until = 0;
         for (index, (at, shown, event)) in self.events.iter().enumerate() {
-            if index >= recent || *shown == Shown::Always {
+            if *shown == Shown::Always {
+                until = index + 1 + EVENTS_MAX / faults.max(1);
+            }
+            if index < until || index >= recent {
                 write!(f, "\n  {:.3} s: {event}", seconds(*at))?;
             }
         }

@@ -38,6 +38,12 @@ impl Replay {
         config.rng_seed = RngSeed::Fixed(rng_seed);
         Replay { file, rng_seed }
     }
+
+    /// The instructions for a case that is not saved.
+    pub(super) fn by_seed(&self) -> String {
+        let seed = self.rng_seed;
+        format!("To replay it, run the same command with PROPTEST_RNG_SEED={seed}.")
+    }
 }
 
 impl fmt::Display for Replay {
@@ -47,11 +53,7 @@ impl fmt::Display for Replay {
                 f,
                 "To replay it, run the test again. The case is saved in {file}, and runs first. Commit that file."
             ),
-            None => write!(
-                f,
-                "To replay it, run the same command with PROPTEST_RNG_SEED={}.",
-                self.rng_seed
-            ),
+            None => f.write_str(&self.by_seed()),
         }
     }
 }

@@ -55,3 +55,45 @@ fn a_failure_that_does_not_repeat_is_called_so() {
     let report = failure(|| proptest!(config(), |(_seed: u64)| assert!(!is_first.take())));
     assert!(report.contains("passed when it was run again"), "{report}");
 }
+
+#[test]
+fn a_report_shows_what_followed_a_fault_long_before_the_end() {
+    let report = failure(|| {
+        let mut cluster = Cluster::<Tickets>::new(3, 3);
+        let leader = cluster.leader().unwrap();
+        cluster.inflict(Fault::Crash(leader));
+        cluster.always("there are 300 tickets", |tickets| tickets.sold <= 300);
+        for _ in 0..=300 {
+            cluster.submit_once((leader + 1) % 3, Buy);
+            cluster.run_for(ms(100));
+        }
+    });
+    assert!(report.contains("leading in epoch 2"), "{report}");
+    assert!(!report.contains("request 150 "), "{report}");
+}
+
+/// The test runs itself in a second process, which ends at the first attempt to shrink.
+#[test]
+fn a_failure_is_printed_before_it_is_shrunk() {
+    if std::env::var_os("ENDS_WHILE_SHRINKING").is_some() {
+        let is_first = Cell::new(true);
+        proptest!(config(), |(_seed in 77..78_u64)| {
+            if !is_first.take() {
+                std::process::exit(9);
+            }
+            prop_assert!(false);
+        });
+    }
+    let output = std::process::Command::new(std::env::current_exe().unwrap())
+        .arg("a_failure_is_printed_before_it_is_shrunk")
+        .env("ENDS_WHILE_SHRINKING", "1")
+        .env_remove("PROPTEST_RNG_SEED")
+        .output()
+        .unwrap();
+    let printed = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(9), "{printed}");
+    assert!(
+        printed.contains("seed = 77") && printed.contains("PROPTEST_RNG_SEED=1."),
+        "{printed}"
+    );
+}
