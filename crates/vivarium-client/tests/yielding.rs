@@ -83,12 +83,15 @@ impl Executor {
         let runtime = match self {
             Executor::WithoutTokio => return executor::block_on(task),
             Executor::CurrentThread => Builder::new_current_thread().build(),
-            _ => Builder::new_multi_thread().worker_threads(1).build(),
+            Executor::Worker | Executor::BlockOn => {
+                Builder::new_multi_thread().worker_threads(1).build()
+            }
         };
         let runtime = runtime.unwrap();
-        match self {
-            Executor::BlockOn => runtime.block_on(task),
-            _ => runtime.block_on(runtime.spawn(task)).unwrap(),
+        if self == Executor::BlockOn {
+            runtime.block_on(task);
+        } else {
+            runtime.block_on(runtime.spawn(task)).unwrap();
         }
     }
 }
@@ -130,16 +133,16 @@ impl Row {
                 consume_budget().await;
             }
         }
-        future::pending().await
+        future::pending::<()>().await;
     }
 
     async fn once(self, a: &mut Source, b: &mut Source) {
         let (busy, a, b) = (pin!(self.busy_work()), pin!(a.wait()), pin!(b.wait()));
         match self.shape {
-            Shape::Alone => drop(future::select(busy, b).await),
+            Shape::Alone => _ = future::select(busy, b).await,
             Shape::Biased => tokio::select! { biased; () = busy => {} () = a => {} () = b => {} },
             Shape::Unbiased => tokio::select! { () = busy => {} () = a => {} () = b => {} },
-            Shape::Combinator => drop(future::select(busy, future::select(a, b)).await),
+            Shape::Combinator => _ = future::select(busy, future::select(a, b)).await,
         }
     }
 
@@ -149,7 +152,7 @@ impl Row {
         let results_max = match self.shape {
             Shape::Biased | Shape::Unbiased if self.executor != Executor::WithoutTokio => BUDGET,
             Shape::Alone => 2 * BUDGET,
-            _ => 3 * BUDGET,
+            Shape::Biased | Shape::Unbiased | Shape::Combinator => 3 * BUDGET,
         };
         let results = AtomicUsize::new(0);
         let mut spin = pin!(async {
