@@ -83,3 +83,12 @@ fn a_cache_has_at_most_64_reads_in_flight() {
     let reads = (0..100).map_while(|_| cache.poll_output());
     assert_eq!(reads.count(), 64);
 }
+
+#[test]
+fn a_cache_whose_watch_has_ended_sets_it_again() {
+    let mut cache = loaded(0);
+    cache.handle(Input::WatchEnded { ask: Ask(0) });
+    assert!(!cache.is_complete());
+    let (_, request) = next_request(&mut cache);
+    assert!(matches!(request, ClientRequest::AddWatch { .. }));
+}

@@ -127,3 +127,19 @@ fn a_lease_does_not_delete_a_node_that_cannot_exist() {
         assert!(leaves_the_queue, "{request:?}");
     }
 }
+
+#[test]
+fn a_returned_lease_does_not_count_again_if_its_directory_is_gone() {
+    let mut lease = unknown_codes::first_in_the_queue();
+    lease.give_back();
+    answer(&mut lease, Err(ClientError::Server(ErrorCode::NoNode)));
+    answer(&mut lease, Ok(Response::Multi(Vec::new())));
+    assert!(lease.is_over());
+}
+
+#[test]
+fn a_producer_that_is_given_up_ends_with_an_unknown_outcome() {
+    let mut producer = Producer::new("/queue", 0, Vec::new(), Vec::new());
+    producer.give_up();
+    assert_eq!(producer.outcome(), Some(&Err(ClientError::ConnectionLoss)));
+}

@@ -200,3 +200,15 @@ fn a_transaction_that_always_gets_an_unknown_code_ends() {
     }
     assert_eq!(transaction.verdict(), Some(&Verdict::Failed(UNKNOWN)));
 }
+
+#[test]
+fn a_known_refusal_needs_no_check() {
+    let refusal = ClientError::Server(ErrorCode::NoAuth);
+    let mut transaction = Transaction::new("/marks", "me", Vec::new(), Vec::new());
+    answer(&mut transaction, Err(refusal));
+    assert_eq!(transaction.verdict(), Some(&Verdict::Failed(refusal)));
+    let mut consumer = holder();
+    consumer.give_back();
+    answer(&mut consumer, Err(refusal));
+    assert_eq!(consumer.delivery(), Delivery::Failed(refusal));
+}
