@@ -39,7 +39,11 @@ pub(crate) struct Timeline {
 }
 
 enum Row {
-    Fault(String),
+    Fault {
+        text: String,
+        /// False if it was skipped, or ends other faults.
+        harms: bool,
+    },
     SessionEnd(SessionRow),
     /// A lease lapses or returns.
     Lease(SessionRow),
@@ -71,11 +75,12 @@ enum Outcome {
 }
 
 impl Timeline {
-    pub(crate) fn fault(&mut self, now: Micros, text: String) {
+    pub(crate) fn fault(&mut self, now: Micros, text: String, harms: bool) {
         // `run_with_faults` ends all faults, and `settle` often does so again.
         let last = self.rows.values().next_back();
-        if !matches!(last, Some((at, Row::Fault(last))) if *at == now && *last == text) {
-            self.push(now, Row::Fault(text));
+        if !matches!(last, Some((at, Row::Fault { text: last, .. })) if *at == now && *last == text)
+        {
+            self.push(now, Row::Fault { text, harms });
         }
     }
 
@@ -94,7 +99,8 @@ impl Timeline {
             heading += ". Old events are missing; call Simulation::report_history to keep them";
         }
         let rows = self.rows.iter();
-        let shown = rows.filter(|(_, (_, row))| matches!(row, Row::Fault(_)) || row.is_about(path));
+        let shown =
+            rows.filter(|(_, (_, row))| matches!(row, Row::Fault { .. }) || row.is_about(path));
         self.list(heading + ":", shown.map(|(&number, _)| number), name)
     }
 
@@ -142,7 +148,7 @@ impl Row {
     /// Whether it touches this znode or one of its children.
     fn is_about(&self, znode: &str) -> bool {
         let paths = match self {
-            Row::Fault(_) => return false,
+            Row::Fault { .. } => return false,
             Row::SessionEnd(it) | Row::Lease(it) => &it.ephemerals,
             Row::Message(it) => &it.access.paths,
         };
@@ -151,7 +157,7 @@ impl Row {
 
     fn render(&self, name: impl Fn(usize) -> String) -> String {
         match self {
-            Row::Fault(text) => format!("** {text}"),
+            Row::Fault { text, .. } => format!("** {text}"),
             Row::SessionEnd(it) | Row::Lease(it) => format!("{}: {}", name(it.client), it.text),
             Row::Message(it) => it.render(&name(it.client), &name(it.server)),
         }

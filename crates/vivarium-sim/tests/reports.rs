@@ -101,6 +101,29 @@ async fn chatter(client: Client) {
 }
 
 #[test]
+fn a_report_prefers_the_rows_around_a_fault_to_healthy_traffic_at_the_end() {
+    let report = report(|| {
+        let mut simulation = Simulation::new(1, 1);
+        let writer = spawn(&mut simulation, |client| async move {
+            for path in ["/before", "/after", "/later"] {
+                client.ensure_path(path, &Acl::open()).await.unwrap();
+                runtime::sleep(2 * SECOND).await;
+            }
+            chatter(client).await;
+        });
+        simulation.run_for(SECOND);
+        simulation.inflict(Fault::ResetConnections(writer));
+        simulation.run_for(60 * SECOND);
+        simulation.inflict(Fault::Heal);
+        simulation.run_for(10 * SECOND);
+        panic!("something is wrong");
+    });
+    assert_in_order(&report, &["/before", "  ** ", "/after", "/later"]);
+    let (_, end) = report.rsplit_once("  ** ").unwrap();
+    assert!((1..10).contains(&end.matches("/noise").count()), "{report}");
+}
+
+#[test]
 fn a_report_has_the_read_and_the_write_that_follow_a_lost_reply() {
     let report = report(|| {
         let mut simulation = Simulation::new(1, 1);

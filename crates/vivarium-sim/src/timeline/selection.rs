@@ -3,26 +3,42 @@
 //! Each row gets a distance from the failure, and the nearest are chosen. A distance counts the
 //! later rows of the same sort, not time: the write that did the damage may be minutes old, but is
 //! often still the last to its znode.
+//!
+//! The faults of a shrunk case are those that cause the failure. So rows also get a distance from
+//! each fault and each end of a session, which counts for more than that from the end of the run.
 
 use super::{Kind, Message, Outcome, Row, Rows, SessionRow, Timeline, parent};
+use sim_core::internal::Micros;
 use std::cmp::Reverse;
+use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many of the last writes without a reply, and of the last ends of sessions, are followed up.
+/// How many of the last faults, writes without a reply, and ends of sessions are followed up.
 const FOLLOWED_UP: usize = 10;
+
+/// How many rows on each side of a fault are considered.
+const SURROUNDINGS: usize = 1_000;
 
 /// The numbers of all faults, leases and histories, and of `count` other rows.
 pub(super) fn most_relevant(timeline: &Timeline, count: usize) -> BTreeSet<u64> {
     let rows = &timeline.rows;
     let mut chosen = BTreeSet::new();
     let mut candidates = Vec::new();
-    let mut later = Later::default();
+    let mut later = Seen::default();
+    let is_harmful = |(_, row): &(_, Row)| matches!(row, Row::Fault { harms: true, .. });
+    let weight_of_the_end = if rows.values().any(is_harmful) { 3 } else { 1 };
     for (&number, (_, row)) in rows.iter().rev() {
         if timeline.followed.iter().any(|it| row.is_about(it)) {
             chosen.insert(number);
         }
         match row {
-            Row::Fault(_) | Row::Lease(_) => drop(chosen.insert(number)),
+            Row::Lease(_) => drop(chosen.insert(number)),
+            Row::Fault { harms, .. } => {
+                chosen.insert(number);
+                if *harms && let faults @ ..FOLLOWED_UP = later.count(Sort::Fault) {
+                    candidates.extend(around(rows, number, faults));
+                }
+            }
             Row::SessionEnd(end) => {
                 let ends = later.count(Sort::SessionEnd);
                 // A session often ends twice: for the servers, and for its client.
@@ -30,11 +46,13 @@ pub(super) fn most_relevant(timeline: &Timeline, count: usize) -> BTreeSet<u64> 
                 if ends < FOLLOWED_UP {
                     let story = after_session(rows, number, end);
                     candidates.extend(story.into_iter().map(|it| (ends, it)));
+                    candidates.extend(around(rows, number, ends));
                 }
             }
             Row::Message(message) => {
                 let is_test = timeline.test_machine == Some(message.client);
-                candidates.push((later.distance(message, is_test), number));
+                let distance = later.distance(message, is_test);
+                candidates.push((weight_of_the_end * distance, number));
                 if message.access.kind == Kind::Write
                     && let Outcome::Lost(..) | Outcome::Withheld(_) = message.outcome
                     && let distance @ ..FOLLOWED_UP = later.count(Sort::LostWrite)
@@ -56,8 +74,24 @@ pub(super) fn most_relevant(timeline: &Timeline, count: usize) -> BTreeSet<u64> 
     chosen
 }
 
+/// The messages around a row, each with its distance. Earlier ones count as twice as far.
+fn around(rows: &Rows, number: u64, offset: usize) -> impl Iterator<Item = (usize, u64)> {
+    let (mut after, mut before) = (Seen::default(), Seen::default());
+    let later = messages_after(rows, number).take(SURROUNDINGS);
+    let later = later.map(move |(number, it)| (after.distance(it, false), number));
+    let earlier = messages(rows.range(..number)).rev().take(SURROUNDINGS);
+    let earlier = earlier.map(move |(number, it)| (2 * before.distance(it, false), number));
+    (later.chain(earlier)).map(move |(distance, number)| (1 + offset + distance, number))
+}
+
 fn messages_after(rows: &Rows, number: u64) -> impl DoubleEndedIterator<Item = (u64, &Message)> {
-    rows.range(number + 1..).filter_map(|(&number, (_, row))| {
+    messages(rows.range(number + 1..))
+}
+
+fn messages(
+    rows: Range<'_, u64, (Micros, Row)>,
+) -> impl DoubleEndedIterator<Item = (u64, &Message)> {
+    rows.filter_map(|(&number, (_, row))| {
         let Row::Message(message) = row else {
             return None;
         };
@@ -115,6 +149,7 @@ fn after_session(rows: &Rows, number: u64, end: &SessionRow) -> Vec<u64> {
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Sort<'a> {
+    Fault,
     SessionEnd,
     LostWrite,
     Client(usize),
@@ -123,16 +158,16 @@ enum Sort<'a> {
     Access(usize, Kind, &'a str),
 }
 
-/// What has been seen on the way from the last row to the first.
+/// What has been seen on the way from the last row, or from a fault.
 #[derive(Default)]
-struct Later<'a> {
+struct Seen<'a> {
     counts: BTreeMap<Sort<'a>, usize>,
-    /// For each znode, how many others were touched after it.
+    /// For each znode, how many others were seen before it.
     znodes: BTreeMap<&'a str, usize>,
 }
 
-impl<'a> Later<'a> {
-    /// Counts a row, and returns how many of its sort follow it.
+impl<'a> Seen<'a> {
+    /// Counts a row, and returns how many of its sort were seen before it.
     fn count(&mut self, sort: Sort<'a>) -> usize {
         let count = self.counts.entry(sort).or_default();
         *count += 1;
@@ -145,9 +180,9 @@ impl<'a> Later<'a> {
         if kind == Kind::Handshake && !is_test {
             distance = distance.min(5 + 4 * self.count(Sort::Handshake(client)));
         }
-        let touched_later = self.znodes.len();
+        let seen = self.znodes.len();
         for path in &message.access.paths {
-            let znode = *self.znodes.entry(path).or_insert(touched_later);
+            let znode = *self.znodes.entry(path).or_insert(seen);
             // What a client last wrote, read and was told is what it believes about the znode.
             let repeats = 6 * self.count(Sort::Access(client, kind, path));
             let within_znode = if kind == Kind::Write {
