@@ -65,6 +65,8 @@ fn load(cluster: &mut Cluster<Archive>, command: fn(String) -> Command) {
     let leader = cluster.leader().unwrap();
     for _ in 0..4 {
         cluster.submit(leader, command("x".repeat(800_000)));
+        // The log window drops only whole batches.
+        cluster.run_for(ms(50));
     }
 }
 
