@@ -143,3 +143,22 @@ fn a_producer_that_is_given_up_ends_with_an_unknown_outcome() {
     producer.give_up();
     assert_eq!(producer.outcome(), Some(&Err(ClientError::ConnectionLoss)));
 }
+
+#[test]
+fn a_contender_that_is_released_while_it_makes_its_directory_ends_at_once() {
+    let mut run = Run::new(contender(), Plan::default());
+    run.run_until(|it| matches!(it, ClientRequest::Create(_)));
+    run.driver.update(Contender::release);
+    assert!(run.driver.is_over());
+}
+
+#[test]
+fn an_unreadable_holder_may_leave_before_the_directory_is_watched() {
+    const HOLDER: &str = "/lock/a__lock__0000000000";
+    let mut run = Run::new(contender(), Plan::default());
+    run.server.put_as(RIVAL, HOLDER, b"");
+    run.server.unreadable = &[HOLDER];
+    run.run_until(|it| matches!(it, ClientRequest::GetChildren { watch: Some(_), .. }));
+    run.server.remove(HOLDER);
+    assert!(matches!(run.settle().standing(), Standing::Held { .. }));
+}

@@ -211,4 +211,8 @@ fn a_known_refusal_needs_no_check() {
     consumer.give_back();
     answer(&mut consumer, Err(refusal));
     assert_eq!(consumer.delivery(), Delivery::Failed(refusal));
+    let mut addition = Addition::new("/count", Form::Text, 1, "me", Vec::new());
+    let refusal = ClientError::Server(ErrorCode::QuotaExceeded);
+    answer(&mut addition, Err(refusal));
+    assert_eq!(addition.sum(), Some(Sum::Failed(refusal)));
 }
