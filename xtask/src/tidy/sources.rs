@@ -129,7 +129,9 @@ fn unfinished(text: &str) -> impl Iterator<Item = String> {
 
 /// Finds sleeps in test files and test modules.
 fn sleeping_tests<'a>(name: &str, text: &'a str) -> impl Iterator<Item = String> + 'a {
-    let all_tests = name.contains("/tests/") || name.ends_with("/tests.rs");
+    // Under turmoil, tokio's time is simulated too.
+    let all_tests = name.contains("/tests/") && !name.contains("/tests/turmoil/")
+        || name.ends_with("/tests.rs");
     // Simulated time costs nothing, and is exact. The second file tests that function itself.
     let may_sleep = name.starts_with("crates/vivarium-sim/")
         || name == "crates/vivarium-client/tests/budget.rs";

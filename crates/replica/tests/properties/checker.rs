@@ -8,7 +8,6 @@ use crate::answers::{refused_part, response_of};
 use crate::calls::Call;
 use crate::events::{Event, record_events};
 use crate::reference::{Model, RequestContext, check_permission};
-use crate::requests::USER;
 use crate::support::{Client, Ensemble, Received, Storage, TICK, wall};
 use replica::LocalSessions;
 use std::collections::BTreeMap;
@@ -16,6 +15,9 @@ use std::time::Duration;
 use zk_proto::{AddWatchMode, AuthPacket, OpResult, Request, Response};
 use zk_types::{ErrorCode, Identity, Instant, NodeKind, Op, Perms, SessionId, Zxid};
 use znode_tree::{Refusal, Tree};
+
+/// The digest identity that the generated ACLs name.
+const USER: &str = "u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ=";
 
 /// The clients are a digest user, an anonymous user and the super user.
 pub(crate) const CLIENTS: usize = 3;

@@ -17,9 +17,6 @@ mod outcome;
     reason = "shared with the tests of znode-tree"
 )]
 mod reference;
-#[path = "../../../znode-tree/tests/model/requests.rs"]
-#[allow(unreachable_pub, reason = "shared with the tests of znode-tree")]
-mod requests;
 #[path = "../support/mod.rs"]
 mod support;
 
@@ -28,9 +25,9 @@ use checker::{CLIENTS, CONFIG, Checker, Step};
 use outcome::WriteOutcome;
 use proptest::collection::vec;
 use proptest::prelude::*;
-use requests::{op, path};
 use support::Storage;
 use zk_types::{CreateCall, CreateOp, Op};
+use znode_tree::strategies::{op, path};
 
 fn call(servers: usize) -> BoxedStrategy<Call> {
     prop_oneof![
