@@ -165,7 +165,10 @@ impl<M: StateMachine> Node<M> {
             Input::BatchEnd => {
                 self.batch_end.on_received();
                 self.end_batch();
+                self.run_until_idle();
+                self.announce_snapshot_step();
                 self.last_batch = Some(now);
+                return;
             }
         }
         self.run_until_idle();
@@ -260,8 +263,7 @@ impl<M: StateMachine> Node<M> {
         self.store.compare_old_files(self.now, &mut self.links);
         self.store.flush();
         self.links.flush();
-        let has_stepped = self.take_announced_snapshot_step();
-        if !has_stepped && self.wants_turn() {
+        if !self.take_announced_snapshot_step() && self.wants_turn() {
             // The commits become outputs first, in case a command panics.
             self.drain_links();
             self.take_turn();
@@ -270,7 +272,6 @@ impl<M: StateMachine> Node<M> {
                 self.links.flush();
             }
         }
-        self.announce_snapshot_step(has_stepped);
         if !self.is_stopped && (self.shutdown).is_some_and(|at| at <= self.now || self.is_drained())
         {
             self.run_until_idle();

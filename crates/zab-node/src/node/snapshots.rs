@@ -18,6 +18,8 @@ pub(super) struct Steps {
     pub(super) is_due: bool,
     /// Whether the last batch has announced it.
     is_announced: bool,
+    /// Whether this batch has taken one.
+    is_taken: bool,
     /// The last [`ZabInput::PauseExpected`].
     is_pause_expected: bool,
 }
@@ -31,24 +33,30 @@ impl<M: StateMachine> Node<M> {
             self.pauses.activity = Some(Activity::Snapshot);
             self.store.take_snapshot_step(self.now, &mut self.state);
         }
+        self.snapshot_steps.is_taken = is_ready;
         is_ready
     }
 
-    /// Announces the next step, or the end of the snapshot. `has_stepped` leaves the next batch to
-    /// the commands.
-    pub(super) fn announce_snapshot_step(&mut self, has_stepped: bool) {
-        let mut is_due = !self.is_stopped && self.store.has_snapshot_step(self.now, &self.state);
-        if is_due && (self.is_clock_still() || self.is_sole_voter()) {
-            self.store.pump_snapshot(self.now, &mut self.state);
-            is_due = false;
+    /// Announces the next step, or the end of the snapshot.
+    pub(super) fn announce_snapshot_step(&mut self) {
+        let steps = &self.snapshot_steps;
+        if self.is_stopped || !steps.is_due && !steps.is_pause_expected {
+            return;
         }
-        self.snapshot_steps.is_announced = is_due && !has_stepped;
-        let is_expected = is_due || self.store.is_taking_snapshot();
+        if steps.is_due && (self.is_clock_still() || self.is_sole_voter()) {
+            self.store.pump_snapshot(self.now, &mut self.state);
+            return self.run_until_idle();
+        }
+        let steps = &mut self.snapshot_steps;
+        // After a step, the next batch belongs to the commands.
+        steps.is_announced = steps.is_due && !steps.is_taken;
+        let is_expected = steps.is_due || self.store.is_taking_snapshot();
         mutant!("snapshot-pause-not-announced", return);
-        let last = core::mem::replace(&mut self.snapshot_steps.is_pause_expected, is_expected);
-        if self.snapshot_steps.is_announced || last != is_expected {
+        let last = core::mem::replace(&mut steps.is_pause_expected, is_expected);
+        if steps.is_announced || last != is_expected {
             self.step_zab(ZabInput::PauseExpected { is_expected });
             self.links.flush();
+            self.run_until_idle();
         }
     }
 }
