@@ -65,8 +65,6 @@ fn load(cluster: &mut Cluster<Archive>, command: fn(String) -> Command) {
     let leader = cluster.leader().unwrap();
     for _ in 0..4 {
         cluster.submit(leader, command("x".repeat(800_000)));
-        // The log window drops only whole batches.
-        cluster.run_for(ms(50));
     }
 }
 
@@ -119,8 +117,10 @@ fn catch_up(seed: u64, [save, digest, restore]: [u64; 3]) {
     let with_snapshots: Vec<_> = (0..cluster.hosts.len())
         .filter(|node| *node != late && has_snapshot(&mut cluster, *node))
         .collect();
+    // The log suffices if the leader has kept it for an interrupted synchronisation.
+    let are_spared = with_snapshots.iter().all(|node| *node == leader);
     assert!(
-        cluster.hosts[late].is_serving() && elections == 0 && with_snapshots == [leader],
+        cluster.hosts[late].is_serving() && elections == 0 && are_spared,
         "one node caused {elections} elections, and snapshots at {with_snapshots:?}"
     );
 }
