@@ -214,3 +214,11 @@ async fn a_reader_that_spends_budget_on_each_event_gets_a_whole_burst() {
     let (_client, mut watch) = burst(&ensemble).await;
     assert_eq!(count(&mut watch, consume_budget).await, BURST);
 }
+
+#[tokio::test]
+async fn a_reader_in_a_task_of_its_own_gets_a_whole_burst() {
+    let ensemble = Ensemble::start(1).await.unwrap();
+    let (_client, mut watch) = burst(&ensemble).await;
+    let reader = tokio::spawn(async move { count(&mut watch, async || {}).await });
+    assert_eq!(reader.await.unwrap(), BURST);
+}

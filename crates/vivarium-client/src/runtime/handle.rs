@@ -94,11 +94,12 @@ impl Handle {
 
     /// After this many calls of [`Handle::yield_now`], every task that was ready has had a turn.
     pub(crate) fn yields_per_round(&self) -> u32 {
-        // Tokio wakes the tasks that have used up their budget every 61 turns.
-        if self.is_tokio && has_workers() {
-            64
-        } else {
-            1
+        match self.is_tokio {
+            // Tokio wakes the tasks that have used up their budget every 61 turns.
+            true if has_workers() => 64,
+            // It wakes them in reverse order, so a task may run twice before another runs again.
+            true => 2,
+            false => 1,
         }
     }
 
