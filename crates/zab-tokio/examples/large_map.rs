@@ -1,4 +1,4 @@
-//! A map whose pauses do not grow with its size.
+//! A large map without long pauses.
 //!
 //! A node saves, hashes, restores and drops its state on the thread that sends its heartbeats. Here
 //! each of those takes a bounded time.
@@ -11,8 +11,8 @@ use std::{iter, mem, thread};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use zab_tokio::{Snapshot, StateDigest, StateMachine};
 
-/// glibc's allocator would undo the `Drop` below: it merges small freed blocks during a later
-/// allocation, on the node's thread, in a pause that grows with their number.
+/// An allocator takes freed blocks back on the thread that allocated them, which is the node's.
+/// That takes glibc's several times as long.
 #[cfg(not(test))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
