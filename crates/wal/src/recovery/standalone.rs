@@ -103,3 +103,32 @@ fn change_owner<D: Disk>(
     access.sync_directory(Directory::Data)?;
     access.run_all(&replacement)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{MemoryDisk, Repair, Unread};
+
+    /// Old frames and segments could otherwise pass for new ones.
+    #[test]
+    fn a_discarded_log_keeps_its_incarnation_and_reuses_no_generation() {
+        let mut disk = MemoryDisk::default();
+        let mut config = WalConfig::with_repair(ServerId(1), Repair::Nobody);
+        config.segment_bytes = WalConfig::SEGMENT_BYTES_MIN;
+        let mut start = || Wal::recover(config.clone(), &mut disk, 1, &mut Unread).unwrap();
+        let [.., identity] = [(); 3].map(|()| start().1.identity);
+        let read = |disk: &mut MemoryDisk| {
+            let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN).unwrap();
+            let loaded = open::manifest(&mut access, identity.storage_id).unwrap();
+            loaded.manifest
+        };
+        let before = read(&mut disk);
+        Wal::discard_log(&mut disk, identity).unwrap();
+        let (after, first) = (read(&mut disk), Manifest::first());
+        assert!(before.incarnation > first.incarnation);
+        assert!(before.next_generation > first.next_generation);
+        assert_eq!(after.incarnation, before.incarnation);
+        assert_eq!(after.floor_generation, before.next_generation);
+        assert_eq!(after.next_generation, before.next_generation);
+    }
+}

@@ -564,4 +564,11 @@ mod tests {
         snapshots.on_renamed();
         assert_eq!(snapshots.unfinished_bytes(), 0);
     }
+
+    #[test]
+    fn a_snapshot_that_is_being_completed_is_under_way() {
+        let mut snapshots = Snapshots::new(Vec::new(), None);
+        snapshots.completing = Some(5);
+        assert_eq!(snapshots.under_way_bytes(), 5);
+    }
 }
