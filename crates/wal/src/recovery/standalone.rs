@@ -107,7 +107,7 @@ fn change_owner<D: Disk>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{MemoryDisk, Repair, Unread};
+    use crate::{Chain, Epoch, MemoryDisk, Record, RecordBody, Repair, Ticket, Unread};
 
     /// Old frames and segments could otherwise pass for new ones.
     #[test]
@@ -115,8 +115,19 @@ mod tests {
         let mut disk = MemoryDisk::default();
         let mut config = WalConfig::with_repair(ServerId(1), Repair::Nobody);
         config.segment_bytes = WalConfig::SEGMENT_BYTES_MIN;
-        let mut start = || Wal::recover(config.clone(), &mut disk, 1, &mut Unread).unwrap();
-        let [.., identity] = [(); 3].map(|()| start().1.identity);
+        let (mut wal, _) = Wal::recover(config.clone(), &mut disk, 1, &mut Unread).unwrap();
+        let zxid = Zxid::marker(Epoch(1));
+        let marker = Record::new(Chain::default(), zxid, Zxid::ZERO, RecordBody::Marker);
+        wal.try_append(Ticket(1), marker).unwrap();
+        wal.flush();
+        while let Some(task) = wal.poll_task() {
+            let bytes = task.run(&mut disk).unwrap();
+            if let Some(id) = task.id {
+                wal.try_on_done(id, bytes).unwrap();
+            }
+        }
+        let (_, recovered) = Wal::recover(config, &mut disk, 1, &mut Unread).unwrap();
+        let identity = recovered.identity;
         let read = |disk: &mut MemoryDisk| {
             let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN).unwrap();
             let loaded = open::manifest(&mut access, identity.storage_id).unwrap();
