@@ -376,8 +376,8 @@ fn env_script_warnings(configuration: &Path, defines: &[Define]) -> Vec<Warning>
         let flags: Vec<&str> = missing_flags(&text, defines).into_iter().collect();
         if !flags.is_empty() {
             warnings.push(Warning::actionable(format!(
-                "{} is only read by zkServer.sh, so its flags {} have no effect; set the keys in {}, or put \
-                 the flags in the SERVER_JVMFLAGS environment variable",
+                "{} is only read by zkServer.sh, so its flags {} have no effect; set the keys in {} and remove \
+                 the flags, or put them in the SERVER_JVMFLAGS environment variable",
                 script.display(),
                 flags.join(", "),
                 configuration.display()

@@ -66,8 +66,8 @@ impl fmt::Display for RefusalReason {
                 f.write_str("reconfiguration is disabled; set reconfigEnabled=true on all servers")
             }
             RefusalReason::Standalone => f.write_str(
-                "a standalone server cannot be reconfigured; give it a `server.N` line, and set \
-                 standaloneEnabled=false",
+                "a standalone server cannot be reconfigured; give it a `myid` file and a `server.N` \
+                 line, set standaloneEnabled=false, and restart it",
             ),
             RefusalReason::TooFewVoters(limit) => write!(
                 f,
@@ -128,7 +128,7 @@ impl fmt::Display for RefusalReason {
             ),
             RefusalReason::ReadOnlyDisabled => f.write_str(
                 "this server is not in a quorum; set readonlymode.enabled=true to serve read-only \
-                 clients without one",
+                 clients without one, unless vivarium.linearizableReads is on",
             ),
             RefusalReason::AuthScheme => f.write_str(
                 "the scheme of its credentials is unknown or disabled; `digest` needs \

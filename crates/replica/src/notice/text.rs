@@ -115,7 +115,8 @@ impl fmt::Display for Notice {
             Notice::ConfigFileOverridden { servers: stale } => write!(
                 f,
                 "the config file differs from the ensemble's membership for {}; using the \
-                 membership; to add, remove or move a server, run `vivarium members`",
+                 membership; copy its lines from /zookeeper/config to the file, or change it with \
+                 `vivarium members`, or with `reconfig -add` for a new address",
                 servers(stale)
             ),
             Notice::PortsNeedRestart { ports } => write!(
@@ -197,9 +198,9 @@ impl fmt::Display for Notice {
             Notice::ReplacedFilesKept { prefix } => write!(
                 f,
                 "kept its previous log and snapshots as `{prefix}*`, because it cannot verify that \
-                 the leader's snapshot continues them; this is normal during an upgrade; if the \
-                 volume belongs to this ensemble, delete them to free their space; see \"Files \
-                 that were set aside\" in docs/backup.md"
+                 the leader's snapshot continues them; this is normal during an upgrade; they may \
+                 hold writes that no other server has, so check the ensemble's data before you \
+                 delete them; see \"Files that were set aside\" in docs/backup.md"
             ),
             Notice::SnapshotRefused(reason) => write!(
                 f,

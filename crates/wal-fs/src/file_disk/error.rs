@@ -105,10 +105,10 @@ const ADVICE: [(io::ErrorKind, &str); 7] = [
     ),
     (
         io::ErrorKind::NotFound,
-        "it was deleted while the server was using it: restore it, or rejoin the ensemble with \
-         an empty data directory",
+        "it was deleted while the server was using it: put it back if it was only moved, then \
+         start the server again, which says what it lacks",
     ),
 ];
 
 const ADVICE_OTHERWISE: &str =
-    "check the disk and the system log, then start the server again; acknowledged writes are safe";
+    "check the disk and the system log, then start the server again, which verifies its files";
