@@ -400,8 +400,6 @@ fn recovery_removes_stray_files_and_keeps_spares() {
     harness.disk.replace(&unnamed, vec![7; 10]);
     leftovers.push(unnamed);
     let recovered = harness.restart(Crash::PowerLost);
-    // Temporary files may be large, so recovery does not wait for their removal.
-    assert!(harness.disk.contents(&in_data("snapshot.tmp")).is_some());
     harness.run_all();
     for file in leftovers {
         assert_eq!(harness.disk.contents(&file), None);
@@ -440,6 +438,42 @@ impl Disk for CountingDisk {
             self.written += bytes.len();
         }
         self.disk.run(op)
+    }
+}
+
+/// A copy-on-write volume whose free space is all in one file.
+struct FilledBy {
+    disk: MemDisk,
+    file: File,
+}
+
+impl Disk for FilledBy {
+    type Error = Stopped;
+
+    fn list(&mut self) -> Result<Vec<(File, u64)>, Stopped> {
+        self.disk.list()
+    }
+
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Stopped> {
+        let needs_space = matches!(op, DiskOp::Write { .. } | DiskOp::Allocate { .. });
+        if needs_space && self.disk.contents(&self.file).is_some() {
+            return Err(Stopped);
+        }
+        self.disk.run(op)
+    }
+}
+
+#[test]
+fn a_start_needs_no_space_that_its_temporary_files_hold() {
+    for name in ["snapshot.tmp", "staged.tmp", "kept.tmp"] {
+        let Harness {
+            mut disk, config, ..
+        } = durable_log();
+        let file = in_data(name);
+        disk.replace(&file, vec![7; 10]);
+        let mut disk = FilledBy { disk, file };
+        let opened = Wal::recover(config, &mut disk, 1, &mut Sink::default());
+        assert_eq!(opened.expect(name).1.records.len(), 11);
     }
 }
 

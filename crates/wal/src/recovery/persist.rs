@@ -17,6 +17,24 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use zk_types::{SnapshotId, mutant};
 
+/// Removes the temporary files, to which nothing refers. This precedes every write: an unfinished
+/// snapshot may hold all the free space, and on btrfs even an overwrite needs some.
+pub(super) fn remove_temporary_files<D: Disk>(
+    access: &mut Access<'_, D>,
+) -> Result<(), RecoveryError<D::Error>> {
+    let is_temporary = |file: &&File| names::parse(file) == Some(Name::Unfinished);
+    let files: Vec<File> = access.files.keys().filter(is_temporary).cloned().collect();
+    for file in files {
+        access.run(&DiskOp::Remove { file: file.clone() })?;
+        access.files.remove(&file);
+        // A clean stop leaves the file that was kept for the next snapshot, so that is no repair.
+        if file != names::snapshot_unfinished() {
+            access.findings.push(Finding::StrayRemoved { file });
+        }
+    }
+    Ok(())
+}
+
 /// Syncs the recovered files, because a crashed process may have left its last writes in the page
 /// cache. After a failed sync those pages may be marked clean, so records that are not known to be
 /// durable are rewritten first.
@@ -83,9 +101,6 @@ fn rewrite_unsynced<D: Disk>(
 pub(super) struct Kept {
     pub(super) segments: Segments,
     pub(super) snapshots: Vec<SnapshotId>,
-    /// Leftover temporary files. They are removed after startup, because deleting large files is
-    /// slow.
-    pub(super) unfinished: Vec<File>,
     pub(super) manifest_sequence: u64,
 }
 
@@ -109,7 +124,7 @@ pub(super) fn write_manifest<D: Disk>(
     // zxid, although its records were truncated.
     let dead = |file: &&SegmentFile| file.status(&loaded.manifest) == Status::Dead;
     let already_dead: Vec<SegmentId> = files.iter().filter(dead).map(|file| file.id).collect();
-    let unfinished = remove_strays(access, &mut segments, loaded)?;
+    remove_strays(access, &mut segments, loaded)?;
     retire(access, &mut segments, &already_dead)?;
     access.sync_directories()?;
 
@@ -143,7 +158,6 @@ pub(super) fn write_manifest<D: Disk>(
     Ok(Kept {
         segments,
         snapshots,
-        unfinished,
         manifest_sequence,
     })
 }
@@ -186,14 +200,13 @@ fn recovered_segments(
     }
 }
 
-/// Adopts spares of the configured size, and removes other spares and unlisted snapshots. Returns
-/// the temporary files, to be removed later.
+/// Adopts spares of the configured size, and removes other spares and unlisted snapshots.
 fn remove_strays<D: Disk>(
     access: &mut Access<'_, D>,
     segments: &mut Segments,
     loaded: &LoadedManifest,
-) -> Result<Vec<File>, RecoveryError<D::Error>> {
-    let (mut strays, mut unfinished) = (Vec::new(), Vec::new());
+) -> Result<(), RecoveryError<D::Error>> {
+    let mut strays = Vec::new();
     for (file, bytes) in &access.files {
         match names::parse(file) {
             Some(Name::Spare(generation)) => {
@@ -203,14 +216,13 @@ fn remove_strays<D: Disk>(
                     strays.push(file.clone());
                 }
             }
-            Some(Name::Unfinished) => unfinished.push(file.clone()),
             Some(Name::Snapshot(..)) => {
                 let mut listed = loaded.manifest.snapshots.iter();
                 if !listed.any(|id| names::snapshot(*id) == *file) {
                     strays.push(file.clone());
                 }
             }
-            Some(Name::Segment(_) | Name::Metadata) | None => {}
+            Some(Name::Segment(_) | Name::Unfinished | Name::Metadata) | None => {}
         }
     }
     for file in strays {
@@ -218,13 +230,7 @@ fn remove_strays<D: Disk>(
         access.files.remove(&file);
         access.findings.push(Finding::StrayRemoved { file });
     }
-    // A clean stop leaves the file that was kept for the next snapshot, so that is no repair.
-    let recycled = names::snapshot_unfinished();
-    let findings = unfinished.iter().filter(|it| **it != recycled).cloned();
-    access
-        .findings
-        .extend(findings.map(|file| Finding::StrayRemoved { file }));
-    Ok(unfinished)
+    Ok(())
 }
 
 fn retire<D: Disk>(

@@ -144,7 +144,7 @@ impl Wal {
         self.remove_files(&files);
     }
 
-    pub(super) fn remove_files(&mut self, files: &[File]) {
+    fn remove_files(&mut self, files: &[File]) {
         for directory in [Directory::Log, Directory::Data] {
             let files = files.iter().filter(|file| file.directory == directory);
             let removals = files.cloned().map(|file| DiskOp::Remove { file });

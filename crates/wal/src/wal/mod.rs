@@ -33,9 +33,7 @@ mod work;
 
 use crate::format::names::Cause;
 use crate::format::{RecordId, as_u64};
-use crate::{
-    DiskOp, DiskTask, File, Lane, Misuse, Settled, TaskId, Ticket, VectoredTask, WalConfig,
-};
+use crate::{DiskOp, DiskTask, Lane, Misuse, Settled, TaskId, Ticket, VectoredTask, WalConfig};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -137,8 +135,6 @@ pub(crate) struct Opened {
     pub(crate) segments: Segments,
     pub(crate) newest: Option<(SnapshotId, SnapshotMeta)>,
     pub(crate) snapshots: Vec<SnapshotId>,
-    /// Files that are to be removed.
-    pub(crate) unfinished: Vec<File>,
     pub(crate) room: DiskSpace,
     pub(crate) copies: Copies,
     pub(crate) old_files: Option<Box<OldFiles>>,
@@ -182,7 +178,6 @@ impl Wal {
         if wal.old_files.is_some() {
             wal.hold_writes();
         } else {
-            wal.remove_files(&opened.unfinished);
             wal.begin();
         }
         wal
