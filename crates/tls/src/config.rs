@@ -1,4 +1,7 @@
 //! Builds the rustls server and client configurations from [`TlsOptions`].
+//!
+//! Neither side resumes TLS sessions. A resumed handshake copies the certificates of an earlier one
+//! and calls no verifier, so a certificate would keep authenticating after it has expired.
 
 use crate::certificate::Purpose;
 use crate::error::TlsError;
@@ -10,8 +13,10 @@ use crate::refusal::explain;
 use crate::session::Session;
 use crate::subject::subject_of;
 use crate::trust::{PeerPolicy, PeerVerifier};
+use rustls::client::Resumption;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::NoServerSessionStorage;
 use rustls::{ClientConfig, ServerConfig, SupportedProtocolVersion};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -134,8 +139,11 @@ impl Acceptor {
             None => builder.with_no_client_auth(),
         };
         loaded.options.expiry.set(local_certs.expiry());
+        let mut config = builder.with_cert_resolver(local_certs);
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
         Ok(Acceptor {
-            config: Arc::new(builder.with_cert_resolver(local_certs)),
+            config: Arc::new(config),
             loaded: Arc::new(loaded),
         })
     }
@@ -299,8 +307,7 @@ impl Connector {
     fn from_stores(loaded: LoadedStores) -> Result<Connector, TlsError> {
         let mut provider = provider(&loaded.options)?;
         // The ClientHello has a key share for the first of these, which is P-384 in the library. An
-        // acceptor would ask for another one, and the first connection to each host would take one
-        // more round trip.
+        // acceptor would ask for another one, and each connection would take one more round trip.
         provider.kx_groups = vec![
             ring::kx_group::X25519,
             ring::kx_group::SECP256R1,
@@ -315,10 +322,11 @@ impl Connector {
             .map_err(|_| no_suite())?
             .dangerous()
             .with_custom_certificate_verifier(trust);
-        let config = match loaded.local_certs.clone() {
+        let mut config = match loaded.local_certs.clone() {
             Some(local_certs) => builder.with_client_cert_resolver(local_certs),
             None => builder.with_no_client_auth(),
         };
+        config.resumption = Resumption::disabled();
         Ok(Connector {
             config: Arc::new(config),
             loaded: Arc::new(loaded),

@@ -1,5 +1,5 @@
-//! Which certificates are accepted: of many kinds, from dialling servers, after a revocation, and
-//! after a reload.
+//! Which certificates are accepted: of many kinds, from dialling servers, after a revocation, after
+//! a reload, and after an earlier connection.
 
 mod support;
 
@@ -7,13 +7,21 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, CustomExtension, DnType,
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, RevokedCertParams, date_time_ymd,
 };
-use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::server::ServerSessionMemoryCache;
+use rustls::time_provider::TimeProvider;
+use rustls::version::{TLS12, TLS13};
+use rustls::{
+    ClientConfig, ClientConnection, HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
+};
 use std::error::Error;
 use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
-use support::handshake;
+use std::sync::Arc;
+use std::time::Duration;
+use support::{Socket, Wire, advance, handshake};
 use tempfile::TempDir;
 use tls::{Acceptor, Connector, HostLookup, Password, Store, Stores, TlsError, TlsOptions};
 
@@ -429,5 +437,101 @@ fn paths_get_the_verdicts_of_rfc_5280() {
     verdict(with(leaf("client", 8), 32, &policy(1)), &strict).unwrap();
     for params in [leaf("client", 8), with(leaf("client", 8), 32, &policy(2))] {
         assert_refused(verdict(params, &strict), "requires a certificate policy");
+    }
+}
+
+/// A clock at which every certificate of these tests has expired.
+#[derive(Debug)]
+struct FarFuture;
+
+impl TimeProvider for FarFuture {
+    fn current_time(&self) -> Option<UnixTime> {
+        Some(UnixTime::since_unix_epoch(Duration::from_secs(1 << 37)))
+    }
+}
+
+/// Connects a client that resumes sessions, and lets it read any session tickets.
+fn connect_resuming(client: &ClientConfig, server: &ServerConfig) -> Result<(), Box<dyn Error>> {
+    let mut client = ClientConnection::new(Arc::new(client.clone()), "localhost".try_into()?)?;
+    let mut server = ServerConnection::new(Arc::new(server.clone()))?;
+    while client.wants_write() {
+        let mut wire = Wire::default();
+        client.write_tls(&mut wire.bytes)?;
+        answer(&mut server, &mut wire)?;
+        while !wire.bytes.is_empty() {
+            client.read_tls(&mut wire.bytes)?;
+            client.process_new_packets()?;
+        }
+    }
+    assert!(!server.is_handshaking());
+    Ok(())
+}
+
+/// Replaces the client's bytes on the wire with the server's answer.
+fn answer(server: &mut ServerConnection, wire: &mut Wire) -> Result<(), Box<dyn Error>> {
+    while !wire.bytes.is_empty() {
+        server.read_tls(&mut wire.bytes)?;
+        server.process_new_packets()?;
+    }
+    while server.wants_write() {
+        server.write_tls(&mut wire.bytes)?;
+    }
+    Ok(())
+}
+
+#[test]
+fn an_earlier_connection_does_not_admit_a_certificate_that_has_expired_since() {
+    let pki = Pki::new();
+    let own = pki.issue(leaf("localhost", 2));
+    let options = pki.options("own.pem", &own);
+    let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
+    let mut roots = RootCertStore::empty();
+    roots.add(certificate(&pki.root.chain)).unwrap();
+    for acceptor in [Acceptor::new(&options), Acceptor::for_peers(&options)] {
+        let today = acceptor.unwrap().config();
+        // The copy shares whatever the acceptor remembers.
+        let mut later = ServerConfig::clone(&today);
+        later.time_provider = Arc::new(FarFuture);
+        for version in [&TLS12, &TLS13] {
+            let key = PrivateKeyDer::from_pem_slice(own.store().as_bytes()).unwrap();
+            let client = ClientConfig::builder_with_provider(today.crypto_provider().clone())
+                .with_protocol_versions(&[version])
+                .unwrap()
+                .with_root_certificates(roots.clone())
+                .with_client_auth_cert(vec![certificate(&own.chain)], key)
+                .unwrap();
+            connect_resuming(&client, &today).unwrap();
+            assert_refused(connect_resuming(&client, &later), "xpired");
+        }
+    }
+}
+
+#[test]
+fn a_connector_verifies_a_server_again_although_it_offers_resumption() {
+    let pki = Pki::new();
+    let mut options = pki.options("own.pem", &pki.issue(leaf("localhost", 2)));
+    let mut config = ServerConfig::clone(&Acceptor::new(&options).unwrap().config());
+    config.session_storage = ServerSessionMemoryCache::new(8);
+    config.send_tls13_tickets = 2;
+    for protocol in ["TLSv1.2", "TLSv1.3"] {
+        options.protocols = vec![protocol.to_owned()];
+        let connectors = [Connector::new(&options), Connector::for_peers(&options)];
+        let connectors = connectors.map(Result::unwrap);
+        for connector in connectors.iter().flat_map(|it| [it, it]) {
+            let mut client = connector.session("localhost").unwrap();
+            let mut server = ServerConnection::new(Arc::new(config.clone())).unwrap();
+            let (mut up, mut down) = (Wire::default(), Wire::default());
+            while server.is_handshaking() {
+                advance(&mut client, &mut down, &mut up).unwrap();
+                answer(&mut server, &mut up).unwrap();
+                down.bytes.append(&mut up.bytes);
+            }
+            // Any session tickets arrive now.
+            let (from, to) = (&mut down, &mut up);
+            let read = client.read(&mut Socket { from, to }, &mut [0]);
+            assert_eq!(read.unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+            let kind = server.handshake_kind();
+            assert_eq!(kind, Some(HandshakeKind::Full), "{protocol}");
+        }
     }
 }
