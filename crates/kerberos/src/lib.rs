@@ -4,6 +4,7 @@ mod context;
 mod exchange;
 mod library;
 mod login;
+mod tickets;
 
 pub use exchange::{Exchange, Keytab, Step};
 pub use login::{Login, ServiceExchange, ServiceStep};

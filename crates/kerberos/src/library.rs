@@ -1,16 +1,17 @@
 //! Safe wrappers around the system's GSSAPI library, which is loaded at run time.
 //!
-//! Source: RFC 2744; `gssapi.h` and `gssapi_ext.h` of MIT Kerberos.
+//! Source: RFC 2744; `gssapi.h`, `gssapi_ext.h` and `krb5.h` of MIT Kerberos.
 #![allow(unsafe_code, reason = "calls a dynamically loaded C library")]
 
 use crate::KerberosError;
 use libloading::Library;
-use std::ffi::{CStr, c_char, c_int, c_void};
+use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::fmt;
 use std::ptr::{null, null_mut};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-/// An opaque handle to a name, a credential or a context.
+/// An opaque handle to a name, a credential, a context or a ticket cache.
 pub(crate) type Handle = *mut c_void;
 
 #[repr(C)]
@@ -45,9 +46,9 @@ pub(crate) struct KeyValueSet {
 
 /// Declares a struct of function pointers, and a constructor that looks the functions up.
 macro_rules! gssapi {
-    ($($name:ident: fn($($argument:ty),*),)*) => {
+    ($($name:ident: fn($($argument:ty),*) $(-> $result:ty)?,)*) => {
         pub(crate) struct GssApi {
-            $(pub(crate) $name: unsafe extern "C" fn($($argument),*) -> u32,)*
+            $(pub(crate) $name: unsafe extern "C" fn($($argument),*) $(-> $result)?,)*
             /// Keeps the function pointers valid.
             _library: Library,
         }
@@ -65,26 +66,31 @@ macro_rules! gssapi {
 }
 
 gssapi! {
-    gss_import_name: fn(*mut u32, *const Buffer, *const Oid, *mut Handle),
-    gss_display_name: fn(*mut u32, Handle, *mut Buffer, *mut *const Oid),
-    gss_release_name: fn(*mut u32, *mut Handle),
+    gss_import_name: fn(*mut u32, *const Buffer, *const Oid, *mut Handle) -> u32,
+    gss_display_name: fn(*mut u32, Handle, *mut Buffer, *mut *const Oid) -> u32,
+    gss_release_name: fn(*mut u32, *mut Handle) -> u32,
     gss_acquire_cred_from: fn(
         *mut u32, Handle, u32, *const OidSet, c_int, *const KeyValueSet, *mut Handle, *mut Handle, *mut u32
-    ),
-    gss_release_cred: fn(*mut u32, *mut Handle),
+    ) -> u32,
+    gss_release_cred: fn(*mut u32, *mut Handle) -> u32,
     gss_init_sec_context: fn(
         *mut u32, Handle, *mut Handle, Handle, *const Oid, u32, u32, *const c_void, *const Buffer, *mut *const Oid,
         *mut Buffer, *mut u32, *mut u32
-    ),
+    ) -> u32,
     gss_accept_sec_context: fn(
         *mut u32, *mut Handle, Handle, *const Buffer, *const c_void, *mut Handle, *mut *const Oid,
         *mut Buffer, *mut u32, *mut u32, *mut Handle
-    ),
-    gss_delete_sec_context: fn(*mut u32, *mut Handle, *mut Buffer),
-    gss_wrap: fn(*mut u32, Handle, c_int, u32, *const Buffer, *mut c_int, *mut Buffer),
-    gss_unwrap: fn(*mut u32, Handle, *const Buffer, *mut Buffer, *mut c_int, *mut u32),
-    gss_display_status: fn(*mut u32, u32, c_int, *const Oid, *mut u32, *mut Buffer),
-    gss_release_buffer: fn(*mut u32, *mut Buffer),
+    ) -> u32,
+    gss_delete_sec_context: fn(*mut u32, *mut Handle, *mut Buffer) -> u32,
+    gss_wrap: fn(*mut u32, Handle, c_int, u32, *const Buffer, *mut c_int, *mut Buffer) -> u32,
+    gss_unwrap: fn(*mut u32, Handle, *const Buffer, *mut Buffer, *mut c_int, *mut u32) -> u32,
+    gss_display_status: fn(*mut u32, u32, c_int, *const Oid, *mut u32, *mut Buffer) -> u32,
+    gss_release_buffer: fn(*mut u32, *mut Buffer) -> u32,
+    // These are in `libkrb5`, which the library links to. GSSAPI cannot destroy a ticket cache.
+    krb5_init_context: fn(*mut Handle) -> i32,
+    krb5_free_context: fn(Handle),
+    krb5_cc_resolve: fn(Handle, *const c_char, *mut Handle) -> i32,
+    krb5_cc_destroy: fn(Handle, Handle) -> i32,
 }
 
 impl GssApi {
@@ -179,6 +185,8 @@ impl Oid {
 pub(crate) struct Credentials {
     gssapi: Arc<GssApi>,
     handle: Handle,
+    /// The cache that holds the tickets, if nothing else uses it.
+    own_cache: Option<MemoryCache>,
 }
 
 // SAFETY: a credential belongs to no thread, and the library locks it.
@@ -243,7 +251,26 @@ impl Credentials {
         Ok(Credentials {
             gssapi: Arc::clone(gssapi),
             handle,
+            own_cache: None,
         })
+    }
+
+    /// Logs in at the KDC with a key from `keytab`, into a ticket cache of its own.
+    pub(crate) fn log_in(
+        gssapi: &Arc<GssApi>,
+        principal: &str,
+        keytab: &CStr,
+    ) -> Result<Credentials, KerberosError> {
+        let cache = MemoryCache::new(gssapi);
+        let mut credentials = Credentials::acquire(
+            gssapi,
+            Usage::Initiate,
+            Some(principal),
+            &[(c"client_keytab", keytab), (c"ccache", &cache.name)],
+            &format!("cannot get a ticket as {principal}"),
+        )?;
+        credentials.own_cache = Some(cache);
+        Ok(credentials)
     }
 
     pub(crate) fn gssapi(&self) -> &Arc<GssApi> {
@@ -261,6 +288,42 @@ impl Drop for Credentials {
         // SAFETY: the handle is from the library, and is not used again.
         unsafe {
             (self.gssapi.gss_release_cred)(&mut minor, &mut self.handle);
+        }
+        drop(self.own_cache.take());
+    }
+}
+
+/// A ticket cache in memory. The library would keep it until the process ends, so dropping this
+/// destroys it.
+#[derive(Debug)]
+struct MemoryCache {
+    gssapi: Arc<GssApi>,
+    name: CString,
+}
+
+impl MemoryCache {
+    fn new(gssapi: &Arc<GssApi>) -> MemoryCache {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let name = format!("MEMORY:login-{}", NEXT.fetch_add(1, Ordering::Relaxed));
+        MemoryCache {
+            gssapi: Arc::clone(gssapi),
+            name: CString::new(name).expect("it has no NUL"),
+        }
+    }
+}
+
+impl Drop for MemoryCache {
+    fn drop(&mut self) {
+        let (gssapi, mut context, mut cache) = (&self.gssapi, null_mut(), null_mut());
+        // SAFETY: all pointers are to live values of the declared types. Each handle is used only
+        // if the library has returned it, and not after its release.
+        unsafe {
+            if (gssapi.krb5_init_context)(&mut context) == 0 {
+                if (gssapi.krb5_cc_resolve)(context, self.name.as_ptr(), &mut cache) == 0 {
+                    (gssapi.krb5_cc_destroy)(context, cache);
+                }
+                (gssapi.krb5_free_context)(context);
+            }
         }
     }
 }

@@ -5,42 +5,38 @@
 use crate::context::Context;
 use crate::exchange::{NO_SECURITY_LAYER, file_name};
 use crate::library::{Credentials, GssApi, Usage};
+use crate::tickets::Tickets;
 use crate::{KerberosError, Keytab};
-use std::ffi::{CStr, CString};
+use std::ffi::CString;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A principal that authenticates to services.
 #[derive(Debug)]
-pub struct Login {
-    gssapi: Arc<GssApi>,
-    principal: Option<String>,
-    /// Where the library finds tickets, and the key for new ones.
-    store: Vec<(&'static CStr, CString)>,
-    /// Held while the library looks for credentials: it empties a ticket cache before it writes a
-    /// new ticket.
-    acquire_lock: Mutex<()>,
+pub struct Login(Source);
+
+#[derive(Debug)]
+enum Source {
+    Keytab(Arc<Tickets>),
+    Cache(SharedCache),
 }
 
 impl Login {
-    /// Loads the GSSAPI library and the key of `principal`. Tickets are fetched on demand and
-    /// cached in memory.
+    /// Loads the GSSAPI library and the key of `principal`. Tickets are fetched on demand and kept
+    /// in memory. One that its service does not accept is replaced in the background, so try again
+    /// after a failed exchange.
     ///
     /// # Errors
     /// When the library or the key is missing.
     pub fn from_keytab(path: impl AsRef<Path>, principal: &str) -> Result<Login, KerberosError> {
-        let path = path.as_ref();
-        let cache = CString::new(format!("MEMORY:{principal}"));
-        let cache =
-            cache.map_err(|_| KerberosError(format!("{principal} is not a valid principal")))?;
-        let store = vec![(c"client_keytab", file_name(path)?), (c"ccache", cache)];
-        let login = Login::new(Some(principal), store)?;
-        Keytab::open_with(&login.gssapi, path, Some(principal))?;
-        Ok(login)
+        let (path, gssapi) = (path.as_ref(), Arc::new(GssApi::load()?));
+        Keytab::open_with(&gssapi, path, Some(principal))?;
+        let tickets = Tickets::new(gssapi, principal, file_name(path)?);
+        Ok(Login(Source::Keytab(Arc::new(tickets))))
     }
 
     /// Uses a ticket cache that another program, such as `kinit`, maintains: `path`, or the
-    /// system's default.
+    /// system's default. Only that program replaces a ticket that is refused.
     ///
     /// # Errors
     /// When the GSSAPI library is missing.
@@ -48,20 +44,12 @@ impl Login {
         path: Option<&Path>,
         principal: Option<&str>,
     ) -> Result<Login, KerberosError> {
-        let cache = path.map(|path| Ok((c"ccache", file_name(path)?)));
-        Login::new(principal, cache.into_iter().collect::<Result<_, _>>()?)
-    }
-
-    fn new(
-        principal: Option<&str>,
-        store: Vec<(&'static CStr, CString)>,
-    ) -> Result<Login, KerberosError> {
-        Ok(Login {
+        Ok(Login(Source::Cache(SharedCache {
+            name: path.map(file_name).transpose()?,
             gssapi: Arc::new(GssApi::load()?),
             principal: principal.map(str::to_owned),
-            store,
             acquire_lock: Mutex::new(()),
-        })
+        })))
     }
 
     /// A new exchange with a service, such as `zkquorum/zk1.example.org@EXAMPLE.ORG`. May wait for
@@ -70,30 +58,49 @@ impl Login {
     /// # Errors
     /// When no ticket can be obtained.
     pub fn exchange(&self, service: &str) -> Result<ServiceExchange, KerberosError> {
-        let store = self.store.iter().map(|(key, value)| (*key, &**value));
-        let store: Vec<(&CStr, &CStr)> = store.collect();
-        let acquire_lock = self
-            .acquire_lock
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let (credentials, tickets) = match &self.0 {
+            Source::Keytab(tickets) => (tickets.present(service)?, Some(Arc::clone(tickets))),
+            Source::Cache(cache) => (Arc::new(cache.acquire()?), None),
+        };
+        Ok(ServiceExchange {
+            context: Context::new(credentials),
+            service: service.to_owned(),
+            stage: Stage::Ticket,
+            tickets,
+        })
+    }
+}
+
+/// A ticket cache that another program maintains.
+#[derive(Debug)]
+struct SharedCache {
+    gssapi: Arc<GssApi>,
+    name: Option<CString>,
+    principal: Option<String>,
+    /// Held while the library looks for credentials: it empties a ticket cache before it writes a
+    /// new ticket.
+    acquire_lock: Mutex<()>,
+}
+
+impl SharedCache {
+    fn acquire(&self) -> Result<Credentials, KerberosError> {
+        let store = self.name.as_deref().map(|name| (c"ccache", name));
         let principal = self.principal.as_deref();
         let error_context = format!(
             "cannot get a ticket as {}",
             principal.unwrap_or("the default principal")
         );
-        let credentials = Credentials::acquire(
+        let _held = self
+            .acquire_lock
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        Credentials::acquire(
             &self.gssapi,
             Usage::Initiate,
             principal,
-            &store,
+            store.as_slice(),
             &error_context,
-        )?;
-        drop(acquire_lock);
-        Ok(ServiceExchange {
-            context: Context::new(Arc::new(credentials)),
-            service: service.to_owned(),
-            stage: Stage::Ticket,
-        })
+        )
     }
 }
 
@@ -103,6 +110,8 @@ pub struct ServiceExchange {
     context: Context,
     service: String,
     stage: Stage,
+    /// Where to report that the service has accepted the ticket.
+    tickets: Option<Arc<Tickets>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,6 +150,9 @@ impl ServiceExchange {
             Stage::AwaitingLayerOffer => match self.context.unwrap(token)?[..] {
                 [layers, _, _, _] if layers & NO_SECURITY_LAYER != 0 => {
                     let choice = self.context.wrap(&[NO_SECURITY_LAYER, 0, 0, 0])?;
+                    if let Some(tickets) = &self.tickets {
+                        tickets.on_accepted(&self.service);
+                    }
                     Ok(ServiceStep::Last(choice))
                 }
                 _ => Err(KerberosError(format!(

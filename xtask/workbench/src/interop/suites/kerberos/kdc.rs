@@ -71,6 +71,12 @@ impl Kdc {
             .map(drop)
     }
 
+    /// Sends the KDC a signal, by name without `SIG`.
+    pub(super) fn signal(&self, name: &str) -> Result<()> {
+        let pid = self.process.as_ref().context("the KDC does not run")?.id();
+        output(program("kill").args([format!("-{name}"), pid.to_string()])).map(drop)
+    }
+
     pub(super) fn config(&self) -> PathBuf {
         self.folder.join("krb5.conf")
     }

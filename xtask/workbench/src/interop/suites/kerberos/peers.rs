@@ -7,7 +7,7 @@ use super::java;
 use super::kdc::{Kdc, keytab_options};
 use crate::ensemble::{self, Ensemble};
 use crate::process::{root, target};
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use std::fs;
 use std::path::Path;
 use std::thread;
@@ -71,7 +71,55 @@ pub(super) fn run(report: &mut Report, kdc: &Kdc, jars: &Path) -> Result<()> {
     if report.is_success() {
         ensemble.discard();
     }
+    rotate_keys(report, kdc, &key)
+}
+
+/// `stale` becomes a keytab with which a server refuses every ticket.
+fn rotate_keys(report: &mut Report, kdc: &Kdc, stale: &Path) -> Result<()> {
+    let current = kdc.keytab("current", MEMBER)?;
+    let used = current.with_file_name("used.keytab");
+    let install = |keytab: &Path| {
+        let copy = used.with_extension("new");
+        fs::copy(keytab, &copy).and_then(|_| fs::rename(&copy, &used))
+    };
+    install(&current)?;
+    let sections = ["QuorumServer", "QuorumLearner"].map(|it| (it, keytab_options(&used, MEMBER)));
+    let login = kdc.jaas_file("rotated", &sections)?;
+    let mut ensemble = prepare("kerberos-rotation", 3, kdc, &login)?;
+    ensemble.start_all()?;
+
+    // A frozen KDC is worse than a dead one: each request waits for a timeout.
+    kdc.signal("STOP")?;
+    install(stale)?;
+    let leader = kill_leader(&mut ensemble)?;
+    // A server gives this reason only after its connections have failed for a while.
+    let refused = wait_for_log(&ensemble, "end before the handshake");
+    install(&current)?;
+    let elected = refused.and_then(|()| ensemble.wait_until_all_serve(TIMEOUT));
+    record(report, "refused tickets are kept without a KDC", elected);
+    kdc.signal("CONT")?;
+    ensemble.spawn(leader)?;
+    ensemble.wait_until_all_serve(TIMEOUT)?;
+
+    install(&kdc.keytab("next", MEMBER)?)?;
+    kill_leader(&mut ensemble)?;
+    let elected = ensemble.wait_until_all_serve(TIMEOUT);
+    record(report, "a leader is elected after a new keytab", elected);
+    if report.is_success() {
+        ensemble.discard();
+    }
     Ok(())
+}
+
+/// Returns the leader's index once no survivor still follows it.
+fn kill_leader(ensemble: &mut Ensemble) -> Result<usize> {
+    let leader = ensemble.leader().context("there is no leader")?;
+    ensemble.kill(leader)?;
+    wait_until("the followers do not notice", || {
+        let is_any_serving = (0..ensemble.size()).any(|index| ensemble.status(index).is_some());
+        Ok(!is_any_serving || ensemble.leader().is_some())
+    })?;
+    Ok(leader)
 }
 
 fn record(report: &mut Report, message: &str, outcome: Result<()>) {
@@ -116,19 +164,27 @@ fn switch_jaas_file(ensemble: &Ensemble, before: &Path, after: &Path) -> Result<
     Ok(fs::write(file, text)?)
 }
 
-/// Waits until one of the first two servers logs that it rejected the third.
+/// Waits until a server logs that it rejected the third.
 fn wait_for_refusal(ensemble: &Ensemble) -> Result<()> {
     let message = format!("it is {NON_MEMBER}, and no `server.N` line has the host");
+    wait_for_log(ensemble, &message)?;
+    ensure!(ensemble.status(2).is_none(), "the server serves clients");
+    Ok(())
+}
+
+fn wait_for_log(ensemble: &Ensemble, message: &str) -> Result<()> {
+    wait_until(&format!("no log says \"{message}\""), || {
+        let log = |index| fs::read_to_string(ensemble.home(index).join("server.log"));
+        let logs: Result<String, _> = (0..ensemble.size()).map(log).collect();
+        Ok(logs?.contains(message))
+    })
+}
+
+fn wait_until(failure: &str, mut is_done: impl FnMut() -> Result<bool>) -> Result<()> {
     let end = Instant::now() + TIMEOUT;
-    loop {
-        for index in 0..2 {
-            let log = fs::read_to_string(ensemble.home(index).join("server.log"))?;
-            if log.contains(&message) {
-                ensure!(ensemble.status(2).is_none(), "the server serves clients");
-                return Ok(());
-            }
-        }
-        ensure!(Instant::now() < end, "no log says so");
+    while !is_done()? {
+        ensure!(Instant::now() < end, "{failure}");
         thread::sleep(Duration::from_millis(20));
     }
+    Ok(())
 }
