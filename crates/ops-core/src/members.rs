@@ -94,6 +94,8 @@ pub struct Members {
     members: Membership,
     /// Derived once, from the first read.
     goals: Vec<Goal>,
+    /// The members at the first read.
+    first_members: Membership,
     /// A version that the leader has rejected as stale.
     stale_version: Option<u64>,
     last_log: String,
@@ -135,6 +137,7 @@ impl Members {
             has_session: false,
             members: Membership::default(),
             goals: Vec::new(),
+            first_members: Membership::default(),
             stale_version: None,
             last_log: String::new(),
         })
@@ -273,8 +276,9 @@ impl Members {
     fn advance(&mut self, now: Instant) -> Result<(), String> {
         if self.members.is_empty() {
             return Err(
-                "this is a standalone server; to let others join it, set standaloneEnabled=false \
-                        and reconfigEnabled=true in its zoo.cfg"
+                "this is a standalone server, or its migration is not finished; to let others join a \
+                 standalone server, give it a `myid` file and its own server.N line, set \
+                 standaloneEnabled=false and reconfigEnabled=true, and restart it"
                     .to_owned(),
             );
         }
@@ -284,11 +288,12 @@ impl Members {
         }
         if self.goals.is_empty() {
             self.goals = self.request.goals(&self.members)?;
+            self.first_members = self.members.clone();
         }
         match plan::next(&self.goals, &self.members)? {
             Step::Done => {
                 for goal in mem::take(&mut self.goals) {
-                    self.log(goal.to_string());
+                    self.log(goal.outcome(&self.first_members));
                 }
                 self.finish(Ok(String::new()));
             }

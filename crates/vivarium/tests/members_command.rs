@@ -1,7 +1,7 @@
 //! `vivarium members`, with processes.
 
 use crate::support::members::{Machine, ensemble, line, lines};
-use crate::support::{expect_exit, free_ports};
+use crate::support::{Process, TestDir, expect_exit, free_ports, run, shell_ok};
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::thread;
@@ -108,4 +108,23 @@ fn a_refusal_names_its_one_reason() {
     assert_eq!(code, Some(1), "{stderr}");
     let taken = format!("server 1 already uses port {election} on 127.0.0.1");
     assert!(stderr.contains(&taken), "{stderr}");
+}
+
+#[test]
+fn a_standalone_server_becomes_a_member_by_the_advised_steps() {
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(""));
+    let advice = expect_exit(1, &["members", "list", "-s", &server.address()]);
+    assert!(advice.contains("`myid` file and its own server.N line"));
+    server.stop();
+
+    home.write_myid(1);
+    let [quorum, election] = free_ports();
+    let server = Process::serve(&home.standalone(&format!(
+        "server.1=127.0.0.1:{quorum}:{election}\nstandaloneEnabled=false\nreconfigEnabled=true"
+    )));
+    shell_ok(&server.address(), &["--wait", "ls", "/"]);
+    let (code, table, stderr) = run(&["members", "list", "-s", &server.address()]);
+    assert_eq!(code, Some(0), "{stderr}");
+    assert!(table.contains("leader"), "{table}");
 }

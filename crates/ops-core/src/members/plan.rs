@@ -3,8 +3,8 @@
 
 use alloc::borrow::ToOwned;
 use alloc::format;
-use alloc::string::String;
-use core::fmt;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use zk_types::{Member, Membership, PeerRole, ServerId};
 
 /// A state that the operator wants.
@@ -32,12 +32,26 @@ pub(super) enum Step {
     Promote(ServerId, Member),
 }
 
-impl fmt::Display for Goal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Goal {
+    /// The message once the goal is met, for a command that began with the members `before`.
+    pub(super) fn outcome(&self, before: &Membership) -> String {
         match self {
-            Goal::Present(id, member) => write!(f, "server {id} is a member ({})", member.role),
-            Goal::Votes(id) => write!(f, "server {id} is a voter"),
-            Goal::Absent(id) => write!(f, "server {id} is not a member; you can stop it now"),
+            Goal::Present(id, member) => format!("server {id} is a member ({})", member.role),
+            Goal::Votes(id) => format!("server {id} is a voter"),
+            Goal::Absent(id) if before.get(*id).is_some() => {
+                format!("server {id} is not a member; you can stop it now")
+            }
+            // A repeated command looks the same as one with a wrong id or a wrong `-s`, after which
+            // the operator would stop a voter.
+            Goal::Absent(id) => {
+                let place = |(id, member): (_, &Member)| format!("{id} at {}", member.addresses[0]);
+                let members: Vec<String> = before.iter().map(place).collect();
+                format!(
+                    "server {id} is not a member, so nothing was removed; before you stop it, check \
+                     its id, and that you meant the ensemble of {}",
+                    members.join(", ")
+                )
+            }
         }
     }
 }
@@ -101,10 +115,11 @@ fn step_towards(goal: &Goal, members: &Membership) -> Result<Step, String> {
         Some(current) if current.role == role => Step::Done,
         Some(_) if role == PeerRole::Observer => join(role),
         Some(current) if current.client.is_none() && current.secure_client.is_none() => {
+            let addresses: Vec<_> = current.addresses.iter().map(ToString::to_string).collect();
             return Err(format!(
                 "cannot check that server {id} has caught up, because its line has no client port: \
                  add the port with `vivarium members add '{id}={};PORT'`, then promote the server",
-                current.addresses[0]
+                addresses.join("|")
             ));
         }
         Some(_) => Step::Promote(id, line(role)),

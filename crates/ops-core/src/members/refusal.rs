@@ -28,7 +28,14 @@ pub(super) fn explain(
 const TOO_MANY: &str = "the ensemble rejected the new members: there are too many servers, or too \
                         many voters with ids above 255";
 
-const EXPLANATIONS: [(ErrorCode, Result<&str, &str>); 5] = [
+const EXPLANATIONS: [(ErrorCode, Result<&str, &str>); 6] = [
+    (
+        ErrorCode::Unimplemented,
+        Err(
+            "the leader does not accept reconfigurations: finish the migration from Apache or the \
+             upgrade first",
+        ),
+    ),
     (
         ErrorCode::ReconfigDisabled,
         Err(
@@ -40,7 +47,8 @@ const EXPLANATIONS: [(ErrorCode, Result<&str, &str>); 5] = [
         ErrorCode::NoAuth,
         Err(
             "permission to write /zookeeper/config was denied: authenticate with --auth \
-             digest:super:PASSWORD",
+             digest:super:PASSWORD, which must match the servers' \
+             DigestAuthenticationProvider.superDigest",
         ),
     ),
     (

@@ -24,13 +24,16 @@ impl Status {
 }
 
 /// Serving clients is not enough: a partitioned server may be read-only, and a misconfigured one
-/// standalone.
+/// standalone. A voter at that address is another server, such as the one that is being replaced.
+/// Its answer would give the vote to a server that may not even run.
 pub(super) fn check_caught_up(answer: &str) -> Result<(), String> {
     let Status { mode, .. } = Status::parse(answer).ok_or("it is not serving yet")?;
-    if ["observer", "follower", "leader"].contains(&&*mode) {
-        Ok(())
-    } else {
-        Err(format!("its mode is {mode}, so it follows no leader"))
+    match &*mode {
+        "observer" => Ok(()),
+        "follower" | "leader" => Err(format!(
+            "a {mode} answers at its client address; check that no other server uses that address"
+        )),
+        _ => Err(format!("its mode is {mode}, so it follows no leader")),
     }
 }
 

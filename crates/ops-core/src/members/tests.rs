@@ -93,3 +93,56 @@ fn after_a_lost_answer_the_members_are_tried_but_no_other_ensemble_is_changed() 
     };
     assert!(message.contains("another ensemble"), "{message}");
 }
+
+/// Everything that the command prints after this answer.
+fn printed(members: &mut Members, text: &str) -> String {
+    members.handle(Instant::ZERO, Input::Answered(text.to_owned()));
+    let lines = core::iter::from_fn(|| members.poll_output()).filter_map(|output| match output {
+        Output::Log(line) | Output::Finished(Err(line)) => Some(line),
+        _ => None,
+    });
+    lines.collect()
+}
+
+#[test]
+fn only_a_server_that_was_seen_to_leave_may_be_stopped() {
+    let mut members = started(&Command::Remove(3));
+    answer(&mut members, &format!("{TWO}server.3=c:1:2;3"));
+    assert!(printed(&mut members, TWO).contains("you can stop it now"));
+
+    let said = printed(&mut started(&Command::Remove(3)), TWO);
+    assert!(!said.contains("you can stop it"), "{said}");
+    assert!(said.ends_with("of 1 at a:1:2, 2 at b:1:2"), "{said}");
+}
+
+#[test]
+fn the_old_server_does_not_vouch_for_its_replacement_at_the_same_client_address() {
+    let new = "3=b:4:5;3".to_owned();
+    let mut members = started(&Command::Replace { old: 2, new });
+    let probe = answer(&mut members, &format!("{TWO}server.3=b:4:5:observer;3"));
+    assert_eq!(probe, Some(Output::AskStatus("b:3".to_owned())));
+    let said = printed(&mut members, "Zxid: 0x1\nMode: follower\n");
+    assert!(said.contains("no other server uses"), "{said}");
+    assert!(members.next_deadline().is_some(), "it waits");
+}
+
+#[test]
+fn a_leader_that_cannot_reconfigure_is_not_asked_again() {
+    let mut members = started(&Command::Remove(2));
+    answer(&mut members, TWO);
+    let output = feed(&mut members, 0, Input::Rejected(ErrorCode::Unimplemented));
+    assert!(matches!(output, Some(Output::Finished(Err(why))) if why.contains("migration")));
+}
+
+#[test]
+fn the_advised_command_adds_a_client_port_to_a_server_with_several_addresses() {
+    let config = format!("{TWO}server.3=c:1:2|d:1:2:observer");
+    let advice = printed(&mut started(&Command::Promote(3)), &config);
+    let server = advice.split('\'').nth(1).unwrap().replace("PORT", "3");
+    let observer = false;
+    let output = answer(&mut started(&Command::Add { server, observer }), &config);
+    assert!(
+        matches!(output, Some(Output::Reconfig { .. })),
+        "{output:?}"
+    );
+}
