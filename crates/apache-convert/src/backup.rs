@@ -95,8 +95,9 @@ impl Spool for SpoolFile {
 }
 
 const PART_BYTES: u64 = 256 << 10;
-const APACHE_TOO_LARGE: &str = "this server lacks the memory to read such a large Apache snapshot; convert it with \
-    `vivarium import` and `vivarium backup --from`, and restore the result";
+const APACHE_TOO_LARGE: &str = "this server lacks the memory to read such a large Apache snapshot; put it in an empty \
+    directory DIR as snapshot.ZXID, with the last zxid that `vivarium inspect` shows and without its 0x; convert it \
+    with `vivarium import DIR --to NEWDIR` and `vivarium backup --from NEWDIR FILE`, and restore the result";
 
 /// Whether a file with these first bytes may be a backup.
 pub fn may_be_backup(beginning: &[u8]) -> bool {

@@ -74,7 +74,7 @@ pub enum MoveError {
     #[error("{0} does not contain a server id; correct it, or pass --myid")]
     MyId(PathBuf),
     /// The Vivarium directories cannot be used.
-    #[error(transparent)]
+    #[error("{}", explain(.0))]
     Directory(#[from] DirectoryError),
     /// The new data directory cannot be bootstrapped from the imported state.
     #[error(transparent)]
@@ -90,6 +90,17 @@ pub enum MoveError {
     /// The Vivarium server's log is not in this directory.
     #[error("{0} has no transaction log; pass the server's dataLogDir with --log-dir")]
     LogElsewhere(PathBuf),
+}
+
+/// A starting server is told to create a missing directory, which would not help an export.
+fn explain(error: &DirectoryError) -> String {
+    if let DirectoryError::Missing(path) = error {
+        return format!(
+            "{} does not exist; pass a server's dataDir, and its dataLogDir with --log-dir",
+            path.display()
+        );
+    }
+    error.to_string()
 }
 
 /// Why an Apache ZooKeeper file cannot be used.

@@ -187,7 +187,8 @@ impl Loader {
             Some((zxid, recorded)) if zxid == last && recorded != digest => log.warn(format_args!(
                 "the tree's digest behind {last} is {digest:x} here and {recorded:x} in Apache's files. Apache's leader \
                  notes wrong digests for a while behind a multi that failed. To be sure, start all old servers again, \
-                 stop them, and import the data of the one that led: it began with a snapshot, whose digest is right"
+                 stop them, move the result of this import away, and import the data of the one that led: it began \
+                 with a snapshot, whose digest is right"
             )),
             Some(_) | None => {}
         }

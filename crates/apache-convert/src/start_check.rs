@@ -3,6 +3,7 @@
 use crate::directory::{ApacheFiles, VERSION_2, is_same_directory};
 use crate::shell_quote;
 use shell_core::apache_data::{self, RENAMED, Refusal, ours};
+use std::fs::File;
 use std::path::{self, Path, PathBuf};
 use zk_types::Zxid;
 
@@ -110,9 +111,18 @@ fn setting_aside(paths: &[PathBuf]) -> Vec<String> {
 }
 
 /// The last transaction that can be read. The newest log may be empty after a crash.
-fn last_zxid(files: &ApacheFiles) -> Zxid {
+fn last_zxid(files: &ApacheFiles) -> String {
+    // The zxid of an older file could make the operator import a server that lags.
+    if let Some((_, newest)) = files.logs.last()
+        && let Err(error) = File::open(newest)
+    {
+        return format!(
+            "unknown, because {} cannot be read: {error}",
+            newest.display()
+        );
+    }
     let mut logs = files.logs.iter().rev();
     let logged = logs.find_map(|(_, path)| apache_data::last_logged(path));
     let snapshot = files.snapshots.last().map(|(zxid, _)| *zxid);
-    logged.max(snapshot).unwrap_or(Zxid::ZERO)
+    logged.max(snapshot).unwrap_or(Zxid::ZERO).to_string()
 }

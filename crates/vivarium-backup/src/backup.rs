@@ -99,13 +99,14 @@ fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastStat
     if let Some(later) = past.last_in_time {
         log.warn(format_args!(
             "a clock has jumped: the backup ends at zxid {last}, before the first later transaction, but zxid {later} is \
-             not later either; to include it, pass --until-zxid {later}"
+             not later either; to include it, pass --until-zxid {later} instead of --until"
         ));
     }
     if committed < last {
+        let instead = options.until.map_or("", |_| " instead of --until");
         log.warn(format_args!(
             "the backup includes records after zxid {committed} that this server's log does not show to be committed, \
-             and that an election may have discarded; to leave them out, pass --until-zxid {committed}"
+             and that an election may have discarded; to leave them out, pass --until-zxid {committed}{instead}"
         ));
     }
     Ok(past)

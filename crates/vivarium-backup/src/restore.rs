@@ -194,7 +194,14 @@ impl Command<'_> {
                 continue;
             }
             return match object["error"].as_str() {
-                None => Ok(object),
+                None if object["changes"].is_u64() => Ok(object),
+                // Any other service on this port may answer with JSON, too.
+                None => Err(BackupError::Refused {
+                    server,
+                    why: "the response does not report a restore; check that this is the admin \
+                          port of a Vivarium server"
+                        .to_owned(),
+                }),
                 Some(why) if why.starts_with("Unknown command") => {
                     Err(BackupError::OldServer { server })
                 }

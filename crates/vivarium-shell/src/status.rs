@@ -192,10 +192,11 @@ pub fn read(answer: &str) -> Result<Status, String> {
     })
 }
 
-/// Names the server whose log reaches back furthest.
+/// Names the serving server whose log reaches back furthest. Any other may have no data at all.
 fn undo_line(rows: &[Row]) -> String {
     let reaches = rows
         .iter()
+        .filter(|row| row.status.is_ok())
         .filter_map(|row| Some((row.undo_reach_seconds?, &row.server)));
     let Some((seconds, server)) = reaches.max() else {
         return String::new();

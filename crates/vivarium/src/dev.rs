@@ -48,7 +48,9 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
         let mut signals = StopSignals::listen()?;
         let mut ensemble = builder.launch().inspect_err(|error| {
             if matches!(error, EnsembleError::Spawn(SpawnError::Bind(_))) {
-                log.warn("to use other ports, run `vivarium dev --client-port 12181`");
+                log.warn(
+                    "pass other ports with --client-port, or `--client-port 0` to use free ones",
+                );
             }
         })?;
         loop {

@@ -19,7 +19,8 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
     let others: Vec<String> = others.map(|line| line.id.to_string()).collect();
     if others.is_empty() {
         return Err(ServeError::Arguments(format!(
-            "{} lists no other server: add a server.N line for every server of the new ensemble",
+            "{} lists no other server: add a server.N line for every server of the new ensemble; if this \
+             is the only one, and no other has newer data, pass --accept-data-loss",
             arguments.file
         )));
     }

@@ -335,6 +335,44 @@ fn the_command_in_the_refusal_imports_beside_apache_s_data() {
 }
 
 #[test]
+fn an_unreadable_log_leaves_the_last_zxid_unknown() {
+    let home = TestDir::new();
+    let old = apache_data(&home);
+    fs::write(old.join("myid"), "1").unwrap();
+    let file = home.config(&format!(
+        "dataDir={}\nclientPort=0\nclientPortAddress=127.0.0.1\ninitLimit=10\nsyncLimit=5\n\
+         server.1=127.0.0.1:1:2\nserver.2=127.0.0.1:3:4\n",
+        text(&old)
+    ));
+    assert!(expect_exit(3, &["serve", &file]).contains("(here: 0x67)"));
+    // Permissions would not stop root.
+    std::os::unix::fs::symlink("gone", old.join("version-2/log.68")).unwrap();
+    assert!(expect_exit(3, &["serve", &file]).contains("(here: unknown, because"));
+}
+
+#[test]
+fn a_lone_snapshot_becomes_a_backup_by_the_advised_steps() {
+    let home = TestDir::new();
+    let [old, new, file] = ["old", "new", "file"].map(|name| home.path().join(name));
+    fs::write(&file, include_bytes!("data/apache-snapshot.3")).unwrap();
+    let shown = run(&["inspect", text(&file)]).1;
+    let zxid = shown.rsplit_once("last zxid 0x").unwrap().1.trim();
+    fs::create_dir(&old).unwrap();
+    fs::rename(&file, old.join(format!("snapshot.{zxid}"))).unwrap();
+    expect_exit(0, &["import", text(&old), "--to", text(&new)]);
+    expect_exit(0, &["backup", "--from", text(&new), text(&file)]);
+    assert!(run(&["inspect", text(&file)]).1.contains("/a"));
+}
+
+#[test]
+fn an_export_does_not_advise_creating_its_source() {
+    let home = TestDir::new();
+    let to = home.path().join("back");
+    let error = expect_exit(3, &["export", text(&home.data()), "--to", text(&to)]);
+    assert!(error.contains("pass a server's dataDir"), "{error}");
+}
+
+#[test]
 fn an_observer_s_data_is_not_imported() {
     let home = TestDir::new();
     home.write_myid(2);

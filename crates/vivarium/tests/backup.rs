@@ -437,6 +437,26 @@ fn an_older_server_is_never_sent_options_that_it_would_ignore() {
 }
 
 #[test]
+fn a_response_without_a_result_is_no_restore() {
+    let home = TestDir::new();
+    let file = text(&home.path().join("backup.viv"));
+    fs::write(&file, "contents").unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let server = thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        let mut lines = BufReader::new(&stream).lines().map(Result::unwrap);
+        assert!(lines.any(|line| line.is_empty()), "the head arrives");
+        let response = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
+        stream.write_all(response).unwrap();
+    });
+    let (code, _, output) = run(&["restore", "-s", &address, &file]);
+    server.join().unwrap();
+    assert_eq!(code, Some(1), "{output}");
+    assert!(output.contains("does not report a restore"), "{output}");
+}
+
+#[test]
 fn a_snapshot_of_apaches_is_a_backup_too() {
     let home = TestDir::new();
     let mut server = AdminServer::start(&home);

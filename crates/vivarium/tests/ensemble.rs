@@ -82,6 +82,27 @@ fn an_ensemble_keeps_its_size() {
 }
 
 #[test]
+fn dev_with_a_port_in_use_advises_free_ports() {
+    let home = TestDir::new();
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port().to_string();
+    let data = home.path().display().to_string();
+    let arguments = [
+        "dev",
+        "--servers",
+        "1",
+        "--data-dir",
+        &data,
+        "--client-port",
+    ];
+    let error = expect_exit(1, &[&arguments[..], &[&port]].concat());
+    assert!(error.contains("`--client-port 0`"), "{error}");
+    let mut dev = Process::start(&[&arguments[..], &["0"]].concat());
+    dev.wait_for_stdout("connect string: ");
+    dev.stop();
+}
+
+#[test]
 fn dev_with_tls_prints_a_working_shell_command_and_rejects_plain_text() {
     let home = TestDir::new();
     let data = home.path().display().to_string();

@@ -279,6 +279,28 @@ fn a_sole_voter_without_its_history_goes_on_with_the_command_that_it_names() {
 }
 
 #[test]
+fn a_lone_server_takes_over_a_member_s_data_by_the_commands_that_are_named() {
+    let home = TestDir::new();
+    home.write_myid(2);
+    let [a, b] = free_ports();
+    let member = home.standalone(&format!(
+        "initLimit=5\nsyncLimit=5\nstandaloneEnabled=false\nreconfigEnabled=true\nserver.2=127.0.0.1:{a}:{b}"
+    ));
+    let mut server = Process::serve(&member);
+    shell_ok(&server.address(), &["--wait", "create", "/a", "1"]);
+    server.stop();
+
+    fs::remove_file(home.data().join("myid")).unwrap();
+    let file = home.standalone("");
+    assert!(expect_exit(10, &["serve", &file]).contains("run `refound`"));
+    assert!(expect_exit(2, &["refound", &file]).contains("pass --accept-data-loss"));
+    expect_exit(0, &["refound", "--accept-data-loss", &file]);
+    let mut server = Process::serve(&file);
+    assert_eq!(shell_ok(&server.address(), &["get", "/a"]), "1\n");
+    server.stop();
+}
+
+#[test]
 fn the_json_log_has_one_object_per_line() {
     let home = TestDir::new();
     let mut server = Process::serve_with(&home.standalone(""), &["--log-format", "json"]);

@@ -1,7 +1,7 @@
 //! Backups of a past moment, from the directories of a stopped server.
 
 use crate::backup::{AdminServer, text};
-use crate::support::{TestDir, free_ports, run};
+use crate::support::{Process, TestDir, free_ports, run};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
@@ -176,4 +176,19 @@ fn the_undo_window_keeps_the_log_through_many_snapshots_and_a_restart() {
         ]);
         assert_eq!(code == Some(0), is_within_reach, "{error}");
     }
+}
+
+#[test]
+fn a_server_that_waits_for_its_data_promises_no_undo() {
+    let home = TestDir::new();
+    home.write_myid(1);
+    let [a, b, c, d] = free_ports();
+    let server = Process::serve(&home.standalone(&format!(
+        "initLimit=5\nsyncLimit=5\nserver.1=127.0.0.1:{a}:{b}\nserver.2=127.0.0.1:{c}:{d}"
+    )));
+    let status = run(&["status", "-s", &server.address()]).1;
+    assert!(
+        status.contains("DOWN") && !status.contains("Undo"),
+        "{status}"
+    );
 }

@@ -49,7 +49,8 @@ Examples:
   vivarium members remove 3 --auth digest:super:PASSWORD
   vivarium members list -s zk1:2281 --ca authority.pem --cert client.pem
 
-Changes require reconfigEnabled=true on every server. If a command is interrupted, run it again.";
+Changes require reconfigEnabled=true on every server. If a command is interrupted, run it again. \
+Only a new voter is waited for: before you stop a replaced observer, check its successor with `list`.";
 
 pub(super) const TOP_HELP: &str = "\
 Examples:
@@ -112,8 +113,8 @@ pub(super) const EXPORT_HELP: &str = "\
 Example:
   vivarium export /var/lib/vivarium --to /var/lib/zookeeper
 
-Stop all servers first, then export the data of the one with the highest zxid. Copy NEWDIR to every Apache server and \
-write that server's ID to myid.";
+Stop all servers first, then export the data of the one with the highest zxid. Only that one is sure to have every \
+write, and each export prints its zxid. Copy NEWDIR to every Apache server and write that server's ID to myid.";
 
 pub(super) const CERTS_HELP: &str = "\
 Example:
