@@ -61,16 +61,21 @@ pub fn check(directories: [&Path; 2]) -> Result<(), Refusal> {
     judge(directories, Clock::start().wall().0, own).map(drop)
 }
 
-/// As [`check`], for the server that has claimed the disk. Records what it has accepted.
-pub(crate) fn admit(directories: &DataDirectories, disk: &mut FileDisk) -> Result<(), Refusal> {
+/// As [`check`], for the server that has claimed the disk. Records what it has accepted, and
+/// returns [`Accepted::ignored`].
+pub(crate) fn admit(
+    directories: &DataDirectories,
+    disk: &mut FileDisk,
+) -> Result<Option<PathBuf>, Refusal> {
     let (configured, now) = (directories.configured(), Clock::start().wall().0);
-    if let Some(seen) = judge(configured, now, || Own::read(disk))?
+    let accepted = judge(configured, now, || Own::read(disk))?;
+    if let Some(seen) = accepted.record
         && directories.check_paths().is_ok()
     {
         // A full disk must not stop the start. The next one compares the last transactions.
         let _ = record(configured[0], &seen.text());
     }
-    Ok(())
+    Ok(accepted.ignored)
 }
 
 /// Records that there is nothing of Apache, so that files that appear later are known to be new.
@@ -102,19 +107,26 @@ fn record(data_dir: &Path, text: &str) -> io::Result<()> {
     durable::replace(&path, text.as_bytes(), &mode)
 }
 
-/// Returns what to record, if anything. `own` is slow, and is needed only when Apache's files are
-/// first seen.
+/// The outcome of a check that lets the server start.
+#[derive(Default)]
+struct Accepted {
+    record: Option<Seen>,
+    /// A directory of Apache's files that were not imported, and that no record covers yet.
+    ignored: Option<PathBuf>,
+}
+
+/// `own` is slow, and is needed only when Apache's files are first seen.
 fn judge(
     directories: [&Path; 2],
     now: i64,
     own: impl FnOnce() -> Option<Own>,
-) -> Result<Option<Seen>, Refusal> {
+) -> Result<Accepted, Refusal> {
     let found = PLACES.map(|place| Progress::list(directories, place));
     let names = directories.map(our_files).concat();
     // Recovery refuses an unfinished import, with better advice.
     if found.iter().all(|it| it.files.is_empty()) || names.iter().any(|it| it == Wal::IMPORT_MARKER)
     {
-        return Ok(None);
+        return Ok(Accepted::default());
     }
     if names.is_empty()
         && let Some(directory) = directory_of(&found[0])
@@ -127,8 +139,12 @@ fn judge(
     let is_readable = found.iter().all(|it| it.is_readable);
     let accept = |seen| is_readable.then(|| found.iter().fold(seen, Seen::with));
     if names.is_empty() {
-        return Ok(accept(Seen::nothing(now)));
+        // The operator has renamed the files in order to start without them.
+        let (record, ignored) = (accept(Seen::nothing(now)), None);
+        return Ok(Accepted { record, ignored });
     }
+    let not_imported = found.iter().find(|it| !it.changed.is_empty());
+    let ignored = not_imported.and_then(directory_of);
     let [in_use, ..] = &found;
     // Not for renamed files: with 0.1.5, renaming was the way to choose Vivarium's data.
     if let Some(path) = imported.as_ref().and_then(|it| written_since(it, in_use)) {
@@ -138,13 +154,15 @@ fn judge(
     let recorded = read(SEEN).unwrap_or_default();
     if let Some(seen) = Seen::parse(&recorded) {
         refuse_newest(found.iter().filter(|it| seen.is_behind(it)))?;
-        return Ok(accept(seen).filter(|it| *it != seen));
+        let record = accept(seen).filter(|it| *it != seen);
+        let ignored = record.and(ignored);
+        return Ok(Accepted { record, ignored });
     }
     let is_unknown = |it: &&Progress| it.last.is_some() && !it.changed.is_empty();
     let unknown: Vec<_> = found.iter().filter(is_unknown).collect();
     if !unknown.is_empty() {
         let Some(own) = own() else {
-            return Ok(None);
+            return Ok(Accepted::default());
         };
         let is_ahead = |it: &&Progress| match Absence::parse(&recorded) {
             Some(absence) => absence.is_behind(own, it),
@@ -152,7 +170,8 @@ fn judge(
         };
         refuse_newest(unknown.into_iter().filter(is_ahead))?;
     }
-    Ok(accept(Seen::nothing(now)))
+    let record = accept(Seen::nothing(now));
+    Ok(Accepted { record, ignored })
 }
 
 fn refuse_newest<'a>(ahead: impl Iterator<Item = &'a Progress>) -> Result<(), Refusal> {

@@ -175,6 +175,8 @@ pub enum Report {
     Stopping,
     /// See [`ServerEvent::UnsafeTls`].
     UnsafeTls(crate::TlsWarning),
+    /// See [`ServerEvent::ApacheDataIgnored`].
+    ApacheDataIgnored(std::path::PathBuf),
 }
 
 /// Receives the reports of one server, on the server's thread. Must not block.
@@ -209,6 +211,9 @@ impl fmt::Display for Report {
             Report::Certificates(outcome) => event::certificates(f, outcome),
             Report::Stopping => ServerEvent::Stopping.fmt(f),
             Report::UnsafeTls(warning) => warning.fmt(f),
+            Report::ApacheDataIgnored(directory) => {
+                ServerEvent::ApacheDataIgnored(directory.clone()).fmt(f)
+            }
         }
     }
 }
@@ -234,6 +239,7 @@ impl From<Report> for ServerEvent {
             Report::Certificates(outcome) => ServerEvent::Certificates(outcome),
             Report::Stopping => ServerEvent::Stopping,
             Report::UnsafeTls(warning) => ServerEvent::UnsafeTls(warning),
+            Report::ApacheDataIgnored(directory) => ServerEvent::ApacheDataIgnored(directory),
         }
     }
 }
@@ -261,6 +267,7 @@ impl From<ServerEvent> for Report {
             ServerEvent::Certificates(outcome) => Report::Certificates(outcome),
             ServerEvent::Stopping => Report::Stopping,
             ServerEvent::UnsafeTls(warning) => Report::UnsafeTls(warning),
+            ServerEvent::ApacheDataIgnored(directory) => Report::ApacheDataIgnored(directory),
         }
     }
 }
@@ -349,7 +356,7 @@ pub fn recover(options: &mut ServerOptions) -> Result<Recovered, SpawnError> {
     let mut print = print_warnings(config.me);
     let (directories, disk) = (
         &options.directories,
-        starting::claim_disk(&options.directories)?,
+        starting::claim_disk(&options.directories, &mut |event| print(&event))?,
     );
     starting::recover_replica(config.into(), disk, directories, record, &mut |event| {
         let report = Report::from(event);

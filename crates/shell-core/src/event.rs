@@ -56,6 +56,9 @@ pub enum ServerEvent {
     Stopping,
     /// A TLS setting trusts nobody, or more than may be meant.
     UnsafeTls(crate::TlsWarning),
+    /// This directory has files of Apache ZooKeeper that were not imported. The server uses its own
+    /// data. Reported at the first start that finds them.
+    ApacheDataIgnored(std::path::PathBuf),
 }
 
 /// Receives the events of one server, in the server loop. It must not block.
@@ -82,6 +85,7 @@ impl ServerEvent {
             | ServerEvent::DiskFull(_)
             | ServerEvent::PortInUse(_)
             | ServerEvent::NoHandshake { .. }
+            | ServerEvent::ApacheDataIgnored(_)
             | ServerEvent::UnsafeTls(_) => Level::Warn,
             #[cfg(feature = "tls")]
             ServerEvent::Certificates(Ok(())) => Level::Info,
@@ -127,6 +131,12 @@ impl fmt::Display for ServerEvent {
             #[cfg(feature = "tls")]
             ServerEvent::Certificates(outcome) => certificates(f, outcome),
             ServerEvent::UnsafeTls(warning) => warning.fmt(f),
+            ServerEvent::ApacheDataIgnored(directory) => write!(
+                f,
+                "ignores Apache ZooKeeper's files in {}, which were not imported, because it has its own data. \
+                 To use them instead, see \"A second attempt\" in docs/moving-from-apache.md",
+                directory.display()
+            ),
             ServerEvent::Stopping => f.write_str("the server is stopping"),
         }
     }

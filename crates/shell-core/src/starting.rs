@@ -15,6 +15,7 @@ use replica::{Config, PeerPort, Replica, Settings, StartError};
 use std::io;
 use std::mem;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use wal_fs::DataDirectories;
 use wal_fs::FileDisk;
 use zk_types::Standing;
@@ -118,7 +119,7 @@ impl ServerSettings {
             mix_in_randomness(&mut replica.config);
         }
         let directories = self.directories.clone();
-        let disk = claim_disk(&directories)?;
+        let disk = claim_disk(&directories, &mut |event| self.report(event))?;
         let stored = self
             .stored_history
             .insert(address_history::read(&directories));
@@ -178,9 +179,14 @@ pub(crate) fn mix_in_randomness(config: &mut Config) {
     config.hash_salt ^= rand::random::<u64>();
 }
 
-pub(crate) fn claim_disk(directories: &DataDirectories) -> io::Result<FileDisk> {
+pub(crate) fn claim_disk(
+    directories: &DataDirectories,
+    report: &mut dyn FnMut(ServerEvent),
+) -> io::Result<FileDisk> {
     let mut disk = FileDisk::exclusive(directories.clone()).map_err(io::Error::other)?;
-    check_apache_data(directories, &mut disk)?;
+    if let Some(ignored) = admit_apache_data(directories, &mut disk)? {
+        report(ServerEvent::ApacheDataIgnored(ignored));
+    }
     Ok(disk)
 }
 
@@ -192,6 +198,13 @@ pub(crate) fn claim_disk(directories: &DataDirectories) -> io::Result<FileDisk> 
 /// If the directories have Apache's data, and it was not imported or Apache has run since. The
 /// message says what to do.
 pub fn check_apache_data(directories: &DataDirectories, disk: &mut FileDisk) -> io::Result<()> {
+    admit_apache_data(directories, disk).map(drop)
+}
+
+fn admit_apache_data(
+    directories: &DataDirectories,
+    disk: &mut FileDisk,
+) -> io::Result<Option<PathBuf>> {
     apache_data::admit(directories, disk).map_err(|refusal| {
         let advice = match refusal {
             Refusal::NotImported(_) => {

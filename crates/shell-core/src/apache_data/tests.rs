@@ -53,8 +53,13 @@ impl Server {
         server
     }
 
-    /// Its newest znode is from time 400, in epoch 1.
     fn starts(&self, last: OwnLast) -> bool {
+        self.start(last).is_ok()
+    }
+
+    /// Returns the directory that the server says it ignores. Its newest znode is from time 400, in
+    /// epoch 1.
+    fn start(&self, last: OwnLast) -> Result<Option<PathBuf>, Refusal> {
         let (time, zxid) = (400, Zxid(EPOCH + 7));
         let own = Own {
             last,
@@ -62,11 +67,11 @@ impl Server {
             newest_znode: Some(Stamp { time, zxid }),
         };
         let (data, log) = (self.path("data"), self.path("log"));
-        let outcome = judge([&data, &log], 200, || Some(own));
-        if let Ok(Some(seen)) = outcome {
+        let accepted = judge([&data, &log], 200, || Some(own))?;
+        if let Some(seen) = accepted.record {
             record(&data, &seen.text()).unwrap();
         }
-        outcome.is_ok()
+        Ok(accepted.ignored)
     }
 }
 
@@ -177,6 +182,27 @@ fn after_an_absence_only_what_is_later_than_the_record_and_the_server_stops_a_st
             assert_eq!(twice, [starts; 2], "{what} in {place}");
         }
     }
+}
+
+#[test]
+fn files_that_were_not_imported_are_named_at_the_first_start_that_finds_them() {
+    let own = OwnLast::LoggedAt(900);
+    for has_record in [true, false] {
+        let server = Server::born();
+        if !has_record {
+            fs::remove_file(server.path("data/vivarium-1/apache-seen")).unwrap();
+        }
+        server.log(IN_USE, EPOCH + 1, 100);
+        let twice = [server.start(own).unwrap(), server.start(own).unwrap()];
+        assert_eq!(twice, [Some(server.path("log/version-2")), None]);
+    }
+    assert_eq!(Server::moved().start(own).unwrap(), None);
+
+    let imported = Server::born();
+    imported.log(IN_USE, EPOCH + 1, 100);
+    let listed = line(&imported.path("log/version-2/log.100000001"), true).unwrap();
+    imported.write("data/vivarium-1/imported-from", listed.as_bytes());
+    assert_eq!(imported.start(own).unwrap(), None);
 }
 
 #[test]
